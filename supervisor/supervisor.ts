@@ -1,9 +1,8 @@
 /**
- * The supervisor, the daemon behind `mesozoo up`. It starts NATS, coords, masters and agents on this host, restarts
- * them when they exit, and stops them in order.
+ * The supervisor, the daemon behind `mesozoo up`. It starts NATS, coords, masters and agents on
+ * this host, restarts them when they exit, and stops them in order.
  */
 
-import { connectSupervisor } from './nats/connect.ts';
 import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '../protocol/core/errors.ts';
 import { readCredentials, resolveCredentialsPath } from '../runtime/auth/credentials.ts';
@@ -38,6 +37,7 @@ import type { TaskStopPolicy } from './core/stop-policy.ts';
 import { LocalHost } from './hosts/local-host.ts';
 import { type ClientContexts, readAgentOnlyEnv } from './hosts/model/enrollment.ts';
 import { LoginManager } from './logins/login-manager.ts';
+import { connectSupervisor } from './nats/connect.ts';
 import { acceptsConnections, assertPortFree, ensureNatsServer } from './nats/nats-server.ts';
 import { openTreeSession, type TreeSession } from './nats/tree-session.ts';
 import { onStopSignal, onUncaught } from './stop-signals.ts';
@@ -92,7 +92,10 @@ export class Supervisor {
     this.host = new LocalHost({ options, data, reporter, contexts, inspection: this.inspection });
   }
 
-  /** Runs the cluster until a signal or an error stops it. Resolves with the exit code after all children have exited. */
+  /**
+   * Runs the cluster until a signal or an error stops it. Resolves with the exit code after all
+   * children have exited.
+   */
   async run(onReady: (ready: ReadyCluster) => Promise<void>): Promise<number> {
     const stopRequested = this.waitForStopRequest();
     let exitCode = 0;
@@ -126,7 +129,10 @@ export class Supervisor {
     return exitCode;
   }
 
-  /** Ctrl-C can arrive during any `await`, so `isStopping` is checked before each step that starts something. */
+  /**
+   * Ctrl-C can arrive during any `await`, so `isStopping` is checked before each step that starts
+   * something.
+   */
   private async start(): Promise<void> {
     const { options, data, reporter, host } = this;
     const zooCfg = options.zooCfg === undefined ? undefined : readZooCfgFile(options.zooCfg);
@@ -143,7 +149,8 @@ export class Supervisor {
     this.recordChildren([]);
     await cleanUpRetiredAgents(reporter, data, options.agents);
     // An agent-only host has neither the cluster's secrets nor a NATS server.
-    const secrets = host.natsUrl === undefined ? applySecretOverrides(data.secrets()) : undefined;
+    const secrets =
+      host.natsUrl === undefined ? applySecretOverrides(data.loadSecrets()) : undefined;
     const url = host.natsUrl ?? options.nats;
     const server =
       url === undefined
@@ -162,7 +169,7 @@ export class Supervisor {
         agents,
         portOffset,
         logLevel,
-        coords: data.coords().present,
+        coords: data.readCoords().present,
         prefersFirstMaster: true,
         inspection: this.inspection,
         ...(zooCfg !== undefined && { zooCfg }),
@@ -189,7 +196,8 @@ export class Supervisor {
       });
       await this.logins.open();
     } else if (secrets !== undefined) {
-      // Check the external NATS server first; otherwise the children would wait for it indefinitely.
+      // Check the external NATS server first; otherwise the children would wait for it
+      // indefinitely.
       this.connection = await this.connect(cluster.natsUrl, secrets);
     }
     await host.prepare(cluster, server, secrets);
@@ -213,7 +221,7 @@ export class Supervisor {
 
   /** Stops the children of a previous supervisor that was killed. Their tasks keep running. */
   private async stopOrphans(): Promise<void> {
-    const { children } = this.data.processes();
+    const { children } = this.data.readProcesses();
     this.recordChildren(children);
     const recorded = findOrphans({ children });
     const orphans = [...recorded, ...findUnrecordedCoords(this.data, recorded)];
@@ -259,7 +267,8 @@ export class Supervisor {
         this.onConnected(this.connection, secrets);
         return;
       } catch (refused) {
-        // The error was reported above. Children that are also rejected exit, and are reported then.
+        // The error was reported above. Children that are also rejected exit, and are reported
+        // then.
         if (!(refused instanceof MesozooError)) throw refused;
         await pause(POLL_MS);
       }
@@ -286,7 +295,7 @@ export class Supervisor {
     const reconcile = async () => {
       if (this.isStopping) return;
       try {
-        await cluster.reconcileCoords(this.data.coords().present);
+        await cluster.reconcileCoords(this.data.readCoords().present);
         this.host.onCoordsChanged();
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
@@ -345,7 +354,10 @@ export class Supervisor {
     await this.connection?.close();
   }
 
-  /** Resolves on a stop signal, or when this host has left the cluster. Rejects on an uncaught exception, so that the cluster is stopped and the exception reported. */
+  /**
+   * Resolves on a stop signal, or when this host has left the cluster. Rejects on an uncaught
+   * exception, so that the cluster is stopped and the exception reported.
+   */
   private waitForStopRequest(): Promise<void> {
     return new Promise((resolve, reject) => {
       const stop = (tasks: TaskStopPolicy) => {

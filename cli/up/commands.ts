@@ -35,7 +35,7 @@ export function addUp(program: Command): void {
     .addOption(
       new Option(
         '--anonymous <mode>',
-        'allow clients without credentials: on, off, or auto (only while no other account can log in to this host) (default: auto)',
+        'allow clients without credentials: on, off, or auto to allow them while no other account can log in to this host (default: auto)',
       ).env('MESOZOO_ANONYMOUS'),
     )
     .option(
@@ -54,7 +54,7 @@ export function addHostOptions(command: Command): Command {
   return command
     .option(
       '--isolation <mode>',
-      'enforce resource limits of tasks: required, none, or auto (where possible) (default: auto)',
+      'enforce resource limits of tasks: required, none, or auto to enforce what is possible (default: auto)',
     )
     .option(
       '--docker-socket <path>',
@@ -97,7 +97,7 @@ export async function runUp(rawOptions: Record<string, unknown>, args?: string[]
   if (options.atBoot && !isDetached()) {
     linkIfInteractive(options);
     if (await startAtBoot(data, rawOptions, createStdoutTerminal())) return;
-    const { supervisor } = data.processes();
+    const { supervisor } = data.readProcesses();
     if (supervisor !== undefined && isAlive(supervisor)) return;
   }
   if (options.detach && !isDetached()) process.exit(await startDetached(data, args));
@@ -109,7 +109,7 @@ export async function runUp(rawOptions: Record<string, unknown>, args?: string[]
   const terminal = createTerminal(write, wantsColour(process.stdout));
   const command = linkIfInteractive(options);
   terminal.line(
-    `${terminal.bold(`mesozoo ${version}`)} ${terminal.dim(`data directory: ${data.path}`)}`,
+    `${terminal.bold(`mesozoo ${version}`)} ${terminal.dim(`(data directory: ${data.path})`)}`,
   );
   const supervisor = new Supervisor({
     options,

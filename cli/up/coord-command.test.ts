@@ -111,7 +111,7 @@ describe('mesozoo coord add', () => {
     expect(reconfigurations()[0]?.request.joining).toBe(
       'server.4=127.0.0.1:2888:3888:participant;127.0.0.1:2194',
     );
-    expect(data.coords()).toEqual({ present: [1, 2, 3, 4], given: 4 });
+    expect(data.readCoords()).toEqual({ present: [1, 2, 3, 4], lastNumber: 4 });
   });
 
   it('adds an observer', async () => {
@@ -127,7 +127,7 @@ describe('mesozoo coord add', () => {
     supervise();
     data.recordCoords({ present: [1, 2, 3, 4], lastNumber: 4, joining: 4 });
     expect((await coord('add')).stdout).toContain('coord 4 has joined');
-    expect(data.coords()).toEqual({ present: [1, 2, 3, 4], given: 4 });
+    expect(data.readCoords()).toEqual({ present: [1, 2, 3, 4], lastNumber: 4 });
   });
 
   it('waits for a coord that is starting', async () => {
@@ -150,7 +150,7 @@ describe('mesozoo coord add', () => {
     const { exitCode, stderr } = await coord('add');
     expect(exitCode).toBe(1);
     expect(stderr).toContain('reconfigEnabled');
-    expect(data.coords().present).toEqual([1, 2, 3]);
+    expect(data.readCoords().present).toEqual([1, 2, 3]);
   });
 
   it('needs a supervisor, or --server for a coord that is already running', async () => {
@@ -159,7 +159,7 @@ describe('mesozoo coord add', () => {
     expect(refused.stderr).toMatch(/no supervisor is running from .*--data DIR.*--server/);
     expect((await coord('add', '--server', line(4))).stdout).toContain('members: 1, 2, 3, 4');
     expect((await coord('add', '--server', 'four')).exitCode).toBe(2);
-    expect(data.coords().present).toEqual([1, 2, 3]);
+    expect(data.readCoords().present).toEqual([1, 2, 3]);
   });
 
   it.runIf(process.platform === 'linux')(
@@ -178,7 +178,7 @@ describe('mesozoo coord remove', () => {
   it('removes the coord from the quorum and the record, and does not reuse its number', async () => {
     supervise();
     expect((await coord('remove', '3')).stdout).toBe('coord 3 has left; members: 1, 2\n');
-    expect(data.coords()).toEqual({ present: [1, 2], given: 3 });
+    expect(data.readCoords()).toEqual({ present: [1, 2], lastNumber: 3 });
     expect((await coord('add')).stdout).toContain('coord 4 has joined; members: 1, 2, 4');
   });
 
@@ -187,14 +187,14 @@ describe('mesozoo coord remove', () => {
     members = [line(1), line(2)];
     expect((await coord('remove', '3')).stdout).toBe('coord 3 has left; members: 1, 2\n');
     expect(reconfigurations()).toEqual([]);
-    expect(data.coords().present).toEqual([1, 2]);
+    expect(data.readCoords().present).toEqual([1, 2]);
   });
 
   it('leaves the local coords alone if the options name another cluster', async () => {
     supervise();
     const there = ['--nats', 'nats://127.0.0.1:9'];
     expect((await coord('remove', '3', ...there)).exitCode).toBe(0);
-    expect(data.coords().present).toEqual([1, 2, 3]);
+    expect(data.readCoords().present).toEqual([1, 2, 3]);
   });
 
   it.each([
@@ -217,7 +217,7 @@ describe('mesozoo coord remove', () => {
     expect((await coord('remove', '1')).stderr).toMatch(/without coord 1 no majority/);
     members = [line(1), line(2, 'observer')];
     expect((await coord('remove', '1')).stderr).toContain('the last voting member');
-    expect(data.coords().present).toEqual([1, 2, 3]);
+    expect(data.readCoords().present).toEqual([1, 2, 3]);
   });
 });
 
@@ -225,7 +225,7 @@ describe('the record of desired coords', () => {
   it('assigns each number once, up to the maximum', () => {
     expect(withJoiningCoord({ present: [1], lastNumber: 3 })).toEqual({
       present: [1, 4],
-      given: 4,
+      lastNumber: 4,
       joining: 4,
     });
     expect(() => withJoiningCoord({ present: [1], lastNumber: 255 })).toThrow('255');
@@ -234,11 +234,11 @@ describe('the record of desired coords', () => {
   it('forgets a joining coord when it is removed', () => {
     expect(withoutCoord({ present: [1, 4], lastNumber: 4, joining: 4 }, 4)).toEqual({
       present: [1],
-      given: 4,
+      lastNumber: 4,
     });
     expect(withoutCoord({ present: [1, 2, 4], lastNumber: 4, joining: 4 }, 2)).toEqual({
       present: [1, 4],
-      given: 4,
+      lastNumber: 4,
       joining: 4,
     });
   });

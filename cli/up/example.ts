@@ -7,7 +7,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
-import { howItEnded } from '../../protocol/tasks/text/format-result.ts';
+import { formatFailure } from '../../protocol/tasks/text/format-result.ts';
 import { type Connection, connectCluster } from '../../runtime/nats/client-connection.ts';
 import { formatPath } from '../../supervisor/core/paths.ts';
 import { formatState } from '../format/labels.ts';
@@ -68,7 +68,7 @@ async function followAndPrint(
     { streams: ['stdout', 'stderr'], untilEnd: true },
     {
       changed: (view) =>
-        print(`${formatState(view.state, terminal.coloured)} ${howItEnded(view)}`.trimEnd()),
+        print(`${formatState(view.state, terminal.coloured)} ${formatFailure(view)}`.trimEnd()),
       output: (stream, bytes) => {
         for (const line of lines[stream].add(bytes)) print(terminal.dim(`| ${line}`));
       },

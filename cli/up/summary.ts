@@ -1,4 +1,7 @@
-/** Prints the summary that follows a successful `mesozoo up`: the cluster's addresses and the commands to try next. */
+/**
+ * Prints the summary that follows a successful `mesozoo up`: the cluster's addresses and the
+ * commands to try next.
+ */
 import type { Cluster } from '../../supervisor/cluster/cluster.ts';
 import type { DataDirectory } from '../../supervisor/config/data-directory.ts';
 import { formatAddressLines, LOOPBACK } from '../../supervisor/config/member-ports.ts';
@@ -30,7 +33,8 @@ function printAddresses(deps: SummaryDeps, { cluster, logins }: ReadyCluster): v
   const { terminal, data, command } = deps;
   const name = command?.name ?? getCommandName();
   const needsLogin = logins?.anonymousDisabledReason !== undefined;
-  // The link contains the login only on a terminal: a service's output goes to a journal that other users can read.
+  // The link contains the login only on a terminal: a service's output goes to a journal that other
+  // users can read.
   const login = needsLogin && process.stdout.isTTY ? logins.local : undefined;
   const linkHint =
     needsLogin && login === undefined ? `   (run "${name} page" for a link that logs you in)` : '';

@@ -25,7 +25,7 @@ export function createTerminal(write: (text: string) => void, coloured: boolean)
       line(
         `  ${style('green', '✓')} ${style('bold', subject.padEnd(SUBJECT_WIDTH))} ${detail}`.trimEnd(),
       ),
-    progress: (subject) => line(`  ${style('cyan', '…')} ${subject}`),
+    progress: (text) => line(`  ${style('cyan', '…')} ${text}`),
     error: (text) => line(`  ${style('red', '✗')} ${text.replaceAll('\n', '\n    ')}`),
     dim: (text) => style('dim', text),
     bold: (text) => style('bold', text),

@@ -1,7 +1,7 @@
 /**
- * A process that the supervisor keeps running: a nats-server, coord, master or agent. An unexpected exit is followed by
- * a restart with exponential backoff, unless the exit code is fatal. A stop sends a signal, and SIGKILL after a grace
- * period.
+ * A process that the supervisor keeps running: a nats-server, coord, master or agent. An unexpected
+ * exit is followed by a restart with exponential backoff, unless the exit code is fatal. A stop
+ * sends a signal, and SIGKILL after a grace period.
  */
 import { assign, setup } from 'xstate';
 
@@ -11,7 +11,10 @@ const BACKOFF_MAX_MS = 10_000;
 const STABLE_AFTER_MS = 30_000;
 
 export interface ChildContext {
-  /** The latest restart delay; 0 if the process has not exited unexpectedly since it was last stable. */
+  /**
+   * The latest restart delay; 0 if the process has not exited unexpectedly since it was last
+   * stable.
+   */
   readonly backoffMs: number;
   /** The grace period of the stop in progress. */
   readonly graceMs: number;
@@ -20,7 +23,10 @@ export interface ChildContext {
 export type ChildEvent =
   | { readonly type: 'START_REQUESTED' }
   | { readonly type: 'STOP_REQUESTED'; readonly signal: string; readonly graceMs: number }
-  /** The process has exited, or could not be spawned. `isFatal`: a restart would fail in the same way. */
+  /**
+   * The process has exited, or could not be spawned. `isFatal`: a restart would fail in the same
+   * way.
+   */
   | { readonly type: 'EXITED'; readonly isFatal: boolean }
   | { readonly type: 'REMOVED' };
 
@@ -53,9 +59,10 @@ export const childMachine = setup({
     stopped: { on: { START_REQUESTED: 'running', STOP_REQUESTED: {}, REMOVED: 'removed' } },
     running: {
       entry: 'spawn',
-      initial: 'starting',
+      initial: 'recent',
       states: {
-        starting: { after: { stablePeriod: { target: 'stable', actions: 'resetBackoff' } } },
+        /** Started recently: an exit now continues the current series of backoffs. */
+        recent: { after: { stablePeriod: { target: 'stable', actions: 'resetBackoff' } } },
         stable: {},
       },
       on: {

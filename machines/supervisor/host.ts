@@ -1,6 +1,7 @@
 /**
- * A host's membership in the cluster, as one supervisor sees it. The host registry (a znode) supplies the membership
- * events, and the leading master's list of agents supplies the reachability events.
+ * A host's membership in the cluster, as one supervisor sees it. The host registry (a znode)
+ * supplies the membership events, and the leading master's list of agents supplies the reachability
+ * events.
  */
 import { setup } from 'xstate';
 
@@ -18,7 +19,10 @@ export const hostMachine = setup({
   id: 'host',
   initial: 'standalone',
   states: {
-    /** The host is not in a registry, which is the case in a single-host cluster until its first invitation. */
+    /**
+     * The host is not in a registry, which is the case in a single-host cluster until its first
+     * invitation.
+     */
     standalone: { on: { REGISTERED: 'joined', REMOVED: 'left' } },
     joined: {
       initial: 'up',
@@ -28,7 +32,9 @@ export const hostMachine = setup({
       },
       on: { REGISTERED: {}, LEAVE_REQUESTED: 'leaving', REMOVED: 'left' },
     },
-    /** The host is being decommissioned: its agents are drained, then its coords leave the quorum. */
+    /**
+     * The host is being decommissioned: its agents are drained, then its coords leave the quorum.
+     */
     leaving: {
       entry: 'announceLeaving',
       on: {

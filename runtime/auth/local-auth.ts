@@ -10,10 +10,10 @@
 import { mkdirSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { type Login, getLoginOwner } from '../../protocol/auth/logins.ts';
+import { getLoginOwner, type Login } from '../../protocol/auth/logins.ts';
 import { LOCAL_USER } from '../../protocol/auth/owners.ts';
 import { type ErrorBody, MesozooError } from '../../protocol/core/errors.ts';
-import { getCurrentAccount } from './own-account.ts';
+import { getCurrentAccount } from './current-account.ts';
 
 /**
  * Includes the sticky bit, which no umask produces, so a directory that was created for another

@@ -13,9 +13,9 @@ import { makePassable } from '../../runtime/agent/host/passable.ts';
 import { stopSupervisor } from '../children/stop-cluster.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { isAlive } from '../core/process-identity.ts';
+import { which } from '../core/programs.ts';
 import type { Reporter } from '../core/reporter.ts';
 import { KEEP_TASKS_SIGNAL } from '../core/stop-policy.ts';
-import { which } from '../nats/nats-server.ts';
 import { Systemd } from './systemd.ts';
 import { getInstallTarget, renderEnvironment, renderUnit } from './unit.ts';
 
@@ -58,7 +58,7 @@ export async function startAtBoot(
   await stopSupervisor(data, KEEP_TASKS_SIGNAL, reporter);
   systemd.systemctl('start', unit);
   await waitUntilReady(systemd, unit, data);
-  reporter.success('running', data.processes().natsUrl);
+  reporter.success('running', data.readProcesses().natsUrl);
   reporter.line();
   reporter.line('Web UI:     mesozoo page');
   reporter.line(`Logs:       ${systemd.formatCommand('journalctl', '-u', unit)}`);
@@ -73,7 +73,7 @@ export async function startAtBoot(
 export function writeReadyFile(data: DataDirectory): void {
   if (!existsSync(data.resolve(ENVIRONMENT_FILE))) return;
   try {
-    writeFileSync(data.resolve(READY_FILE), data.processes().supervisor?.startedAt ?? '');
+    writeFileSync(data.resolve(READY_FILE), data.readProcesses().supervisor?.startedAt ?? '');
   } catch {
     // The disk is full, which the supervisor reports elsewhere. The waiting command will time out.
   }
@@ -189,7 +189,7 @@ async function waitUntilReady(systemd: Systemd, unit: string, data: DataDirector
 }
 
 function isReady(data: DataDirectory): boolean {
-  const { supervisor } = data.processes();
+  const { supervisor } = data.readProcesses();
   if (supervisor === undefined || !isAlive(supervisor)) return false;
   const file = data.resolve(READY_FILE);
   return existsSync(file) && readFileSync(file, 'utf8') === supervisor.startedAt;

@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { installPackages } from '../../tests/support/packages.ts';
 import { DataDirectory } from '../config/data-directory.ts';
-import { which } from '../nats/nats-server.ts';
+import { which } from '../core/programs.ts';
 import { buildUpArguments } from './at-boot.ts';
 import { renderEnvironment, renderUnit } from './unit.ts';
 

@@ -1,6 +1,7 @@
 /**
- * A supervised process. The statechart machines/supervisor/child.ts owns its state and decides when to spawn, restart
- * and kill; this class performs those effects. The process runs in its own session, so Ctrl-C does not reach it.
+ * A supervised process. The statechart machines/supervisor/child.ts owns its state and decides when
+ * to spawn, restart and kill; this class performs those effects. The process runs in its own
+ * session, so Ctrl-C does not reach it.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync } from 'node:fs';
@@ -37,7 +38,9 @@ export interface ChildExit {
 }
 
 export interface ChildEvents {
-  /** Called after a process has started or exited. For an unexpected exit, `onExit` is called first. */
+  /**
+   * Called after a process has started or exited. For an unexpected exit, `onExit` is called first.
+   */
   onChange(): void;
   onExit(exit: ChildExit): void;
 }
@@ -84,7 +87,10 @@ export class Child {
     this.process?.kill(signal);
   }
 
-  /** Sends `signal`, and SIGKILL after `graceMs`. Resolves when the process has exited. It is not restarted. */
+  /**
+   * Sends `signal`, and SIGKILL after `graceMs`. Resolves when the process has exited. It is not
+   * restarted.
+   */
   async stop(graceMs: number, signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
     this.lifecycle.offer({ type: 'STOP_REQUESTED', signal, graceMs });
     if (this.lifecycle.matches('stopping'))
@@ -108,8 +114,8 @@ export class Child {
     try {
       child = spawnDetached(this.spec);
     } catch (error) {
-      // A full disk, for example, is temporary and must not stop the other children. The event is deferred because
-      // this method runs inside a transition.
+      // A full disk, for example, is temporary and must not stop the other children. The event is
+      // deferred because this method runs inside a transition.
       queueMicrotask(() => onSpawnError(error as Error));
       return;
     }

@@ -36,7 +36,7 @@ export async function lockForSupervisor(data: DataDirectory): Promise<() => void
 
 /** Throws WRONG_DATA_DIRECTORY if another supervisor is running in the data directory. */
 export function assertNoSupervisor(data: DataDirectory): void {
-  const { supervisor } = data.processes();
+  const { supervisor } = data.readProcesses();
   if (supervisor !== undefined && isAlive(supervisor))
     throw new MesozooError(
       'WRONG_DATA_DIRECTORY',

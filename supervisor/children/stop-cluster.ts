@@ -16,7 +16,7 @@ const POLL_MS = 50;
 export async function stopCluster(data: DataDirectory, reporter: Reporter): Promise<void> {
   const sinceMs = Date.now();
   const hadSupervisor = await stopSupervisor(data, 'SIGTERM', reporter);
-  const orphans = findOrphans(data.processes());
+  const orphans = findOrphans(data.readProcesses());
   if (orphans.length > 0) {
     reporter.progress(`stopping ${orphans.map(({ name }) => name).join(', ')}`);
     await stopOrphans(orphans, 'killTasks');
@@ -36,7 +36,7 @@ export async function stopSupervisor(
   signal: NodeJS.Signals,
   reporter: Reporter,
 ): Promise<boolean> {
-  const { supervisor } = data.processes();
+  const { supervisor } = data.readProcesses();
   if (supervisor === undefined || !signalProcess(supervisor, signal)) return false;
   reporter.progress(`stopping the cluster in ${data.path}`);
   const deadline = performance.now() + SUPERVISOR_MS;

@@ -8,8 +8,8 @@ import { closeSync, existsSync, openSync, readdirSync } from 'node:fs';
 import type { Transport } from '../../actors/ports/actor.ts';
 import { decode } from '../../protocol/core/codec.ts';
 import { createSubjects } from '../../protocol/nats/subjects.ts';
-import type { TaskEvent } from '../../protocol/tasks/task-api.ts';
 import { isFinal } from '../../protocol/tasks/task-states.ts';
+import type { TaskEvent } from '../../protocol/tasks/task-views.ts';
 import { formatStateName, formatTaskLabel } from '../../protocol/tasks/text/task-label.ts';
 import { readStopNote } from '../../runtime/agent/host/stop-note.ts';
 import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
@@ -108,7 +108,7 @@ function mayHaveTasks(data: DataDirectory, name: string): boolean {
 }
 
 function buildSharedEnv(data: DataDirectory) {
-  const { agent, system } = data.secrets();
+  const { agent, system } = data.loadSecrets();
   return { MESOZOO_NATS: NO_NATS, MESOZOO_AGENT_SECRET: agent, MESOZOO_SYSTEM_SECRET: system };
 }
 

@@ -8,7 +8,7 @@ import { Cluster } from './cluster.ts';
 
 let path: string;
 beforeEach(() => {
-  path = mkdtempSync(join(tmpdir(), 'mesozoo-parts-'));
+  path = mkdtempSync(join(tmpdir(), 'mesozoo-cluster-'));
 });
 afterEach(() => rmSync(path, { recursive: true }));
 
@@ -18,7 +18,7 @@ function createCluster(): Cluster {
     {
       data,
       record: data.openCluster(3),
-      secrets: data.secrets(),
+      secrets: data.loadSecrets(),
       masters: 1,
       agents: 1,
       portOffset: 0,

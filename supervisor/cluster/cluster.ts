@@ -88,7 +88,7 @@ export interface ClusterOptions {
 }
 
 export interface ClusterEvents {
-  onExit(death: ChildExit): void;
+  onExit(exit: ChildExit): void;
   /** Called whenever the set of running processes changes. */
   onChange(children: readonly ChildRecord[]): void;
 }
@@ -138,35 +138,21 @@ export class Cluster {
         port: this.natsPort,
         name: `nats-${options.record.clusterId}`,
         stopGraceMs: stopGraceMs.nats,
-        addChild: (name, command) => this.add('nats', name, command, NATS_ENV),
+        addChild: (name, command) => this.add('nats', name, command),
         isRunning: () => this.hasStarted && !this.isStopping,
       });
     }
     for (const member of this.coords) this.addCoord(member);
     for (let number = 1; number <= options.masters; number += 1)
-      this.add(
-        'master',
-        `master-${number}`,
-        () => this.buildMasterCommand(number),
-        this.buildEnv('master'),
-      );
+      this.add('master', `master-${number}`, () => this.buildMasterCommand(number));
     for (let number = 1; number <= options.agents; number += 1)
-      this.add(
-        'agent',
-        `agent-${number}`,
-        () => this.buildAgentCommand(number),
-        this.buildEnv('agent'),
-      );
+      this.add('agent', `agent-${number}`, () => this.buildAgentCommand(number));
   }
 
-  private add(
-    kind: ChildKind,
-    name: string,
-    command: () => readonly string[],
-    env: Readonly<Record<string, string>>,
-  ): Child {
+  private add(kind: ChildKind, name: string, command: () => readonly string[]): Child {
+    const env = kind === 'nats' ? NATS_ENV : this.buildEnv(kind);
     const log = this.options.data.logPath(name);
-    const onChange = () => this.events.onChange(this.running());
+    const onChange = () => this.events.onChange(this.listRunning());
     const child = new Child(
       { name, command, env, log },
       { onExit: this.events.onExit, onChange },
@@ -177,12 +163,7 @@ export class Cluster {
   }
 
   private addCoord(member: number): Child {
-    return this.add(
-      'coord',
-      `coord-${member}`,
-      () => this.buildCoordCommand(member),
-      this.buildEnv('coord'),
-    );
+    return this.add('coord', `coord-${member}`, () => this.buildCoordCommand(member));
   }
 
   private checkPorts(members: readonly number[]): void {
@@ -309,7 +290,7 @@ export class Cluster {
     return this.options.zooCfg?.hosts ?? loopback;
   }
 
-  running(): readonly ChildRecord[] {
+  listRunning(): readonly ChildRecord[] {
     return this.children.flatMap(({ child }) =>
       child.identity === undefined ? [] : [{ name: child.name, ...child.identity }],
     );
@@ -317,7 +298,7 @@ export class Cluster {
 
   /** The names under which the running masters and agents identify themselves. */
   get processNames(): readonly string[] {
-    return this.running().flatMap(({ name }) => this.processNamesByChild.get(name) ?? []);
+    return this.listRunning().flatMap(({ name }) => this.processNamesByChild.get(name) ?? []);
   }
 
   private buildCoordCommand(member: number): readonly string[] {
@@ -354,11 +335,11 @@ export class Cluster {
     const extraArguments = this.options.getExtraArguments?.('master', port) ?? [];
     const history = ['--history', this.options.data.resolve(`master-${number}`)];
     const defersElection = this.options.prefersFirstMaster && number > 1 && !this.hasStarted;
-    const order = defersElection ? ['--stand-back-seconds', '5'] : [];
+    const electionDelay = defersElection ? ['--stand-back-seconds', '5'] : [];
     return this.buildNodeCommand('master', this.natsUrl, [
       ...identity,
       ...history,
-      ...order,
+      ...electionDelay,
       ...extraArguments,
     ]);
   }

@@ -1,4 +1,7 @@
-/** Polls the local cluster and reports its health: each step of the startup, and the recovery after a child exits. */
+/**
+ * Polls the local cluster and reports its health: each step of the startup, and the recovery after
+ * a child exits.
+ */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Transport } from '../../actors/ports/actor.ts';
 import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
@@ -37,7 +40,10 @@ export class ClusterMonitor {
     this.observer = new ClusterObserver(transport, DEFAULT_CLUSTER);
   }
 
-  /** Reports each step once. Resolves when coords and masters have a leader and every local agent is registered. */
+  /**
+   * Reports each step once. Resolves when coords and masters have a leader and every local agent is
+   * registered.
+   */
   async waitUntilReady(startedMs: number): Promise<void> {
     const { cluster, reporter, options, logsDirectory, isStopping } = this.deps;
     const pending = new Set(['coords', 'masters', 'agents']);
@@ -65,7 +71,10 @@ export class ClusterMonitor {
     }
   }
 
-  /** Records each coord that responds as initialized, until all have. Some may respond long after the cluster is ready. */
+  /**
+   * Records each coord that responds as initialized, until all have. Some may respond long after
+   * the cluster is ready.
+   */
   async recordInitializedCoords(onWriteError: (error: unknown) => void): Promise<void> {
     const { cluster, isStopping } = this.deps;
     while (!isStopping()) {
@@ -80,20 +89,23 @@ export class ClusterMonitor {
     }
   }
 
-  /** Called after a child has exited. Waits until the cluster is healthy again, and reports the current leaders. */
+  /**
+   * Called after a child has exited. Waits until the cluster is healthy again, and reports the
+   * current leaders.
+   */
   async reportRecovery(): Promise<void> {
     if (this.isAwaitingRecovery) return;
     this.isAwaitingRecovery = true;
     const { cluster, reporter, options, isStopping } = this.deps;
     const sinceMs = performance.now();
-    const countBeforeExit = cluster.running().length + 1;
+    const countBeforeExit = cluster.listRunning().length + 1;
     for (;;) {
       await pause(POLL_MS);
       if (isStopping()) return;
       const state = await this.observe();
       // `cluster.size` shrinks if a coord is removed in the meantime.
       const isComplete =
-        cluster.running().length >= Math.min(countBeforeExit, cluster.size) &&
+        cluster.listRunning().length >= Math.min(countBeforeExit, cluster.size) &&
         (await this.observer.hasAgents(state, options.agents));
       const coords = formatCoords(state, cluster);
       const masters = formatMasters(state, options.masters);

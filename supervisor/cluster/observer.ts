@@ -2,6 +2,7 @@
  * Observes the cluster through NATS requests: which coord and master are the leaders, and which
  * agents are registered.
  */
+import type { MemberState } from '../../actors/coord/server/member-state.ts';
 import type { Transport } from '../../actors/ports/actor.ts';
 import type { AgentEntry, AgentReplies } from '../../protocol/cluster/agent-api.ts';
 import type { AgentView, ClusterState } from '../../protocol/cluster/cluster-api.ts';
@@ -31,7 +32,7 @@ export class ClusterObserver {
   constructor(transport: Transport, cluster: string) {
     this.transport = transport;
     this.cluster = cluster;
-    transport.subscribe(`${transport.inbox}.sight.*`, ({ subject, payload, status }) => {
+    transport.subscribe(`${transport.inbox}.observe.*`, ({ subject, payload, status }) => {
       const response = status === undefined ? decode(payload).value : undefined;
       if (isCoord(response)) this.seenCoords.add(response.id);
       this.pending.get(subject)?.(response);
@@ -73,7 +74,7 @@ export class ClusterObserver {
     await this.request(
       createSubjects(this.cluster).quorumState(),
       (response): response is CoordState => {
-        if (isCoord(response) && response.isOffered) missing.delete(response.id);
+        if (isCoord(response) && response.isServing) missing.delete(response.id);
         return missing.size === 0;
       },
     );
@@ -99,14 +100,14 @@ export class ClusterObserver {
   }
 
   /** Resolves with the first response that `accept` matches, or undefined after a timeout. */
-  private request<Answer>(
+  private request<Reply>(
     subject: string,
-    accept: (response: unknown) => response is Answer,
-  ): Promise<Answer | undefined> {
+    accept: (response: unknown) => response is Reply,
+  ): Promise<Reply | undefined> {
     this.requestCount += 1;
-    const reply = `${this.transport.inbox}.sight.${this.requestCount}`;
+    const reply = `${this.transport.inbox}.observe.${this.requestCount}`;
     return new Promise((resolve) => {
-      const finish = (response: Answer | undefined) => {
+      const finish = (response: Reply | undefined) => {
         clearTimeout(timer);
         this.pending.delete(reply);
         resolve(response);
@@ -121,11 +122,8 @@ export class ClusterObserver {
   }
 }
 
-interface CoordState {
-  readonly id: number;
-  readonly role: string;
+interface CoordState extends MemberState {
   readonly ballot: number;
-  readonly isOffered: boolean;
 }
 
 function isCoord(response: unknown): response is CoordState {

@@ -9,7 +9,7 @@ export function formatCoords(
   { leadingCoord }: ObservedState,
   cluster: Cluster,
 ): string | undefined {
-  const count = cluster.running().filter(({ name }) => name.startsWith('coord')).length;
+  const count = cluster.listRunning().filter(({ name }) => name.startsWith('coord')).length;
   return leadingCoord && `${count} running, coord-${leadingCoord.member} is the leader`;
 }
 

@@ -38,7 +38,7 @@ describe('the data directory', () => {
   it('rejects a path that is not a directory', () => {
     const file = join(path, 'file');
     writeFileSync(file, '');
-    expect(() => new DataDirectory(file).processes()).toThrow(/file cannot be read .*--data/);
+    expect(() => new DataDirectory(file).readProcesses()).toThrow(/file cannot be read .*--data/);
   });
 
   it.each([
@@ -58,18 +58,18 @@ describe('the data directory', () => {
   });
 
   it('generates the secrets once, with an s_ prefix, readable only by the owner', () => {
-    const secrets = new DataDirectory(path).secrets();
+    const secrets = new DataDirectory(path).loadSecrets();
     expect(new Set(Object.values(secrets)).size).toBe(5);
     for (const secret of Object.values(secrets)) expect(secret).toMatch(/^s_[0-9a-f]{36}$/);
     expect(statSync(join(path, 'secrets.json')).mode & 0o777).toBe(0o600);
-    expect(new DataDirectory(path).secrets()).toEqual(secrets);
+    expect(new DataDirectory(path).loadSecrets()).toEqual(secrets);
   });
 
   it.runIf(process.getuid?.() === 0)(
     'is traversable but not readable for tasks of other users',
     () => {
       new DataDirectory(path).openCluster(undefined);
-      new DataDirectory(path).secrets();
+      new DataDirectory(path).loadSecrets();
       const mode = (name: string) => statSync(join(path, name)).mode & 0o777;
       expect(mode('') & 0o077).toBe(0o011);
       expect(['logs', 'cluster.json', 'secrets.json'].map((name) => mode(name) & 0o077)).toEqual([

@@ -92,7 +92,7 @@ export class DataDirectory {
   }
 
   exists(): boolean {
-    return existsSync(this.file('cluster.json'));
+    return existsSync(this.resolve('cluster.json'));
   }
 
   resolve(name: string): string {
@@ -122,7 +122,7 @@ export class DataDirectory {
       this.write('cluster.json', created);
       return created;
     }
-    const { length } = this.coords().present;
+    const { length } = this.readCoords().present;
     if (coords !== undefined && coords !== length)
       throw new MesozooError(
         'WRONG_DATA_DIRECTORY',
@@ -144,7 +144,7 @@ export class DataDirectory {
 
   /** Calls `handler` whenever `coords.json` is written, for the lifetime of the process. */
   onCoordsChanged(handler: () => void): void {
-    const poll = () => watchFile(this.file('coords.json'), { interval: POLL_MS }, handler);
+    const poll = () => watchFile(this.resolve('coords.json'), { interval: POLL_MS }, handler);
     try {
       watch(this.path, (_, name) => name === 'coords.json' && handler()).once('error', poll);
     } catch {
@@ -157,7 +157,7 @@ export class DataDirectory {
    * Returns the current coords; these are the initial ones until one is added or removed. Throws
    * WRONG_DATA_DIRECTORY.
    */
-  coords(): CoordsRecord {
+  readCoords(): CoordsRecord {
     const content = this.read('coords.json');
     if (content === undefined) {
       const present = this.readCluster()?.coords;
@@ -169,7 +169,7 @@ export class DataDirectory {
     if (record.success) return record.data;
     throw new MesozooError(
       'WRONG_DATA_DIRECTORY',
-      `${this.file('coords.json')} is invalid (${record.error.issues[0]?.message})`,
+      `${this.resolve('coords.json')} is invalid (${record.error.issues[0]?.message})`,
     );
   }
 
@@ -178,18 +178,21 @@ export class DataDirectory {
   }
 
   markInitialized(cluster: ClusterRecord, seen: Iterable<number>): ClusterRecord {
-    const begun = new Set([...cluster.initializedCoords, ...seen]);
-    if (begun.size === cluster.initializedCoords.length) return cluster;
-    const marked = { ...cluster, initializedCoords: [...begun].sort((one, other) => one - other) };
-    this.write('cluster.json', marked);
-    return marked;
+    const initialized = new Set([...cluster.initializedCoords, ...seen]);
+    if (initialized.size === cluster.initializedCoords.length) return cluster;
+    const updated = {
+      ...cluster,
+      initializedCoords: [...initialized].sort((one, other) => one - other),
+    };
+    this.write('cluster.json', updated);
+    return updated;
   }
 
   /**
    * Reads the secrets, generating them at the first start. Each begins with `s_`, because
    * nats-server would parse bare digits as a number.
    */
-  secrets(): Secrets {
+  loadSecrets(): Secrets {
     const content = this.read('secrets.json');
     if (content !== undefined)
       return z
@@ -202,7 +205,7 @@ export class DataDirectory {
     return generated;
   }
 
-  processes(): ProcessesRecord {
+  readProcesses(): ProcessesRecord {
     const content = this.read('processes.json');
     return content === undefined ? { children: [] } : processesFile.parse(content);
   }
@@ -230,21 +233,17 @@ export class DataDirectory {
     if (!record.success)
       throw new MesozooError(
         'WRONG_DATA_DIRECTORY',
-        `${this.file('cluster.json')} is invalid (${record.error.issues[0]?.path.join('.')}: ` +
+        `${this.resolve('cluster.json')} is invalid (${record.error.issues[0]?.path.join('.')}: ` +
           `${record.error.issues[0]?.message}): move ${this.path} away to start a new cluster`,
       );
     return record.data;
-  }
-
-  private file(name: string): string {
-    return join(this.path, name);
   }
 
   /** Reads a JSON file; returns undefined if it does not exist. Throws WRONG_DATA_DIRECTORY. */
   read(name: string): unknown {
     let content: string;
     try {
-      content = readFileSync(this.file(name), 'utf8');
+      content = readFileSync(this.resolve(name), 'utf8');
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       if (code === 'ENOENT') return undefined;
@@ -259,7 +258,7 @@ export class DataDirectory {
     } catch (cause) {
       throw new MesozooError(
         'WRONG_DATA_DIRECTORY',
-        `${this.file(name)} is not valid JSON (${(cause as Error).message}): move ${this.path} away to start a new cluster`,
+        `${this.resolve(name)} is not valid JSON (${(cause as Error).message}): move ${this.path} away to start a new cluster`,
         { cause },
       );
     }
@@ -271,7 +270,7 @@ export class DataDirectory {
 
   /** Replaces a file atomically. Only the owner can read it. */
   writeText(name: string, text: string, synced = true): void {
-    const path = this.file(name);
+    const path = this.resolve(name);
     const descriptor = openSync(`${path}.new`, 'w', 0o600);
     try {
       // Not writeSync, which may write only part of the text on a nearly full disk.

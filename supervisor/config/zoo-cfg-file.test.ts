@@ -27,7 +27,7 @@ function readConfig(text: string) {
 
 it('a key without effect is reported with its line and a suggestion', () => {
   const { warnings } = readConfig('initLimit=5\ntickTme=2000\n');
-  expect(warnings[0]).toMatch(/^zoo.cfg line 1: initLimit has no effect: the quorum is Paxos/);
+  expect(warnings[0]).toMatch(/^zoo.cfg line 1: initLimit has no effect: the quorum runs Paxos/);
   expect(warnings[1]).toBe(
     'zoo.cfg line 2: tickTme has no effect: ZooKeeper has no such key. Did you mean "tickTime"?',
   );

@@ -43,7 +43,7 @@ export async function addLocalCoord(
 ): Promise<MembershipChange> {
   const unlock = await lockCoords(data);
   try {
-    const previous = data.coords();
+    const previous = data.readCoords();
     const record = withJoiningCoord(previous);
     const coord = record.joining;
     const line = buildServerLine(
@@ -114,10 +114,10 @@ export async function removeCoord(
 ): Promise<MembershipChange> {
   const unlock = local === undefined ? undefined : await lockCoords(local.data);
   try {
-    const isLocal = local?.data.coords().present.includes(coord) === true;
+    const isLocal = local?.data.readCoords().present.includes(coord) === true;
     const members = await removeMember(connection, coord, isLocal);
     if (local !== undefined && isLocal) {
-      local.data.recordCoords(withoutCoord(local.data.coords(), coord));
+      local.data.recordCoords(withoutCoord(local.data.readCoords(), coord));
       await waitUntilStopped(local, coord);
     }
     return { coord, members };

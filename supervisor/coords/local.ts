@@ -21,7 +21,7 @@ export interface LocalCluster {
  * Returns undefined if no supervisor is running in the data directory. Throws WRONG_DATA_DIRECTORY.
  */
 export function findLocalCluster(data: DataDirectory): LocalCluster | undefined {
-  const { supervisor, natsUrl, portOffset = 0, zooCfg } = data.processes();
+  const { supervisor, natsUrl, portOffset = 0, zooCfg } = data.readProcesses();
   if (supervisor === undefined || natsUrl === undefined || !isAlive(supervisor)) return undefined;
   return {
     data,
@@ -76,7 +76,9 @@ export function withJoinCompleted({ present, lastNumber }: CoordsRecord): Coords
 }
 
 export function isRunning(data: DataDirectory, coord: number): boolean {
-  return data.processes().children.some((part) => part.name === `coord-${coord}` && isAlive(part));
+  return data
+    .readProcesses()
+    .children.some((child) => child.name === `coord-${coord}` && isAlive(child));
 }
 
 const COORD_MAX = 255;

@@ -74,7 +74,7 @@ export async function fetchConfiguration(connection: Connection): Promise<Config
 export async function fetchCoordStatuses(
   connection: Connection,
   patienceMs: number,
-): Promise<{ readonly coords: readonly CoordStatus[]; readonly masterLeads: boolean }> {
+): Promise<{ readonly coords: readonly CoordStatus[]; readonly hasLeadingMaster: boolean }> {
   const [configured, state] = await Promise.all([
     fetchConfiguration(connection),
     connection
@@ -90,7 +90,7 @@ export async function fetchCoordStatuses(
   ]);
   return {
     coords: mergeCoordStatuses(configured, state?.coords),
-    masterLeads: state !== undefined,
+    hasLeadingMaster: state !== undefined,
   };
 }
 

@@ -1,8 +1,9 @@
 /**
  * Makes the supervisor's statecharts visible to `mesozoo inspect` and the web inspector.
  *
- * The charts exist before there is a NATS server to connect to, and they outlive each connection. This class therefore
- * remembers them, and registers them again with a new `ProcessInspection` for every connection.
+ * The charts exist before there is a NATS server to connect to, and they outlive each connection.
+ * This class therefore remembers them, and registers them again with a new `ProcessInspection` for
+ * every connection.
  */
 import type { Transport } from '../../actors/ports/actor.ts';
 import type {
@@ -25,8 +26,9 @@ export class SupervisorInspection implements Inspection {
   }
 
   /**
-   * Starts publishing on this connection. A joined host passes its name, which is appended to every id
-   * (`child.master-1.gpu-1`), because all supervisors use the same names for their children and for hosts.
+   * Starts publishing on this connection. A joined host passes its name, which is appended to every
+   * id (`child.master-1.gpu-1`), because all supervisors use the same names for their children and
+   * for hosts.
    */
   attach(transport: Transport, hostName: string | undefined): void {
     this.detach();

@@ -1,18 +1,23 @@
-/** Paths and command names as they appear in options and messages. Imports little: every command loads this file. */
+/**
+ * Paths and command names as they appear in options and messages. Imports little: every command
+ * loads this file.
+ */
 import { relative } from 'node:path';
 import { isPackage } from '../../runtime/process/version.ts';
 
 export const DEFAULT_DATA_DIRECTORY = '.mesozoo';
 
-/** Returns the path relative to the working directory if it is inside it, and otherwise unchanged. */
+/**
+ * Returns the path relative to the working directory if it is inside it, and otherwise unchanged.
+ */
 export function formatPath(path: string): string {
   const short = relative(process.cwd(), path);
   return short.startsWith('..') ? path : short;
 }
 
 /**
- * Returns the command that works without a link on the PATH. An installed package must not suggest npx, which would
- * then fetch a package of this name from the registry.
+ * Returns the command that works without a link on the PATH. An installed package must not suggest
+ * npx, which would then fetch a package of this name from the registry.
  */
 export function getCommandName(): string {
   return isPackage() ? 'mesozoo' : 'npx mesozoo';

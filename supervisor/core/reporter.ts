@@ -1,4 +1,7 @@
-/** The supervisor's output. The command line implements it with a terminal; the supervisor knows nothing of styling. */
+/**
+ * The supervisor's output. The command line implements it with a terminal; the supervisor knows
+ * nothing of styling.
+ */
 export interface Reporter {
   /** Writes a plain line, or an empty one. */
   line(text?: string): void;

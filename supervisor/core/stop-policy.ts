@@ -1,6 +1,12 @@
-/** How a local cluster is stopped: the order of its processes, their grace periods, and what happens to running tasks. */
+/**
+ * How a local cluster is stopped: the order of its processes, their grace periods, and what happens
+ * to running tasks.
+ */
 
-/** How long a child may take to exit before it gets SIGKILL. Agents first wait for the grace periods of their tasks. */
+/**
+ * How long a child may take to exit before it gets SIGKILL. Agents first wait for the grace periods
+ * of their tasks.
+ */
 export const stopGraceMs = { agent: 15_000, master: 5_000, coord: 5_000, nats: 3_000 } as const;
 export type ChildKind = keyof typeof stopGraceMs;
 

@@ -216,7 +216,7 @@ export class HostController {
     });
     writeCertificates(data, certificate, await authority.certificate());
     enroll(local);
-    const { present: coords, lastNumber } = data.coords();
+    const { present: coords, lastNumber } = data.readCoords();
     const hosts = [
       { ...serverSchema.parse(local), name, isTrusted: true, coords, masters, agents },
     ];
@@ -246,7 +246,10 @@ export class HostController {
     }, INSPECTED_REFRESH_MS).unref();
   }
 
-  /** Fetches all agents and updates the statecharts of `hosts`. Done only on demand, so an idle cluster is not polled. */
+  /**
+   * Fetches all agents and updates the statecharts of `hosts`. Done only on demand, so an idle
+   * cluster is not polled.
+   */
   private async refreshReachability(hosts: readonly Host[]) {
     const agents = await fetchAgents(this.deps.connection);
     for (const host of hosts)
@@ -294,7 +297,7 @@ export class HostController {
     const { data, cluster, masters, agents, enrollment } = this.deps;
     const local = this.findLocalHost();
     if (local === undefined || local.leaving !== undefined) return;
-    const { present: coords, lastNumber } = data.coords();
+    const { present: coords, lastNumber } = data.readCoords();
     const registry = await this.store.update((previous) => ({
       ...updateHost(previous, local.id, { coords, masters, agents }),
       lastCoordNumber: Math.max(previous.lastCoordNumber, lastNumber),

@@ -1,7 +1,7 @@
 /**
- * Runs one statechart (machines/supervisor/host.ts) for the local host and one for every other host in the registry.
- * The charts own the state that `mesozoo machines` shows, select the hosts to decommission, and stop this supervisor
- * when its own host has left.
+ * Runs one statechart (machines/supervisor/host.ts) for the local host and one for every other host
+ * in the registry. The charts own the state that `mesozoo machines` shows, select the hosts to
+ * decommission, and stop this supervisor when its own host has left.
  */
 import { Lifecycle } from '../../actors/core/lifecycle.ts';
 import type { Inspection } from '../../actors/ports/inspection.ts';
@@ -51,15 +51,18 @@ export class HostStates {
     return lifecycle?.matches('joined.up') ? 'up' : undefined;
   }
 
-  /** Applies the membership that a join server, or the local copy of the registry, reports for the local host. */
+  /**
+   * Applies the membership that a join server, or the local copy of the registry, reports for the
+   * local host.
+   */
   applyLocalStatus(state: HostStatus['state']): void {
     if (state === 'left') this.local.offer({ type: 'REMOVED' });
     else applyMembership(this.local, state === 'leaving');
   }
 
   /**
-   * Applies a version of the registry, unless a newer one has been applied. The local host is never removed here: a
-   * lagging coord may return a version from before it joined.
+   * Applies a version of the registry, unless a newer one has been applied. The local host is never
+   * removed here: a lagging coord may return a version from before it joined.
    */
   applyRegistry({ hosts, version }: VersionedRegistry): void {
     if (version < this.registryVersion) return;

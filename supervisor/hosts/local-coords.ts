@@ -35,10 +35,10 @@ export async function reconcileLocalCoords(
 ): Promise<void> {
   const unlock = await lockCoords(data);
   try {
-    const { lastNumber, joining } = data.coords();
+    const { lastNumber, joining } = data.readCoords();
     // Keep the local counter current, because `mesozoo coord add` assigns the next number from it.
     if (lastNumber < registry.lastCoordNumber)
-      data.recordCoords({ ...data.coords(), lastNumber: registry.lastCoordNumber });
+      data.recordCoords({ ...data.readCoords(), lastNumber: registry.lastCoordNumber });
     if (joining !== undefined && invitedCoords.includes(joining)) {
       const { host, port } = getClientAddress(joining);
       const clients = formatHostPort(
@@ -47,12 +47,12 @@ export async function reconcileLocalCoords(
       );
       const line = formatServerLine(joining, 'participant', bracketIpv6(local.address), clients);
       await addMember(connection, line);
-      data.recordCoords(withJoinCompleted(data.coords()));
+      data.recordCoords(withJoinCompleted(data.readCoords()));
       reporter.success('coord', `${joining} is a member of the quorum`);
     }
     for (const coord of findSurplusCoords(local, registry, await fetchConfiguration(connection))) {
       await removeMember(connection, coord, true);
-      data.recordCoords(withoutCoord(data.coords(), coord));
+      data.recordCoords(withoutCoord(data.readCoords(), coord));
       reporter.success(
         'coord',
         `${coord} was removed, so that the quorum survives the loss of this host`,

@@ -11,7 +11,7 @@ import type { Inspection } from '../../actors/ports/inspection.ts';
 import type { HostReplies, HostRequest, HostRequestName } from '../../protocol/cluster/host-api.ts';
 import { decode, encode } from '../../protocol/core/codec.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
-import { queues, createSubjects } from '../../protocol/nats/subjects.ts';
+import { createSubjects, queues } from '../../protocol/nats/subjects.ts';
 import { connectionOver } from '../../runtime/nats/client-connection.ts';
 import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
 import type { Cluster } from '../cluster/cluster.ts';
@@ -110,7 +110,7 @@ export class LocalHost {
 
   /** On an agent-only host, the URLs of the cluster's NATS servers; otherwise undefined. */
   get natsUrl(): string | undefined {
-    return this.enrollment?.machineSecret && formatNatsUrls(this.enrollment.servers);
+    return this.enrollment?.hostSecret && formatNatsUrls(this.enrollment.servers);
   }
 
   isLocalAgent(agentId: string): boolean {
@@ -214,7 +214,7 @@ export class LocalHost {
     try {
       const joinClient = await this.loadJoinClient();
       if (!(await joinClient.call('agent', {}, this.stopping)).isRegistered) return 'its agent';
-      return this.data.coords().joining === undefined ? undefined : 'its coord to catch up';
+      return this.data.readCoords().joining === undefined ? undefined : 'its coord to catch up';
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
       return `the cluster: ${error.message}`;

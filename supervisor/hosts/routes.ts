@@ -126,7 +126,7 @@ async function waitUntilDisconnected(transport: Transport, signal: AbortSignal):
   const events = new EventEmitter();
   transport.onConnection(() => events.emit('change'));
   while (transport.isConnected() && !signal.aborted) {
-    await once(events, 'change', { signal: signal }).catch(() => undefined);
+    await once(events, 'change', { signal }).catch(() => undefined);
     await pause(RECONNECT_GRACE_MS);
   }
 }

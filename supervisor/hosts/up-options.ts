@@ -21,9 +21,9 @@ export function resolveUpOptions(data: DataDirectory, rawOptions: RawOptions): U
     );
   if (enrollment === undefined || enrollment.servers.length === 0)
     return parseUpOptions(rawOptions);
-  const { portOffset, joined, machineSecret } = enrollment;
+  const { portOffset, joined, hostSecret } = enrollment;
   const fixed = {
-    ...(machineSecret === undefined && { portOffset }),
+    ...(hostSecret === undefined && { portOffset }),
     ...(joined && { agents: 1, masters: joined.masters }),
   };
   for (const [name, value] of Object.entries({ ...fixed, nats: undefined }))

@@ -51,10 +51,10 @@ export function getArchivesDirectory(fallback: string): string {
  * Builds the archives that are not cached yet, which takes a few seconds. Rejects with
  * MISSING_PROGRAM if `npm pack` fails.
  */
-export async function makeArchives(directory: string): Promise<Archives> {
+export async function buildArchives(directory: string): Promise<Archives> {
   const unlock = await waitForLock(directory);
   try {
-    return await makeMissing(directory);
+    return await buildMissing(directory);
   } finally {
     unlock();
   }
@@ -73,7 +73,7 @@ async function waitForLock(directory: string): Promise<() => void> {
   }
 }
 
-async function makeMissing(directory: string): Promise<Archives> {
+async function buildMissing(directory: string): Promise<Archives> {
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const addon = findAddonDirectories();
   const linked = (kind: string, links: Links) =>
@@ -108,21 +108,21 @@ function findAddonDirectories(): Links | undefined {
 }
 
 /**
- * Returns the cached archive, or rebuilds it if a file in `sources` has changed. `make` returns the
- * path of a new archive in `work`.
+ * Returns the cached archive, or rebuilds it if a file in `sources` has changed. `build` returns
+ * the path of a new archive in `work`.
  */
 async function getCachedArchive(
   directory: string,
   kind: string,
   sources: readonly string[],
-  make: (work: string) => Promise<string>,
+  build: (work: string) => Promise<string>,
 ): Promise<Archive> {
   const digestFile = join(directory, `${kind}-${fingerprintFiles(sources)}`);
   let digest = existsSync(digestFile) ? readFileSync(digestFile, 'utf8') : '';
   if (digest === '' || !existsSync(join(directory, digest))) {
     const work = await mkdtemp(join(directory, 'work-'));
     try {
-      const built = await make(work);
+      const built = await build(work);
       const hash = createHash('sha256');
       await pipeline(createReadStream(built), hash);
       digest = hash.digest('hex');

@@ -19,7 +19,7 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { which } from '../nats/nats-server.ts';
+import { which } from '../core/programs.ts';
 import type { Archive } from './archives.ts';
 import { InstallFiles } from './install-files.ts';
 import { CONNECTIONS_MAX, type InvitationState } from './multiplexer.ts';
@@ -46,7 +46,7 @@ function createArchive(path: string, text: string, directory: string): Archive {
 
 async function listen(server: Server): Promise<number> {
   onTestFinished(() => void server.close());
-  await once(server.listen(0, '127.0.0.1'), 'listen');
+  await once(server.listen(0, '127.0.0.1'), 'listening');
   return (server.address() as AddressInfo).port;
 }
 
@@ -81,7 +81,12 @@ async function setUp(intercept: (response: Buffer) => Buffer = (response) => res
       });
   });
   const port = await listen(proxy);
-  const line = await files.command({ host: '127.0.0.1', port, token: TOKEN, invitationId: 'i1' });
+  const line = await files.createJoinCommand({
+    host: '127.0.0.1',
+    port,
+    token: TOKEN,
+    invitationId: 'i1',
+  });
   const paste = (text = line) =>
     new Promise<{ code: unknown; stdout: string; stderr: string }>((resolve) =>
       execFile(
@@ -206,7 +211,7 @@ test('reports what a host of another platform needs, and uses npm if it is insta
 test('rejects an address with shell metacharacters', async () => {
   const { files } = await setUp();
   const invitation = { host: '$(id)', port: 1, token: TOKEN, invitationId: 'i' };
-  await expect(files.command(invitation)).rejects.toMatchObject({ code: 'BAD_ARGUMENT' });
+  await expect(files.createJoinCommand(invitation)).rejects.toMatchObject({ code: 'BAD_ARGUMENT' });
 });
 
 test('the multiplexer passes TLS on intact, ignores garbage, and survives a connection flood', async () => {

@@ -5,7 +5,7 @@
 import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import type { Server } from 'node:net';
 import { join } from 'node:path';
-import { type Archives, getArchivesDirectory, makeArchives } from './archives.ts';
+import { type Archives, buildArchives, getArchivesDirectory } from './archives.ts';
 import { type Invitation, renderInstaller, renderJoinCommand, sha256Hex } from './join-command.ts';
 import { createMultiplexer, type Downloads } from './multiplexer.ts';
 
@@ -16,33 +16,33 @@ const INSTALLER_RETENTION_MS = 30 * 24 * 60 * 60 * 1000;
 /** Counted from the last invitation that referred to the archive. */
 const ARCHIVE_RETENTION_MS = 2 * 60 * 60 * 1000;
 
-type MakeArchives = (directory: string) => Promise<Archives>;
+type BuildArchives = (directory: string) => Promise<Archives>;
 
 export class InstallFiles {
   private readonly installers: string;
   private readonly archives: string;
-  private readonly make: MakeArchives;
+  private readonly build: BuildArchives;
   private pendingArchives: Promise<Archives> | undefined;
 
   /**
-   * The files in `directory` stay valid across restarts. Tests pass `make` to supply their own
+   * The files in `directory` stay valid across restarts. Tests pass `build` to supply their own
    * archives.
    */
-  constructor(directory: string, make?: MakeArchives) {
+  constructor(directory: string, build?: BuildArchives) {
     this.installers = join(directory, 'installers');
     const fallback = join(directory, 'archives');
-    this.archives = make === undefined ? getArchivesDirectory(fallback) : fallback;
-    this.make = make ?? makeArchives;
+    this.archives = build === undefined ? getArchivesDirectory(fallback) : fallback;
+    this.build = build ?? buildArchives;
   }
 
   /**
    * Returns the join command. The first call builds the archives, which takes a few seconds.
    * Rejects with MISSING_PROGRAM or BAD_ARGUMENT.
    */
-  async command(invitation: Invitation): Promise<string> {
+  async createJoinCommand(invitation: Invitation): Promise<string> {
     for (const directory of [this.installers, this.archives])
       mkdirSync(directory, { recursive: true, mode: 0o700 });
-    this.pendingArchives ??= this.make(this.archives).finally(() => {
+    this.pendingArchives ??= this.build(this.archives).finally(() => {
       this.pendingArchives = undefined;
     });
     const installer = renderInstaller(invitation, await this.pendingArchives);

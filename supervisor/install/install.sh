@@ -1,4 +1,4 @@
-# Downloads mesozoo from the cluster that invited this host, installs it, and is_usable_node "mesozoo join". The join command
+# Downloads mesozoo from the cluster that invited this host, installs it, and runs "mesozoo join". The join command
 # (join-command.ts) has verified this script's digest, which also covers the variables that are prepended to it and
 # describe the archives. It needs only what every Debian has: bash, coreutils, tar and gzip.
 set -u -o pipefail
@@ -70,7 +70,7 @@ fetch() {
     have=$(wc -c <"$4")
     if [ "$have" -gt "$before" ]; then
       attempts=0
-    elif [ $((++attempts)) -lt "$TRIES" ]; then
+    elif [ $((++attempts)) -lt "$ATTEMPTS_MAX" ]; then
       sleep 1
     else
       fail "the download of $1 from $host:$port failed after $have of $3 bytes. Nothing was installed, and the join token is still valid: run the command again."

@@ -29,13 +29,13 @@ export class Accounts {
   }
 
   /** Returns the accounts in /etc/passwd. */
-  all(): HostAccount[] {
+  list(): HostAccount[] {
     return this.parsePasswd(this.readText('etc/passwd') ?? '');
   }
 
   /** Also looks in directory services. Returns undefined for a uid without a name. */
   async findByUid(uid: number): Promise<HostAccount | undefined> {
-    const listed = this.all().find((account) => account.uid === uid);
+    const listed = this.list().find((account) => account.uid === uid);
     if (listed !== undefined) return listed;
     const { stdout } = await promisify(execFile)('getent', ['passwd', String(uid)], {
       timeout: LOOKUP_MS,
@@ -51,7 +51,7 @@ export class Accounts {
   describeOtherLogins(ownUid: number): string | undefined {
     const service = this.findDirectoryService();
     if (service !== undefined) return `accounts from ${service} can log in to this host`;
-    const others = this.all().filter(({ uid, isHuman }) => isHuman && uid !== ownUid && uid !== 0);
+    const others = this.list().filter(({ uid, isHuman }) => isHuman && uid !== ownUid && uid !== 0);
     const shadow = this.readText('etc/shadow');
     if (shadow === undefined)
       return (

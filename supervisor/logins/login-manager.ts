@@ -178,7 +178,7 @@ export class LoginManager {
     if (this.deps.anonymous === 'off') return 'the cluster was started with --anonymous off';
     return (
       accounts.describeOtherLogins(ownUid) ??
-      describeOtherTaskAccounts(this.users, accounts.all(), ownUid)
+      describeOtherTaskAccounts(this.users, accounts.list(), ownUid)
     );
   }
 

@@ -4,6 +4,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { MesozooError } from '../../protocol/core/errors.ts';
+import { getCurrentAccount } from '../../runtime/auth/current-account.ts';
 import {
   createMessageReader,
   getLoginSocketAddress,
@@ -12,7 +13,6 @@ import {
   proveAccount,
   send,
 } from '../../runtime/auth/local-auth.ts';
-import { getCurrentAccount } from '../../runtime/auth/own-account.ts';
 import { freePort } from '../../tests/support/nats-server.ts';
 import { type LoginResolver, startLoginServer } from './login-server.ts';
 

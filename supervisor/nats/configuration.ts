@@ -49,7 +49,7 @@ export class NatsConfiguration {
   private lastWritten: string | undefined;
 
   /** Throws WRONG_DATA_DIRECTORY. */
-  constructor(data: DataDirectory, secrets = data.secrets()) {
+  constructor(data: DataDirectory, secrets = data.loadSecrets()) {
     this.path = data.resolve(CONFIG);
     this.data = data;
     this.secrets = secrets;
@@ -81,13 +81,13 @@ export class NatsConfiguration {
 
   /** Writes the files if their content has changed, and returns whether it has. */
   write(): boolean {
-    const render = this.render();
-    const content = render + JSON.stringify(this.sections);
+    const text = this.render();
+    const content = text + JSON.stringify(this.sections);
     if (content === this.lastWritten) return false;
     mkdirSync(this.data.resolve('nats'), { recursive: true, mode: 0o700 });
     this.data.write(SECTIONS, this.sections);
     // No fsync: the file is rewritten at every start.
-    this.data.writeText(CONFIG, render, false);
+    this.data.writeText(CONFIG, text, false);
     this.writeOuter();
     this.lastWritten = content;
     return true;
@@ -101,14 +101,14 @@ export class NatsConfiguration {
     const settings = this.findOuterSettings();
     if (settings === undefined) return;
     const roles = roleLogins(DEFAULT_CLUSTER, (role) => this.secrets[role]);
-    const render = formatNatsConfig({ ...serverSettings, ...settings }, [
+    const text = formatNatsConfig({ ...serverSettings, ...settings }, [
       ...roles.filter(({ user }) => user === 'client'),
       ...Object.values(this.sections).flatMap(({ logins = [], outer }) => [
         ...logins,
         ...(outer?.logins ?? []),
       ]),
     ]);
-    this.data.writeText(OUTER_CONFIG, render, false);
+    this.data.writeText(OUTER_CONFIG, text, false);
   }
 
   private render(): string {

@@ -5,31 +5,41 @@ import { type ConnectedTransport, connectTransport } from '../../runtime/nats/na
 import type { DataDirectory, Secrets } from '../config/data-directory.ts';
 
 const CONNECT_MS = 5_000;
-/** Idle time before the NATS connection is probed; longer than the ping interval of the supervisor's session. */
+/**
+ * Idle time before the NATS connection is probed; longer than the ping interval of the supervisor's
+ * session.
+ */
 const QUIET_MS = 5_000;
 
-  /** Connects with the master role, the only one that may query the quorum's state. It may also publish inspection events. */
-  export async function connectSupervisor(url: string, secrets: Secrets, data: DataDirectory, onClosed: (error: MesozooError) => void): Promise<ConnectedTransport> {
-    try {
-      return await connectTransport({
-        url,
-        role: 'master',
-        name: 'supervisor',
-        user: 'master',
-        pass: secrets.master,
-        log: createLogger({ level: 'silent', fields: {} }),
-        firstConnectTimeoutMs: CONNECT_MS,
-        quietMs: QUIET_MS,
-        ended: onClosed,
-      });
-    } catch (error) {
-      if (error instanceof MesozooError && error.code === 'AUTH_FAILED')
-        throw new MesozooError(
-          'AUTH_FAILED',
-          `the NATS server at ${url} rejected the cluster's credentials: start it with infra/nats.conf and the secrets in ` +
-            `${data.resolve('secrets.json')}, or set MESOZOO_COORD_SECRET, MESOZOO_MASTER_SECRET and MESOZOO_AGENT_SECRET`,
-        );
-      throw error;
-    }
+/**
+ * Connects with the master role, the only one that may query the quorum's state. It may also
+ * publish inspection events.
+ */
+export async function connectSupervisor(
+  url: string,
+  secrets: Secrets,
+  data: DataDirectory,
+  onClosed: (error: MesozooError) => void,
+): Promise<ConnectedTransport> {
+  try {
+    return await connectTransport({
+      url,
+      role: 'master',
+      name: 'supervisor',
+      user: 'master',
+      pass: secrets.master,
+      log: createLogger({ level: 'silent', fields: {} }),
+      firstConnectTimeoutMs: CONNECT_MS,
+      quietMs: QUIET_MS,
+      ended: onClosed,
+    });
+  } catch (error) {
+    if (error instanceof MesozooError && error.code === 'AUTH_FAILED')
+      throw new MesozooError(
+        'AUTH_FAILED',
+        `the NATS server at ${url} rejected the cluster's credentials: start it with infra/nats.conf and the secrets in ` +
+          `${data.resolve('secrets.json')}, or set MESOZOO_COORD_SECRET, MESOZOO_MASTER_SECRET and MESOZOO_AGENT_SECRET`,
+      );
+    throw error;
   }
-
+}

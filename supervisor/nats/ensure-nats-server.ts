@@ -6,7 +6,7 @@ import { MesozooError } from '../../protocol/core/errors.ts';
 import { ensureNatsServer } from './nats-server.ts';
 
 try {
-  const { path, version } = await ensureNatsServer((what) => console.log(`${what} …`));
+  const { path, version } = await ensureNatsServer((step) => console.log(`${step} …`));
   console.log(`${path} ${version}`);
 } catch (error) {
   if (!(error instanceof MesozooError)) throw error;

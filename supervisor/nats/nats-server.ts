@@ -2,39 +2,22 @@
  * Finds a nats-server to run: an installed one, else one from the package manager, else a Docker
  * image.
  */
-import { spawn, spawnSync } from 'node:child_process';
-import {
-  accessSync,
-  constants,
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  rmSync,
-} from 'node:fs';
-import { connect } from 'node:net';
-import { homedir, tmpdir } from 'node:os';
-import { basename, delimiter, dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { isPackage } from '../../runtime/process/version.ts';
-import { probePort } from '../config/port-probe.ts';
 
-const root = fileURLToPath(new URL('../../', import.meta.url));
-/**
- * Holds a nats-server that was installed without root. An installed package may be read-only and is
- * replaced by upgrades, so it uses the home directory.
- */
-const localBinDirectory = isPackage()
-  ? join(homedir(), '.local', 'share', 'mesozoo', 'bin')
-  : join(root, '.mesozoo', 'bin');
-/** Debian installs nats-server in a directory that is only on root's PATH. */
-const systemBinDirectories = [
-  '/usr/sbin',
-  '/usr/local/sbin',
-  '/usr/local/bin',
-  '/opt/homebrew/bin',
-];
+import { spawnSync } from 'node:child_process';
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { connect } from 'node:net';
+import { tmpdir } from 'node:os';
+import { basename, dirname, join } from 'node:path';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import { probePort } from '../config/port-probe.ts';
+import {
+  getRootRunner,
+  localBinDirectory,
+  runDirectly,
+  succeeds,
+  which,
+} from '../core/programs.ts';
+
 const dockerImage = 'nats:2.10-alpine';
 
 export type NatsServer =
@@ -116,25 +99,6 @@ function findProgram(): NatsServer | undefined {
   return { kind: 'program', path, version: /v?(\d+\.\d+\.\d+)/.exec(probe.stdout)?.[1] ?? '?' };
 }
 
-export function which(program: string): string | undefined {
-  const directories = [
-    ...(process.env.PATH ?? '').split(delimiter),
-    ...systemBinDirectories,
-    localBinDirectory,
-  ];
-  return directories
-    .filter((directory) => directory !== '')
-    .map((directory) => join(directory, program))
-    .find((path) => {
-      try {
-        accessSync(path, constants.X_OK);
-        return true;
-      } catch {
-        return false;
-      }
-    });
-}
-
 /**
  * On Debian and its derivatives, unpacks the package into a private directory. This needs no root
  * and starts no service on port 4222.
@@ -154,7 +118,7 @@ async function extractDebianPackage(progress: (step: string) => void): Promise<b
     if (!(await succeeds('/bin/sh', ['-c', `${unpack} -x nats-server_*.deb .`], directory)))
       return false;
     const unpacked = ['usr/sbin', 'usr/bin']
-      .map((place) => join(directory, place, 'nats-server'))
+      .map((binDirectory) => join(directory, binDirectory, 'nats-server'))
       .find((path) => existsSync(path));
     if (unpacked === undefined) return false;
     mkdirSync(localBinDirectory, { recursive: true });
@@ -179,31 +143,4 @@ async function installPackage(progress: (step: string) => void): Promise<boolean
     if (await succeeds(...run(program, args))) return true;
   }
   return false;
-}
-
-type Run = (program: string, args: readonly string[]) => [string, readonly string[]];
-const runDirectly: Run = (program, args) => [program, args];
-
-/**
- * Returns a way to run a command as root, directly or through passwordless sudo; undefined if there
- * is none.
- */
-export function getRootRunner(): Run | undefined {
-  if (process.getuid?.() === 0) return runDirectly;
-  const sudo = which('sudo');
-  if (sudo === undefined || spawnSync(sudo, ['-n', 'true'], { stdio: 'ignore' }).status !== 0)
-    return undefined;
-  return (program, args) => [sudo, ['-n', program, ...args]];
-}
-
-export function succeeds(program: string, args: readonly string[], cwd?: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const child = spawn(program, args, {
-      cwd,
-      stdio: 'ignore',
-      env: { ...process.env, DEBIAN_FRONTEND: 'noninteractive' },
-    });
-    child.once('error', () => resolve(false));
-    child.once('exit', (code) => resolve(code === 0));
-  });
 }

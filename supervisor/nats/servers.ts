@@ -81,8 +81,8 @@ export class NatsServers {
 
 /** Waits until the server listens, because an earlier SIGHUP would terminate it. */
 async function reload(child: Child | undefined, port: number, host?: string): Promise<void> {
-  const untilMs = performance.now() + START_MS;
-  while (child?.identity !== undefined && performance.now() < untilMs) {
+  const deadlineMs = performance.now() + START_MS;
+  while (child?.identity !== undefined && performance.now() < deadlineMs) {
     if (await acceptsConnections(port, host)) break;
     await pause(POLL_MS);
   }

@@ -56,7 +56,7 @@ beforeEach(async () => {
 afterEach(async () => {
   for (const run of runs.splice(0)) run.child.kill('SIGKILL');
   const data = new DataDirectory(directory);
-  const { supervisor, children } = data.processes();
+  const { supervisor, children } = data.readProcesses();
   if (supervisor !== undefined) signalProcess(supervisor, 'SIGKILL');
   await stopOrphans(findOrphans({ children }), 'killTasks');
   rmSync(directory, { recursive: true, force: true });
@@ -71,13 +71,15 @@ function up(...args: string[]): Run {
   return mesozoo('up', '--data', directory, '--port-offset', String(portOffset), ...args);
 }
 function partPid(name: string): number {
-  const part = new DataDirectory(directory).processes().children.find((each) => each.name === name);
+  const part = new DataDirectory(directory)
+    .readProcesses()
+    .children.find((each) => each.name === name);
   if (part === undefined) throw new Error(`no ${name}`);
   return part.pid;
 }
 /** Those that take requests now. */
 async function servingCoords(): Promise<number[]> {
-  const { master } = new DataDirectory(directory).secrets();
+  const { master } = new DataDirectory(directory).loadSecrets();
   const client = await connect({
     servers: natsUrl,
     user: 'master',
@@ -91,8 +93,8 @@ async function servingCoords(): Promise<number[]> {
   });
   const serving: number[] = [];
   for await (const answer of answers) {
-    const { id, isOffered } = answer.json<{ id: number; isOffered: boolean }>();
-    if (isOffered) serving.push(id);
+    const { id, isServing } = answer.json<{ id: number; isServing: boolean }>();
+    if (isServing) serving.push(id);
   }
   await client.close();
   return serving.sort();
@@ -123,11 +125,11 @@ describe('mesozoo up', () => {
     'tells who was elected, runs the example, says what to try, and ends everything in order on Ctrl-C',
     async () => {
       const run = up();
-      await run.says('Ctrl-C stops');
+      await run.says('Ctrl-C to stop');
       for (const words of [
         /✓ NATS +nats-server \d+\.\d+\.\d+ at nats:\/\/127\.0\.0\.1:\d+/,
-        /✓ coords +3 running, coord-[123] leads/,
-        /✓ masters +2 running, master-[12] leads \(epoch \d+\)/,
+        /✓ coords +3 running, coord-[123] is the leader/,
+        /✓ masters +2 running, master-[12] is the leader \(epoch \d+\)/,
         /✓ agents +1 registered/,
         /Ready after \d+\.\d s/,
         /combine +blocked/,
@@ -136,7 +138,7 @@ describe('mesozoo up', () => {
         /npx mesozoo submit --nats nats\S+ -- 'echo "hello from \$\(hostname\), in \$PWD"'/,
       ])
         expect(run.output).toMatch(words);
-      const { children } = new DataDirectory(directory).processes();
+      const { children } = new DataDirectory(directory).readProcesses();
       expect(children.map(({ name }) => name).sort()).toEqual(
         'agent-1 coord-1 coord-2 coord-3 master-1 master-2 nats'.split(' '),
       );
@@ -149,7 +151,7 @@ describe('mesozoo up', () => {
       run.child.kill('SIGINT');
       expect(await run.exit).toBe(0);
       expect(run.output).toMatch(
-        /stopping 1 agent\n[\s\S]*long.*TASK_KILLED[\s\S]*stopping 2 masters[\s\S]*stopping 3 coords[\s\S]*stopping NATS[\s\S]*✓ stopped/,
+        /stopping 1 agent\n[\s\S]*\(long\) killed[\s\S]*stopping 2 masters[\s\S]*stopping 3 coords[\s\S]*stopping NATS[\s\S]*✓ stopped/,
       );
       expect(children.filter(isAlive)).toEqual([]);
     },
@@ -160,17 +162,19 @@ describe('mesozoo up', () => {
     'finds what a kill -9 has left behind, and its tasks, znodes and running processes with it',
     async () => {
       const first = up('--no-example');
-      await first.says('Ctrl-C stops');
+      await first.says('Ctrl-C to stop');
       await request('mz.znode.create', { path: '/kept', data: 'yes' });
       const taskId = await submitSleep();
-      const { children } = new DataDirectory(directory).processes();
+      const { children } = new DataDirectory(directory).readProcesses();
       first.child.kill('SIGKILL');
       await first.exit;
       expect(children.every(isAlive)).toBe(true);
 
       const again = up('--no-example');
-      await again.says('Ctrl-C stops');
-      expect(again.output).toContain('ending what a former start has left behind: nats, coord-1');
+      await again.says('Ctrl-C to stop');
+      expect(again.output).toContain(
+        'stopping orphaned processes of a previous run: nats, coord-1',
+      );
       expect(children.filter(isAlive)).toEqual([]);
       expect(await request('mz.znode.get', { path: '/kept', linearizable: true })).toMatchObject({
         data: 'yes',
@@ -186,16 +190,16 @@ describe('mesozoo up', () => {
     'names a part that dies, with its end and its log, and starts it again',
     async () => {
       const run = up('--no-example', '--agents', '1', '--masters', '1');
-      await run.says('Ctrl-C stops');
+      await run.says('Ctrl-C to stop');
       const pid = partPid('coord-2');
       process.kill(pid, 'SIGKILL');
-      await run.says(/coord-2 ended: SIGKILL; started again in 0\.25 s; log: .*coord-2\.log/);
-      await run.says(/✓ well +after \d+\.\d s: coords 3 running/);
+      await run.says(/coord-2 exited: SIGKILL; restarting in 0\.25 s; log: .*coord-2\.log/);
+      await run.says(/✓ recovered +after \d+\.\d s: coords 3 running/);
       expect(partPid('coord-2')).not.toBe(pid);
       expect(await servingCoords()).toEqual([1, 2, 3]);
 
       // Nobody reads any more, as when a terminal was closed.
-      const { children } = new DataDirectory(directory).processes();
+      const { children } = new DataDirectory(directory).readProcesses();
       run.child.stdout?.destroy();
       run.child.kill('SIGHUP');
       expect(await run.exit).toBe(0);
@@ -204,13 +208,28 @@ describe('mesozoo up', () => {
     LIMIT_MS,
   );
 
+  it(
+    'publishes the statecharts of its children and its host to mesozoo inspect',
+    async () => {
+      const run = up('--no-example', '--coords', '1', '--masters', '2');
+      await run.says('Ctrl-C to stop');
+      const inspect = mesozoo('inspect', '--nats', natsUrl);
+      await inspect.says(/host\.\S+ .*standalone/);
+      for (const name of ['nats', 'coord-1', 'master-2', 'agent-1'])
+        await inspect.says(new RegExp(`child\\.${name} .*running`));
+      process.kill(partPid('master-2'), 'SIGKILL');
+      await inspect.says(/child\.master-2 .*backingOff[\s\S]*child\.master-2 .*running\.recent/);
+    },
+    LIMIT_MS,
+  );
+
   it.each(['master-2', 'agent-1'])(
     'does not say that all is well before the new process of %s answers',
     async (name) => {
       const run = up('--no-example', '--coords', '1', '--agents', '1', '--masters', '2');
-      await run.says('Ctrl-C stops');
+      await run.says('Ctrl-C to stop');
       const former = partPid(name);
-      const parts = () => new DataDirectory(directory).processes().children;
+      const parts = () => new DataDirectory(directory).readProcesses().children;
       const successor = () => parts().find((part) => part.name === name && part.pid !== former);
       const log = new DataDirectory(directory).logPath(name);
       const starts = () => readFileSync(log, 'utf8').split('"started"').length - 1;
@@ -220,9 +239,9 @@ describe('mesozoo up', () => {
       process.kill(partPid(name), 'SIGSTOP');
       await pause(1500);
       // On a busy machine it may have begun before it was stopped.
-      expect(run.output.includes('✓ well') && starts() === 1).toBe(false);
+      expect(run.output.includes('✓ recovered') && starts() === 1).toBe(false);
       process.kill(partPid(name), 'SIGCONT');
-      await run.says(/✓ well .*masters 2 running/);
+      await run.says(/✓ recovered .*masters 2 running/);
     },
     LIMIT_MS,
   );
@@ -231,18 +250,18 @@ describe('mesozoo up', () => {
     'goes on when nothing can be written down, and writes it as soon as it can',
     async () => {
       const run = up('--no-example', '--coords', '1', '--agents', '1', '--masters', '1');
-      await run.says('Ctrl-C stops');
+      await run.says('Ctrl-C to stop');
       const pid = partPid('master-1');
       // As on a full disk: the file that would be written cannot be opened.
       const obstacle = join(directory, 'processes.json.new');
       mkdirSync(obstacle);
       process.kill(pid, 'SIGKILL');
-      await run.says(/master-1 ended: SIGKILL; started again/);
-      await run.says(/cannot be written down in .*EISDIR/);
-      await run.says(/✓ well/);
+      await run.says(/master-1 exited: SIGKILL; restarting/);
+      await run.says(/cannot record the running processes in .*EISDIR/);
+      await run.says(/✓ recovered/);
       rmdirSync(obstacle);
       while (partPid('master-1') === pid) await pause(50);
-      const { children } = new DataDirectory(directory).processes();
+      const { children } = new DataDirectory(directory).readProcesses();
       expect(children.every(isAlive)).toBe(true);
       run.child.kill('SIGINT');
       expect(await run.exit).toBe(0);
@@ -256,12 +275,12 @@ describe('mesozoo up', () => {
     async () => {
       const run = up('--no-example', '--detach');
       const data = new DataDirectory(directory);
-      while (data.processes().supervisor === undefined) await pause(1);
-      const { supervisor } = data.processes();
+      while (data.readProcesses().supervisor === undefined) await pause(1);
+      const { supervisor } = data.readProcesses();
       if (supervisor !== undefined) signalProcess(supervisor, 'SIGINT');
       expect(await run.exit).toBe(0);
       expect(run.output).not.toContain('Ready');
-      expect(findOrphans(data.processes())).toEqual([]);
+      expect(findOrphans(data.readProcesses())).toEqual([]);
     },
     LIMIT_MS,
   );
@@ -273,13 +292,13 @@ describe('mesozoo up', () => {
       expect(await start.exit).toBe(0);
       expect(start.output).toContain('Ready after');
       const data = new DataDirectory(directory);
-      const { supervisor, children } = data.processes();
+      const { supervisor, children } = data.readProcesses();
       expect(supervisor !== undefined && isAlive(supervisor)).toBe(true);
       expect(await request('mz.cluster.state', {})).toMatchObject({ cluster: 'mz' });
       await submitSleep();
       const down = mesozoo('down', '--data', directory);
       expect(await down.exit).toBe(0);
-      expect(down.output).toContain('1 running task was ended');
+      expect(down.output).toContain('1 running task was stopped');
       expect(children.filter(isAlive)).toEqual([]);
       expect(readFileSync(data.logPath('supervisor'), 'utf8')).toContain('✓ stopped');
       const again = mesozoo('down', '--data', directory);

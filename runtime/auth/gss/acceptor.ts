@@ -16,7 +16,7 @@ export interface ServiceKey {
 }
 
 /**
- * The keytab is read now and again for each client, so a key that is added later works without a
+ * The keytab is read at startup and for each client, so a key that is added later works without a
  * restart. The replay cache stays in the library's default location, so that coords on one host
  * share it. Throws BAD_ARGUMENT.
  */
@@ -67,9 +67,9 @@ class AcceptorContext implements GssContext {
       const { handle } = this;
       // A failed step deletes the context.
       this.handle = null;
-      const { context, ...answer } = this.library.accept(handle, this.credential, token);
+      const { context, ...result } = this.library.accept(handle, this.credential, token);
       this.handle = context;
-      return answer;
+      return result;
     });
   }
 

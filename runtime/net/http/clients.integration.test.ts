@@ -25,7 +25,7 @@ async function serve(handler = echo) {
     const pieces: Buffer[] = [];
     socket.on('data', (piece: Buffer) => pieces.push(piece)).write(bytes);
     onTestFinished(() => void socket.destroy());
-    return { socket, heard: () => Buffer.concat(pieces).toString() };
+    return { socket, received: () => Buffer.concat(pieces).toString() };
   };
   return { send, url: `http://${host}:${port}` };
 }
@@ -62,7 +62,7 @@ test.each([
   ],
   ['a browser', get('/', 'User-Agent: Mozilla/5.0'), /Cross-Origin-Resource-Policy: same-origin/],
 ])('%s', async (_, bytes, expected) => {
-  await expect.poll((await serve()).send(bytes).heard).toMatch(expected);
+  await expect.poll((await serve()).send(bytes).received).toMatch(expected);
 });
 
 test.each([
@@ -82,25 +82,25 @@ test.each([
 );
 
 test('a client that sends 100 MB before it reads still receives the error', async () => {
-  const { socket, heard } = (await serve()).send(
+  const { socket, received } = (await serve()).send(
     get('/', 'Connection: close', `Content-Length: ${100 * MIB}`),
   );
   socket.pause();
   const piece = Buffer.alloc(MIB);
   for (let count = 0; count < 100; count++) if (!socket.write(piece)) await once(socket, 'drain');
   socket.resume();
-  await expect.poll(heard).toMatch(/^\S+ 413 .*limit of 1048576 bytes/s);
+  await expect.poll(received).toMatch(/^\S+ 413 .*limit of 1048576 bytes/s);
 });
 
 test('silent connections are evicted in favour of those that send requests', async () => {
   const { send } = await serve();
   const former = send(get('/first'));
-  await expect.poll(former.heard).toMatch(/first$/);
+  await expect.poll(former.received).toMatch(/first$/);
   const flood = Array.from({ length: 100 }, () => send('').socket);
   await expect.poll(() => flood.filter(({ closed }) => !closed).length).toBe(19);
-  await expect.poll(send(get('/new')).heard).toMatch(/new$/);
+  await expect.poll(send(get('/new')).received).toMatch(/new$/);
   former.socket.write(get('/again'));
-  await expect.poll(former.heard).toMatch(/again$/);
+  await expect.poll(former.received).toMatch(/again$/);
 });
 
 test('endless request bodies share one memory limit', async () => {
@@ -108,7 +108,7 @@ test('endless request bodies share one memory limit', async () => {
   const unfinished = get('/', `Content-Length: ${MIB}`) + 'x'.repeat(0.9 * MIB);
   const flood = Array.from({ length: 10 }, () => send(unfinished).socket);
   await expect.poll(() => flood.filter(({ closed }) => !closed).length).toBeLessThan(3);
-  await expect.poll(send(get('/new')).heard).toMatch(/new$/);
+  await expect.poll(send(get('/new')).received).toMatch(/new$/);
 });
 
 test('unread streams share one memory limit', async () => {
@@ -122,13 +122,13 @@ test('unread streams share one memory limit', async () => {
 });
 
 test('a request pipelined behind a stream is dropped if its client has disconnected', async () => {
-  const told: string[] = [];
+  const reported: string[] = [];
   const { send } = await serve(({ path }, reply) => {
-    told.push(path);
-    reply.stream({ status: 200 }, { gone: () => told.push('gone') });
+    reported.push(path);
+    reply.stream({ status: 200 }, { gone: () => reported.push('gone') });
   });
   const { socket } = send(get('/a') + get('/b'));
   await once(socket, 'data');
   socket.destroy();
-  await expect.poll(() => told).toEqual(['/a', 'gone']);
+  await expect.poll(() => reported).toEqual(['/a', 'gone']);
 });

@@ -97,10 +97,12 @@ export class Exchange {
     response.once('finish', () => request.resume());
     return {
       read({ data, end }) {
-        const over = () => response.writableEnded || end(request.readableEnded);
-        if (request.closed) setImmediate(over);
+        const onClose = () => response.writableEnded || end(request.readableEnded);
+        if (request.closed) setImmediate(onClose);
         else
-          request.on('data', (bytes) => response.writableEnded || data(bytes)).once('close', over);
+          request
+            .on('data', (bytes) => response.writableEnded || data(bytes))
+            .once('close', onClose);
       },
       pause: () => response.writableEnded || request.pause(),
       resume: () => request.resume(),
@@ -112,13 +114,13 @@ export class Exchange {
   }
 
   reply(mayCompress: boolean): HttpReply {
-    const onComplete = (answer: HttpResponse) => {
+    const onComplete = (result: HttpResponse) => {
       this.isAnswered = true;
-      const chunks = getBodyChunks(answer);
+      const chunks = getBodyChunks(result);
       const compressing = mayCompress && tryGzip(chunks, this.request.headers['accept-encoding']);
-      if (!compressing) this.send(answer, chunks);
+      if (!compressing) this.send(result, chunks);
       else {
-        const head = { ...answer, headers: { ...answer.headers, 'Content-Encoding': 'gzip' } };
+        const head = { ...result, headers: { ...result.headers, 'Content-Encoding': 'gzip' } };
         void compressing.then((compressed) => this.send(head, compressed));
       }
     };

@@ -12,14 +12,14 @@ import { freePort } from '../../../tests/support/nats-server.ts';
 import { openHttp } from './http.ts';
 
 const http = openHttp();
-const asked: HttpRequest[] = [];
+const requests: HttpRequest[] = [];
 let port = 0;
 beforeAll(async () => {
   port = await freePort();
   http.listen(
     { host: '127.0.0.1', port },
     (request, reply) => {
-      asked.push(request);
+      requests.push(request);
       reply({ status: 200, contentType: 'text/plain; charset=utf-8', body: 'grüße' });
     },
     (reason) => expect.unreachable(reason),
@@ -32,7 +32,7 @@ const url = (path: string) => `http://127.0.0.1:${port}${path}`;
 it("a response has its type and length, and the request's path and query are decoded", async () => {
   const answer = await fetch(url('/a%20b?c=d%20e&c=f&g'));
   const query = new Map(Object.entries({ g: '', c: 'd e' }));
-  expect(asked.pop()).toMatchObject({ method: 'GET', path: '/a b', query });
+  expect(requests.pop()).toMatchObject({ method: 'GET', path: '/a b', query });
   expect(answer.headers.get('content-type')).toBe('text/plain; charset=utf-8');
   expect(answer.headers.get('content-length')).toBe('7');
   expect(await answer.text()).toBe('grüße');
@@ -48,7 +48,7 @@ it('without a body limit no body is read, and a repeated header has both values'
     ],
   });
   expect(answer.status).toBe(200);
-  const { headers, body } = asked.pop()!;
+  const { headers, body } = requests.pop()!;
   expect([headers.get('accept'), body.length]).toEqual(['text/plain, text/html', 0]);
 });
 
@@ -74,11 +74,11 @@ it('a server with configured names rejects other Host names and cross-origin req
 it.each(['GET /%zz HTTP/1.1\r\nHost: a\r\n\r\n', 'nonsense\r\n\r\n'])(
   'a malformed request gets 400 and closes the connection: %j',
   async (bytes) => {
-    const before = asked.length;
+    const before = requests.length;
     const socket = connect(port, '127.0.0.1');
     socket.end(bytes);
     expect(await text(socket)).toMatch(/^HTTP\/1\.1 400 Bad Request\r\n/);
-    expect(asked).toHaveLength(before);
+    expect(requests).toHaveLength(before);
   },
 );
 
@@ -114,7 +114,7 @@ function createClient(address: { readonly host: string; readonly port: number })
         text: '',
         isEnded: false,
       };
-      const asking = request({ ...address, method, path, agent, headers }, (response) => {
+      const pending = request({ ...address, method, path, agent, headers }, (response) => {
         incoming = response;
         answer.status = response.statusCode;
         answer.headers = response.headers as Record<string, string>;
@@ -127,8 +127,8 @@ function createClient(address: { readonly host: string; readonly port: number })
         });
       });
       // A client that disconnects.
-      asking.on('error', () => undefined);
-      asking.end(body);
+      pending.on('error', () => undefined);
+      pending.end(body);
       return answer;
     },
     pause: () => incoming?.pause(),

@@ -20,7 +20,7 @@ const serverOptions = {
   keepAliveTimeout: 0,
   headersTimeout: 0,
   requestTimeout: 0,
-  // TCP keepalive detects clients whose hosts are gone instead.
+  // Instead, TCP keepalive detects clients whose hosts are gone.
   keepAlive: true,
   keepAliveInitialDelay: 60_000,
   requireHostHeader: false,

@@ -139,7 +139,7 @@ describe('the keys of the secure port', () => {
     [
       'a protocol',
       () => ({ protocols: ['SSLv3'] }),
-      /ssl\.enabledProtocols: SSLv3 is none of TLSv1,/,
+      /ssl\.enabledProtocols: SSLv3 is not one of TLSv1,/,
     ],
     [
       'a suite',

@@ -63,7 +63,7 @@ export interface JoinApiReplies {
     readonly certificate: string;
     readonly authority: string;
     readonly status: HostStatus;
-  } & ({ readonly secrets: Secrets } | { readonly machineSecret: string });
+  } & ({ readonly secrets: Secrets } | { readonly hostSecret: string });
   status: HostStatus;
   agent: { readonly isRegistered: boolean; readonly tasks: number };
   leave: HostStatus;

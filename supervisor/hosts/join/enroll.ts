@@ -88,7 +88,7 @@ export async function enroll(
         options: options.upOptions,
         configFile: isTrusted ? undefined : options.configFile,
       },
-      ...(!isTrusted && { machineSecret: reply.machineSecret }),
+      ...(!isTrusted && { hostSecret: reply.hostSecret }),
     };
     if (isTrusted) data.write('secrets.json', reply.secrets);
     writeCertificates(data, reply.certificate, reply.authority);

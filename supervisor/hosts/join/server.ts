@@ -107,12 +107,12 @@ async function handleRequest(
   if (!checked.success) throw toValidationError(checked.error, input);
   const socket = request.socket as TLSSocket;
   const key = socket.authorized ? socket.getPeerX509Certificate()?.publicKey : undefined;
-  const signal = new AbortController();
-  response.once('close', () => signal.abort());
+  const disconnected = new AbortController();
+  response.once('close', () => disconnected.abort());
   return handlers[name](checked.data as never, {
     publicKey: key && encodePublicKey(key),
     address: socket.remoteAddress ?? '',
-    signal: signal.signal,
+    signal: disconnected.signal,
   });
 }
 

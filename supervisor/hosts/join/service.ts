@@ -120,7 +120,7 @@ export class JoinService {
     const secret = randomBytes(16).toString('base64url');
     const port = getHostPorts(localServer).join;
     const token = formatJoinToken({ secret, key: this.clusterKey, host, port });
-    const line = await this.files.command({
+    const command = await this.files.createJoinCommand({
       host,
       port,
       token,
@@ -142,7 +142,7 @@ export class JoinService {
         hasInvitation(registry) ? registry : addInvitation(registry, invitation, nowMs),
       ),
     );
-    return { command: line, token, expiresAtMs };
+    return { command, token, expiresAtMs };
   }
 
   private async lookUpInvitationState(id: string) {
@@ -218,7 +218,7 @@ export class JoinService {
     const { id, name, coords, masters, isTrusted, address } = requireHost(registry, joinRequest);
     await applyRegistry(registry);
     reporter.success('joined', `${name}, from ${caller.address}`);
-    const serverAt = isTrusted ? address : undefined;
+    const serverAddress = isTrusted ? address : undefined;
     return {
       clusterId: data.openCluster(undefined).clusterId,
       id,
@@ -226,10 +226,10 @@ export class JoinService {
       coords,
       masters,
       account: getLocalAccount(readEnrollment(data)),
-      certificate: await this.authority.issue({ name: id, publicKey, serverAddress: serverAt }),
+      certificate: await this.authority.issue({ name: id, publicKey, serverAddress }),
       authority: await this.authority.certificate(),
       status: buildHostStatus(registry, joinRequest.publicKey),
-      ...(isTrusted ? { secrets } : { machineSecret: deriveHostSecret(secrets.system, id) }),
+      ...(isTrusted ? { secrets } : { hostSecret: deriveHostSecret(secrets.system, id) }),
     };
   }
 }

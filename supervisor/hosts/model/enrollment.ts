@@ -7,7 +7,7 @@ import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { z } from 'zod';
 import { hostName } from '../../../protocol/cluster/host-api.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { getCurrentAccount } from '../../../runtime/auth/own-account.ts';
+import { getCurrentAccount } from '../../../runtime/auth/current-account.ts';
 import type { DataDirectory } from '../../config/data-directory.ts';
 import { formatNatsUrls } from './ports.ts';
 import { serverSchema } from './registry.ts';
@@ -44,12 +44,15 @@ const enrollmentFile = serverSchema.extend({
     })
     .optional(),
   /** The only secret of an agent-only host, which does not receive the cluster's secrets. */
-  machineSecret: z.string().optional(),
+  hostSecret: z.string().optional(),
   hasLeft: z.boolean().optional(),
 });
 export type Enrollment = z.infer<typeof enrollmentFile>;
 
-/** Maintains the entry through which commands on an agent-only host find the cluster. The command line implements it. */
+/**
+ * Maintains the entry through which commands on an agent-only host find the cluster. The command
+ * line implements it.
+ */
 export interface ClientContexts {
   add(data: DataDirectory, enrollment: Enrollment): Promise<void>;
   update(enrollment: Enrollment): Promise<void>;
@@ -109,11 +112,11 @@ export function writeCertificates(
 /** Returns the agent's environment on an agent-only host, and undefined on any other host. */
 export function readAgentOnlyEnv(data: DataDirectory): Record<string, string> | undefined {
   const enrollment = readEnrollment(data);
-  if (enrollment?.machineSecret === undefined) return undefined;
+  if (enrollment?.hostSecret === undefined) return undefined;
   const { key, ca } = getTlsPaths(data);
   return {
     MESOZOO_MACHINE: enrollment.id,
-    MESOZOO_MACHINE_SECRET: enrollment.machineSecret,
+    MESOZOO_MACHINE_SECRET: enrollment.hostSecret,
     MESOZOO_NATS: formatNatsUrls(enrollment.servers),
     MESOZOO_NATS_KEY: key,
     MESOZOO_NATS_CA: ca,

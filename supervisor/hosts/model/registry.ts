@@ -195,8 +195,8 @@ export function updateHost(
   id: string,
   change: Partial<Host>,
 ): HostRegistry {
-  const machines = registry.hosts.map((each) => (each.id === id ? { ...each, ...change } : each));
-  return { ...registry, hosts: machines };
+  const hosts = registry.hosts.map((each) => (each.id === id ? { ...each, ...change } : each));
+  return { ...registry, hosts };
 }
 
 export function removeHost(registry: HostRegistry, id: string): HostRegistry {

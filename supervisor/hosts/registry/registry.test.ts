@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { hostAddress, hostName } from '../../../protocol/cluster/host-api.ts';
-import { parseJoinToken, formatJoinToken } from '../../../protocol/cluster/join-token.ts';
+import { formatJoinToken, parseJoinToken } from '../../../protocol/cluster/join-token.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { findSurplusCoords } from '../local-coords.ts';
 import { deriveHostName } from '../model/enrollment.ts';
@@ -160,6 +160,8 @@ test.each(['10.0.0.1', 'fd00::1', 'head.lab.org'])(
   (host) => {
     const token = { secret: 's'.repeat(22), key: padKey('-'), host, port: 4224 };
     expect(parseJoinToken(` ${formatJoinToken(token)}\n`)).toEqual(token);
-    expect(() => parseJoinToken(formatJoinToken(token).replace('ss', 's'))).toThrow(/^that is no whole/);
+    expect(() => parseJoinToken(formatJoinToken(token).replace('ss', 's'))).toThrow(
+      /^the join token is incomplete/,
+    );
   },
 );

@@ -77,20 +77,20 @@ export class HostRegistryStore {
    * lost reply it is applied to its own result. Rejects with whatever `change` throws, or with
    * MesozooError.
    */
-  update(update: (registry: HostRegistry) => HostRegistry): Promise<VersionedRegistry> {
+  update(change: (registry: HostRegistry) => HostRegistry): Promise<VersionedRegistry> {
     // Local updates are serialized; otherwise a hundred hosts that join at once would keep
     // conflicting.
-    const changed = this.lastUpdate.then(() => this.compareAndSet(update));
+    const changed = this.lastUpdate.then(() => this.compareAndSet(change));
     this.lastUpdate = changed.catch(() => undefined);
     return changed;
   }
 
   private async compareAndSet(
-    update: (registry: HostRegistry) => HostRegistry,
+    change: (registry: HostRegistry) => HostRegistry,
   ): Promise<VersionedRegistry> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
       const current = await this.read();
-      const data = serialize(update(current));
+      const data = serialize(change(current));
       if (data === serialize(current)) return current;
       const path = treePaths.roster;
       const written = await (current.version < 0

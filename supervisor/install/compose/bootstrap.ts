@@ -1,8 +1,8 @@
 /**
- * Bootstraps a cluster whose coords have no bootstrap options: `node
- * supervisor/install/compose/bootstrap.ts 1=/data/coord-1 2=/data/coord-2 …`. If all data
- * directories are empty, it writes a bootstrap record to each. If any has data, the cluster exists
- * and nothing is written, so a coord whose disk was wiped rejoins instead.
+ * Bootstraps a cluster whose coords have no bootstrap options. Its arguments name the data
+ * directories: `1=/data/coord-1 2=/data/coord-2 …`. If all of them are empty, it writes a bootstrap
+ * record to each. If any has data, the cluster exists and nothing is written, so a coord whose disk
+ * was wiped rejoins instead.
  *
  * It runs before every start of the coords, and is safe while some are running. It must see all
  * their disks, so it cannot be used for coords on several hosts.

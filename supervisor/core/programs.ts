@@ -1,0 +1,73 @@
+/** Finds and runs external programs, as root where necessary. */
+import { spawn, spawnSync } from 'node:child_process';
+import { accessSync, constants } from 'node:fs';
+import { homedir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { isPackage } from '../../runtime/process/version.ts';
+
+const root = fileURLToPath(new URL('../../', import.meta.url));
+/**
+ * Holds a nats-server that was installed without root. An installed package may be read-only and is
+ * replaced by upgrades, so it uses the home directory.
+ */
+export const localBinDirectory = isPackage()
+  ? join(homedir(), '.local', 'share', 'mesozoo', 'bin')
+  : join(root, '.mesozoo', 'bin');
+/** Debian installs nats-server in a directory that is only on root's PATH. */
+const systemBinDirectories = [
+  '/usr/sbin',
+  '/usr/local/sbin',
+  '/usr/local/bin',
+  '/opt/homebrew/bin',
+];
+
+/**
+ * Returns the path of an executable on the PATH, in the system's sbin directories, or in
+ * `localBinDirectory`.
+ */
+export function which(program: string): string | undefined {
+  const directories = [
+    ...(process.env.PATH ?? '').split(delimiter),
+    ...systemBinDirectories,
+    localBinDirectory,
+  ];
+  return directories
+    .filter((directory) => directory !== '')
+    .map((directory) => join(directory, program))
+    .find((path) => {
+      try {
+        accessSync(path, constants.X_OK);
+        return true;
+      } catch {
+        return false;
+      }
+    });
+}
+
+type Run = (program: string, args: readonly string[]) => [string, readonly string[]];
+export const runDirectly: Run = (program, args) => [program, args];
+
+/**
+ * Returns a way to run a command as root, directly or through passwordless sudo; undefined if there
+ * is none.
+ */
+export function getRootRunner(): Run | undefined {
+  if (process.getuid?.() === 0) return runDirectly;
+  const sudo = which('sudo');
+  if (sudo === undefined || spawnSync(sudo, ['-n', 'true'], { stdio: 'ignore' }).status !== 0)
+    return undefined;
+  return (program, args) => [sudo, ['-n', program, ...args]];
+}
+
+export function succeeds(program: string, args: readonly string[], cwd?: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const child = spawn(program, args, {
+      cwd,
+      stdio: 'ignore',
+      env: { ...process.env, DEBIAN_FRONTEND: 'noninteractive' },
+    });
+    child.once('error', () => resolve(false));
+    child.once('exit', (code) => resolve(code === 0));
+  });
+}
