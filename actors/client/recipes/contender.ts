@@ -59,13 +59,13 @@ export interface ContenderOptions {
   /** Shows the contender in the inspector as `contender.<inspectionId>`. */
   readonly inspectionId?: string;
   /**
-   * Returns the znode that blocks the contender at `index`, or undefined if it may acquire. `anybody` means that any
+   * Returns the znode that blocks the contender at `index`, or undefined if it may acquire. `any` means that any
    * departure may unblock it. It then rechecks at every departure, so only one contender at a time should wait that way.
    */
   readonly findBlocker: (
     queue: readonly QueuedNode[],
     index: number,
-  ) => QueuedNode | 'anybody' | undefined;
+  ) => QueuedNode | 'any' | undefined;
 }
 
 export interface ContenderHandle {
@@ -239,7 +239,7 @@ export class Contender implements ContenderHandle {
       }
       const blocker = findBlocker(queue, index);
       if (blocker === undefined) this.acquire();
-      else if (blocker === 'anybody') this.watchQueue(names.value);
+      else if (blocker === 'any') this.watchQueue(names.value);
       else
         this.watchNode(
           `${parent}/${blocker.name}`,

@@ -39,12 +39,12 @@ class LeaseContender implements ContenderHandle {
           kind: LEASE,
           kinds: [LEASE],
           data,
-          findBlocker: (_, index) => (index < leases ? undefined : 'anybody'),
+          findBlocker: (_, index) => (index < leases ? undefined : 'any'),
         },
         {
-          onAcquired: (holding) => {
+          onAcquired: (lock) => {
             this.entryLock.leave();
-            handlers.onAcquired(holding);
+            handlers.onAcquired(lock);
           },
           onLost: lost,
         },

@@ -13,7 +13,7 @@ export interface ConfigHandlers<Value> {
   /** `version` is the znode's version. Pass it to `set` for a compare-and-set. */
   changed(value: Value, version: number): void;
   /** Called when the znode is missing or its value is invalid. */
-  invalid?(problem: string): void;
+  invalid?(message: string): void;
 }
 
 export class SharedConfig<Schema extends z.ZodType> {
@@ -52,8 +52,8 @@ export class SharedConfig<Schema extends z.ZodType> {
   ): void {
     const parsed = this.schema.safeParse(value);
     if (!parsed.success) {
-      const problem = new MesozooError('BAD_REQUEST', z.prettifyError(parsed.error));
-      this.deps.clock.after(0, () => done({ ok: false, error: problem }));
+      const error = new MesozooError('BAD_REQUEST', z.prettifyError(parsed.error));
+      this.deps.clock.after(0, () => done({ ok: false, error: error }));
       return;
     }
     const data = toBytes(JSON.stringify(value));
@@ -87,14 +87,14 @@ export class SharedConfig<Schema extends z.ZodType> {
     try {
       const parsed = this.schema.safeParse(JSON.parse(toText(data)));
       if (parsed.success) return { ok: true, value: parsed.data };
-      return wrong(`${this.path} is not valid: ${z.prettifyError(parsed.error)}`);
+      return invalid(`${this.path} is not valid: ${z.prettifyError(parsed.error)}`);
     } catch (error) {
-      if (error instanceof SyntaxError) return wrong(`${this.path} does not contain valid JSON`);
+      if (error instanceof SyntaxError) return invalid(`${this.path} does not contain valid JSON`);
       throw error;
     }
   }
 }
 
-function wrong(text: string): Result<never> {
+function invalid(text: string): Result<never> {
   return { ok: false, error: new MesozooError('BAD_REQUEST', text) };
 }

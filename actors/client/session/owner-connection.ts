@@ -146,7 +146,7 @@ export class OwnerConnection {
   /** Abandons the current owner and starts attaching to another. */
   handleOwnerLost(reason: string): void {
     if (!this.deps.canSuspend() || this.attachment === undefined) return;
-    this.deps.log.info('session suspended', { session: this.attachment.session, why: reason });
+    this.deps.log.info('session suspended', { session: this.attachment.session, reason });
     this.attachment = { ...this.attachment, ownerSubject: undefined };
     this.deps.onLost();
     this.startAttaching();

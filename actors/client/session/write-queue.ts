@@ -147,7 +147,7 @@ export class WriteQueue {
       if (isPending(write) && write.retryAtMs <= nowMs) this.send(write);
   }
 
-  /** Fails all writes. `error` is told for each whether it had been sent. */
+  /** Fails all writes. `error` is called for each, with whether it had been sent. */
   fail(error: (wasSent: boolean) => MesozooError): void {
     const sent = [...this.inFlight.values()];
     this.inFlight.clear();

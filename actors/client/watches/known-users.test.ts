@@ -38,30 +38,30 @@ function setUp() {
   };
   const reported: Users[] = [];
   const follow = () => followUsers(client, (users) => reported.push(users));
-  return { cluster, write, told: reported, follow };
+  return { cluster, write, reported: reported, follow };
 }
 
 test('users are reported as they are added and changed, and an invalid record is omitted', () => {
-  const { cluster, write, told, follow } = setUp();
+  const { cluster, write, reported, follow } = setUp();
   follow();
-  cluster.until('it knows that there is none', () => told.at(-1)?.size === 0);
+  cluster.until('it knows that there is none', () => reported.at(-1)?.size === 0);
   write('create', [treePaths.users]);
   write('create', [`${treePaths.users}/odd`], '{');
   write('create', [`${treePaths.users}/ada`], encodeUser(false));
-  cluster.until('it knows her', () => told.at(-1)!.has('ada'));
+  cluster.until('it knows her', () => reported.at(-1)!.has('ada'));
   write('set', [`${treePaths.users}/ada`], encodeUser(true));
-  cluster.until('it knows of the change', () => told.at(-1)!.get('ada')!.isOperator);
-  expect([...told.at(-1)!.keys()]).toEqual(['ada']);
+  cluster.until('it knows of the change', () => reported.at(-1)!.get('ada')!.isOperator);
+  expect([...reported.at(-1)!.keys()]).toEqual(['ada']);
 });
 
 test('the maximum number of users is reported as a whole, never in part', () => {
-  const { cluster, write, told, follow } = setUp();
+  const { cluster, write, reported, follow } = setUp();
   write('create', [treePaths.users]);
   for (let first = 0; first < limits.users; first += 100) {
     const paths = Array.from({ length: 100 }, (_, index) => `${treePaths.users}/${first + index}`);
     write('create', paths, encodeUser(false));
   }
   follow();
-  cluster.until('it has read them', () => told.length > 0);
-  expect(told.map(({ size }) => size)).toEqual([limits.users]);
+  cluster.until('it has read them', () => reported.length > 0);
+  expect(reported.map(({ size }) => size)).toEqual([limits.users]);
 });

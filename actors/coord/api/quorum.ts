@@ -35,7 +35,7 @@ export interface Quorum {
   recordPing(session: SessionId, answer: (isQuiescent: boolean) => void): void;
   /**
    * The time of the session's latest activity that a majority has confirmed
-   * (sessions/session-reports.ts). Undefined if there has been none since the session was attached
+   * (sessions/session-reporter.ts). Undefined if there has been none since the session was attached
    * here.
    */
   confirmedMs(session: SessionId): number | undefined;

@@ -304,7 +304,9 @@ describe('replies', () => {
       acl: [{ permissions: 31, scheme: 'world', id: 'anyone' }],
     });
     const acl = [{ permissions: 1, scheme: 'world', id: 'anyone' }];
-    expect(request('acl.set', { path: '/q-0000000002', acl })).toMatchObject({ stat: { aversion: 1 } });
+    expect(request('acl.set', { path: '/q-0000000002', acl })).toMatchObject({
+      stat: { aversion: 1 },
+    });
     expect(errorCode(request('set', { path: '/q-0000000002', data: 'y' }))).toBe('NO_AUTH');
     const operations = [
       { op: 'create', path: '/m' },

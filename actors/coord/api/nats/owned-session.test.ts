@@ -29,7 +29,7 @@ function createSession(number: number) {
     member: 1 as MemberId,
     submit: ({ number }: { number: number }, done: OperationDone) =>
       submitted.push({ number, done }),
-    confirm: (done: () => void) => confirmed.push(done),
+    readIndex: (done: () => void) => confirmed.push(done),
   } as unknown as Quorum;
   const session = new OwnedSession(quorum, {
     id: 'a'.repeat(16) as SessionId,
@@ -62,7 +62,7 @@ function createSession(number: number) {
       const request = begin('read');
       session.add({ request, linearizable: true, read: () => request.answer({}) }, 0);
     },
-    confirm: () => {
+    readIndex: () => {
       for (const done of confirmed.splice(0)) done();
     },
     apply: () => {
@@ -73,8 +73,8 @@ function createSession(number: number) {
 
 describe('a duplicate that has timed out', () => {
   it.each([
-    ['of a write that this holder took', 0],
-    ['of a write that a former holder took', 1],
+    ['of a write that this owner submitted', 0],
+    ['of a write that an earlier owner submitted', 1],
   ])('%s does not affect later writes', (_, number) => {
     const { session, codes, left, write, linearizableRead, confirm, apply } = createSession(number);
     if (number === 0) {

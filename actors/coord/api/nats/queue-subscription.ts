@@ -64,7 +64,7 @@ export class QueueSubscription {
     }
     this.unavailableSinceMs ??= nowMs;
     if (this.isSubscribed && nowMs - this.unavailableSinceMs >= withdrawAfterMs) {
-      ports.log.warn('stopped accepting requests', { standing: readiness });
+      ports.log.warn('stopped accepting requests', { readiness });
       this.unsubscribe();
     }
   }

@@ -24,7 +24,7 @@ function open(world: GatewayWorld): Peer {
 }
 
 /** The error codes of the replies after the ConnectResponse. */
-function asked(world: GatewayWorld, peer: Peer, ...requests: readonly Buffer[]): number[] {
+function sendRequest(world: GatewayWorld, peer: Peer, ...requests: readonly Buffer[]): number[] {
   const before = peer.frames().length;
   peer.send(...requests);
   world.run();
@@ -214,27 +214,27 @@ describe('credentials', () => {
     for (const first of [exists, create]) {
       const world = new GatewayWorld({ enforcedAuthSchemes: ['digest', 'x509'] });
       const peer = open(world);
-      expect(asked(world, peer, first, exists)).toEqual([-124]);
+      expect(sendRequest(world, peer, first, exists)).toEqual([-124]);
       expect(peer.isClosed).toBe(true);
       const proven = open(world);
-      expect(asked(world, proven, addAuth('digest', 'ann:secret'), first)).toEqual([0, 0]);
+      expect(sendRequest(world, proven, addAuth('digest', 'ann:secret'), first)).toEqual([0, 0]);
     }
   });
 
   it('include the address from the start', () => {
     const world = new GatewayWorld({ enforcedAuthSchemes: ['ip'] });
-    expect(asked(world, open(world), exists)).toEqual([0]);
+    expect(sendRequest(world, open(world), exists)).toEqual([0]);
   });
 
   it('for another ensemble cause a disconnect without a reply', () => {
     const world = new GatewayWorld({ ensembleNames: ['zoo', 'park'] });
-    expect(asked(world, open(world), addAuth('ensemble', 'park'), exists)).toEqual([0, 0]);
-    expect(asked(world, open(world), addAuth('ensemble', ''), exists)).toEqual([0, 0]);
+    expect(sendRequest(world, open(world), addAuth('ensemble', 'park'), exists)).toEqual([0, 0]);
+    expect(sendRequest(world, open(world), addAuth('ensemble', ''), exists)).toEqual([0, 0]);
     const other = open(world);
-    expect(asked(world, other, addAuth('ensemble', 'jungle'), exists)).toEqual([]);
+    expect(sendRequest(world, other, addAuth('ensemble', 'jungle'), exists)).toEqual([]);
     expect(other.isClosed).toBe(true);
     const any = new GatewayWorld();
-    expect(asked(any, open(any), addAuth('ensemble', 'jungle'))).toEqual([0]);
+    expect(sendRequest(any, open(any), addAuth('ensemble', 'jungle'))).toEqual([0]);
   });
 
   it.each(['SHA1', 'SHA512', 'SHA3-256'] as const)(
@@ -245,8 +245,8 @@ describe('credentials', () => {
       const acl = [{ permissions: 31, scheme: 'digest', id: `ann:${hash}` }];
       const own = request(1, opcodes.create, createBody('/own', '', 0, acl));
       const get = request(2, opcodes.getData, readBody('/own'));
-      expect(asked(world, open(world), own, get)).toEqual([0, -102]);
-      expect(asked(world, open(world), addAuth('digest', 'ann:secret'), get)).toEqual([0, 0]);
+      expect(sendRequest(world, open(world), own, get)).toEqual([0, -102]);
+      expect(sendRequest(world, open(world), addAuth('digest', 'ann:secret'), get)).toEqual([0, 0]);
     },
   );
 
@@ -255,6 +255,6 @@ describe('credentials', () => {
     const acl = [{ permissions: 31, scheme: 'digest', id: 'ann:hash' }];
     const own = request(1, opcodes.create, createBody('/own', '', 0, acl));
     const get = request(2, opcodes.getData, readBody('/own'));
-    expect(asked(world, open(world), own, get)).toEqual([0, 0]);
+    expect(sendRequest(world, open(world), own, get)).toEqual([0, 0]);
   });
 });

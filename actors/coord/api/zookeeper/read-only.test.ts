@@ -13,7 +13,7 @@ import { GatewayWorld, type Peer } from './testing/gateway-world.ts';
 import { opcodes } from './wire/opcodes.ts';
 
 const NOT_READ_ONLY = -119;
-const NOBODY = Buffer.alloc(16);
+const NO_PASSWORD = Buffer.alloc(16);
 
 /** Creates `/a` with the returned client, then loses contact with the quorum for `ms`. */
 function cutOff(settings = {}, ms = 2_000) {
@@ -27,9 +27,9 @@ function cutOff(settings = {}, ms = 2_000) {
   return { world, writer };
 }
 
-function connected(world: GatewayWorld, greeting: Buffer): Peer {
+function connected(world: GatewayWorld, handshake: Buffer): Peer {
   const peer = world.connect();
-  peer.send(greeting);
+  peer.send(handshake);
   world.run();
   return peer;
 }
@@ -47,7 +47,7 @@ function errors(world: GatewayWorld, peer: Peer, ...requests: readonly Buffer[])
 describe('a coord without a quorum', () => {
   it('serves reads to read-only clients, and rejects requests that need the quorum', () => {
     const { world } = cutOff();
-    const reader = connected(world, connectRequest('', NOBODY, 0, true));
+    const reader = connected(world, connectRequest('', NO_PASSWORD, 0, true));
     expect(parseConnectResponse(reader.frames()[0]!).isReadOnly).toBe(true);
     const replies = errors(
       world,
@@ -79,8 +79,8 @@ describe('a coord without a quorum', () => {
     const back = connected(world, connectRequest(session, password, 0, true));
     expect(parseConnectResponse(back.frames()[0]!)).toMatchObject({ session, isReadOnly: true });
     for (const unknown of [
-      connectRequest(session, NOBODY, 0, true),
-      connectRequest('01'.repeat(8), NOBODY, 0, true),
+      connectRequest(session, NO_PASSWORD, 0, true),
+      connectRequest('01'.repeat(8), NO_PASSWORD, 0, true),
     ]) {
       const peer = connected(world, unknown);
       expect(peer.frames()).toEqual([]);
@@ -90,19 +90,19 @@ describe('a coord without a quorum', () => {
 
   it('disconnects read-only clients when the quorum is back', () => {
     const { world } = cutOff();
-    const reader = connected(world, connectRequest('', NOBODY, 0, true));
+    const reader = connected(world, connectRequest('', NO_PASSWORD, 0, true));
     world.isInContact = true;
     world.gateway.sweep();
     expect(reader.isClosed).toBe(true);
     expect(
-      parseConnectResponse(connected(world, connectRequest('', NOBODY, 0, true)).frames()[0]!)
+      parseConnectResponse(connected(world, connectRequest('', NO_PASSWORD, 0, true)).frames()[0]!)
         .isReadOnly,
     ).toBe(false);
   });
 
   it('admits no client unless readonlymode.enabled is set', () => {
     const { world } = cutOff({ readOnlyModeEnabled: false });
-    expect(connected(world, connectRequest('', NOBODY, 0, true)).isClosed).toBe(true);
+    expect(connected(world, connectRequest('', NO_PASSWORD, 0, true)).isClosed).toBe(true);
   });
 });
 

@@ -65,9 +65,9 @@ it('host and realm are appended to a mapped name too', () => {
 });
 
 it.each([
-  ['RULE', /^no rule: RULE$/],
-  ['DEFAULT RULE:[1:$1', /^no rule: +RULE:\[1:\$1$/],
-  ['RULE:[1:$1]s/a/b/L', /^no rule: L$/],
+  ['RULE', /^invalid rule: RULE$/],
+  ['DEFAULT RULE:[1:$1', /^invalid rule: +RULE:\[1:\$1$/],
+  ['RULE:[1:$1]s/a/b/L', /^invalid rule: L$/],
   ['RULE:[1:$2]', /does not refer to a component$/],
   ['RULE:[1:$]', /does not refer to a component$/],
   ['RULE:[1:$1]([)', /Invalid regular expression/],

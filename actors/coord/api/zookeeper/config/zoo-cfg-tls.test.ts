@@ -63,7 +63,7 @@ describe('TLS in a zoo.cfg', () => {
     ['ssl.ocsp=true', 'line 1: ssl.ocsp: OCSP is not supported'],
     ['ssl.crl=true', 'line 1: ssl.crl: CRLs are not fetched from the network'],
     ['ssl.crl.location=/r.crl', 'line 1: ssl.crl.location: requires ssl.crl=true'],
-    ['ssl.handshakeDetectionTimeoutMillis=0', 'Millis: expected a whole number from 1'],
+    ['ssl.handshakeDetectionTimeoutMillis=0', 'Millis: expected an integer from 1'],
   ])('is rejected with key and line: %j', (text, message) => {
     expect(() => parseZooCfg(text)).toThrow(
       expect.objectContaining({

@@ -211,7 +211,7 @@ describe('a zoo.cfg', () => {
   });
 
   it.each([
-    ['\ntickTime=soon', 'line 2: tickTime: expected a whole number from 1'],
+    ['\ntickTime=soon', 'line 2: tickTime: expected an integer from 1'],
     ['clientPort=70000', 'line 1: clientPort'],
     ['reconfigEnabled=maybe', 'line 1: reconfigEnabled: expected true or false (given: "maybe")'],
     ['minSessionTimeout=9000\nmaxSessionTimeout=8000', 'line 1: minSessionTimeout: must not'],
@@ -228,7 +228,7 @@ describe('a zoo.cfg', () => {
     ['DigestAuthenticationProvider.digestAlg=ROT13', 'digestAlg: expected one of SHA1, SHA256'],
     [
       'connection_throttle_tokens=-1',
-      'line 1: connection_throttle_tokens: expected a whole number',
+      'line 1: connection_throttle_tokens: expected an integer',
     ],
     [
       'connection_throttle_drop_increase=2',
@@ -236,9 +236,9 @@ describe('a zoo.cfg', () => {
     ],
     ['request_throttle_max_requests=x', 'line 1: request_throttle_max_requests'],
     ['maxCnxns=x', 'line 1: maxCnxns'],
-    ['nio.sessionlessCnxnTimeout=0', 'line 1: nio.sessionlessCnxnTimeout: expected a whole number'],
-    ['secureClientPort=one', 'line 1: secureClientPort: expected a whole number from 0'],
-    ['admin.serverPort=0', 'line 1: admin.serverPort: expected a whole number from 1 to 65535'],
+    ['nio.sessionlessCnxnTimeout=0', 'line 1: nio.sessionlessCnxnTimeout: expected an integer'],
+    ['secureClientPort=one', 'line 1: secureClientPort: expected an integer from 0'],
+    ['admin.serverPort=0', 'line 1: admin.serverPort: expected an integer from 1 to 65535'],
     ['admin.enableServer=on', 'line 1: admin.enableServer: expected true or false'],
     ['admin.commandURL=commands', 'line 1: admin.commandURL: expected a path'],
     ['metricsProvider.httpPort=many', 'line 1: metricsProvider.httpPort'],

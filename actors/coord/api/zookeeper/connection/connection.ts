@@ -230,7 +230,7 @@ export class ClientConnection implements TcpHandlers {
         else this.close();
       },
       reject: (reason) => {
-        log.info('client rejected', { address: tcp.remoteAddress, why: reason });
+        log.info('client rejected', { address: tcp.remoteAddress, reason });
         this.close();
       },
     });

@@ -47,9 +47,9 @@ export class Credentials {
   answerSasl(bytes: Buffer): SaslOutcome {
     const { log, tcp, beginSasl } = this.options;
     this.sasl ??= beginSasl();
-    const { token, identities, refused, reason: why } = this.sasl.answer(bytes);
-    if (why !== undefined)
-      log.info('SASL authentication failed', { address: tcp.remoteAddress, reason: why });
+    const { token, identities, refused, reason } = this.sasl.answer(bytes);
+    if (reason !== undefined)
+      log.info('SASL authentication failed', { address: tcp.remoteAddress, reason });
     if (refused !== undefined || !this.add(identities))
       return { refused: refused ?? 'AUTH_FAILED' };
     return { token };

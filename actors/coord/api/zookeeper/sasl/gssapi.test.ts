@@ -91,23 +91,23 @@ describe('GSSAPI', () => {
   });
 
   it.each([
-    ['what is no token', ['garbage'], 'no token'],
+    ['an invalid token', ['garbage'], 'no token'],
     ['a choice that is not signed', ['alice', 'choice'], 'no seal'],
     ['a choice of encryption', ['alice', signed(4, 0, 0, 0)], /not offered/],
     ['no choice', ['alice', signed(0, 0, 0, 0)], /not offered/],
     ['half a choice', ['alice', signed(1, 0)], /not offered/],
     [
-      'a principal without a name here',
+      'a principal without an identity',
       ['nobody', choice],
       /^nobody is not a user or host principal/,
     ],
-    ['one word more', ['alice', choice, 'alice'], 'the exchange is over'],
-    ['one word more after a refusal', ['garbage', 'alice'], 'the exchange is over'],
-  ])('rejects %s, and releases the context', (_what, tokens, why) => {
+    ['an extra token', ['alice', choice, 'alice'], 'the exchange is over'],
+    ['an extra token after a refusal', ['garbage', 'alice'], 'the exchange is over'],
+  ])('rejects %s, and releases the context', (_name, tokens, reason) => {
     const gss = new FakeGss();
     expect(said(server(gss), ...tokens).at(-1)).toEqual({
       kind: 'refused',
-      why: typeof why === 'string' ? why : expect.stringMatching(why),
+      reason: typeof reason === 'string' ? reason : expect.stringMatching(reason),
     });
     expect(gss.open).toBe(0);
   });
@@ -135,15 +135,15 @@ describe('in a connection', () => {
     const peer = world.connect();
     peer.send(connectRequest());
     world.run();
-    const asked = (...sent: Buffer[]) => {
+    const sendRequest = (...sent: Buffer[]) => {
       const before = peer.frames().length;
       peer.send(...sent);
       world.run();
       return peer.frames().slice(before);
     };
     const tokens = (...all: (string | Buffer)[]) =>
-      all.flatMap((one) => asked(request(9, opcodes.sasl, (out) => out.buffer(Buffer.from(one)))));
-    return { gss, peer, asked, tokens, run: () => world.run() };
+      all.flatMap((one) => sendRequest(request(9, opcodes.sasl, (out) => out.buffer(Buffer.from(one)))));
+    return { gss, peer, sendRequest, tokens, run: () => world.run() };
   }
 
   it('the mapped principal becomes an identity, and a super user if configured', () => {
@@ -152,11 +152,11 @@ describe('in a connection', () => {
       ['alice@THERE', 'alice@THERE'],
       ['root@HERE', 'super'],
     ] as const) {
-      const { tokens, asked, gss } = open();
+      const { tokens, sendRequest, gss } = open();
       const [first, last] = tokens(principal, choice);
       expect(first?.subarray(20)).toEqual(offer);
       expect([header(last as Buffer).error, last?.readInt32BE(16)]).toEqual([0, -1]);
-      expect(asked(request(1, opcodes.whoAmI)).toString()).toContain(shown);
+      expect(sendRequest(request(1, opcodes.whoAmI)).toString()).toContain(shown);
       expect(gss.open).toBe(0);
     }
   });

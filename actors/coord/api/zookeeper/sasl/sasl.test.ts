@@ -153,7 +153,7 @@ describe('a JAAS file', () => {
 
   it.each([
     ['Client { x required; };', /^there is no section "Server"$/],
-    ['Server { x required user_a="secret";', /^the section "Server" has no end$/],
+    ['Server { x required user_a="secret";', /^the section "Server" is not closed$/],
     ['Server { x required; };', /has no user_NAME="password"$/],
     ['Server { x required user_a; };', /^user_a has no password$/],
     ['Server { x.Krb5LoginModule required; };', /needs useKeyTab=true/],
@@ -161,7 +161,7 @@ describe('a JAAS file', () => {
       'Server { x.Krb5LoginModule required useKeyTab=false keyTab=k principal="a/b"; };',
       /useKeyTab/,
     ],
-    ['Server { x.Krb5LoginModule required useTicketCache=true; };', /no ticket/],
+    ['Server { x.Krb5LoginModule required useTicketCache=true; };', /ticket cache is not supported/],
     ['Server { x.Krb5LoginModule required useKeyTab=true keyTab=""; };', /keyTab/],
     ['Server { x.Krb5LoginModule required useKeyTab=true keyTab=k; };', /needs principal/],
     ['Server { x.Krb5LoginModule required useKeyTab=true keyTab=k principal="*"; };', /principal/],
@@ -213,7 +213,7 @@ describe('in a connection', () => {
     return { world, peer };
   }
 
-  function asked({ world, peer }: { world: GatewayWorld; peer: Peer }, ...sent: Buffer[]) {
+  function sendRequest({ world, peer }: { world: GatewayWorld; peer: Peer }, ...sent: Buffer[]) {
     const before = peer.frames().length;
     peer.send(...sent);
     world.run();
@@ -243,8 +243,8 @@ describe('in a connection', () => {
   }
 
   function proven(one: ReturnType<typeof open>, password = 'secret'): Buffer[] {
-    const [challenge] = asked(one, token(Buffer.alloc(0)));
-    return asked(one, answerTo(challenge as Buffer, password));
+    const [challenge] = sendRequest(one, token(Buffer.alloc(0)));
+    return sendRequest(one, answerTo(challenge as Buffer, password));
   }
 
   const whoAmI = request(1, opcodes.whoAmI);
@@ -253,10 +253,10 @@ describe('in a connection', () => {
   it('the user becomes an identity, and a super user if configured', () => {
     const one = open({});
     expect(proven(one).map(header)).toMatchObject([{ xid: 9, error: 0 }]);
-    expect(asked(one, whoAmI).toString()).toContain('bob');
+    expect(sendRequest(one, whoAmI).toString()).toContain('bob');
     const two = open({ sasl: { ...sasl, superUsers: ['bob'] } });
     proven(two);
-    expect(asked(two, whoAmI).toString()).toContain('super');
+    expect(sendRequest(two, whoAmI).toString()).toContain('super');
   });
 
   it('a client that fails is disconnected, unless failed clients are allowed', () => {
@@ -276,15 +276,15 @@ describe('in a connection', () => {
   it('a session that must authenticate may do so before its first request', () => {
     const one = open({ enforcedAuthSchemes: ['sasl'] });
     proven(one);
-    expect(asked(one, exists).map(header)).toMatchObject([{ error: 0 }]);
-    expect(asked(open({ enforcedAuthSchemes: ['sasl'] }), exists).map(header)).toMatchObject([
+    expect(sendRequest(one, exists).map(header)).toMatchObject([{ error: 0 }]);
+    expect(sendRequest(open({ enforcedAuthSchemes: ['sasl'] }), exists).map(header)).toMatchObject([
       { error: -124 },
     ]);
   });
 
   it('a coord without users returns no token', () => {
     const one = open({ sasl: undefined }, 'none');
-    const [reply] = asked(one, token(Buffer.alloc(0)));
+    const [reply] = sendRequest(one, token(Buffer.alloc(0)));
     expect([header(reply as Buffer).error, reply?.readInt32BE(16)]).toEqual([0, -1]);
     expect(one.peer.isClosed).toBe(false);
   });
@@ -292,9 +292,9 @@ describe('in a connection', () => {
   it('each connection has its own nonce', () => {
     const one = open({});
     const other = { world: one.world, peer: one.world.connect() };
-    asked(other, connectRequest());
-    const [first] = asked(one, token(Buffer.alloc(0)));
-    const [second] = asked(other, token(Buffer.alloc(0)));
+    sendRequest(other, connectRequest());
+    const [first] = sendRequest(one, token(Buffer.alloc(0)));
+    const [second] = sendRequest(other, token(Buffer.alloc(0)));
     expect(first?.equals(second as Buffer)).toBe(false);
   });
 });
