@@ -163,13 +163,13 @@ describe('a session against three real coords', () => {
     cluster.until('the watch is set', () => answers.length === 2);
     const events: string[] = [];
     one.client.onEvent(({ type, path }) => events.push(`${type} ${path}`));
-    const holder = one.client.member!;
-    cluster.member(holder).process.crash('process');
+    const actor = one.client.member!;
+    cluster.member(actor).process.crash('process');
     other.requestWithRetry('mz.znode.set', { path: '/w', data: 'new' });
     one.client.request('create', { path: '/mine' }, () => events.push('written'));
     cluster.until('it is written', () => events.includes('written'));
     expect(events).toEqual(['dataChanged /w', 'written']);
-    expect(one.client.member).not.toBe(holder);
+    expect(one.client.member).not.toBe(actor);
   });
 
   test('expires when its client is gone for longer than the timeout, and its ephemerals with it', () => {
@@ -197,9 +197,9 @@ describe('an election against three real coords', () => {
     const epochs: number[] = [];
     const leading = new Set<string>();
     const enter = (name: string) => {
-      const holder = open(name, { reopen: true });
+      const actor = open(name, { reopen: true });
       const entered = createElection(place, name)(
-        { client: holder.client, ...holder.ports },
+        { client: actor.client, ...actor.ports },
         {
           onAcquired: ({ token }) => {
             expect(leading.size).toBe(0);
@@ -213,7 +213,7 @@ describe('an election against three real coords', () => {
         },
       );
       cluster.run(300);
-      return { ...holder, entered };
+      return { ...actor, entered };
     };
     const watcher = open('watcher');
     const seen: (string | undefined)[] = [];

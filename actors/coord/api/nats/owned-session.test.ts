@@ -50,7 +50,7 @@ function createSession(number: number) {
   return {
     session,
     codes,
-    left: submitted,
+    submitted,
     write: (number: number, name = `${number}`) => {
       const request = begin(name);
       const operation = { kind: 'delete', path: '/', version: -1 } as const;
@@ -62,7 +62,7 @@ function createSession(number: number) {
       const request = begin('read');
       session.add({ request, linearizable: true, read: () => request.answer({}) }, 0);
     },
-    readIndex: () => {
+    confirm: () => {
       for (const done of confirmed.splice(0)) done();
     },
     apply: () => {
@@ -76,7 +76,8 @@ describe('a duplicate that has timed out', () => {
     ['of a write that this owner submitted', 0],
     ['of a write that an earlier owner submitted', 1],
   ])('%s does not affect later writes', (_, number) => {
-    const { session, codes, left, write, linearizableRead, confirm, apply } = createSession(number);
+    const { session, codes, submitted, write, linearizableRead, confirm, apply } =
+      createSession(number);
     if (number === 0) {
       write(1);
       apply();
@@ -86,10 +87,10 @@ describe('a duplicate that has timed out', () => {
     write(2);
     repeat.expire();
     confirm();
-    expect(left.map((one) => one.number)).toEqual([2]);
+    expect(submitted.map((one) => one.number)).toEqual([2]);
     apply();
     write(3);
-    expect(left.map((one) => one.number)).toEqual([3]);
+    expect(submitted.map((one) => one.number)).toEqual([3]);
     apply();
     session.sweep(5000);
     expect([codes.get('_INBOX.2'), codes.get('_INBOX.3')]).toEqual([undefined, undefined]);
@@ -97,13 +98,13 @@ describe('a duplicate that has timed out', () => {
   });
 
   it('of a write that was never submitted blocks later writes', () => {
-    const { codes, left, write, linearizableRead, confirm } = createSession(0);
+    const { codes, submitted, write, linearizableRead, confirm } = createSession(0);
     linearizableRead();
     const first = write(1);
     write(2);
     first.expire();
     confirm();
-    expect(left).toEqual([]);
+    expect(submitted).toEqual([]);
     expect(codes.get('_INBOX.2')).toBe('SEQUENCE_GAP');
   });
 });

@@ -226,10 +226,7 @@ describe('a zoo.cfg', () => {
       'line 2: security.auth_to_local: $2 in [1:$2] does not refer to a component',
     ],
     ['DigestAuthenticationProvider.digestAlg=ROT13', 'digestAlg: expected one of SHA1, SHA256'],
-    [
-      'connection_throttle_tokens=-1',
-      'line 1: connection_throttle_tokens: expected an integer',
-    ],
+    ['connection_throttle_tokens=-1', 'line 1: connection_throttle_tokens: expected an integer'],
     [
       'connection_throttle_drop_increase=2',
       'connection_throttle_drop_increase: expected a number from 0 to 1',

@@ -142,7 +142,9 @@ describe('in a connection', () => {
       return peer.frames().slice(before);
     };
     const tokens = (...all: (string | Buffer)[]) =>
-      all.flatMap((one) => sendRequest(request(9, opcodes.sasl, (out) => out.buffer(Buffer.from(one)))));
+      all.flatMap((one) =>
+        sendRequest(request(9, opcodes.sasl, (out) => out.buffer(Buffer.from(one)))),
+      );
     return { gss, peer, sendRequest, tokens, run: () => world.run() };
   }
 

@@ -161,7 +161,10 @@ describe('a JAAS file', () => {
       'Server { x.Krb5LoginModule required useKeyTab=false keyTab=k principal="a/b"; };',
       /useKeyTab/,
     ],
-    ['Server { x.Krb5LoginModule required useTicketCache=true; };', /ticket cache is not supported/],
+    [
+      'Server { x.Krb5LoginModule required useTicketCache=true; };',
+      /ticket cache is not supported/,
+    ],
     ['Server { x.Krb5LoginModule required useKeyTab=true keyTab=""; };', /keyTab/],
     ['Server { x.Krb5LoginModule required useKeyTab=true keyTab=k; };', /needs principal/],
     ['Server { x.Krb5LoginModule required useKeyTab=true keyTab=k principal="*"; };', /principal/],
