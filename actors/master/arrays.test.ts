@@ -1,4 +1,4 @@
-/** Tasks that run once for each of many elements, over one master with fake agents. */
+/** Array tasks, on one master with fake agents. */
 import { describe, expect, test } from 'vitest';
 import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
 import type { TaskView } from '../../protocol/tasks/task-views.ts';
@@ -52,7 +52,7 @@ describe('an array', () => {
     expect(cluster.crashes).toEqual([]);
   });
 
-  test("counts in the cluster's state by its elements, made or not", () => {
+  test('is counted by its elements in the cluster state, including those not yet created', () => {
     const world = started({ ends: false, cpus: 1 });
     const counts = () =>
       Object.entries(world.cluster.ask('cluster.state', {}).tasks as object).filter(
@@ -68,7 +68,7 @@ describe('an array', () => {
     });
   });
 
-  test('runs over values, in order, so many at one time', () => {
+  test('runs over a list of values, in order, with limited parallelism', () => {
     const world = started({ ends: false });
     const { cluster, agent, submit } = world;
     const id = submit(
@@ -88,7 +88,7 @@ describe('an array', () => {
     });
   });
 
-  test('costs the tree what one task costs, until its elements run', () => {
+  test('needs the znodes of only one task until its elements run', () => {
     const { cluster, submit, elements } = started({ cpus: 0 });
     const id = submit({ indices: '1-100000' });
     cluster.run(1_000);
@@ -101,7 +101,7 @@ describe('an array', () => {
     ]);
   });
 
-  test('has failed when an element has, and says which', () => {
+  test('fails when an element fails, and names that element', () => {
     const world = started({ ends: false });
     const { cluster, agent, submit } = world;
     const id = submit({ indices: '5,7,9' });
@@ -142,7 +142,7 @@ describe('an array', () => {
     expect(cluster.crashes).toEqual([]);
   });
 
-  test('is held and released: what runs goes on, and no other element starts', () => {
+  test('can be held and released: running elements continue, and no others start', () => {
     const world = started({ ends: false, cpus: 2 });
     const { cluster, agent, master, submit } = world;
     const id = submit({ indices: '1-5' });
@@ -158,12 +158,12 @@ describe('an array', () => {
     cluster.run(100);
     expect(agent.started).toHaveLength(4);
     expect(cluster.ask('task.explain', { taskId: id }).why).toMatch(
-      /^5 elements: 2 finished, 0 ended otherwise, 2 run, 1 wait; of the next one: no agent has enough room/,
+      /^5 elements: 2 finished, 0 failed or killed, 2 running, 1 waiting; next element: no agent has enough room/,
     );
     expect(cluster.crashes).toEqual([]);
   });
 
-  test('is waited for as a whole', () => {
+  test('can be awaited as a whole', () => {
     const { cluster, submit } = started();
     const id = submit({ indices: '1-20' });
     const after = cluster.submit({ name: 'after', dependsOn: [id] });
@@ -172,7 +172,7 @@ describe('an array', () => {
     expect(cluster.get(id).state).toBe('TASK_FINISHED');
   });
 
-  test('goes on under the next leader, each element once', () => {
+  test('continues after a failover, running each element once', () => {
     const { cluster, master, agent, submit } = started();
     const id = submit({ indices: '1-600' });
     cluster.world.runUntil(() => agent.started.length > 150);
@@ -187,7 +187,7 @@ describe('an array', () => {
     expect(cluster.crashes).toEqual([]);
   });
 
-  test('leaves the tree with its elements', () => {
+  test('is removed from the znodes together with its elements', () => {
     const cluster = new SmallCluster();
     const master = cluster.master('m1', { retention: { timeMs: 5_000 } });
     cluster.lead(master);
@@ -217,5 +217,5 @@ test.each([
   expect(error).toMatchObject({ code: 'BAD_REQUEST', message: expect.stringMatching(message) });
   expect(
     cluster.refusal('task.kill', { taskId: cluster.submit({ name: 'n' }), elements: '1' }).message,
-  ).toMatch(/is no array/);
+  ).toMatch(/is not an array/);
 });

@@ -1,4 +1,4 @@
-/** Who is told that a task has ended: `wait` and `notify`. */
+/** Completion of tasks: `wait` and `notify`. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { encode } from '../../protocol/core/codec.ts';
 import type { TaskId } from '../../protocol/core/ids.ts';
@@ -38,36 +38,36 @@ describe('wait', () => {
     cluster.run(500);
     return pending;
   };
-  const told = (ended: boolean, ...states: string[]) => ({
+  const reported = (ended: boolean, ...states: string[]) => ({
     ended,
     tasks: states.map((state) => ({ state: `TASK_${state}` })),
   });
 
-  test('is answered when all have ended, the first has, or the time is over', () => {
+  test('returns when all tasks have ended, when the first has, or on timeout', () => {
     const ids = [cluster.submit({ name: 'a' }), cluster.submit({ name: 'b' })];
     const [all, any] = [wait([...ids, ...ids]), wait(ids, { any: true })];
     expect(wait(ids, { timeoutSeconds: 0.1 }).answer).toMatchObject(
-      told(false, 'QUEUED', 'QUEUED'),
+      reported(false, 'QUEUED', 'QUEUED'),
     );
     kill(ids[1]!);
-    expect(any.answer).toMatchObject(told(true, 'QUEUED', 'KILLED'));
+    expect(any.answer).toMatchObject(reported(true, 'QUEUED', 'KILLED'));
     expect(all.answer).toBeUndefined();
     agentThatFinishes();
-    expect(all.answer).toMatchObject(told(true, 'FINISHED', 'KILLED'));
+    expect(all.answer).toMatchObject(reported(true, 'FINISHED', 'KILLED'));
     expect(wait(ids).answer).toEqual(all.answer);
   });
 
-  test('takes elements that are no tasks yet, but none that will never be', () => {
+  test('accepts elements that are not created yet, but not those that never will be', () => {
     const id = cluster.submit({ name: 'a', array: { indices: '1-5', atOnce: 1 } });
     const [fourth, fifth] = [wait([`${id}_4`]), wait([`${id}_5`])];
     expect(wait([`${id}_6`]).answer).toMatchObject({ error: { code: 'NO_TASK' } });
     kill(id, { elements: '4' });
-    expect(fourth.answer).toMatchObject(told(true, 'KILLED'));
+    expect(fourth.answer).toMatchObject(reported(true, 'KILLED'));
     agentThatFinishes();
-    expect(fifth.answer).toMatchObject(told(true, 'FINISHED'));
+    expect(fifth.answer).toMatchObject(reported(true, 'FINISHED'));
   });
 
-  test('does not keep a master that is stopped', () => {
+  test('does not delay the shutdown of the master', () => {
     const pending = wait([cluster.submit({ name: 'a' })]);
     master.stop(() => undefined);
     cluster.run(100);
@@ -80,7 +80,7 @@ describe('notify', () => {
   const senders = () => cluster.ask('task.list', { queue: 'notifications' }).tasks as TaskView[];
   const bodies = () => senders().map(({ request }) => JSON.parse(request.env.NOTIFY_BODY!));
 
-  test('an array is told of once, under its account; the URL stands nowhere', () => {
+  test('an array notifies once, under its account, and the URL is not stored in plain text', () => {
     const taskId = cluster.submit({ name: 'a', notify, user: 'ann', array: { indices: '1-3' } });
     expect(cluster.get(taskId).notification).toEqual({ state: 'waiting' });
     master = cluster.failOver(master);
@@ -103,7 +103,7 @@ describe('notify', () => {
     );
   });
 
-  test('of one that never ran, though the leader died before it wrote the sender', () => {
+  test('is sent for a task that never ran, even if the leader died before it created the sender task', () => {
     const first = cluster.submit({ name: 'a' });
     const taskId = cluster.submit({ name: 'b', notify, dependsOn: [first] });
     kill(first);
@@ -116,7 +116,7 @@ describe('notify', () => {
     expect(cluster.get(taskId).notification?.state).toBe('delivered');
   });
 
-  test('a sender whose agent is stopped is followed by another; one that a user kills is not', () => {
+  test('a sender task is replaced if its agent stops, but not if a user kills it', () => {
     const agent = cluster.agent('a1', master);
     agent.onLaunch = ({ attemptId }) => agent.run(attemptId);
     const taskId = cluster.submit({ name: 'a', notify, held: true });

@@ -1,4 +1,4 @@
-/** Images and sandboxes, as far as they are the master's business. */
+/** The master's part in container images and sandboxes. */
 import { expect, test } from 'vitest';
 import { SmallCluster } from './testing/small-cluster.ts';
 
@@ -38,13 +38,13 @@ test("an image needs no command, and a published port gets one of the agent's", 
 });
 
 test.each([
-  [{ image: 'a/../b' }, 'the name of an image'],
+  [{ image: 'a/../b' }, 'an image name'],
   [{ image: 'a', sandbox: true }, 'not both'],
-  [{ container: { network: 'none' } }, 'give an image'],
+  [{ container: { network: 'none' } }, 'requires an image'],
   [{ sandbox: true, container: { privileged: true } }, 'only with an image'],
   [{ sandbox: true, container: { network: 'bridge' } }, 'host or none'],
   [{ sandbox: true, container: { mounts: [{ source: '../a', target: '/a' }] } }, 'without ".."'],
-  [{ image: 'a', container: { network: 'host', publish: [{ port: 80 }] } }, 'take bridge'],
+  [{ image: 'a', container: { network: 'host', publish: [{ port: 80 }] } }, 'use bridge'],
   [{ image: 'a', container: { parameters: [{ key: 'volumes-from', value: 'a' }] } }, 'one of'],
   [{ image: 'a', container: { parameters: [{ key: 'label', value: 'mesozoo.agent=b' }] } }, 'NAME'],
 ])('%j is refused', (request, words) => {

@@ -1,4 +1,4 @@
-/** Schedules, over masters that come and go. */
+/** Cron schedules, across master failovers. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ScheduleView } from '../../protocol/tasks/cron-api.ts';
 import type { TaskView } from '../../protocol/tasks/task-views.ts';
@@ -31,7 +31,7 @@ const shown = () => cluster.ask('cron.get', { name: 'n' }) as unknown as Schedul
 const tasks = () => cluster.ask('task.list', { order: 'oldest' }).tasks as TaskView[];
 const dueTimes = () => tasks().map(({ request }) => request.env.MESOZOO_DUE_AT!.slice(11, 16));
 
-test('each time has one run, under every leader, with an environment that nobody can read', () => {
+test('each due time has exactly one run across failovers, and its environment stays encrypted', () => {
   add({ task: { ...task, sealedEnv: { TOKEN: 'hush-hush' } } });
   for (let round = 0; round < 3; round++) {
     cluster.run(MINUTE_MS);
@@ -44,7 +44,7 @@ test('each time has one run, under every leader, with an environment that nobody
   expect(JSON.stringify([tree, shown()])).not.toContain('hush-hush');
 });
 
-test('a run whose leader died before the schedule noted it is not made again', () => {
+test('a run is not repeated if the leader died before recording it in the schedule', () => {
   add();
   const path = treePaths.scheduleState('n');
   const { data } = cluster.coord.nodes.get(path)!;
@@ -73,7 +73,7 @@ test.each([
   [{}, 1],
   [{ overlap: true }, 2],
   [{ overlap: true, task: { ...task, resources: { cpus: 999 } } }, 1],
-])('behind a run that does not end: %j', (more, runs) => {
+])('overlap with a run that does not end: %j', (more, runs) => {
   agent.onLaunch = ({ attemptId }) => agent.run(attemptId);
   add(more);
   cluster.run(2 * MINUTE_MS);
@@ -81,7 +81,7 @@ test.each([
   expect(shown().lastSkipped !== undefined).toBe(runs === 1);
 });
 
-test('a pause and a removal hold under the next leader, and nothing is made up', () => {
+test('a pause and a removal survive a failover, and no missed run is caught up', () => {
   add();
   cluster.ask('cron.pause', { name: 'n' });
   master = cluster.failOver(master);
@@ -96,7 +96,7 @@ test('a pause and a removal hold under the next leader, and nothing is made up',
   expect(add()).toMatchObject({ runs: 0 });
 });
 
-test('the same again is no error; another takes its name only when told to', () => {
+test('adding the same schedule is idempotent; a different one needs an explicit replace', () => {
   expect(add()).toEqual(add());
   expect(add({ schedule: '@daily' }).error).toMatchObject({ code: 'SCHEDULE_EXISTS' });
   add({ schedule: '@daily', replace: true });
@@ -113,8 +113,8 @@ test('the same again is no error; another takes its name only when told to', () 
 });
 
 test.each([
-  [{ schedule: '0 0 30 2 *' }, /never comes/],
-  [{ schedule: '0 0 0 1 1 * 2020' }, /never comes/],
+  [{ schedule: '0 0 30 2 *' }, /never due/],
+  [{ schedule: '0 0 0 1 1 * 2020' }, /never due/],
   [{ schedule: '61 * * * *' }, /minute: 61/],
   [{ schedule: '@reboot' }, /not valid/],
   [{ schedule: ' ' }, /not valid/],
@@ -122,7 +122,7 @@ test.each([
   [{ timeZone: 'Mars/Olympus' }, /no time zone/],
   [{ task: { ...task, dependsOn: ['x'] } }, /task.dependsOn/],
   [{ task: { ...task, sealedEnv: { A: 'hush\0' } } }, /without NUL$/],
-])('%j is refused, and nothing is kept', (more, message) => {
+])('%j is rejected, and nothing is stored', (more, message) => {
   expect(add(more).error).toMatchObject({
     code: 'BAD_REQUEST',
     message: expect.stringMatching(message),

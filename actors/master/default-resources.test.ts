@@ -1,4 +1,4 @@
-/** Tasks that do not name their cpus or their memory, on agents of different sizes. */
+/** Default cpus and memory of tasks, on agents of different sizes. */
 import { expect, test } from 'vitest';
 import { SmallCluster } from './testing/small-cluster.ts';
 
@@ -23,31 +23,31 @@ test.each([
   [{}, { cpus: 0.5, mem: 900 }, [0.5, 900]],
   [{ cpus: 1 }, { cpus: 0.5, mem: 900 }, undefined],
   [{}, { cpus: 0, mem: 900 }, undefined],
-])('%j on an agent with %j is booked with %j', (resources, total, expected) => {
+])('%j on an agent with %j is allocated %j', (resources, total, expected) => {
   const { attempt } = withAgents(total).submit({ resources });
   expect(attempt && [attempt.resources.cpus, attempt.resources.mem]).toEqual(expected);
 });
 
 test('each agent runs as many as it has cpus', () => {
   const { submit } = withAgents({ cpus: 3, mem: 1001 }, { cpus: 1, mem: 9000 });
-  const booked = Array.from({ length: 5 }, () => submit().attempt?.resources.mem);
-  expect(booked.sort()).toEqual([333, 333, 333, 9000, undefined]);
+  const allocated = Array.from({ length: 5 }, () => submit().attempt?.resources.mem);
+  expect(allocated.sort()).toEqual([333, 333, 333, 9000, undefined]);
 });
 
-test('each part of a gang is booked by its own agent', () => {
+test('each rank of a gang gets the defaults of its own agent', () => {
   const { submit } = withAgents({ cpus: 2, mem: 1000 }, { cpus: 0.5, mem: 700 });
   const { attempt } = submit({ gang: { parts: 3, perAgent: 2 } });
   expect(attempt?.parts?.map(({ resources }) => resources.mem).sort()).toEqual([500, 500, 700]);
 });
 
-test('the maximum of a role holds', () => {
+test('the maximum of a role is enforced', () => {
   const { cluster, submit } = withAgents({ cpus: 4, mem: 4096 });
   cluster.ask('role.set', { role: 'small', maximum: 'mem=2500' });
   const states = Array.from({ length: 3 }, () => submit({ queue: 'small' }).state);
   expect(states).toEqual(['TASK_STAGING', 'TASK_STAGING', 'TASK_QUEUED']);
 });
 
-test('memory is a limit only where it was named', () => {
+test('memory is a limit only if it was specified', () => {
   const { agents, submit } = withAgents({ cpus: 4, mem: 4096 });
   for (const request of [{}, { resources: { mem: 64 } }, { limits: { mem: 500 } }]) submit(request);
   const limits = [...agents[0]!.attempts.values()].map(({ message }) => message.info.limits?.mem);

@@ -1,4 +1,4 @@
-/** Tasks that wait for others, whatever becomes of those, and tasks that are to be alone; over one master. */
+/** Task dependencies and singleton tasks, on one master. */
 import { describe, expect, test } from 'vitest';
 import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
@@ -39,7 +39,7 @@ describe('a task that runs when another', () => {
     cluster.failOver(master);
     end(first, exitCode);
     expect(cluster.get(before).state).toBe(state);
-    // The same for one that comes when it has ended already.
+    // The same holds for a task that is submitted after its dependency has ended.
     const after = cluster.submit({ name: 'after', dependsOn });
     cluster.run(100);
     expect(cluster.get(after).state).toBe(state);
@@ -66,7 +66,7 @@ test('a singleton waits until no other of its name runs, also under the next lea
   const states = () => [first, second, other].map((id) => cluster.get(id!).state);
   expect(states()).toEqual(['TASK_STAGING', 'TASK_QUEUED', 'TASK_STAGING']);
   expect(cluster.ask('task.explain', { taskId: second })).toMatchObject({
-    agents: [{ lacks: ['too near to others: 1 of its name may run at a time'] }],
+    agents: [{ lacks: ['spread constraint: 1 of its name may run at a time'] }],
   });
   cluster.failOver(master);
   expect(states()[1]).toBe('TASK_QUEUED');

@@ -1,4 +1,7 @@
-/** Tasks that start in the directory from which they were submitted: they go only where that very directory is. */
+/**
+ * Tasks that start in their submit directory are placed only on agents that see that same
+ * directory.
+ */
 import { beforeEach, expect, test } from 'vitest';
 import { unpack } from '../../protocol/core/codec.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
@@ -24,7 +27,7 @@ function agent(id: string, print?: string, hasMark = true): FakeAgent {
   return made;
 }
 
-test('it goes to the agent that sees the mark, and not to a directory of the same name', () => {
+test('a task goes to the agent that sees the marker file, not to one with a directory of the same name', () => {
   agent('a1');
   agent('a2', '1:2:3', false);
   agent('a3', '1:2:3');
@@ -37,7 +40,7 @@ test('it goes to the agent that sees the mark, and not to a directory of the sam
   expect(cluster.crashes).toEqual([]);
 });
 
-test('where no agent has it the answer says what to do', () => {
+test('if no agent has the directory, the error names a remedy', () => {
   agent('a1', '1:2:3', false);
   cluster.run(4_000);
   const error = cluster.refusal('task.submit', request);
@@ -47,7 +50,7 @@ test('where no agent has it the answer says what to do', () => {
   );
 });
 
-test('a plan says which agents lack it, and without any agent one is waited for', () => {
+test('a dry run lists the agents that lack the directory; without agents the task waits', () => {
   cluster.run(4_000);
   expect(cluster.refusal('task.submit', request).code).toBe('UNAVAILABLE');
   agent('a1', '1:2:3', false);
@@ -59,7 +62,7 @@ test('a plan says which agents lack it, and without any agent one is waited for'
   });
 });
 
-test('one agent answers for those that had it a moment ago', () => {
+test('one agent is probed on behalf of all that recently had the directory', () => {
   const all = ['a1', 'a2', 'a3'].map((id) => agent(id, '1:2:3'));
   cluster.run(4_000);
   let looks = 0;
@@ -77,7 +80,7 @@ test('one agent answers for those that had it a moment ago', () => {
   });
 });
 
-test('what cannot be marked is found by what it looks like', () => {
+test('a directory without a marker file is identified by its fingerprint', () => {
   agent('a1', '1:2:4');
   agent('a2', '1:2:3', false);
   cluster.run(100);
@@ -86,7 +89,7 @@ test('what cannot be marked is found by what it looks like', () => {
   expect(cluster.get(id).attempt?.agentId).toBe('a2');
 });
 
-test('an agent that does not answer holds nobody up', () => {
+test('an agent that does not answer does not block the submission', () => {
   agent('a1', '1:2:3');
   const mute = agent('a2', '1:2:3');
   cluster.run(500);
@@ -98,7 +101,7 @@ test('an agent that does not answer holds nobody up', () => {
   expect(cluster.get(id).attempt?.agentId).toBe('a1');
 });
 
-test('one that waits goes to an agent that came later, also under the next leader', () => {
+test('a pending task goes to an agent that registers later, also after a failover', () => {
   const first = agent('a1', '1:2:3');
   cluster.run(100);
   const id = cluster.submit({ ...request, resources: { cpus: 8 } });
@@ -109,7 +112,7 @@ test('one that waits goes to an agent that came later, also under the next leade
   });
   const next = cluster.failOver(master);
   master = next;
-  // The mark has long gone, and something has changed in the directory.
+  // The marker file is long gone, and the directory has changed.
   first.directories.clear();
   first.directories.set(cwd, '1:5:5');
   const late = cluster.agent('a3', next, { cpus: 8 });
@@ -126,7 +129,7 @@ test('one that waits goes to an agent that came later, also under the next leade
   expect(cluster.crashes).toEqual([]);
 });
 
-test('one that is held stays so when a further agent is found', () => {
+test('a held task stays held when another agent with the directory is found', () => {
   agent('a1', '1:2:3');
   cluster.run(100);
   const id = cluster.submit({ ...request, resources: { cpus: 8 } });
@@ -156,7 +159,7 @@ test('an array has its directory and environment once for all elements', () => {
   expect(cluster.crashes).toEqual([]);
 });
 
-test('what it brings along is nowhere to be read, and an idempotency key finds it whatever that is', () => {
+test('the payload is not readable anywhere, and does not affect the idempotency key', () => {
   const runner = agent('a1', '1:2:3');
   cluster.run(100);
   const brings = (TOKEN: string, more = {}) => ({

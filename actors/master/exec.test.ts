@@ -1,4 +1,4 @@
-/** Checks, `exec` and `stats`, as far as they are the master's business. */
+/** The master's part in health checks, `exec` and `stats`. */
 import { expect, test } from 'vitest';
 import type { AttemptId } from '../../protocol/core/ids.ts';
 import { HEALTH_REASON } from '../../protocol/tasks/check-results.ts';
@@ -24,7 +24,7 @@ function started(request: object = {}) {
   return { cluster, master, agent, taskId, checked };
 }
 
-test('health is shown and told, makes no history, and outlasts its leader', () => {
+test('health is shown and published, adds no history, and survives a failover', () => {
   const { cluster, master, taskId, checked } = started();
   const { history } = cluster.get(taskId);
   checked(0);
@@ -39,7 +39,7 @@ test('health is shown and told, makes no history, and outlasts its leader', () =
   expect(cluster.crashes).toEqual([]);
 });
 
-test('a try that is killed for its health has failed, and the next one follows', () => {
+test('an attempt that is killed as unhealthy counts as failed, and is retried', () => {
   const { cluster, agent, taskId } = started({ retry: { attempts: 2 } });
   for (const number of [1, 2]) {
     agent.status(cluster.attempt(taskId, number), 'TASK_KILLED', { reason: HEALTH_REASON });
@@ -53,7 +53,7 @@ test('a try that is killed for its health has failed, and the next one follows',
   });
 });
 
-test('a gang is healthy when all its parts are', () => {
+test('a gang is healthy when all its ranks are', () => {
   const { cluster, taskId, checked } = started({ gang: { parts: 2, perAgent: 2 } });
   const seen = (
     [
@@ -81,8 +81,8 @@ test('a check finds the port that its task was given', () => {
 test.each([
   [{}, /one of command/],
   [{ command: 'true', tcp: { port: 80 } }, /one of command/],
-  [{ http: {} }, /port that the task is not given/],
-  [{ http: { port: 80, path: 'a b' } }, /a path from/],
+  [{ http: {} }, /port that the task does not have/],
+  [{ http: { port: 80, path: 'a b' } }, /an absolute URL path/],
   [{ command: 'true', intervalSeconds: 0 }, /intervalSeconds/],
 ])('the check %j is refused', (healthCheck, message) => {
   const { cluster } = started();

@@ -1,4 +1,4 @@
-/** What `explain` and `plan` say of the line, over one master with fake agents of 4 cpus. */
+/** Queue positions in `explain` and `plan`, on one master with fake agents of 4 cpus. */
 import { expect, test } from 'vitest';
 import { SmallCluster } from './testing/small-cluster.ts';
 
@@ -21,7 +21,7 @@ function nearlyFull(agents: number) {
   return { cluster, submit, explain, plan };
 }
 
-test('those of other roles are before it too, but none that can never run', () => {
+test('tasks of other roles count as ahead, but not those that can never run', () => {
   const { submit, explain } = nearlyFull(1);
   submit(100, 'b');
   const before = [
@@ -32,15 +32,15 @@ test('those of other roles are before it too, but none that can never run', () =
   expect(explain(submit(2, 'b'))).toMatchObject({ ahead: 3, before });
 });
 
-test('the plan knows that the only room will be kept for an earlier one', () => {
+test('a dry run accounts for the backfill reservation of an earlier task', () => {
   const { submit, explain, plan } = nearlyFull(1);
   const large = submit(4);
-  const told = { waitingFor: 'turn', ahead: 1, agents: [{ lacks: [`kept for ${large}`] }] };
-  expect(plan()).toMatchObject({ ...told, runsNow: false });
-  expect(explain(submit(1))).toMatchObject(told);
+  const reported = { waitingFor: 'turn', ahead: 1, agents: [{ lacks: [`held for ${large}`] }] };
+  expect(plan()).toMatchObject({ ...reported, runsNow: false });
+  expect(explain(submit(1))).toMatchObject(reported);
 });
 
-test('the plan passes nobody under a strict policy', () => {
+test('a dry run overtakes no task under a strict policy', () => {
   const { cluster, submit, plan } = nearlyFull(2);
   submit(4);
   expect(plan().runsNow).toBe(true);
@@ -48,7 +48,7 @@ test('the plan passes nobody under a strict policy', () => {
   expect(plan()).toMatchObject({ runsNow: false, remedy: expect.stringContaining('not strict') });
 });
 
-test('a maximum is told with its numbers, and whether waiting helps', () => {
+test('a role maximum is explained with its numbers, and whether waiting helps', () => {
   const { cluster, submit, explain } = nearlyFull(1);
   cluster.ask('role.set', { role: 'default', maximum: { cpus: 3.5 } });
   expect(explain(submit(1))).toMatchObject({

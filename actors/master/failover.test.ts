@@ -1,4 +1,7 @@
-/** Several masters over a fake quorum: what a new leader takes over, and what a deposed one can no longer do. */
+/**
+ * Master failover on a fake quorum: what a new leader recovers, and what a deposed one can no
+ * longer do.
+ */
 import { describe, expect, test } from 'vitest';
 import { encode } from '../../protocol/core/codec.ts';
 import type { MasterTiming } from './config/options.ts';
@@ -61,7 +64,7 @@ describe('a new leader', () => {
     expect(cluster.crashes).toEqual([]);
   });
 
-  test('launches again what was decided but never reached the agent, and what ended meanwhile is told to it', () => {
+  test('resends a committed launch that never reached the agent, and learns of tasks that ended meanwhile', () => {
     const { cluster, first, second, agent } = twoMasters();
     const ends = cluster.submit({ name: 'ends' });
     cluster.run(50);
@@ -82,7 +85,7 @@ describe('a new leader', () => {
     expect(cluster.get(launched).attempts).toBe(1);
   });
 
-  test('decides the tasks of an agent that does not come back; when it does after all, they are given up', () => {
+  test('marks the tasks of an absent agent as lost; if the agent returns, it must abandon them', () => {
     const { cluster, first, second, agent } = twoMasters();
     const lost = cluster.submit({ name: 'lost', requeue: false });
     const again = cluster.submit({ name: 'again', retry: { attempts: 2, delaySeconds: 0 } });
@@ -108,7 +111,7 @@ describe('a new leader', () => {
     expect(agent.started.at(-1)).toBe(cluster.attempt(again, 2));
   });
 
-  test('goes on killing', () => {
+  test('continues a kill that was in progress', () => {
     const { cluster, first, second, agent } = twoMasters();
     const id = cluster.submit({ name: 'long' });
     cluster.run(50);
@@ -128,7 +131,7 @@ describe('a new leader', () => {
 });
 
 describe('a deposed leader', () => {
-  test('whose session has expired writes nothing, withdraws, and contends again in a new session', () => {
+  test('whose session has expired writes nothing, withdraws its endpoints, and runs again in a new session', () => {
     const { cluster, first, second } = twoMasters();
     const epoch = (cluster.ask('cluster.state', {}).leader as { epoch: number }).epoch;
     cluster.expireSessions(first);
@@ -154,17 +157,17 @@ describe('a deposed leader', () => {
     cluster.run(600);
     cluster.expireSessions(first);
     cluster.lead(second);
-    let said = 0;
+    let sentMessages = 0;
     cluster.world.intercept = ({ from, to }) => {
-      if (from === 'm1' && to === 'a1') said++;
+      if (from === 'm1' && to === 'a1') sentMessages++;
       return 'deliver';
     };
     cluster.run(5_000);
     expect(first.actor.state()).toBe('contending');
-    expect(said).toBe(0);
+    expect(sentMessages).toBe(0);
   });
 
-  test('whose write is refused acknowledges nothing: the outcome is uncertain, and it is deposed', () => {
+  test('whose write fails acknowledges nothing, since the outcome is uncertain, and is deposed', () => {
     const { cluster, first } = twoMasters();
     for (const path of [...cluster.coord.nodes.keys()])
       if (path === '/mesos/json.info_0000000000') cluster.coord.nodes.delete(path);
@@ -181,7 +184,7 @@ describe('a deposed leader', () => {
   test.each([
     ['does not hear the quorum', 3_000],
     ['has lost its connection', 2_900],
-  ])('that %s loses no agent for it, and orders nothing', (what, forMs) => {
+  ])('that %s loses no agent because of that, and sends no agent messages', (what, forMs) => {
     const { cluster, first, agent } = twoMasters({ pingIntervalMs: 250, pingTimeoutMs: 2_500 });
     const id = cluster.submit({ name: 'long' });
     cluster.run(50);
@@ -203,7 +206,7 @@ describe('a deposed leader', () => {
     expect(ordered).toBe(0);
   });
 
-  test('that does not hear the quorum serves no more, and serves again when it does', () => {
+  test('that cannot reach the quorum stops serving, and resumes when it can', () => {
     const { cluster, first } = twoMasters();
     cluster.world.intercept = ({ from, to }) =>
       from === 'm1' && to.startsWith('coord') ? 'lose' : 'deliver';
@@ -217,9 +220,9 @@ describe('a deposed leader', () => {
   });
 });
 
-test('a leader that was paused takes no share of the requests from the new one, and says nothing when it goes on', () => {
+test('a paused leader takes no requests from its successor, and sends nothing when it resumes', () => {
   const { cluster, first, second } = twoMasters();
-  // Its process stands still: nothing goes in or out, but its subscriptions are still there.
+  // The process is paused: nothing goes in or out, but its subscriptions still exist.
   cluster.world.intercept = ({ from, to }) => {
     if (from === 'm1') return 'lose';
     return to === 'm1' ? { delayMs: 20_000 } : 'deliver';
@@ -236,7 +239,7 @@ test('a leader that was paused takes no share of the requests from the new one, 
   );
 });
 
-test('a leader that stops in good order hands over at once', () => {
+test('a leader that shuts down gracefully hands over at once', () => {
   const { cluster, first, second } = twoMasters();
   let stopped = false;
   first.stop(() => {
@@ -246,7 +249,7 @@ test('a leader that stops in good order hands over at once', () => {
   cluster.world.runUntil(() => second.actor.state().endsWith('serving'), 2_000);
 });
 
-test('a leader that stops answers what NATS has handed to it, before it lets another lead', () => {
+test('a stopping leader answers the requests that NATS has delivered before it hands over', () => {
   const { cluster, first, second } = twoMasters();
   const submit = (name: string) => cluster.send('task.submit', request({ name, command: 'true' }));
   const sent = [submit('under-way')];
@@ -265,7 +268,7 @@ test('a leader that stops answers what NATS has handed to it, before it lets ano
   expect(cluster.ask('task.list', {}).tasks).toHaveLength(2);
 });
 
-test('a leader that stops does not wait for ever for a quorum that is silent', () => {
+test('a stopping leader does not wait forever for an unreachable quorum', () => {
   const { cluster, first } = twoMasters();
   cluster.world.intercept = ({ to }) => (to.startsWith('coord') ? 'lose' : 'deliver');
   const sent = cluster.send('task.submit', request({ name: 'lost', command: 'true' }));

@@ -1,4 +1,4 @@
-/** Which files a task gets, and of which agents, over one master with fake agents. */
+/** Which input files a task gets, and from which agents, on one master with fake agents. */
 import { expect, test } from 'vitest';
 import type { InputSource } from '../../protocol/tasks/spec/task-files.ts';
 import { MemoryHistory } from '../framework/tasks/history/memory-store.ts';
@@ -38,7 +38,7 @@ test('a reduce gets the files of all elements, or of those that it names', () =>
   expect(inputs(some)).toMatchObject([{ indices: '1,3' }]);
 });
 
-test('an element gets those of the same element, and what its array has waited for; so does its retry', () => {
+test("an element and its retry get the files of the matching element and of the array's dependencies", () => {
   const { cluster, finish, inputs, map } = started();
   const model = cluster.submit({ name: 'model', makes: ['weights'] });
   const dependsOn = [model, { taskId: map, elements: 'same' }];
@@ -55,7 +55,7 @@ test('an element gets those of the same element, and what its array has waited f
   );
 });
 
-test('the retry of an array stands for the elements that had finished before, too', () => {
+test('the retry of an array also provides the files of the elements that had finished before', () => {
   const { cluster, finish, inputs } = started();
   const first = cluster.submit({
     name: 'map',
@@ -73,7 +73,7 @@ test('the retry of an array stands for the elements that had finished before, to
   ]);
 });
 
-test('tasks that have left the tree still hand their files on', () => {
+test('archived tasks still provide their files', () => {
   const { cluster, finish, inputs, map } = started({ count: 0 });
   const model = cluster.submit({ name: 'model', makes: ['weights'] });
   finish(model, `${map}_1`, `${map}_2`, `${map}_3`);
@@ -88,7 +88,7 @@ test('tasks that have left the tree still hand their files on', () => {
   expect(cluster.ask('task.files', { taskId: `${map}_2` })).toMatchObject(agents[0]!);
 });
 
-test('dependencies of one name get directories by their ids', () => {
+test('dependencies with the same name get directories named by their ids', () => {
   const { cluster, finish, inputs } = started();
   const twins = [1, 2].map(() => cluster.submit({ name: 'twin', makes: ['out'] }));
   finish(...twins);
@@ -97,7 +97,7 @@ test('dependencies of one name get directories by their ids', () => {
   ).toEqual(twins);
 });
 
-test('names that grow beyond all bounds do the master no harm', () => {
+test('file names that expand without bound do not harm the master', () => {
   const { cluster } = started();
   const pattern = '%x'.repeat(1000) + '{}'.repeat(3);
   const array = { values: ['%'.repeat(9000)] };

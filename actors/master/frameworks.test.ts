@@ -1,4 +1,6 @@
-/** One master over a fake quorum with fake agents, and frameworks that come to it over NATS by the SDK's link. */
+/**
+ * Frameworks that connect over NATS with the SDK, on one master with a fake quorum and fake agents.
+ */
 import { describe, expect, test } from 'vitest';
 import { decode, encode } from '../../protocol/core/codec.ts';
 import type { AttemptId } from '../../protocol/core/ids.ts';
@@ -39,7 +41,7 @@ function acknowledgeAll({ framework }: Pick<World, 'framework'>) {
   for (const status of framework.updates) framework.scheduler.acknowledge(status);
 }
 
-test('of a drained agent the offers are rescinded, and what is killed there is told with its reason', () => {
+test('draining an agent rescinds its offers, and its killed tasks report the reason', () => {
   const world = withFramework();
   const { cluster, framework } = world;
   launch(world, 't1', 1);
@@ -57,7 +59,7 @@ test('of a drained agent the offers are rescinded, and what is killed there is t
   });
 });
 
-test("the address of a task's container is told from its start on, by the next leader too", () => {
+test("the address of a task's container is reported from its start, also after a failover", () => {
   const world = withFramework();
   const { cluster, master, agent, framework } = world;
   const attemptId = launch(world, 't1');
@@ -103,7 +105,7 @@ test('a command is staging until it has a process, and then starting before it i
 });
 
 describe('an offer', () => {
-  test('has what the agent has left, and its resources and attributes by their names', () => {
+  test("contains the agent's free resources and its attributes, by name", () => {
     const { framework } = withFramework();
     const [offer] = framework.offers;
     expect(offer).toMatchObject({
@@ -114,7 +116,7 @@ describe('an offer', () => {
     expect(fromMesos(offer!.resources)).toMatchObject({ cpus: 4, mem: 1024 });
   });
 
-  test('is used once: what is left of it comes back, and a second use loses its task', () => {
+  test('is used once: the remainder is offered again, and the task of a second use is lost', () => {
     const world = withFramework();
     const { cluster, framework } = world;
     const [offer] = framework.offers;
@@ -130,7 +132,7 @@ describe('an offer', () => {
     expect(fromMesos(framework.offers[0]!.resources).cpus).toBe(3);
   });
 
-  test('that was declined does not come again before the filter has passed, or until a revive', () => {
+  test('that was declined is not repeated until the filter expires or the framework revives', () => {
     const { cluster, framework } = withFramework();
     framework.scheduler.decline(framework.take(), { refuse_seconds: 20 });
     cluster.run(15_000);
@@ -157,20 +159,20 @@ describe('an offer', () => {
     expect(framework.failures).toEqual([]);
   });
 
-  test('is rescinded when nobody answers, and when its agent is gone', () => {
+  test('is rescinded when it times out, and when its agent is gone', () => {
     const { cluster, framework, agent } = withFramework();
     const [first] = framework.offers;
     cluster.run(29_000);
-    expect(framework.heard).not.toContain('rescinded');
+    expect(framework.received).not.toContain('rescinded');
     cluster.run(2_000);
-    expect(framework.heard).toContain('rescinded');
+    expect(framework.received).toContain('rescinded');
     expect(framework.offers.map(({ id }) => id)).not.toContainEqual(first!.id);
     cluster.world.runUntil(() => framework.offers.length > 0);
     agent.silent = true;
     cluster.world.runUntil(() => framework.offers.length === 0);
     cluster.run(60_000);
     expect(framework.offers).toEqual([]);
-    expect(framework.heard).toContain('failure a1');
+    expect(framework.received).toContain('failure a1');
   });
 
   test('is not made to a framework that has suppressed them', () => {
@@ -194,7 +196,7 @@ describe('an offer', () => {
     expect(next.offers).toHaveLength(1);
   });
 
-  test('is made in one of the roles of a framework, by turns, unless it has suppressed that', () => {
+  test('rotates among the roles of a framework, except suppressed ones', () => {
     const { cluster, framework } = withFramework({ roles: ['a', 'b'] });
     const seen = () => {
       const [offer] = framework.offers;
@@ -211,7 +213,7 @@ describe('an offer', () => {
     expect(new Set([seen(), seen(), seen()])).toEqual(new Set(['a', 'b']));
   });
 
-  test('is whole again for the next task when one of them was too large to be kept', () => {
+  test('is complete again for the next task when one task was too large to store', () => {
     const { cluster, framework, agent } = withFramework();
     const words = Array.from({ length: 8 }, () => 'A'.repeat(58_000));
     const command = { shell: false, value: 'true', arguments: words };
@@ -225,16 +227,16 @@ describe('an offer', () => {
     expect(cluster.crashes).toEqual([]);
   });
 
-  test('gives way to requests: a submitted task does not wait for long behind unanswered offers', () => {
+  test('yields to requests: a submitted task does not wait long behind unanswered offers', () => {
     const { cluster, framework, agent } = withFramework();
     const id = cluster.submit({ name: 'urgent', resources: { cpus: 3 } });
     expect(cluster.get(id).state).toBe('TASK_QUEUED');
     cluster.run(4_000);
-    expect(framework.heard).toContain('rescinded');
+    expect(framework.received).toContain('rescinded');
     expect(agent.started).toEqual([cluster.attempt(id)]);
   });
 
-  test('is not made again to others while a request waits for what it holds', () => {
+  test('is not made to others while a request waits for its resources', () => {
     const world = withFramework();
     const { cluster, framework, master, agent } = world;
     const second = cluster.agent('b1', master, { cpus: 4, mem: 1024 });
@@ -247,17 +249,17 @@ describe('an offer', () => {
     expect(framework.offers.length).toBeLessThan(3);
   });
 
-  test('lasts its time when what waits could not be met anyway', () => {
+  test('lasts for the full timeout if the pending request could not be satisfied anyway', () => {
     const { cluster, framework } = withFramework();
     cluster.submit({ name: 'giant', resources: { cpus: 900 } });
     cluster.run(7_000);
-    expect(framework.heard).not.toContain('rescinded');
+    expect(framework.received).not.toContain('rescinded');
   });
 
   test('is used together with others of its agent', () => {
     const world = withFramework();
     const { cluster, framework, agent } = world;
-    // The rest of what is launched from is one offer, what comes free is another one.
+    // The remainder of the used offer and the released resources are two separate offers.
     const attempt = launch(world, 't1', 2);
     framework.scheduler.revive();
     cluster.world.runUntil(() => framework.offers.length === 1);
@@ -284,7 +286,7 @@ describe('an offer', () => {
 });
 
 describe('a launched task', () => {
-  test('lives as its agent says, one acknowledged status after the other, and then leaves the tree', () => {
+  test("follows its agent's updates, one acknowledged status at a time, and then its znode is deleted", () => {
     const world = withFramework();
     const { cluster, framework, agent } = world;
     const attempt = launch(world, 't1');
@@ -292,7 +294,7 @@ describe('a launched task', () => {
     agent.run(attempt);
     agent.finish(attempt);
     cluster.run(1_000);
-    // The next one comes after the acknowledgement of the first.
+    // The next status is sent after the first is acknowledged.
     expect(states(framework, 't1')).toEqual(['TASK_STARTING']);
     acknowledgeAll(world);
     cluster.run(100);
@@ -307,7 +309,7 @@ describe('a launched task', () => {
     expect(cluster.crashes).toEqual([]);
   });
 
-  test('is told again what it has not acknowledged', () => {
+  test('has its unacknowledged status resent', () => {
     const world = withFramework();
     const { cluster, framework, agent } = world;
     agent.run(launch(world, 't1'));
@@ -318,10 +320,10 @@ describe('a launched task', () => {
   });
 
   test.each([
-    ['more than was offered', { cpus: 5 }, 'it uses more than was offered'],
-    ['another agent', { agent: 'a2' }, 'its agent is a2'],
-    ['no command', { command: undefined }, 'it has no command'],
-    ['an executor', { executor: {} }, 'an executor beside its command'],
+    ['more than was offered', { cpus: 5 }, 'the task uses more than was offered'],
+    ['another agent', { agent: 'a2' }, 'the task names agent a2'],
+    ['no command', { command: undefined }, 'the task has no command'],
+    ['an executor', { executor: {} }, 'both an executor and a command'],
     [
       'a wrong resource',
       { resources: [{ name: 'cpu', type: 'SCALAR', scalar: { value: 1 } }] },
@@ -342,7 +344,7 @@ describe('a launched task', () => {
     expect(agent.started).toHaveLength(1);
   });
 
-  test('that would not fit its znode is an error, and the master leads on', () => {
+  test('that would not fit in its znode is an error, and the master stays the leader', () => {
     const { cluster, master, framework } = withFramework();
     const variables = Array.from({ length: 5 }, (_, index) => ({
       name: `V${index}`,
@@ -361,7 +363,7 @@ describe('a launched task', () => {
     expect(fromMesos(framework.offers[0]!.resources).cpus).toBe(4);
   });
 
-  test('cannot have the id of another one that lives', () => {
+  test('cannot reuse the id of an active task', () => {
     const world = withFramework();
     const { cluster, framework, agent } = world;
     launch(world, 't1');
@@ -373,7 +375,7 @@ describe('a launched task', () => {
     expect(agent.started).toHaveLength(1);
   });
 
-  test('is killed with the grace that is asked for', () => {
+  test('is killed with the requested grace period', () => {
     const world = withFramework();
     const { cluster, framework, agent } = world;
     const attempt = launch(world, 't1');
@@ -389,7 +391,7 @@ describe('a launched task', () => {
     expect(launchesInTree(cluster)).toEqual([]);
   });
 
-  test('that nobody knows is lost, as far as a kill or a reconciliation can tell', () => {
+  test('that is unknown is reported as lost by a kill or a reconciliation', () => {
     const { cluster, framework } = withFramework();
     framework.scheduler.kill({ value: 'ghost' });
     framework.scheduler.reconcile([{ value: 'spirit' }]);
@@ -401,7 +403,7 @@ describe('a launched task', () => {
     expect(framework.updates.every(({ uuid }) => uuid === undefined)).toBe(true);
   });
 
-  test('is told of by an implicit reconciliation while it lives', () => {
+  test('is reported by an implicit reconciliation while it is active', () => {
     const world = withFramework();
     const { cluster, framework, agent } = world;
     agent.status(launch(world, 't1'), 'TASK_RUNNING');
@@ -426,7 +428,7 @@ describe('a launched task', () => {
     expect(read).toMatchObject({ offset: 0, size: 3 });
   });
 
-  test('is hidden from agents under an id of its own, whatever its framework calls it', () => {
+  test("has its own attempt id for agents, independent of the framework's task id", () => {
     const world = withFramework();
     const attempt = launch(world, 'a task with spaces'.replaceAll(' ', '…'));
     expect(attempt).toMatch(/^fw-[0-9a-f]{20}\.[0-9a-z]+\.1$/);
@@ -436,7 +438,7 @@ describe('a launched task', () => {
 });
 
 describe('a request', () => {
-  test('is met before others get what is left, in an offer that names it', () => {
+  test('is satisfied before others get the remainder, by an offer that names it', () => {
     const { cluster, framework } = withFramework({
       capabilities: [{ type: 'PARTITION_AWARE' }],
     });
@@ -454,14 +456,14 @@ describe('a request', () => {
     expect(fromMesos(offer!.resources)).toMatchObject({ cpus: 2, mem: 0, ports: [[31000, 31000]] });
   });
 
-  test('waits on when nobody has answered the offer that was made for it', () => {
+  test('stays pending if its offer is not answered', () => {
     const { cluster, framework } = withFramework();
     framework.scheduler.decline(framework.take(), { refuse_seconds: 1000 });
     const resources = [{ name: 'cpus', type: 'SCALAR' as const, scalar: { value: 1 } }];
     framework.scheduler.request([{ id: 'r1', resources }]);
     cluster.world.runUntil(() => framework.offers.length > 0);
     cluster.run(36_000);
-    expect(framework.heard).toContain('rescinded');
+    expect(framework.received).toContain('rescinded');
     expect(framework.offers[0]!.requests).toMatchObject([{ id: 'r1' }]);
   });
 
@@ -484,7 +486,7 @@ describe('a request', () => {
 });
 
 describe('a framework', () => {
-  test('that another instance takes over is told so, and its tasks go on', () => {
+  test('that another instance takes over is notified, and its tasks keep running', () => {
     const world = withFramework();
     const { cluster, framework, agent } = world;
     const attempt = launch(world, 't1');
@@ -494,14 +496,14 @@ describe('a framework', () => {
     cluster.world.runUntil(() => states(second, 't1').length > 0);
     expect(framework.errors).toEqual(['Framework failed over']);
     expect(states(second, 't1')).toEqual(['TASK_STARTING']);
-    // The first one has no say any more.
+    // The first instance's calls are rejected now.
     framework.scheduler.kill({ value: 't1' });
     cluster.run(1_000);
     expect(agent.killed).toEqual([]);
     expect(agent.attempts.get(attempt)!.state).toBe('TASK_RUNNING');
   });
 
-  test('that is silent for too long loses its tasks, and its id for good', () => {
+  test('that is disconnected for too long loses its tasks, and its id permanently', () => {
     const world = withFramework({ failover_timeout: 30 });
     const { cluster, framework, agent } = world;
     const attempt = launch(world, 't1');
@@ -516,12 +518,12 @@ describe('a framework', () => {
     const again = new TestFramework(cluster.world, 'f2', { id: { value: 'fw' } });
     cluster.run(1_000);
     expect(again.errors.join()).toContain('torn down');
-    expect(again.heard).not.toContain('subscribed');
+    expect(again.received).not.toContain('subscribed');
     expect(cluster.crashes).toEqual([]);
   });
 
-  test('that comes back in time goes on where it was', () => {
-    // So frameworks of Mesos say "for ever".
+  test('that returns in time continues where it was', () => {
+    // This is how Mesos frameworks express "forever".
     const world = withFramework({ failover_timeout: 2 ** 31 - 1 });
     const { cluster, framework, agent } = world;
     agent.run(launch(world, 't1'));
@@ -530,7 +532,7 @@ describe('a framework', () => {
     framework.transport.setConnected(true);
     cluster.run(10_000);
     expect(agent.killed).toEqual([]);
-    expect(framework.heard.filter((word) => word === 'subscribed').length).toBeGreaterThan(1);
+    expect(framework.received.filter((word) => word === 'subscribed').length).toBeGreaterThan(1);
     expect(states(framework, 't1').length).toBeGreaterThan(0);
   });
 
@@ -546,20 +548,20 @@ describe('a framework', () => {
     const node = cluster.coord.nodes.get('/mesozoo/frameworks/fw')!;
     expect(JSON.parse(Buffer.from(node.data).toString())).toMatchObject({
       tornDown: true,
-      over: true,
+      isCompleted: true,
     });
     expect(cluster.coord.nodes.has('/mesozoo/frameworks/fw/tasks')).toBe(false);
   });
 
-  test('cannot take the id of one of the cluster', () => {
+  test('cannot take the id of a bundled framework', () => {
     const { cluster } = started();
     const intruder = new TestFramework(cluster.world, 'f1', { id: { value: 'tasks' } });
     cluster.run(1_000);
-    expect(intruder.heard).toEqual([]);
-    expect(intruder.errors.join()).toContain('belongs to the cluster itself');
+    expect(intruder.received).toEqual([]);
+    expect(intruder.errors.join()).toContain('is reserved for the cluster');
   });
 
-  test('of the cluster itself is not to be ended from outside', () => {
+  test('that is bundled cannot be torn down from outside', () => {
     const { cluster, agent } = started();
     const id = cluster.submit({ name: 'mine' });
     cluster.run(100);
@@ -598,7 +600,7 @@ describe('a framework', () => {
 
   test('is dismissed when another instance comes while its record is being written', () => {
     const { cluster } = started();
-    // Both come in one turn: the record that the first one waits for is that of the second one.
+    // Both calls arrive in one turn, so the first waits for the write of the second one's record.
     const instances = ['f1', 'f2'].map(
       (name) => new TestFramework(cluster.world, name, { id: { value: 'fw' } }),
     );
@@ -617,7 +619,7 @@ describe('a framework', () => {
     expect(cluster.coord.nodes.has('/mesozoo/frameworks/fw')).toBe(false);
   });
 
-  test('is refused with wrong words before it has changed anything', () => {
+  test('with an invalid call is rejected before anything changes', () => {
     const { cluster } = started();
     const subscribe = (more: object) =>
       cluster.refusal('framework.call', {
@@ -644,7 +646,7 @@ describe('a framework', () => {
   });
 });
 
-describe('a call that the network delivers twice is carried out once:', () => {
+describe('a call that the network delivers twice is applied once:', () => {
   function repeating(repeated: CallType) {
     const world = withFramework();
     world.cluster.world.intercept = ({ subject, payload }) =>
@@ -654,7 +656,7 @@ describe('a call that the network delivers twice is carried out once:', () => {
     return world;
   }
 
-  test('ACCEPT does not say of a task that is there that its offer is void', () => {
+  test('ACCEPT does not report an invalid offer for a task that it has launched', () => {
     const world = repeating('ACCEPT');
     world.agent.run(launch(world, 't1'));
     world.cluster.run(1000);
@@ -680,24 +682,24 @@ describe('SUBSCRIBE that the network delivers twice or late', () => {
     cluster.world.intercept = (message) => (isSubscribe(message) ? 'repeat' : 'deliver');
     const framework = new TestFramework(cluster.world, 'f1', { id: { value: 'fw' } });
     cluster.run(3000);
-    expect(framework.heard.filter((word) => word === 'subscribed')).toHaveLength(1);
+    expect(framework.received.filter((word) => word === 'subscribed')).toHaveLength(1);
     expect(framework.link.state()).toBe('subscribed');
     expect(framework.errors).toEqual([]);
   });
 
-  test('behind another one of its instance ends nothing', () => {
+  test('does not end a later subscription of the same instance', () => {
     const { cluster } = started();
     let isFirst = true;
     cluster.world.intercept = (message) => {
       if (!isSubscribe(message) || !isFirst) return 'deliver';
       isFirst = false;
-      // Longer than it is waited for.
+      // Longer than the framework's timeout.
       return { delayMs: 9_000 };
     };
     const framework = new TestFramework(cluster.world, 'f1', { id: { value: 'fw' } });
     cluster.run(20_000);
     expect(framework.errors).toEqual([]);
-    expect(framework.heard.filter((word) => word === 'subscribed')).toHaveLength(1);
+    expect(framework.received.filter((word) => word === 'subscribed')).toHaveLength(1);
     expect(framework.link.state()).toBe('subscribed');
   });
 
@@ -731,7 +733,7 @@ describe('a new leader', () => {
     return next;
   }
 
-  test('goes on with what a framework has launched, and tells what was not acknowledged', () => {
+  test("recovers a framework's launches, and resends unacknowledged statuses", () => {
     const world = withFramework();
     const { cluster, framework, agent } = world;
     const attempt = launch(world, 't1');
@@ -755,7 +757,7 @@ describe('a new leader', () => {
     expect(cluster.crashes).toEqual([]);
   });
 
-  test('gives frameworks their time from when it leads, however long it has read', () => {
+  test("starts the frameworks' timeouts after recovery, however long that took", () => {
     const world = withFramework({ failover_timeout: 1 });
     const { cluster, framework, master, agent } = world;
     const attempt = launch(world, 't1');

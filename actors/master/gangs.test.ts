@@ -1,10 +1,10 @@
-/** Tasks that run in several parts at once, over one master with fake agents. */
+/** Gang tasks, on one master with fake agents. */
 import { describe, expect, test } from 'vitest';
 import type { AttemptId } from '../../protocol/core/ids.ts';
 import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
-const threeParts: Partial<SubmitInput> & { name: string } = {
+const threeRanks: Partial<SubmitInput> & { name: string } = {
   name: 'mpi',
   gang: { parts: 3 },
   resources: { cpus: 2 },
@@ -16,29 +16,29 @@ function withAgents(count = 3) {
   cluster.lead(master);
   const agents = Array.from({ length: count }, (_, index) => cluster.agent(`a${index}`, master));
   cluster.run(4_000);
-  const partsOf = (id: string) =>
+  const listRanks = (id: string) =>
     (cluster.get(id).attempt?.parts ?? []).map((part) => ({
       ...part,
       attemptId: part.attemptId as AttemptId,
       agent: agents.find(({ agentId }) => agentId === part.agentId)!,
     }));
-  const start = (request = threeParts) => {
+  const start = (request = threeRanks) => {
     const id = cluster.submit(request);
     cluster.run(50);
-    const parts = partsOf(id);
+    const parts = listRanks(id);
     for (const { agent, attemptId } of parts) agent.run(attemptId);
     cluster.run(50);
     return { id, parts };
   };
-  return { cluster, master, agents, partsOf, start };
+  return { cluster, master, agents, listRanks, start };
 }
 
 describe('a gang', () => {
-  test('starts everywhere at once, and each part knows its rank and the hosts of all', () => {
-    const { cluster, partsOf } = withAgents();
-    const id = cluster.submit(threeParts);
+  test('starts on all agents at once, and each rank knows its number and all hosts', () => {
+    const { cluster, listRanks } = withAgents();
+    const id = cluster.submit(threeRanks);
     cluster.run(50);
-    const parts = partsOf(id);
+    const parts = listRanks(id);
     expect(parts.map(({ agentId }) => agentId)).toEqual(['a0', 'a1', 'a2']);
     const { info } = parts[1]!.agent.attempts.get(parts[1]!.attemptId)!.message;
     expect(info.command?.environment?.variables).toEqual([
@@ -61,7 +61,7 @@ describe('a gang', () => {
     expect(cluster.crashes).toEqual([]);
   });
 
-  test('ends as the first part that fails, and the others end with it', () => {
+  test('ends with the state of the first rank that fails, and the other ranks are killed', () => {
     const { cluster, start } = withAgents();
     const { id, parts } = start();
     parts[1]!.agent.status(parts[1]!.attemptId, 'TASK_FAILED', {
@@ -77,16 +77,16 @@ describe('a gang', () => {
     });
   });
 
-  test('may end with its first part', () => {
+  test('may end when its first rank ends', () => {
     const { cluster, start } = withAgents();
-    const { id, parts } = start({ ...threeParts, gang: { parts: 3, endsWithFirst: true } });
+    const { id, parts } = start({ ...threeRanks, gang: { parts: 3, endsWithFirst: true } });
     parts[0]!.agent.finish(parts[0]!.attemptId);
     cluster.run(50);
     expect(parts.map(({ agent }) => agent.killed.length)).toEqual([0, 1, 1]);
     expect(cluster.get(id)).toMatchObject({ state: 'TASK_FINISHED', exitCode: 0 });
   });
 
-  test('gets a signal in every part, while it runs', () => {
+  test('delivers a signal to every rank while it runs', () => {
     const { cluster, start } = withAgents();
     const signal = (taskId: string) => cluster.ask('task.signal', { taskId, signal: 'SIGUSR1' });
     const { id } = start();
@@ -107,21 +107,21 @@ describe('a gang', () => {
     expect(cluster.get(id).state).toBe('TASK_KILLED');
   });
 
-  test('waits again, with its try, when one part cannot start', () => {
-    const { cluster, agents, partsOf } = withAgents();
+  test('is queued again, without using an attempt, when one rank cannot start', () => {
+    const { cluster, agents, listRanks } = withAgents();
     agents[2]!.refusal = 'REASON_AGENT_DRAINING';
-    const id = cluster.submit(threeParts);
+    const id = cluster.submit(threeRanks);
     cluster.run(100);
     expect(agents[0]!.killed).toHaveLength(1);
     expect(cluster.get(id).state).toBe('TASK_QUEUED');
     agents[2]!.refusal = undefined;
     cluster.run(2_000);
-    for (const { agent, attemptId } of partsOf(id)) agent.run(attemptId);
+    for (const { agent, attemptId } of listRanks(id)) agent.run(attemptId);
     cluster.run(50);
     expect(cluster.get(id).state).toBe('TASK_RUNNING');
   });
 
-  test('goes on under the next leader', () => {
+  test('continues after a failover', () => {
     const { cluster, master, start } = withAgents();
     const { id, parts } = start();
     cluster.failOver(master);
@@ -132,7 +132,7 @@ describe('a gang', () => {
     expect(cluster.crashes).toEqual([]);
   });
 
-  test('that breaks while nobody leads ends under the next leader', () => {
+  test('that fails while there is no leader is ended by the next leader', () => {
     const { cluster, master, start } = withAgents();
     const { id, parts } = start();
     master.kill();
@@ -143,7 +143,7 @@ describe('a gang', () => {
     expect(cluster.get(id)).toMatchObject({ state: 'TASK_FAILED', exitCode: 1 });
   });
 
-  test('that loses one of its agents ends on the others, and waits again', () => {
+  test('that loses an agent is killed on the others, and queued again', () => {
     const { cluster, agents, start } = withAgents();
     const { id } = start();
     agents[0]!.silent = true;
@@ -159,12 +159,11 @@ describe('a gang', () => {
     const tooMany = { name: 'mpi', command: 'true', gang: { parts: 4 } };
     expect(cluster.refusal('task.submit', tooMany)).toMatchObject({
       code: 'GANG_TOO_LARGE',
-      message:
-        'gang: the agents that there are could run 3 parts of this size at the same time, not 4',
+      message: 'gang: the current agents could run 3 parts of this size at the same time, not 4',
     });
     expect(cluster.ask('task.list', {}).tasks).toEqual([]);
     expect(cluster.ask('task.plan', tooMany)).toMatchObject({ runsNow: false, never: true });
-    const tooLarge = { ...threeParts, command: 'true', resources: { cpus: 5 } };
+    const tooLarge = { ...threeRanks, command: 'true', resources: { cpus: 5 } };
     expect(cluster.refusal('task.submit', tooLarge).message).toMatch(
       /^gang: it asks for more than any agent has/,
     );
@@ -175,11 +174,11 @@ describe('a gang', () => {
     });
   });
 
-  test('waits until all have room at the same time, and explains it', () => {
+  test('waits until all ranks fit at the same time, and explains that', () => {
     const { cluster, agents } = withAgents();
     const small = cluster.submit({ name: 'small', resources: { cpus: 4 } });
     cluster.run(50);
-    const id = cluster.submit(threeParts);
+    const id = cluster.submit(threeRanks);
     cluster.run(50);
     expect(cluster.ask('task.explain', { taskId: id })).toMatchObject({
       waitingFor: 'resources',

@@ -1,4 +1,4 @@
-/** Tasks that have left the tree: what is still known of them, whatever happens to masters and their disks. */
+/** The history of archived tasks, across failures of masters and their disks. */
 import { afterEach, expect, test } from 'vitest';
 import { AUTOMATIC_KEY_PREFIX, type HistoryView } from '../../protocol/tasks/history-api.ts';
 import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
@@ -29,7 +29,7 @@ class Disk extends MemoryHistory {
 
 function master(id: string, history = new Disk(), bytesMax = 1e9) {
   const retention = { count: 0, countMax: 2 };
-  return { ...cluster.master(id, { retention, bounds: { bytesMax }, history }), history };
+  return { ...cluster.master(id, { retention, historyLimits: { bytesMax }, history }), history };
 }
 
 function started(bytesMax?: number) {
@@ -48,7 +48,7 @@ function failOver(from: RunningMaster, to: RunningMaster): void {
   cluster.follow(to);
 }
 
-/** Runs it, until it has left the tree. */
+/** Runs the task until it is archived. */
 function past(request: Partial<SubmitInput> = {}): string {
   const id = cluster.submit({ name: 'job', ...request });
   cluster.world.runUntil(() => cluster.stateInTree(id) === undefined);
@@ -68,7 +68,7 @@ function listed(filter: object): string[] {
   }
 }
 
-test('the next leader knows a task the moment that it has left the tree, and gives its number to no other', () => {
+test('the next leader knows a task that was just archived, and does not reuse its number', () => {
   const first = started();
   const second = master('m2');
   const taskId = past({ ...nightly, sealedEnv: { A: 'secret' } });
@@ -83,13 +83,13 @@ test('the next leader knows a task the moment that it has left the tree, and giv
   expect(cluster.refusal('task.submit', { ...nightly, command: 'x' }).code).toBe(
     'IDEMPOTENCY_CONFLICT',
   );
-  for (const deed of ['kill', 'hold', 'release', 'requeue'])
-    expect(cluster.refusal(`task.${deed}`, { taskId }).code).toBe('TASK_ENDED');
+  for (const action of ['kill', 'hold', 'release', 'requeue'])
+    expect(cluster.refusal(`task.${action}`, { taskId }).code).toBe('TASK_ENDED');
   const again = cluster.get(cluster.ask('task.retry', { taskId }).taskId as string);
   expect(again).toMatchObject({ number: 2, payload: { variables: ['A'] } });
 });
 
-test('a list goes through tree and history, each task once', () => {
+test('a list covers live and archived tasks, each once', () => {
   started();
   const held = () => cluster.submit({ name: 'held', held: true });
   const ids = [held(), past(), past({ array: { indices: '8-11' } }), held(), past()];
@@ -105,13 +105,13 @@ test('a list goes through tree and history, each task once', () => {
   ]);
 });
 
-test('tasks depend on what only the history has, and go on when that is lost', () => {
+test('tasks can depend on archived tasks, and continue if the history is lost', () => {
   const first = started();
   const array = { indices: '1-3' };
   const taskId = past({ array });
-  const stateOf = (request: Partial<SubmitInput>) => cluster.get(past(request)).state;
-  expect(stateOf({ dependsOn: [{ taskId, when: 'failed' }] })).not.toBe('TASK_FINISHED');
-  expect(stateOf({ array, dependsOn: [{ taskId, when: 'finished', elements: 'same' }] })).toBe(
+  const getState = (request: Partial<SubmitInput>) => cluster.get(past(request)).state;
+  expect(getState({ dependsOn: [{ taskId, when: 'failed' }] })).not.toBe('TASK_FINISHED');
+  expect(getState({ array, dependsOn: [{ taskId, when: 'finished', elements: 'same' }] })).toBe(
     'TASK_FINISHED',
   );
   const gate = cluster.submit({ name: 'gate', held: true });
@@ -121,17 +121,17 @@ test('tasks depend on what only the history has, and go on when that is lost', (
   cluster.world.runUntil(() => cluster.get(waits).state === 'TASK_FINISHED');
 });
 
-test('a key holds where there is no room for its task, also on a master that came later', () => {
+test('an idempotency key is kept when its task does not fit in the history, also on a later master', () => {
   const first = started(0);
   const taskId = past(nightly);
   const second = master('m2');
   cluster.run(3_000);
   failOver(first, second);
   expect(cluster.ask('task.submit', nightly)).toEqual({ taskId, state: 'TASK_FINISHED' });
-  expect(cluster.refusal('task.get', { taskId }).message).toMatch(/nothing but its key/);
+  expect(cluster.refusal('task.get', { taskId }).message).toMatch(/only its idempotency key/);
 });
 
-test('a leader that lacks keys takes none, and all else, until the master is back that has them', () => {
+test('a leader that lacks idempotency keys rejects only keyed requests until the master that has them returns', () => {
   const first = started();
   past({ array: { indices: '1-510' } });
   const taskId = past(nightly);
@@ -149,7 +149,7 @@ test('a leader that lacks keys takes none, and all else, until the master is bac
   expect(cluster.ask('task.submit', nightly)).toEqual({ taskId, state: 'TASK_FINISHED' });
 }, 60_000);
 
-test('a loss that was accepted stays so', () => {
+test('an accepted loss of history stays accepted', () => {
   const first = started();
   past(nightly);
   const second = master('m2');
@@ -160,7 +160,7 @@ test('a loss that was accepted stays so', () => {
   expect(cluster.get(past(nightly)).number).toBe(2);
 });
 
-test('with a full disk the tree stays bounded, keys hold, and it is said', () => {
+test('with a full disk the znodes stay bounded, keys are kept, and a warning is shown', () => {
   const { history } = started();
   history.isFull = true;
   const keyed = cluster.submit(nightly);
@@ -172,21 +172,21 @@ test('with a full disk the tree stays bounded, keys hold, and it is said', () =>
     true,
     true,
   ]);
-  expect(health().warnings.join()).toMatch(/m1 cannot write.*1 ended tasks have been forgotten/);
+  expect(health().warnings.join()).toMatch(/m1 cannot write.*1 ended tasks have been dropped/);
   history.isFull = false;
   cluster.run(5_000);
   expect(health()).toMatchObject({ warnings: [], tasksInTree: 0, copies: [{ tasks: 3 }] });
   expect(counted()).toBe(4);
 });
 
-test("another master's full disk holds nothing up for good", () => {
+test("another master's full disk does not block archiving permanently", () => {
   started();
   master('m2').history.isFull = true;
   cluster.submit({ name: 'job' });
   cluster.run(15_000);
   expect(health()).toMatchObject({
     tasksInTree: 0,
-    copies: [{ missing: 0 }, { missing: 1, problem: 'full' }],
+    copies: [{ missing: 0 }, { missing: 1, writeError: 'full' }],
   });
 });
 

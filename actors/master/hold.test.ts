@@ -1,4 +1,4 @@
-/** Tasks that are held, and many tasks at once; over one master. */
+/** Held tasks and bulk actions, on one master. */
 import { expect, test } from 'vitest';
 import { SmallCluster } from './testing/small-cluster.ts';
 
@@ -19,7 +19,9 @@ test('a held task waits until it is released, also under the next leader', () =>
   const id = submit('c');
   cluster.run(50);
   expect(cluster.ask('task.hold', { taskId: id })).toEqual({ taskId: id, state: 'TASK_BLOCKED' });
-  expect(cluster.refusal('task.hold', { taskId: running[0] }).message).toMatch(/runs already/);
+  expect(cluster.refusal('task.hold', { taskId: running[0] }).message).toMatch(
+    /is already running/,
+  );
   for (const taskId of running) cluster.ask('task.kill', { taskId });
   cluster.failOver(master);
   cluster.run(1_000);
@@ -30,7 +32,7 @@ test('a held task waits until it is released, also under the next leader', () =>
   expect(cluster.crashes).toEqual([]);
 });
 
-test('what is held while it depends on another waits after that too', () => {
+test('a task that is held while blocked stays held when its dependency finishes', () => {
   const { cluster, agent, submit } = started();
   const first = submit('first');
   const id = submit('second', { dependsOn: [first] });

@@ -1,4 +1,4 @@
-/** Requests that fit a message and grow in the master: none may cost it its life or its lead. */
+/** Requests that fit in a message but expand in the master must not crash or depose it. */
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
 import type { TaskId } from '../../protocol/core/ids.ts';
@@ -14,12 +14,12 @@ function started() {
     cluster.coord.nodes.get(treePaths.taskState(id as TaskId))!.data!.length;
   return { cluster, master, stateBytes };
 }
-/** Of noise, since what is sealed is compressed. */
+/** Random data, because sealed payloads are compressed. */
 const file = (bytes: number) => [
   { path: 'a', data: createHash('shake256', { outputLength: bytes * 0.75 }).digest('base64') },
 ];
 
-test('every other of a million elements is killed, and then the rest', () => {
+test('every second element of a million is killed, and then the rest', () => {
   const { cluster, master, stateBytes } = started();
   const array = { indices: '1-1000000' };
   const taskId = cluster.submit({ name: 'sweep', array, held: true });
@@ -31,7 +31,7 @@ test('every other of a million elements is killed, and then the rest', () => {
     held: true,
     unfinishedIndices: expect.stringMatching(/^1,3,5,7,9,11,/),
   });
-  expect(cluster.refusal('task.retry', { taskId, elements }).message).toMatch(/range by range/);
+  expect(cluster.refusal('task.retry', { taskId, elements }).message).toMatch(/in smaller ranges/);
   cluster.ask('task.kill', { taskId });
   const next = cluster.submit({ name: 'next', array, dependsOn: [{ taskId, elements: 'same' }] });
   expect(cluster.get(next).array).toMatchObject({ unfinishedIndices: '1-1000000' });
@@ -72,9 +72,11 @@ test('a large task that ends at once is written once, and the next leader reads 
   expect(cluster.get(id)).toMatchObject({ name: 'large', state: 'TASK_ERROR' });
 });
 
-test('an array does not follow thousands of others element by element', () => {
+test('an array cannot depend element-wise on thousands of other arrays', () => {
   const { cluster } = started();
   const task = { name: 'sweep', command: 'true', array: { indices: '1-300' }, held: true };
   const dependsOn = Array(5000).fill({ taskId: cluster.submit(task), elements: 'same' });
-  expect(cluster.refusal('task.submit', { ...task, dependsOn }).message).toMatch(/name whole ones/);
+  expect(cluster.refusal('task.submit', { ...task, dependsOn }).message).toMatch(
+    /depend on whole arrays/,
+  );
 });

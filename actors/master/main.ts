@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { isRoot } from '../../protocol/auth/accounts.ts';
 import { DAY_MS } from '../../protocol/tasks/history-api.ts';
 import { ownIp } from '../../runtime/agent/host/own-ip.ts';
-import { getCurrentAccount } from '../../runtime/auth/own-account.ts';
+import { getCurrentAccount } from '../../runtime/auth/current-account.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
 import { systemRandom } from '../../runtime/basics/random.ts';
 import { connectRole } from '../../runtime/nats/role-connection.ts';
@@ -47,12 +47,12 @@ void runProcess({
     const storage = directory === undefined ? undefined : openFiles(join(directory, 'secrets'));
     if (history === undefined) log.warn('history is kept in memory only: give --history DIR');
     const connected = await connectRole('master', config.id, config, log);
-    const stranger = new Stranger(config.nats, log);
-    const guarded = await followNatsAnonymousAccess(settings, stranger);
+    const anonymousProbe = new Stranger(config.nats, log);
+    const guarded = await followNatsAnonymousAccess(settings, anonymousProbe);
     // With the shared secret of docker-compose.yml, all clients are the user `local` and read their
     // tasks from the znodes.
     const isSingleUser = config.httpSecret !== undefined;
-    if (!isSingleUser) await stranger.begin();
+    if (!isSingleUser) await anonymousProbe.begin();
     const http = withPage(openHttp(), {
       transport: connected.transport,
       clock: systemClock,
@@ -86,7 +86,7 @@ void runProcess({
           version,
           series: processSeries,
           http: guarded,
-          requiresCredentials: () => !isSingleUser && !stranger.isLetIn(),
+          requiresCredentials: () => !isSingleUser && !anonymousProbe.isLetIn(),
           digest: `system:${config.systemSecret}`,
           executor: config.executor,
           policy: config.policy,
@@ -110,7 +110,10 @@ void runProcess({
             bundledTasks(ports, {
               cluster: config.cluster,
               masterId: config.id,
-              bounds: { timeMs: config.historyDays * DAY_MS, bytesMax: historyMib * 1024 ** 2 },
+              historyLimits: {
+                timeMs: config.historyDays * DAY_MS,
+                bytesMax: historyMib * 1024 ** 2,
+              },
               retention: { count: config.endedTasksInTree },
             }),
           ],

@@ -1,4 +1,7 @@
-/** One master over a fake quorum with fake agents: the life of tasks, from the request to the final state. */
+/**
+ * The lifecycle of tasks from submission to terminal state, on one master with a fake quorum and
+ * fake agents.
+ */
 import { describe, expect, test } from 'vitest';
 import { AGENT_PROTOCOL_VERSION } from '../../protocol/agents/messages.ts';
 import { pack } from '../../protocol/core/codec.ts';
@@ -20,7 +23,7 @@ function withAgent(total = {}) {
 }
 
 describe('a task', () => {
-  test('is accepted, launched, run and finished, and each state is told once it is in the tree', () => {
+  test('is accepted, launched, run and finished, and each state is published after it is committed', () => {
     const { cluster, agent } = withAgent();
     const id = cluster.submit({ name: 'hello' });
     expect(id).toMatch(/^hello-[0-9a-f]{10}$/);
@@ -42,7 +45,7 @@ describe('a task', () => {
     expect(cluster.crashes).toEqual([]);
   });
 
-  test('reaches its agent in the words of Mesos, with the ports that it got', () => {
+  test('reaches its agent as a Mesos TaskInfo, with its allocated ports', () => {
     const { cluster, agent } = withAgent();
     const id = cluster.submit({
       name: 'web',
@@ -111,7 +114,7 @@ describe('a task', () => {
     expect(cluster.get(fourth).state).toBe('TASK_ERROR');
   });
 
-  test('is tried again after its delay while attempts are left', () => {
+  test('is retried after its delay while attempts remain', () => {
     const { cluster, agent } = withAgent();
     const id = cluster.submit({ name: 'flaky', retry: { attempts: 2, delaySeconds: 5 } });
     cluster.run(50);
@@ -126,7 +129,7 @@ describe('a task', () => {
     expect(cluster.get(id)).toMatchObject({ state: 'TASK_FAILED', exitCode: 3, attempts: 2 });
   });
 
-  test('killed before its launch ends at once; killed later its attempt is ended; twice is once', () => {
+  test('ends at once if killed before its launch, has its attempt killed otherwise; a second kill changes nothing', () => {
     const { cluster, agent, master } = withAgent({ cpus: 1 });
     const running = cluster.submit({ name: 'running', resources: { cpus: 1 } });
     const waiting = cluster.submit({ name: 'waiting', resources: { cpus: 1 } });
@@ -139,7 +142,7 @@ describe('a task', () => {
     agent.silent = true;
     expect(cluster.ask('task.kill', { taskId: running }).state).toBe('TASK_KILLING');
     expect(cluster.ask('task.kill', { taskId: running }).state).toBe('TASK_KILLING');
-    // The order was lost, and is repeated.
+    // The message was lost, and is resent.
     agent.silent = false;
     cluster.run(6_000);
     expect(agent.killed).toEqual([cluster.attempt(running)]);
@@ -147,7 +150,7 @@ describe('a task', () => {
     master.actor.invariants();
   });
 
-  test('killed before its launch has left is never launched', () => {
+  test('that is killed before its launch message is sent is never launched', () => {
     const { cluster, agent } = withAgent();
     agent.silent = true;
     const id = cluster.submit({ name: 'hello' });
@@ -176,7 +179,7 @@ describe('a task', () => {
     expect(agent.graces).toEqual([60_000, 30_000, 5_000]);
   });
 
-  test('keeps the beginning of what an agent says at length', () => {
+  test('keeps only the beginning of a long message from its agent', () => {
     const { cluster, agent } = withAgent();
     const id = cluster.submit({ name: 'talks' });
     cluster.run(50);
@@ -195,7 +198,7 @@ describe('a task', () => {
     expect(agent.started).toEqual([cluster.attempt(id)]);
   });
 
-  test('published without a reply subject is carried out; a refusal is an event', () => {
+  test('published without a reply subject is processed; a rejection is published as an event', () => {
     const { cluster } = withAgent();
     cluster.publish('task.submit', { name: 'quiet', command: 'true', idempotencyKey: 'k' });
     cluster.publish('task.submit', { name: 'bad', comand: 'true' });
@@ -232,16 +235,16 @@ describe('a repeat', () => {
     const update = agent.attempts.get(attemptId)!.unacknowledged[0]!;
     agent.finish(attemptId);
     cluster.run(50);
-    const told = cluster.events.length;
+    const reported = cluster.events.length;
     agent.send({ type: 'status', epoch: agent.epoch, update });
     cluster.run(50);
-    expect(cluster.events.length).toBe(told);
+    expect(cluster.events.length).toBe(reported);
     expect(agent.attempts.size).toBe(0);
   });
 });
 
-describe('an agent of the first version', () => {
-  test('is given nothing that it would not understand, until it is of this one', () => {
+describe('an agent with another protocol version', () => {
+  test('gets no tasks until it is upgraded', () => {
     const { cluster, agent } = withAgent();
     agent.protocolVersion = undefined;
     agent.register();
@@ -261,7 +264,7 @@ describe('plan', () => {
   const ask = (cluster: SmallCluster, request: object) =>
     cluster.ask('task.plan', { name: 'p', command: 'true', ...request });
 
-  test('says where a request would run, and keeps nothing of it', () => {
+  test('says where a request would run, and stores nothing', () => {
     const { cluster, agent } = withAgent();
     const before = cluster.coord.nodes.size;
     expect(ask(cluster, {})).toMatchObject({ runsNow: true, agentId: 'a1' });
@@ -310,7 +313,7 @@ describe('explain', () => {
     expect(reply.agents?.[0]?.lacks).toEqual(lacks);
   });
 
-  test('names missing room, and what goes first', () => {
+  test('names the missing resources, and the tasks that go first', () => {
     const { cluster } = withAgent({ cpus: 2 });
     cluster.submit({ name: 'holds', resources: { cpus: 1 } });
     const big = cluster.submit({ name: 'big', resources: { cpus: 2 } });
@@ -359,7 +362,7 @@ describe('output', () => {
 });
 
 describe('an agent', () => {
-  test('that is not heard is unreachable; when it comes back its tasks go on', () => {
+  test('that misses pings is unreachable; when it returns, its tasks continue', () => {
     const { cluster, agent, master } = withAgent();
     const id = cluster.submit({ name: 'long' });
     cluster.run(50);
@@ -377,7 +380,7 @@ describe('an agent', () => {
     master.actor.invariants();
   });
 
-  test('that stays away loses its attempts, which are tried elsewhere and given up when it comes back', () => {
+  test('that stays away loses its attempts, which are retried elsewhere and abandoned when it returns', () => {
     const { cluster, agent, master } = withAgent();
     const id = cluster.submit({ name: 'long', retry: { attempts: 2, delaySeconds: 0 } });
     const lost = cluster.submit({ name: 'lost', requeue: false });
@@ -397,7 +400,7 @@ describe('an agent', () => {
     expect(cluster.get(id).attempt?.agentId).toBe('a2');
   });
 
-  test('whose acceptance of the epoch was lost is asked again, and is given nothing before', () => {
+  test('whose confirmation of the epoch was lost is asked again, and gets no tasks until then', () => {
     const { cluster, master } = started();
     cluster.world.intercept = ({ from, payload }) => {
       const accepted = from === 'a1' && new TextDecoder().decode(payload).includes('epochAccepted');
@@ -421,7 +424,7 @@ describe('an agent', () => {
     ['a status without an update', pack({ type: 'status', agentId: 'a1', epoch: 1 })],
     ['an empty registration', pack({ type: 'register', agentId: 'a1', epoch: 1 })],
     ['no usage', pack({ type: 'usage', agentId: 'a1', epoch: 1, cpus: 'all' })],
-  ])('that says %s changes nothing', (_, payload) => {
+  ])('that sends %s changes nothing', (_, payload) => {
     const { cluster, agent } = withAgent();
     agent.ports.transport.publish('mz.master.to.m1', payload);
     cluster.run(100);
@@ -468,7 +471,7 @@ describe('an agent', () => {
     },
   );
 
-  test('that drains gets nothing more, and its attempts end as they do', () => {
+  test('that is stopping gets no new tasks, and its attempts run to their end', () => {
     const { cluster, agent, master } = withAgent();
     const running = cluster.submit({ name: 'running' });
     cluster.run(50);
@@ -489,7 +492,7 @@ describe('an agent', () => {
     master.actor.invariants();
   });
 
-  test('whose draining was told too late is asked to register again after a while', () => {
+  test('whose shutdown notice is stale is asked to register again after a while', () => {
     const { cluster, agent } = withAgent();
     agent.send({ type: 'draining', epoch: agent.epoch });
     const id = cluster.submit({ name: 'waits' });
@@ -497,12 +500,12 @@ describe('an agent', () => {
     expect(cluster.get(id).state).toBe('TASK_STAGING');
   });
 
-  test('is given nothing in the place of what it must give up, until that is gone', () => {
+  test('gets no tasks in place of its orphans until those have ended', () => {
     const { cluster, agent, master } = withAgent();
     const lost = cluster.submit({ name: 'lost', requeue: false, resources: { cpus: 3 } });
     cluster.run(50);
-    const [stray] = agent.started;
-    agent.run(stray!);
+    const [orphan] = agent.started;
+    agent.run(orphan!);
     cluster.run(50);
     agent.silent = true;
     cluster.run(45_000);
@@ -511,7 +514,7 @@ describe('an agent', () => {
     agent.silent = false;
     const next = cluster.submit({ name: 'next', resources: { cpus: 3 } });
     cluster.run(5_000);
-    expect(agent.abandoned).toContain(stray);
+    expect(agent.abandoned).toContain(orphan);
     expect(cluster.get(next).state).toBe('TASK_QUEUED');
     expect(cluster.ask('cluster.state', {}).agents).toMatchObject([{ available: { cpus: 1 } }]);
     agent.attempts.clear();
@@ -536,7 +539,7 @@ describe('an agent', () => {
 });
 
 describe('finished tasks', () => {
-  test('leave the tree after their retention, but not before what depends on them is decided', () => {
+  test('are archived after their retention, but not before their dependents are resolved', () => {
     const { cluster, master } = started({ retention: { timeMs: 10_000 } });
     const agent = cluster.agent('a1', master);
     cluster.run(50);
@@ -557,7 +560,7 @@ describe('finished tasks', () => {
   });
 });
 
-test('a key that is used again after its time makes a new attempt', () => {
+test('a key that is reused after it has expired creates a new attempt', () => {
   const { cluster, master } = started({ historyLimits: { timeMs: 5_000 } });
   const agent = cluster.agent('a1', master);
   cluster.run(50);
@@ -577,7 +580,7 @@ test('a key that is used again after its time makes a new attempt', () => {
 });
 
 describe('the cluster', () => {
-  test('tells its state and metrics', () => {
+  test('reports its state and metrics', () => {
     const { cluster, agent } = withAgent();
     const id = cluster.submit({ name: 'hello', resources: { cpus: 1 } });
     cluster.run(50);

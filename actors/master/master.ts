@@ -89,8 +89,8 @@ export class MasterActor implements Actor, LeadershipOwner {
           beginLeadership: () => this.deferEffect(() => this.beginLeadership()),
           endLeadership: () => this.deferEffect(() => this.endLeadership()),
           abandonSession: () => this.deferEffect(() => this.abandonSession()),
-          offerEndpoints: () => this.deferEffect(() => this.leadership?.door.register()),
-          withdrawEndpoints: () => this.deferEffect(() => this.leadership?.door.unregister()),
+          offerEndpoints: () => this.deferEffect(() => this.leadership?.natsApi.register()),
+          withdrawEndpoints: () => this.deferEffect(() => this.leadership?.natsApi.unregister()),
         },
       }),
       {
@@ -113,11 +113,11 @@ export class MasterActor implements Actor, LeadershipOwner {
    */
   stop(done: () => void): void {
     const { leadership } = this;
-    leadership?.door.leave();
+    leadership?.natsApi.leave();
     this.httpServer?.leave();
     const untilMs = this.ports.clock.monotonicMs() + this.shutdownTimeoutMs;
     const stopWhenIdle = () => {
-      const isIdle = leadership?.door.isIdle && this.httpServer?.isIdle !== false;
+      const isIdle = leadership?.natsApi.isIdle && this.httpServer?.isIdle !== false;
       const isWaiting = this.leadership !== undefined && this.leadership === leadership && !isIdle;
       if (isWaiting && this.ports.clock.monotonicMs() < untilMs) {
         this.ports.clock.after(SHUTDOWN_POLL_MS, stopWhenIdle);
@@ -310,7 +310,7 @@ export class MasterActor implements Actor, LeadershipOwner {
         : this.tickMs;
     clock.after(msUntilAlignedTick(clock, periodMs), () => {
       if (this.leadership !== leadership) return;
-      this.offer({ type: this.mayLead ? 'QUORUM_HEARD' : 'QUORUM_SILENT' });
+      this.offer({ type: this.mayLead ? 'QUORUM_RESTORED' : 'QUORUM_LOST' });
       this.watchQuorum(leadership);
     });
   }

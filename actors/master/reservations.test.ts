@@ -1,4 +1,4 @@
-/** RESERVE and UNRESERVE by frameworks, over one master with fake agents. */
+/** RESERVE and UNRESERVE by frameworks, on one master with fake agents. */
 import { describe, expect, test } from 'vitest';
 import type { AttemptId } from '../../protocol/core/ids.ts';
 import {
@@ -49,7 +49,7 @@ const cpusByRole = (resources: readonly MesosResource[]) =>
     .map((one) => [one.reservations?.[0]?.role, fromMesos([one]).cpus]);
 
 describe('what a framework has reserved', () => {
-  test('is offered to its role alone, with its labels, until it is given up', () => {
+  test('is offered only to its role, with its labels, until it is unreserved', () => {
     const { cluster, offered, accept, framework } = started();
     expect(accept(reserve)).toMatchObject({ ok: true });
     const offer = offered();
@@ -72,7 +72,7 @@ describe('what a framework has reserved', () => {
     expect(cluster.crashes).toEqual([]);
   });
 
-  test('is there under the next leader, and what runs in it still holds it', () => {
+  test('survives a failover, and stays allocated to the tasks that use it', () => {
     const { cluster, master, agent, framework, offered, accept } = started();
     const offer = framework.offers[0]!;
     const task = { ...framework.task('t1', 'a1'), agent_id: offer.agent_id, resources: two() };
@@ -98,7 +98,7 @@ describe('what a framework has reserved', () => {
     expect(cluster.crashes).toEqual([]);
   });
 
-  test('runs tasks of its role that were submitted, and no others', () => {
+  test('runs submitted tasks of its role, and no others', () => {
     const { cluster, accept, framework } = started();
     accept(reserve);
     framework.scheduler.suppress();
@@ -117,7 +117,7 @@ describe('what a framework has reserved', () => {
     ]);
   });
 
-  test('is free again when an operator says so, unless it is in use', () => {
+  test('can be unreserved by an operator, unless it is in use', () => {
     const { cluster, accept, offered } = started();
     accept(reserve);
     expect(cluster.ask('cluster.unreserve', { agentId: 'a1', role: 'db' })).toMatchObject({
@@ -147,7 +147,7 @@ describe('a reservation is refused, and nothing changes,', () => {
     [
       'without saying for whom',
       [{ type: 'RESERVE', reserve: { resources: [...toMesos({ ...NOTHING, cpus: 1 })] } }],
-      /operations\.0\.reserve\.resources.*for which role/,
+      /operations\.0\.reserve\.resources.*must name its role/,
     ],
     [
       'that is to end and is not there',
@@ -161,7 +161,7 @@ describe('a reservation is refused, and nothing changes,', () => {
       ok: false,
       error: { code: 'BAD_REQUEST', message: expect.stringMatching(message) },
     });
-    // The offer is as good as before.
+    // The offer is still valid.
     framework.offers.push(...offers);
     expect(accept(reserve)).toMatchObject({ ok: true });
   });

@@ -1,4 +1,4 @@
-/** Tasks that have ended and run again, over one master. */
+/** Retrying tasks that have ended, on one master. */
 import { expect, test } from 'vitest';
 import { SmallCluster } from './testing/small-cluster.ts';
 
@@ -19,7 +19,7 @@ function started() {
   return { cluster, master, agent };
 }
 
-test('a task runs again as a new one, with what it brought along', () => {
+test('a task is retried as a new task, with its payload', () => {
   const { cluster, agent } = started();
   const id = cluster.submit({ name: 'n', command: 'make', sealedEnv: { TOKEN: 'x' }, priority: 3 });
   cluster.run(500);
@@ -38,7 +38,7 @@ test('a task runs again as a new one, with what it brought along', () => {
   expect(cluster.crashes).toEqual([]);
 });
 
-test('of an array the elements run again that did not finish', () => {
+test('a retry of an array runs the elements that did not finish', () => {
   const { cluster } = started();
   const id = cluster.submit({ name: 'n', array: { indices: '1-6' } });
   cluster.world.runUntil(() => cluster.get(id).state === 'TASK_FAILED');
@@ -46,7 +46,7 @@ test('of an array the elements run again that did not finish', () => {
   expect(cluster.get(taskId).request.array).toEqual({ indices: '1,3,5' });
 });
 
-test('what has not ended is refused', () => {
+test('a task that has not ended cannot be retried', () => {
   const { cluster, agent } = started();
   agent.onLaunch = () => undefined;
   const id = cluster.submit({ name: 'n' });
@@ -69,7 +69,7 @@ test('elements are chosen by range or state, and keep index and value', () => {
   });
 });
 
-test('a chain that has failed runs again in its order, and once', () => {
+test('a failed chain is retried once, in dependency order', () => {
   const { cluster, agent } = started();
   const first = cluster.submit({ name: 'first', sealedEnv: { TOKEN: 'x' } });
   cluster.run(500);

@@ -1,4 +1,4 @@
-/** Tasks found by words, on a whole master: what is counted is what is listed, and what is acted on. */
+/** Task search on a real master: counts, listed rows and bulk actions agree. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { newAgentId } from '../../protocol/agents/agent-ids.ts';
 import { encode } from '../../protocol/core/codec.ts';
@@ -12,7 +12,7 @@ let cluster: SmallCluster;
 let leader: RunningMaster;
 let agent: FakeAgent;
 
-/** Two cpus; what has ended leaves for the history at once. */
+/** Two cpus; ended tasks are archived at once. */
 beforeEach(() => {
   cluster = new SmallCluster();
   leader = cluster.master('m1', { retention: { count: 0 } });
@@ -24,13 +24,13 @@ afterEach(() => expect(cluster.crashes).toEqual([]));
 
 const search = (words: string, more: object = {}) =>
   cluster.ask('task.search', { search: words, ...more }) as unknown as SearchReply;
-const linesOf = (reply: SearchReply) => reply.rows as TaskRow[];
-const namesOf = (reply: SearchReply) =>
-  linesOf(reply)
+const findRows = (reply: SearchReply) => reply.rows as TaskRow[];
+const findNames = (reply: SearchReply) =>
+  findRows(reply)
     .map(({ name, arrayId, taskId }) => (arrayId ? taskId.slice(arrayId.length) : name))
     .join(' ');
-const many = (deed: string, words: string, more: object = {}) =>
-  cluster.ask('task.bulk', { do: deed, search: words, ...more }) as TaskReplies['bulk'];
+const many = (action: string, words: string, more: object = {}) =>
+  cluster.ask('task.bulk', { do: action, search: words, ...more }) as TaskReplies['bulk'];
 
 function end(id: string, state: 'TASK_FINISHED' | 'TASK_FAILED'): void {
   cluster.world.runUntil(() => cluster.get(id).state === 'TASK_RUNNING');
@@ -52,7 +52,7 @@ function fiveTasks(): Record<'done' | 'broken' | 'runs' | 'large' | 'held', stri
   return { done, broken, runs, large, held };
 }
 
-test('words choose among tasks of the tree and of the history', () => {
+test('a query selects among live and archived tasks', () => {
   const { done, runs } = fiveTasks();
   const rows = [
     ['', 'held large runs report-broken Report-done'],
@@ -70,17 +70,17 @@ test('words choose among tasks of the tree and of the history', () => {
     ['owner:me state:waiting', 'held large'],
     ['owner:ada', ''],
   ];
-  expect(rows.map(([words]) => [words, namesOf(search(words!))])).toEqual(rows);
+  expect(rows.map(([words]) => [words, findNames(search(words!))])).toEqual(rows);
 });
 
-test('the other states are counted too, and each line says what its task does', () => {
+test("the other states are counted too, and each row describes its task's status", () => {
   fiveTasks();
   expect(search('state:failed role:team')).toMatchObject({
     counts: { failed: 1, running: 0, waiting: 0, killed: 0, finished: 1 },
     found: 1,
   });
-  expect(linesOf(search('')).map(({ statusText }) => statusText)).toEqual([
-    'it is held until somebody releases it',
+  expect(findRows(search('')).map(({ statusText }) => statusText)).toEqual([
+    'it is held until it is released',
     expect.stringMatching(/^it asks for more than any agent has/),
     'on a1',
     'exit code 3',
@@ -92,9 +92,9 @@ test('the other states are counted too, and each line says what its task does', 
   });
 });
 
-test('lines are sorted, the newest first among equals', () => {
+test('rows are sorted, with ties broken by newest first', () => {
   fiveTasks();
-  const sorted = (sort: string, reverse = false) => namesOf(search('', { sort, reverse }));
+  const sorted = (sort: string, reverse = false) => findNames(search('', { sort, reverse }));
   expect(sorted('name')).toBe('held large report-broken Report-done runs');
   expect(sorted('state')).toBe('report-broken runs held large Report-done');
   expect(sorted('role')).toBe('held large Report-done report-broken runs');
@@ -102,18 +102,18 @@ test('lines are sorted, the newest first among equals', () => {
 });
 
 test.each([
-  ['colour:red', 'There is no "colour:". Known are state, role, owner, agent, since, id.'],
-  ['constructor:x', 'There is no "constructor:"'],
-  ['state:asleep', 'There is no state "asleep". Known are failed, running'],
+  ['colour:red', 'Unknown key "colour:". Valid keys are state, role, owner, agent, since, id.'],
+  ['constructor:x', 'Unknown key "constructor:"'],
+  ['state:asleep', 'Unknown state "asleep". Valid states are failed, running'],
   ['owner:', '"owner:" needs a value.'],
   ['since:soon', '"since:" takes 30m'],
-  ['a '.repeat(limits.searchTerms + 1), 'words at the most'],
-])('%s is refused, by a search and by a deed', (words, message) => {
+  ['a '.repeat(limits.searchTerms + 1), 'at most 16 terms'],
+])('%s is rejected by a search and by a bulk action', (words, message) => {
   expect(cluster.refusal('task.search', { search: words }).message).toContain(message);
   expect(cluster.refusal('task.bulk', { do: 'kill', search: words }).message).toContain(message);
 });
 
-test('a list keeps its lines in their places, and says that there is a newer one', () => {
+test('a cached list keeps its row order, and reports that a newer one exists', () => {
   const { runs } = fiveTasks();
   const words = 'state:running,waiting';
   const { listId } = search(words);
@@ -124,36 +124,38 @@ test('a list keeps its lines in their places, and says that there is a newer one
   cluster.run(5_000);
   const again = search(words, { listId, offset: 1 });
   expect(again).toMatchObject({ listId, rowCount: 3, changed: { newRows: 1 } });
-  expect(linesOf(again).map(({ state }) => state)).toEqual(['TASK_QUEUED', 'TASK_FINISHED']);
+  expect(findRows(again).map(({ state }) => state)).toEqual(['TASK_QUEUED', 'TASK_FINISHED']);
   expect(again.counts.finished).toBe(2);
-  expect(namesOf(search(words, { listId, renew: true }))).toBe('new held large');
+  expect(findNames(search(words, { listId, renew: true }))).toBe('new held large');
 });
 
-test('a list that is not known, as after a failover, is made anew', () => {
+test('an unknown list, as after a failover, is rebuilt', () => {
   cluster.submit({ name: 'held', held: true });
   const { listId } = search('');
   cluster.failOver(leader);
   const reply = search('', { listId });
   expect(reply.listId).not.toBe(listId);
-  expect(namesOf(reply)).toBe('held');
+  expect(findNames(reply)).toBe('held');
 });
 
-test('a task is found once at every moment of its way into the history', () => {
+test('a task is found exactly once at every step of being archived', () => {
   const ids = ['a', 'b'].map((name) => cluster.submit({ name }));
   for (const id of ids) {
     end(id, 'TASK_FINISHED');
     for (let step = 0; step < 80; step++) {
-      expect(namesOf(search(''))).toBe('b a');
+      expect(findNames(search(''))).toBe('b a');
       cluster.run(50);
     }
     expect(cluster.stateInTree(id)).toBeUndefined();
   }
 });
 
-test('of the deeds each is counted for the tasks that it makes sense for', () => {
+test('each bulk action is counted for the tasks that it applies to', () => {
   const { broken, held, large } = fiveTasks();
   const counted = (words: string) =>
-    ['kill', 'hold', 'release', 'retry'].map((deed) => many(deed, words, { dryRun: true }).count);
+    ['kill', 'hold', 'release', 'retry'].map(
+      (action) => many(action, words, { dryRun: true }).count,
+    );
   expect(counted('')).toEqual([3, 1, 1, 1]);
   expect(counted('state:finished')).toEqual([0, 0, 0, 1]);
   expect(many('kill', `id:${held},${broken}`)).toEqual({ count: 1, taskIds: [held] });
@@ -175,26 +177,26 @@ describe('an array of 300, of which 1 has finished, 2 has failed, 3 and 4 run', 
     cluster.run(5_000);
   });
 
-  test('is one line, which opens to the elements that are found', () => {
+  test('is one row, which expands to the matching elements', () => {
     const closed = search('');
     expect(closed.counts).toEqual({ failed: 1, running: 2, waiting: 297, killed: 0, finished: 1 });
-    expect(namesOf(closed)).toBe('sweep before');
-    expect(linesOf(closed)[0]!.statusText).toMatch(
+    expect(findNames(closed)).toBe('sweep before');
+    expect(findRows(closed)[0]!.statusText).toMatch(
       /^no agent has enough room at the moment; the nearest/,
     );
     const open = { open: [sweep] };
-    expect(namesOf(search('', { ...open, limit: 5 }))).toBe('sweep _2 _3 _4 _5');
-    expect(namesOf(search('', { ...open, offset: 259 }))).toBe('_260 _1 before');
-    expect(namesOf(search('agent:a1 state:failed,finished', open))).toBe('sweep _2 _1');
-    expect(namesOf(search('state:killed'))).toBe('');
+    expect(findNames(search('', { ...open, limit: 5 }))).toBe('sweep _2 _3 _4 _5');
+    expect(findNames(search('', { ...open, offset: 259 }))).toBe('_260 _1 before');
+    expect(findNames(search('agent:a1 state:failed,finished', open))).toBe('sweep _2 _1');
+    expect(findNames(search('state:killed'))).toBe('');
   });
 
-  test('loses what waits, also those to come, and what runs goes on', () => {
+  test('can have its waiting elements killed, including those not yet created, while running ones continue', () => {
     expect(many('kill', 'sweep state:waiting').count).toBe(296);
     expect(cluster.get(sweep).array).toMatchObject({ running: 2, waiting: 0 });
   });
 
-  test('loses only the elements that are named', () => {
+  test('can have only the named elements killed', () => {
     expect(many('kill', `id:${sweep}_5,${sweep}_6`).count).toBe(2);
     expect(cluster.get(sweep).array).toMatchObject({ running: 2, waiting: 294 });
   });
@@ -206,7 +208,7 @@ describe('an array of 300, of which 1 has finished, 2 has failed, 3 and 4 run', 
     expect(many('kill', 'sweep')).toEqual({ count: 298, taskIds: [sweep] });
   });
 
-  test('when it was killed, runs again with the elements that were never made', () => {
+  test('is retried after a kill, including the elements that were never created', () => {
     many('kill', 'sweep');
     cluster.world.runUntil(() => cluster.stateInTree(sweep) === undefined);
     expect(many('retry', 'state:failed', { dryRun: true }).count).toBe(1);
@@ -214,7 +216,7 @@ describe('an array of 300, of which 1 has finished, 2 has failed, 3 and 4 run', 
     expect([count, cluster.get(taskIds[0]!).request.array]).toEqual([299, { indices: '2-300' }]);
   });
 
-  test('runs what has failed again, once for one key', () => {
+  test('retries its failed elements, once per idempotency key', () => {
     const reply = many('retry', 'state:failed', { idempotencyKey: 'k' });
     expect(cluster.get(reply.taskIds[0]!).request.array).toEqual({ indices: '2' });
     expect(many('retry', 'state:failed', { idempotencyKey: 'k' })).toEqual(reply);
@@ -226,11 +228,11 @@ test('an array that was killed before it began is found in the history', () => {
   expect(search('').counts.waiting).toBe(9);
   many('kill', 'sweep');
   cluster.world.runUntil(() => cluster.stateInTree(id) === undefined);
-  expect(namesOf(search('state:killed'))).toBe('sweep');
+  expect(findNames(search('state:killed'))).toBe('sweep');
   expect(many('retry', 'sweep').count).toBe(9);
 });
 
-test('an agent is found by its name, which is no beginning of other names', () => {
+test('an agent name matches exactly, not as a prefix', () => {
   for (const name of ['gpu-1', 'gpu-10']) {
     const agentId = newAgentId('0123456789abcdef', { name });
     const named = cluster.agent(agentId, leader);
@@ -238,10 +240,12 @@ test('an agent is found by its name, which is no beginning of other names', () =
     cluster.submit({ name, constraints: [{ attribute: 'agentId', equals: agentId }] });
   }
   cluster.run(1_000);
-  expect(linesOf(search('agent:gpu-1'))).toMatchObject([{ name: 'gpu-1', statusText: 'on gpu-1' }]);
+  expect(findRows(search('agent:gpu-1'))).toMatchObject([
+    { name: 'gpu-1', statusText: 'on gpu-1' },
+  ]);
 });
 
-test('a user finds all tasks, his own as owner:me, and acts on no others', () => {
+test('a user finds all tasks, and their own with owner:me, but acts only on their own', () => {
   cluster.ask('user.add', { name: 'ada' });
   const first = cluster.submit({ name: 'first', held: true });
   cluster.ask('as.ada.task.submit', { name: 'hers', command: 'true', dependsOn: [first] });
@@ -258,7 +262,7 @@ test('a user finds all tasks, his own as owner:me, and acts on no others', () =>
   expect(cluster.get(first).held).toBe(true);
 });
 
-test('more searches at once than the master takes are refused, and the others answered', () => {
+test('searches beyond the concurrency limit are rejected, and the others are answered', () => {
   const count = limits.concurrentSearches + 1;
   const sent = Array.from({ length: count }, () => cluster.send('task.search', encode({}, 'json')));
   cluster.run(1_000);
@@ -267,7 +271,7 @@ test('more searches at once than the master takes are refused, and the others an
   expect(search('').found).toBe(0);
 });
 
-test('of more lists than are kept, the one that was not looked at for longest goes', () => {
+test('the least recently used list is evicted from the cache', () => {
   const [used, idle] = [search('').listId, search('').listId];
   for (let count = 2; count <= limits.cachedSearches; count++) {
     search('', { listId: used });
@@ -277,12 +281,14 @@ test('of more lists than are kept, the one that was not looked at for longest go
   expect(search('', { listId: idle }).listId).not.toBe(idle);
 });
 
-test('what the history forgets leaves the searches of somebody who keeps looking', () => {
+test('tasks that the history drops disappear from a search that is being polled', () => {
   cluster = new SmallCluster();
-  cluster.lead(cluster.master('m1', { retention: { count: 0 }, bounds: { timeMs: 30_000 } }));
+  cluster.lead(
+    cluster.master('m1', { retention: { count: 0 }, historyLimits: { timeMs: 30_000 } }),
+  );
   const taskId = cluster.submit({ name: 'old', held: true });
   const { listId } = search('');
   cluster.ask('task.kill', { taskId });
   cluster.run(130_000);
-  expect(search('', { listId })).toMatchObject({ found: 0, lines: [{ taskId, forgotten: true }] });
+  expect(search('', { listId })).toMatchObject({ found: 0, rows: [{ taskId, pruned: true }] });
 });

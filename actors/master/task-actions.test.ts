@@ -1,4 +1,7 @@
-/** What people do to tasks that wait: times, changes, requeueing, whole agents, dependencies on elements. */
+/**
+ * Actions on waiting tasks: start times, deadlines, changes, requeueing, exclusive agents and
+ * dependencies on elements.
+ */
 
 import fc from 'fast-check';
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -32,10 +35,10 @@ function started() {
 }
 
 describe('times', () => {
-  test('a task begins when it is to, also under the next leader', () => {
+  test('a task starts at its begin time, also after a failover', () => {
     const { cluster, master, state, inSeconds } = started();
     const taskId = cluster.submit({ name: 'n', beginAtMs: inSeconds(60) });
-    expect(cluster.ask('task.explain', { taskId }).why).toBe('it is to begin in 60 s');
+    expect(cluster.ask('task.explain', { taskId }).why).toBe('it is scheduled to begin in 60 s');
     cluster.failOver(master);
     cluster.run(50_000);
     expect(state(taskId)).toBe('TASK_BLOCKED');
@@ -73,8 +76,8 @@ describe('times', () => {
   });
 });
 
-describe('starting again', () => {
-  test('a try that is lost with its machine does not count, five times', () => {
+describe('requeueing', () => {
+  test('an attempt that is lost with its host does not count, up to five times', () => {
     const { cluster, agent, settled } = started();
     agent.onLaunch = ({ attemptId }) =>
       agent.status(attemptId, 'TASK_LOST', { reason: 'REASON_EXIT_UNKNOWN' });
@@ -86,7 +89,7 @@ describe('starting again', () => {
     ]);
   });
 
-  test('a requeued task keeps its id and its tries', () => {
+  test('a requeued task keeps its id and its attempts', () => {
     const { cluster, settled, state } = started();
     const taskId = cluster.submit({ name: 'n' });
     expect(state(taskId)).toBe('TASK_RUNNING');
@@ -96,7 +99,7 @@ describe('starting again', () => {
 });
 
 describe('a change', () => {
-  test('lets a task run, outlasts the leader, and leaves its key as it was', () => {
+  test('lets a task run, survives a failover, and keeps its idempotency key', () => {
     const { cluster, master, settled, state } = started();
     const request = { name: 'n', resources: { cpus: 99, mem: 64 }, idempotencyKey: 'k' };
     const taskId = cluster.submit(request);
@@ -110,7 +113,7 @@ describe('a change', () => {
     });
     expect(cluster.submit(request)).toBe(taskId);
     expect(cluster.refusal('task.change', { taskId, changes: { priority: 1 } }).message).toMatch(
-      /runs already/,
+      /is already running/,
     );
   });
 
@@ -122,7 +125,7 @@ describe('a change', () => {
   });
 });
 
-test('of an array all that wait are killed, made or not, and those that run go on', () => {
+test('all waiting elements of an array are killed, created or not, and running ones continue', () => {
   const { cluster, settled } = started();
   const array = cluster.submit({ name: 'n', resources: { cpus: 2 }, array: { indices: '1-1000' } });
   cluster.run(500);
@@ -135,7 +138,7 @@ test('of an array all that wait are killed, made or not, and those that run go o
 });
 
 describe('an exclusive task', () => {
-  test('waits for an empty agent, is not passed, and keeps others off', () => {
+  test('waits for an empty agent, is not overtaken, and keeps other tasks off it', () => {
     const { cluster, master, state, settled, end } = started();
     const [before, alone, after] = [false, true, false].map((exclusive) =>
       cluster.submit({ name: 'n', exclusive }),
@@ -149,7 +152,7 @@ describe('an exclusive task', () => {
     expect(state(after!)).toBe('TASK_RUNNING');
   });
 
-  test('shares its agent among its own parts', () => {
+  test('shares its agent among its own ranks', () => {
     const { cluster, settled } = started();
     const id = cluster.submit({ name: 'n', exclusive: true, gang: { parts: 3, perAgent: 3 } });
     expect(settled(id)).toMatchObject({
@@ -158,7 +161,7 @@ describe('an exclusive task', () => {
     });
   });
 
-  test('does not pass the maximum of its role', () => {
+  test('does not exceed the maximum of its role', () => {
     const { cluster, state } = started();
     expect(cluster.refusal('role.set', { role: 'small', maximum: { cpus: 2 } })).toBeUndefined();
     expect(state(cluster.submit({ name: 'n', exclusive: true, queue: 'small' }))).toBe(
@@ -168,7 +171,7 @@ describe('an exclusive task', () => {
 });
 
 describe('dependencies on elements', () => {
-  test('a task waits for a range, also of elements that are not made yet', () => {
+  test('a task waits for a range of elements, including those not yet created', () => {
     const { cluster, state, end } = started();
     const taskId = cluster.submit({ name: 'map', array: { indices: '1-9', atOnce: 1 } });
     const after = cluster.submit({ name: 'n', dependsOn: [{ taskId, elements: '1-2' }] });
@@ -180,7 +183,7 @@ describe('dependencies on elements', () => {
     expect(cluster.refusal('task.submit', beyond).message).toMatch(/has no element 10/);
   });
 
-  test('each element waits for the same one of another array', () => {
+  test('each element waits for the matching element of another array', () => {
     const { cluster, master, state, end } = started();
     const array = { indices: '1-3' };
     const taskId = cluster.submit({ name: 'first', array });
@@ -216,7 +219,7 @@ describe('dependencies on elements', () => {
   });
 });
 
-test('whatever is asked in whatever order, the master lives and every task ends', () => {
+test('under random sequences of requests, the master survives and every task ends', () => {
   const step = fc.tuple(fc.nat(15), fc.nat(99), fc.nat(255));
   fc.assert(
     fc.property(fc.array(step, { minLength: 25, maxLength: 50 }), (steps) => {
@@ -272,7 +275,7 @@ test('whatever is asked in whatever order, the master lives and every task ends'
   );
 }, 120_000);
 
-test('very many tasks are steered a part at a time, and counted once', () => {
+test('a bulk action on very many tasks runs in slices, and counts each task once', () => {
   const { cluster } = started();
   for (let count = 0; count < 2500; count++) {
     cluster.publish('task.submit', { name: 'n', command: 'true', resources: { cpus: 1 } });
@@ -282,14 +285,14 @@ test('very many tasks are steered a part at a time, and counted once', () => {
     count: 2496,
     skipped: { count: 4 },
   });
-  // Nothing changes, so nothing is written between the parts.
+  // Nothing changes, so nothing is written between the slices.
   expect(cluster.ask('task.bulk', { do: 'hold' })).toMatchObject({ count: 2496 });
   const killed = cluster.ask('task.bulk', { do: 'kill' }) as { count: number; taskIds: string[] };
   expect([killed.count, killed.taskIds.length]).toEqual([2500, 1000]);
   expect(cluster.ask('task.list', { states: ['TASK_BLOCKED', 'TASK_QUEUED'] }).tasks).toEqual([]);
 });
 
-test('a dependency whose record the next leader cannot read is not taken for met', () => {
+test('a dependency whose record the next leader cannot read does not count as satisfied', () => {
   const { cluster, master, settled } = started();
   const first = cluster.submit({ name: 'first', held: true }) as TaskId;
   const second = cluster.submit({ name: 'second', dependsOn: [first] });

@@ -1,4 +1,4 @@
-/** For every state of a framework and every event: what is meant to happen. */
+/** The expected transition for every state and event of the framework chart. */
 
 import { expect, test } from 'vitest';
 import { createActor, SimulatedClock } from 'xstate';
@@ -16,7 +16,7 @@ const events = [
 ] as const;
 type EventType = (typeof events)[number];
 
-/** How to get there, and where each event leads to from there; what is not named is not possible. */
+/** The path to each state, and the target of each event there. Unlisted events are rejected. */
 const table: Record<string, { path: EventType[]; on: Partial<Record<EventType, string>> }> = {
   registering: {
     path: [],
@@ -91,7 +91,7 @@ function running(path: readonly EventType[]) {
   return { actor, did, clock, state: () => pathOf(actor.getSnapshot().value) };
 }
 function eventOf(type: EventType) {
-  // Most carry nothing, and it does no harm there.
+  // Most events have no payload, and ignore this one.
   return { type, failoverTimeoutMs: 1000 } as const;
 }
 function pathOf(value: unknown): string {
@@ -110,7 +110,7 @@ test.each(
   ),
 )('%s and %s lead to %s', (state, event, target) => {
   const { actor, state: now } = running(table[state]!.path);
-  // A chart that is done takes nothing, whatever its root knows.
+  // A finished chart accepts no event, even those that its root handles.
   const { status } = actor.getSnapshot();
   const possible = status === 'active' && actor.getSnapshot().can(eventOf(event));
   expect(possible).toBe(target !== undefined);
@@ -118,7 +118,7 @@ test.each(
   expect(now()).toBe(target ?? state);
 });
 
-test('one that a new leader has found is given a while before its failover timeout begins', () => {
+test('a recovered framework gets time to resubscribe before its failover timeout starts', () => {
   const { clock, state } = running(table.awaited!.path);
   clock.increment(30_000);
   expect(state()).toBe('disconnected');

@@ -1,9 +1,9 @@
 /**
  * A framework as the master sees it: Mesos' subscription, suppression and failover.
  *
- * The allocator offers resources to a subscribed framework that is not suppressed, and to no other. A framework that
- * disconnects keeps its tasks until its failover timeout has passed; so does one that a new leader has found in the
- * tree, until it subscribes with it.
+ * Only a subscribed framework that is not suppressed receives offers. A disconnected framework
+ * keeps its tasks until its failover timeout expires. So does a framework that a new leader has
+ * recovered and that has not yet resubscribed.
  */
 import { assign, setup } from 'xstate';
 
@@ -13,10 +13,10 @@ export const frameworkMachine = setup({
     input: {} as { failoverTimeoutMs: number },
     events: {} as
       | { type: 'SUBSCRIBE_RECEIVED'; failoverTimeoutMs: number }
-      /** A new leader has found it in the tree. */
+      /** A new leader has recovered the framework from its znode. */
       | { type: 'RECOVERED' }
       | { type: 'SUBSCRIBED' }
-      /** It has described itself again. */
+      /** The framework has called UPDATE_FRAMEWORK. */
       | { type: 'UPDATED'; failoverTimeoutMs: number }
       | { type: 'SUPPRESSED' }
       | { type: 'REVIVED' }
@@ -24,7 +24,7 @@ export const frameworkMachine = setup({
       | { type: 'TORN_DOWN' },
   },
   actions: {
-    noteFailoverTimeout: assign(({ context, event }) => ({
+    setFailoverTimeout: assign(({ context, event }) => ({
       failoverTimeoutMs:
         'failoverTimeoutMs' in event ? event.failoverTimeoutMs : context.failoverTimeoutMs,
     })),
@@ -34,7 +34,7 @@ export const frameworkMachine = setup({
     reviveOffers: () => undefined,
     /** Writes the framework's znode. */
     recordFramework: () => undefined,
-    /** Ends its tasks; its id can never subscribe again. */
+    /** Kills the framework's tasks. Its id can never subscribe again. */
     forgetFramework: () => undefined,
   },
   delays: {
@@ -49,11 +49,11 @@ export const frameworkMachine = setup({
   states: {
     registering: {
       on: {
-        SUBSCRIBE_RECEIVED: { target: 'subscribing', actions: 'noteFailoverTimeout' },
+        SUBSCRIBE_RECEIVED: { target: 'subscribing', actions: 'setFailoverTimeout' },
         RECOVERED: 'awaited',
       },
     },
-    /** Its znode is being written. */
+    /** The framework's znode is being committed. */
     subscribing: {
       entry: 'recordFramework',
       on: {
@@ -61,7 +61,7 @@ export const frameworkMachine = setup({
         SUBSCRIBE_RECEIVED: {
           target: 'subscribing',
           reenter: true,
-          actions: 'noteFailoverTimeout',
+          actions: 'setFailoverTimeout',
         },
         DISCONNECTED: 'disconnected',
       },
@@ -71,9 +71,9 @@ export const frameworkMachine = setup({
       exit: 'deactivateFramework',
       initial: 'active',
       on: {
-        UPDATED: { actions: ['noteFailoverTimeout', 'recordFramework'] },
+        UPDATED: { actions: ['setFailoverTimeout', 'recordFramework'] },
         DISCONNECTED: 'disconnected',
-        SUBSCRIBE_RECEIVED: { target: 'failingOver', actions: 'noteFailoverTimeout' },
+        SUBSCRIBE_RECEIVED: { target: 'failingOver', actions: 'setFailoverTimeout' },
       },
       states: {
         active: { on: { SUPPRESSED: 'suppressed' } },
@@ -84,16 +84,19 @@ export const frameworkMachine = setup({
         },
       },
     },
-    /** The leader has changed: the framework needs a while to find the new one. */
+    /** After a master failover, the framework needs some time to find the new leader. */
     awaited: {
-      on: { SUBSCRIBE_RECEIVED: { target: 'failingOver', actions: 'noteFailoverTimeout' } },
+      on: { SUBSCRIBE_RECEIVED: { target: 'failingOver', actions: 'setFailoverTimeout' } },
       after: { reregisterTimeout: 'disconnected' },
     },
     disconnected: {
-      on: { SUBSCRIBE_RECEIVED: { target: 'failingOver', actions: 'noteFailoverTimeout' } },
+      on: { SUBSCRIBE_RECEIVED: { target: 'failingOver', actions: 'setFailoverTimeout' } },
       after: { failoverTimeout: 'tornDown' },
     },
-    /** Another instance, or the same one again, subscribes under the same id; an older one is told that it was failed over. */
+    /**
+     * An instance subscribes with an existing id. The previous instance, if any, receives a
+     * failover error.
+     */
     failingOver: {
       entry: 'recordFramework',
       on: {
@@ -101,7 +104,7 @@ export const frameworkMachine = setup({
         SUBSCRIBE_RECEIVED: {
           target: 'failingOver',
           reenter: true,
-          actions: 'noteFailoverTimeout',
+          actions: 'setFailoverTimeout',
         },
         DISCONNECTED: 'disconnected',
       },

@@ -1,7 +1,7 @@
 /**
- * A launched task as the leading master holds it for its framework: from the accepted offer until the framework has
- * acknowledged how it ended. In Mesos' words: what the master and the agents know of a task. A framework may try again
- * with another launch; that is its business (the bundled framework `tasks` has machines/scheduling/task.ts for it).
+ * A launched task as the leading master sees it, from the accepted offer until the framework
+ * acknowledges the terminal status. This is Mesos' notion of a task. Retrying with another launch
+ * is up to the framework; the bundled framework does so in machines/scheduling/task.ts.
  */
 import { assign, setup } from 'xstate';
 
@@ -21,11 +21,11 @@ export const launchMachine = setup({
       | { type: 'END_ACKNOWLEDGED' },
   },
   actions: {
-    noteKill: assign({ killRequested: true }),
-    orderKill: () => undefined,
-    /** Returns its resources. */
+    setKillRequested: assign({ killRequested: true }),
+    sendKill: () => undefined,
+    /** Releases the launch's resources. */
     freeResources: () => undefined,
-    /** It leaves the tree. */
+    /** Deletes the launch's znode. */
     forget: () => undefined,
   },
   guards: { killWasRequested: ({ context }) => context.killRequested },
@@ -49,7 +49,7 @@ export const launchMachine = setup({
           on: {
             ATTEMPT_STARTING: 'starting',
             ATTEMPT_RUNNING: 'running',
-            KILL_REQUESTED: { target: 'killing', actions: 'noteKill' },
+            KILL_REQUESTED: { target: 'killing', actions: 'setKillRequested' },
             AGENT_UNREACHABLE: 'unreachable',
           },
         },
@@ -57,26 +57,26 @@ export const launchMachine = setup({
           tags: 'TASK_STARTING',
           on: {
             ATTEMPT_RUNNING: 'running',
-            KILL_REQUESTED: { target: 'killing', actions: 'noteKill' },
+            KILL_REQUESTED: { target: 'killing', actions: 'setKillRequested' },
             AGENT_UNREACHABLE: 'unreachable',
           },
         },
         running: {
           tags: 'TASK_RUNNING',
           on: {
-            KILL_REQUESTED: { target: 'killing', actions: 'noteKill' },
+            KILL_REQUESTED: { target: 'killing', actions: 'setKillRequested' },
             AGENT_UNREACHABLE: 'unreachable',
           },
         },
         killing: {
           tags: 'TASK_KILLING',
-          entry: 'orderKill',
+          entry: 'sendKill',
           on: { AGENT_UNREACHABLE: 'unreachable' },
         },
         unreachable: {
           tags: 'TASK_UNREACHABLE',
           on: {
-            KILL_REQUESTED: { actions: 'noteKill' },
+            KILL_REQUESTED: { actions: 'setKillRequested' },
             ATTEMPT_STAGING: [
               { guard: 'killWasRequested', target: 'killing' },
               { target: 'staging' },
@@ -93,7 +93,7 @@ export const launchMachine = setup({
         },
       },
     },
-    /** Its resources are free; the framework has not acknowledged the end. */
+    /** The resources are released, but the framework has not acknowledged the terminal status. */
     ended: {
       initial: 'lost',
       on: { END_ACKNOWLEDGED: 'forgotten' },

@@ -1,4 +1,4 @@
-/** For every state of a master and every event: what is meant to happen. */
+/** The expected transition for every state and event of the master chart. */
 
 import { expect, test } from 'vitest';
 import { createActor, SimulatedClock } from 'xstate';
@@ -9,14 +9,14 @@ const events = [
   'SESSION_EXPIRED',
   'ELECTED',
   'RECOVERED',
-  'QUORUM_SILENT',
-  'QUORUM_HEARD',
+  'QUORUM_LOST',
+  'QUORUM_RESTORED',
   'DEPOSED',
   'STOPPED',
 ] as const;
 type EventType = (typeof events)[number];
 
-/** How to get there, and where each event leads to from there; what is not named is not possible. */
+/** The path to each state, and the target of each event there. Unlisted events are rejected. */
 const table: Record<string, { path: EventType[]; on: Partial<Record<EventType, string>> }> = {
   connecting: {
     path: [],
@@ -43,16 +43,16 @@ const table: Record<string, { path: EventType[]; on: Partial<Record<EventType, s
   'elected.leading.serving': {
     path: ['SESSION_CONNECTED', 'ELECTED', 'RECOVERED'],
     on: {
-      QUORUM_SILENT: 'elected.leading.silenced',
+      QUORUM_LOST: 'elected.leading.silenced',
       SESSION_EXPIRED: 'deposed',
       DEPOSED: 'deposed',
       STOPPED: 'stopped',
     },
   },
   'elected.leading.silenced': {
-    path: ['SESSION_CONNECTED', 'ELECTED', 'RECOVERED', 'QUORUM_SILENT'],
+    path: ['SESSION_CONNECTED', 'ELECTED', 'RECOVERED', 'QUORUM_LOST'],
     on: {
-      QUORUM_HEARD: 'elected.leading.serving',
+      QUORUM_RESTORED: 'elected.leading.serving',
       SESSION_EXPIRED: 'deposed',
       DEPOSED: 'deposed',
       STOPPED: 'stopped',
@@ -65,8 +65,8 @@ const table: Record<string, { path: EventType[]; on: Partial<Record<EventType, s
 const actionNames = [
   'openSession',
   'enterElection',
-  'beginTerm',
-  'endTerm',
+  'beginLeadership',
+  'endLeadership',
   'abandonSession',
   'offerEndpoints',
   'withdrawEndpoints',
@@ -97,7 +97,7 @@ test.each(
   ),
 )('%s and %s lead to %s', (state, event, target) => {
   const { actor, state: now } = running(table[state]!.path);
-  // A chart that is done takes nothing, whatever its root knows.
+  // A finished chart accepts no event, even those that its root handles.
   const { status } = actor.getSnapshot();
   const possible = status === 'active' && actor.getSnapshot().can({ type: event });
   expect(possible).toBe(target !== undefined);
@@ -105,12 +105,12 @@ test.each(
   expect(now()).toBe(target ?? state);
 });
 
-test('a deposed master withdraws, ends its term, gives its session up, and after a while opens a new one', () => {
+test('a deposed master withdraws its endpoints, ends its leadership, closes its session, and later opens a new one', () => {
   const { actor, did, clock, state } = running(['SESSION_CONNECTED', 'ELECTED', 'RECOVERED']);
-  expect(did).toEqual(['openSession', 'enterElection', 'beginTerm', 'offerEndpoints']);
+  expect(did).toEqual(['openSession', 'enterElection', 'beginLeadership', 'offerEndpoints']);
   did.length = 0;
   actor.send({ type: 'DEPOSED' });
-  expect(did).toEqual(['withdrawEndpoints', 'endTerm', 'abandonSession']);
+  expect(did).toEqual(['withdrawEndpoints', 'endLeadership', 'abandonSession']);
   did.length = 0;
   clock.increment(500);
   expect(state()).toBe('connecting');

@@ -1,8 +1,10 @@
 /**
- * A master: contends for the lead through an ephemeral sequential znode, recovers from the tree, leads, is deposed.
+ * A master: it runs for election with an ephemeral sequential znode, recovers its state from the
+ * znodes, and leads until it is deposed.
  *
- * A leadership belongs to one session: whatever ends it (the session expired, the candidate's znode gone, a write
- * refused) leads to `deposed`, which throws everything of that leadership away; a new session contends again.
+ * A leadership is bound to one session. Session expiry, loss of the candidate znode or a failed
+ * write lead to `deposed`, which discards all state of that leadership. The master then runs again
+ * with a new session.
  */
 import { setup } from 'xstate';
 
@@ -13,17 +15,17 @@ export const masterMachine = setup({
       | { type: 'SESSION_EXPIRED' }
       | { type: 'ELECTED' }
       | { type: 'RECOVERED' }
-      | { type: 'QUORUM_SILENT' }
-      | { type: 'QUORUM_HEARD' }
+      | { type: 'QUORUM_LOST' }
+      | { type: 'QUORUM_RESTORED' }
       | { type: 'DEPOSED' }
       | { type: 'STOPPED' },
   },
   actions: {
     openSession: () => undefined,
     enterElection: () => undefined,
-    /** Takes the epoch and begins to read the tasks. */
-    beginTerm: () => undefined,
-    endTerm: () => undefined,
+    /** Takes the epoch and starts recovery. */
+    beginLeadership: () => undefined,
+    endLeadership: () => undefined,
     abandonSession: () => undefined,
     offerEndpoints: () => undefined,
     withdrawEndpoints: () => undefined,
@@ -43,8 +45,8 @@ export const masterMachine = setup({
       on: { ELECTED: 'elected', SESSION_EXPIRED: 'deposed', DEPOSED: 'deposed' },
     },
     elected: {
-      entry: 'beginTerm',
-      exit: 'endTerm',
+      entry: 'beginLeadership',
+      exit: 'endLeadership',
       initial: 'recovering',
       on: { DEPOSED: 'deposed', SESSION_EXPIRED: 'deposed' },
       states: {
@@ -55,10 +57,13 @@ export const masterMachine = setup({
             serving: {
               entry: 'offerEndpoints',
               exit: 'withdrawEndpoints',
-              on: { QUORUM_SILENT: 'silenced' },
+              on: { QUORUM_LOST: 'silenced' },
             },
-            /** The quorum was not heard for so long that another master may lead. */
-            silenced: { on: { QUORUM_HEARD: 'serving' } },
+            /**
+             * The quorum has been unreachable for so long that another master may have been
+             * elected.
+             */
+            silenced: { on: { QUORUM_RESTORED: 'serving' } },
           },
         },
       },

@@ -1,8 +1,8 @@
 /**
- * A framework's subscription, as the framework lives through it: subscribed again whenever the leading master changes,
- * the connection breaks or an event is lost, until the framework is over for good.
+ * A subscription as the framework sees it. The framework resubscribes whenever the leading master
+ * changes, the connection breaks or an event is lost, until it is closed or torn down.
  *
- * Calls, events and heartbeats do not pass through here; that one was lost does.
+ * Calls, events and heartbeats do not pass through the chart; only their loss does.
  */
 import { setup } from 'xstate';
 
@@ -10,17 +10,17 @@ export type SubscriptionEvent =
   | { readonly type: 'OPENED' }
   | { readonly type: 'CONNECTED' }
   | { readonly type: 'DISCONNECTED' }
-  /** The master has answered, and its event SUBSCRIBED is here. */
+  /** The master has replied, and the SUBSCRIBED event has arrived. */
   | { readonly type: 'SUBSCRIBED' }
-  /** Not now: nobody leads, or the leader has no time. */
-  | { readonly type: 'PUT_OFF' }
-  /** Not ever: what was sent is wrong. */
+  /** A temporary failure: there is no leader, or it is overloaded. */
+  | { readonly type: 'DEFERRED' }
+  /** A permanent failure: the request is invalid. */
   | { readonly type: 'REJECTED' }
-  /** An event or an answer is missing, or the master knows nothing of this subscription any more. */
+  /** An event or a reply is missing, or the master no longer knows the subscription. */
   | { readonly type: 'LOST' }
   /**
-   * The master has said that the subscription is over, maybe before it had begun: another instance of the framework has
-   * taken its place.
+   * The master has ended the subscription, possibly before it began, because another instance of
+   * the framework has replaced it.
    */
   | { readonly type: 'DISMISSED' }
   | { readonly type: 'TORN_DOWN' }
@@ -32,7 +32,7 @@ export const subscriptionMachine = setup({
     sendSubscribe: () => undefined,
     forgetSubscribe: () => undefined,
     beginSubscription: () => undefined,
-    /** Whoever still waits for an answer is told that none will come. */
+    /** Fails the calls that still await a reply. */
     endSubscription: () => undefined,
     release: () => undefined,
   },
@@ -50,7 +50,7 @@ export const subscriptionMachine = setup({
       after: { answerTimeout: 'waiting' },
       on: {
         SUBSCRIBED: 'subscribed',
-        PUT_OFF: 'waiting',
+        DEFERRED: 'waiting',
         LOST: 'waiting',
         REJECTED: 'rejected',
         DISMISSED: 'dismissed',

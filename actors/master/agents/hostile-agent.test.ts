@@ -1,4 +1,7 @@
-/** Whatever a joined machine says in the right form, the leader lives, its books are right, and tasks elsewhere go on. */
+/**
+ * Whatever well-formed messages a joined host sends, the leader survives, its ledger stays
+ * consistent, and tasks on other hosts continue.
+ */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { AGENT_PROTOCOL_VERSION } from '../../../protocol/agents/messages.ts';
@@ -12,7 +15,7 @@ const [GOOD, EVIL] = ['good-M00000001-S0', 'evil-M00000002-S0'];
 const one = fc.constantFrom;
 const amount = one(0, 1e-9, 0.5, 3, 5000, limits.memMiBMax);
 const word = one('', 'x', '__proto__', 'constructor', '*', 'a b\n', GOOD);
-/** A number here; an attempt that there is when it is said. */
+/** An index, which is resolved to an existing attempt when the message is sent. */
 const attemptId = fc.nat(7);
 const resources = fc.record(
   {
@@ -50,10 +53,10 @@ const update = fc.record(
   { requiredKeys: ['attemptId', 'state', 'number', 'atMs'] },
 );
 const of = (type: string, fields = {}) => fc.record({ type: fc.constant(type), ...fields });
-const report = fc.tuple(update, resources, fc.boolean()).map(([said, held, isTold]) => ({
-  ...said,
+const report = fc.tuple(update, resources, fc.boolean()).map(([sent, held, isReported]) => ({
+  ...sent,
   resources: held,
-  unacknowledged: isTold ? [said] : [],
+  unacknowledged: isReported ? [sent] : [],
 }));
 const message = fc.oneof(
   { weight: 4, arbitrary: of('status', { update }) },
@@ -81,7 +84,7 @@ const message = fc.oneof(
   of('leaving', { restarts: fc.boolean() }),
 );
 
-test('no lie of a machine harms the leader, or a task elsewhere', () => {
+test('no forged message from a host harms the leader or a task on another host', () => {
   const step = fc.tuple(message, one(1, 1, 300, 3000));
   fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 30 }), (steps) => {
@@ -104,9 +107,9 @@ test('no lie of a machine harms the leader, or a task elsewhere', () => {
         const ids = [...good.started, ...evil.started.toReversed()];
         return _ === 'attemptId' ? ids[(value as number) % ids.length] : value;
       };
-      for (const [said, pauseMs] of steps) {
+      for (const [sent, pauseMs] of steps) {
         const whole = {
-          ...JSON.parse(JSON.stringify(said), named),
+          ...JSON.parse(JSON.stringify(sent), named),
           agentId: EVIL,
           epoch: evil.epoch,
         };

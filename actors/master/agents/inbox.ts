@@ -70,8 +70,8 @@ export class AgentInbox {
     try {
       message = readAgentMessage(payload);
     } catch (error) {
-      const { message: problem } = error as MesozooError;
-      this.deps.log.warn('malformed agent message', { problem, bytes: payload.length });
+      const { message: reason } = error as MesozooError;
+      this.deps.log.warn('malformed agent message', { error: reason, bytes: payload.length });
       return;
     }
     const { eventBus, maintenance, schedule, agents, log } = this.deps;
@@ -82,9 +82,9 @@ export class AgentInbox {
     if (error !== undefined) {
       eventBus.counts.add('messages dropped');
       log.warn('agent message rejected', {
-        machine: host,
+        host,
         agentId: message.agentId,
-        problem: error,
+        error,
       });
       return;
     }
@@ -149,8 +149,8 @@ function createHandlers(deps: AgentInboxDeps): RegisteredHandlers {
     auditEvent: ({ agentId, principal, from, action, attemptId }, agent) => {
       // The event is only the agent's claim, so the audit entry names the agent.
       if (!deps.users.has(principal) || !agent.attempts.has(attemptId)) return;
-      const deed = { action: `agent.${action}`, target: attemptId, isFrequent: true };
-      deps.audit.record({ name: principal, from: `${from} at ${agentId}` }, deed);
+      const event = { action: `agent.${action}`, target: attemptId, isFrequent: true };
+      deps.audit.record({ name: principal, from: `${from} at ${agentId}` }, event);
     },
     presence: (message, agent) => deps.joinedHosts.updatePresence(agent, message),
     leaving: ({ restarts }, agent) => liveness.onLeaving(agent, restarts),

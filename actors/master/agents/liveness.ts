@@ -163,7 +163,7 @@ export class LivenessMonitor {
     const restarts = agent.chart.context.isRestarting;
     const waitMs = restarts ? timing.agentRestartTimeoutMs : timing.agentRemoveTimeoutMs;
     const message = restarts
-      ? `the agent was stopped and left the task running: it is waited for ${waitMs / 1000} s`
+      ? `the agent was stopped and left the task running: waiting ${waitMs / 1000} s for it to return`
       : explanation;
     agent.removeAtMs = clock.monotonicMs() + waitMs;
     this.withdraw(agent);
@@ -175,10 +175,11 @@ export class LivenessMonitor {
   }
 
   /** Excludes the resources that programs outside the cluster use from offers. */
-  updateExternalUse(agent: Agent, taken: Resources | undefined): void {
-    if (JSON.stringify(taken) === JSON.stringify(agent.externallyUsed)) return;
-    if (taken && !contains(agent.externallyUsed ?? NOTHING, taken)) this.withdraw(agent);
-    agent.externallyUsed = taken;
+  updateExternalUse(agent: Agent, externallyUsed: Resources | undefined): void {
+    if (JSON.stringify(externallyUsed) === JSON.stringify(agent.externallyUsed)) return;
+    if (externallyUsed && !contains(agent.externallyUsed ?? NOTHING, externallyUsed))
+      this.withdraw(agent);
+    agent.externallyUsed = externallyUsed;
     this.deps.agents.open(agent);
   }
 

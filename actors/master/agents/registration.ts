@@ -58,7 +58,7 @@ export interface RegistrationHandlerDeps {
 }
 
 /** The owner of orphans' allocations, since their framework is unknown. */
-const ORPHAN_OWNER = { frameworkId: 'strays' as FrameworkId, role: DEFAULT_ROLE, user: '' };
+const ORPHAN_OWNER = { frameworkId: 'orphans' as FrameworkId, role: DEFAULT_ROLE, user: '' };
 
 /** With more agents than this, a new leader logs reregistrations at debug level. */
 const AGENTS_LOGGED_MAX = 1000;
@@ -198,7 +198,7 @@ export class RegistrationHandler {
       reason: 'REASON_ATTEMPT_UNKNOWN',
       message: `the agent ${agent.id} does not know the attempt any more`,
     });
-    this.deps.writes.afterwards(() =>
+    this.deps.writes.afterCommit(() =>
       this.deps.messenger.send(agent.id, { type: 'abandon', attemptId }),
     );
   }
@@ -226,12 +226,12 @@ export class RegistrationHandler {
   private confirm(agentId: AgentId, abandon: readonly AttemptId[], isRejected = false): void {
     const { pingIntervalMs, pingTimeoutMs } = this.deps.timing;
     // The state that makes these attempts orphans must be committed before the agent kills them.
-    this.deps.writes.afterwards(() =>
+    this.deps.writes.afterCommit(() =>
       this.deps.messenger.send(agentId, {
         type: 'registered',
         pingIntervalMs,
         pingTimeoutMs,
-        abandon: abandon,
+        abandon,
         ...(isRejected && { isRejected }),
         hasUsers: !this.deps.users.isEmpty,
       }),

@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest';
 import type { FakeAgent } from '../testing/fake-agent.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
-describe('agents that fall silent', () => {
-  function silentOf(total: number, silent: number) {
+describe('agents that become unreachable', () => {
+  function withUnreachableAgents(total: number, silent: number) {
     const cluster = new SmallCluster();
     const master = cluster.master('m1');
     cluster.lead(master);
@@ -16,8 +16,8 @@ describe('agents that fall silent', () => {
     return { cluster, master, agents, left };
   }
 
-  test('many at once are removed one after the other, and are as before when they come back', () => {
-    const { cluster, agents, left } = silentOf(6, 4);
+  test('in a mass failure they are removed one at a time, and are active again when they return', () => {
+    const { cluster, agents, left } = withUnreachableAgents(6, 4);
     cluster.run(39_000);
     expect(left()).toBe(6);
     cluster.run(3_000);
@@ -29,7 +29,7 @@ describe('agents that fall silent', () => {
     expect(cluster.ask('cluster.state', {}).agents).toMatchObject(
       agents.map(() => ({ state: 'active' })),
     );
-    // One alone is removed as ever.
+    // A single failed agent is removed after the normal timeout.
     agents[0]!.silent = true;
     cluster.run(42_000);
     expect(left()).toBe(5);
@@ -38,14 +38,17 @@ describe('agents that fall silent', () => {
   test.each([
     [2, 2, 0],
     [9, 3, 6],
-  ])('of %i agents %i are not many: after the time %i are left', (total, silent, after) => {
-    const { cluster, left } = silentOf(total, silent);
-    cluster.run(42_000);
-    expect(left()).toBe(after);
-  });
+  ])(
+    'of %i agents, %i are no mass failure: %i remain after the timeout',
+    (total, silent, after) => {
+      const { cluster, left } = withUnreachableAgents(total, silent);
+      cluster.run(42_000);
+      expect(left()).toBe(after);
+    },
+  );
 
-  test('a new leader that waits in vain for many loses them slowly too', () => {
-    const { cluster, master, agents } = silentOf(4, 0);
+  test('a new leader also rate-limits the removal of many agents that do not reregister', () => {
+    const { cluster, master, agents } = withUnreachableAgents(4, 0);
     const resources = { cpus: 4 };
     const tasks = agents.map((_, index) =>
       cluster.submit({ name: `t${index}`, requeue: false, resources }),

@@ -24,7 +24,7 @@ function started() {
   return { cluster, first, second, agent, id, stop, stateAfter };
 }
 
-test('it gets nothing new and is waited for; once it is back, a crash is a crash again', () => {
+test('it gets no new tasks and a longer timeout; once it is back, the normal timeout applies again', () => {
   const { cluster, agent, stop, stateAfter } = started();
   stop();
   expect(stateAfter(1_000)).toBe('TASK_RUNNING');
@@ -48,7 +48,7 @@ test('the next leader waits as long, and no longer', () => {
   expect(stateAfter(20_000)).toBe('TASK_QUEUED');
 });
 
-test('a clock that was set does not count as time that a task has run', () => {
+test('a step of the wall clock does not count as task run time', () => {
   const { cluster, agent, id, stateAfter } = started();
   const atMs = cluster.world.clock.wallMs() + 3_600_000;
   const used = { cpuSeconds: 1, wallSeconds: 5 };

@@ -20,7 +20,7 @@ export interface AclMigrationDeps extends TreeReaderDeps {
   readonly isLocked: () => boolean;
   /** The default ACL of the system's znodes. */
   readonly acl: AclEntry[];
-  readonly afterwards: (effect: () => void) => void;
+  readonly afterCommit: (effect: () => void) => void;
 }
 
 /** Kept low, because the master's own writes share the session. */
@@ -60,7 +60,7 @@ export class AclMigration {
     if (this.step === 'pending' && this.isShared()) {
       this.step = 'running';
       // List the znodes only after all earlier writes are committed.
-      this.deps.afterwards(() => this.list());
+      this.deps.afterCommit(() => this.list());
     }
     if (this.step !== 'finished') return [];
     this.step = 'done';

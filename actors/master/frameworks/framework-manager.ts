@@ -8,11 +8,8 @@ import type { FrameworkView } from '../../../protocol/cluster/cluster-api.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { FrameworkId } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import type {
-  FrameworkEvent,
-  FrameworkInfo,
-  MasterInfo,
-} from '../../../protocol/frameworks/framework-api.ts';
+import type { FrameworkInfo } from '../../../protocol/frameworks/framework-api.ts';
+import type { FrameworkEvent, MasterInfo } from '../../../protocol/frameworks/framework-events.ts';
 import type { FrameworkDescription } from '../../../protocol/frameworks/framework-info.ts';
 import { normalizeRole } from '../../../protocol/resources/role-names.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
@@ -202,7 +199,7 @@ export class FrameworkManager implements PermissionListener {
       failoverTimeoutMs: framework.info.failover_timeout * 1000,
     });
     this.deps.log.info('framework subscribes', { frameworkId: framework.id, name: info.name });
-    this.deps.writes.afterwards(() => {
+    this.deps.writes.afterCommit(() => {
       if (framework.stream !== current) {
         onSuperseded(new MesozooError('FAILED_OVER'));
         return;
@@ -251,7 +248,7 @@ export class FrameworkManager implements PermissionListener {
 
   /** The reason, if any, is sent to the framework as an ERROR event. */
   disconnect(framework: Framework, reason?: string): void {
-    this.deps.log.warn('framework is disconnected', { frameworkId: framework.id, why: reason });
+    this.deps.log.warn('framework is disconnected', { frameworkId: framework.id, reason });
     this.endStream(framework, reason);
     framework.lifecycle.offer({ type: 'DISCONNECTED' });
     this.deps.eventBus.onFrameworkUpdated(framework);
@@ -416,7 +413,7 @@ export class FrameworkManager implements PermissionListener {
     if (message === undefined) stream.end();
     else {
       stream.deliver({ type: 'ERROR', error: { message } });
-      this.deps.writes.afterwards(() => stream.end());
+      this.deps.writes.afterCommit(() => stream.end());
     }
   }
 

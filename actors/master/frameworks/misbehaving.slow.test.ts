@@ -1,6 +1,7 @@
 /**
- * Frameworks that hoard, sleep or flood, each beside one that behaves: that one goes on working, submitted tasks are
- * placed, and the other meets a bound and is told so. The bounds: docs/guides/frameworks.md.
+ * Frameworks that hoard, sleep or flood, each beside a well-behaved one. That one keeps working,
+ * submitted tasks are placed, and the offender hits a limit and gets an error. The limits are
+ * listed in docs/guides/frameworks.md.
  */
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { encode } from '../../../protocol/core/codec.ts';
@@ -16,7 +17,7 @@ import type { PolicyName } from '../scheduling/policies/contract.ts';
 import type { FakeAgent } from '../testing/fake-agent.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
-/** Smaller ones, so that each is reached soon. */
+/** Lower limits, so that each is reached quickly. */
 vi.mock(import('../../../protocol/core/limits.ts'), async (original) => {
   const { limits } = await original();
   const smaller = {
@@ -29,12 +30,12 @@ vi.mock(import('../../../protocol/core/limits.ts'), async (original) => {
   return { limits: { ...limits, ...smaller } as unknown as typeof limits };
 });
 
-/** Takes a cpu of each offer for half a second, and acknowledges what it is told. */
+/** Uses one cpu of each offer for half a second, and acknowledges all statuses. */
 class Worker {
   readonly framework: TestFramework;
   private readonly cluster: SmallCluster;
   private launched = 0;
-  private heard = 0;
+  private received = 0;
 
   constructor(cluster: SmallCluster) {
     this.cluster = cluster;
@@ -52,7 +53,8 @@ class Worker {
       const task = this.framework.task(`t${++this.launched}`, offer.agent_id.value);
       scheduler.launch([offer], [task], { refuse_seconds: 1 });
     }
-    for (; this.heard < updates.length; this.heard++) scheduler.acknowledge(updates[this.heard]!);
+    for (; this.received < updates.length; this.received++)
+      scheduler.acknowledge(updates[this.received]!);
     this.cluster.world.clock.after(100, () => this.work());
   }
 }
@@ -80,7 +82,9 @@ beforeEach(() => start());
 
 const bad = (name = 'bad') => new TestFramework(cluster.world, name, { id: { value: name } });
 
-/** Submits a task that needs half an agent every five seconds, and says what has become of all of them at the end. */
+/**
+ * Submits a task that needs half an agent every five seconds, and reports the outcomes at the end.
+ */
 function goesOn(seconds: number): { readonly finished: number; readonly tasks: readonly string[] } {
   const before = worker.finished;
   const ids: string[] = [];
@@ -97,21 +101,24 @@ function goesOn(seconds: number): { readonly finished: number; readonly tasks: r
 }
 
 describe('a framework that hoards', () => {
-  test.each(['fcfs', 'drf'] as const)('offers, under %s, gets them ever more seldom', (policy) => {
-    start(policy);
-    const hoarder = bad();
-    const { finished, tasks } = goesOn(60);
-    expect(tasks).toEqual(['TASK_FINISHED']);
-    expect(finished).toBeGreaterThan(30);
-    expect(hoarder.heard).toContain('rescinded');
-    // Who answers again has it all again.
-    cluster.world.runUntil(() => hoarder.offers.length === 0);
-    hoarder.scheduler.decline([{ id: { value: 'taken-back' } }]);
-    cluster.run(3_000);
-    expect(hoarder.offers.length).toBeGreaterThan(0);
-  });
+  test.each(['fcfs', 'drf'] as const)(
+    'offers, under %s, gets them less and less often',
+    (policy) => {
+      start(policy);
+      const hoarder = bad();
+      const { finished, tasks } = goesOn(60);
+      expect(tasks).toEqual(['TASK_FINISHED']);
+      expect(finished).toBeGreaterThan(30);
+      expect(hoarder.received).toContain('rescinded');
+      // Answering an offer ends the backoff.
+      cluster.world.runUntil(() => hoarder.offers.length === 0);
+      hoarder.scheduler.decline([{ id: { value: 'taken-back' } }]);
+      cluster.run(3_000);
+      expect(hoarder.offers.length).toBeGreaterThan(0);
+    },
+  );
 
-  test('by requests that go before all others holds up no task for long', () => {
+  test('with high-priority requests does not block tasks for long', () => {
     const hoarder = bad();
     cluster.run(100);
     const resources = toMesos({ ...NOTHING, cpus: 4 });
@@ -129,7 +136,7 @@ describe('a framework that hoards', () => {
     expect(why).toContain('left offers unanswered');
   });
 
-  test('and revives again and again is believed once', () => {
+  test('and revives repeatedly ends its backoff only once', () => {
     const hoarder = bad();
     const revive = () => {
       hoarder.scheduler.revive();
@@ -162,7 +169,7 @@ describe('a framework that sleeps', () => {
     expect(agent.killed).toEqual([long]);
   });
 
-  test('and acknowledges nothing can launch no more when too much has ended', () => {
+  test('and acknowledges nothing cannot launch once too many of its tasks have ended', () => {
     const sleeper = bad();
     const each = 50;
     const launch = (count: number) => {
@@ -200,7 +207,7 @@ describe('a framework that floods', () => {
   }
   const kill = (index: number) => ({ type: 'KILL', kill: { task_id: { value: `k${index}` } } });
 
-  test('the master with calls is told to wait, and can go on a moment later', () => {
+  test('the master with calls is throttled, and can continue a moment later', () => {
     const flooder = bad();
     cluster.world.runUntil(() => flooder.link.state() === 'subscribed');
     const codes = flood(flooder, 3 * limits.callsPerSecond, kill);
@@ -211,7 +218,7 @@ describe('a framework that floods', () => {
     expect(flooder.errors).toEqual([]);
   });
 
-  test('with calls that ask for much at once, which count for as much', () => {
+  test('with large calls is charged per item', () => {
     const flooder = bad();
     cluster.world.runUntil(() => flooder.link.state() === 'subscribed');
     const tasks = Array.from({ length: 250 }, (_, index) => ({
@@ -221,7 +228,7 @@ describe('a framework that floods', () => {
     expect(codes).toEqual({ taken: 2, TOO_MANY_REQUESTS: 6 });
   });
 
-  test('under the name of another one takes nothing from that', () => {
+  test("under another framework's id does not use up that one's rate limit", () => {
     const call = (type: CallType) =>
       cluster.send(
         'framework.call',
@@ -235,7 +242,7 @@ describe('a framework that floods', () => {
     expect(worker.framework.failures).toEqual([]);
   });
 
-  test('with requests may have so many, and submitted tasks do not wait behind them', () => {
+  test('with requests hits a limit, and submitted tasks do not wait behind them', () => {
     const flooder = bad();
     cluster.world.runUntil(() => flooder.link.state() === 'subscribed');
     const codes = flood(flooder, limits.requestsPerFramework / 100 + 1, (call) => ({
@@ -251,7 +258,7 @@ describe('a framework that floods', () => {
     expect(goesOn(5)).toMatchObject({ tasks: ['TASK_FINISHED'] });
   });
 
-  test('with questions about output that nobody answers leaves room for those of others', () => {
+  test('with unanswered output requests does not block those of others', () => {
     const flooder = bad();
     cluster.world.runUntil(() => flooder.link.state() === 'subscribed');
     const id = cluster.submit({ name: 'writer' });
@@ -266,7 +273,7 @@ describe('a framework that floods', () => {
     expect(cluster.ask('task.output', { taskId: id })).toMatchObject({ size: 3 });
   });
 
-  test('with subscriptions leaves room once it is gone', () => {
+  test('with subscriptions frees the slots once it disconnects', () => {
     const subscribe = (id: string, attempt = 1) =>
       cluster.send(
         'framework.call',
@@ -286,18 +293,21 @@ describe('a framework that floods', () => {
       cluster.run(10);
     }
     expect(answers.at(-1)!.answer).toMatchObject({
-      error: { code: 'TOO_MANY_REQUESTS', message: '200 frameworks are known already' },
+      error: {
+        code: 'TOO_MANY_REQUESTS',
+        message: 'the limit of 200 frameworks is reached: tear down unused ones',
+      },
     });
     const late = bad('late');
     expect(goesOn(20)).toMatchObject({ tasks: ['TASK_FINISHED'] });
     expect(late.link.state()).toBe('subscribed');
-    // What was only forgotten may come again.
+    // An evicted framework may subscribe again.
     const again = subscribe('flood-0', 2);
     cluster.run(1_000);
     expect(again.answer).toMatchObject({ framework_id: { value: 'flood-0' } });
   });
 
-  test('with refusals for ever is remembered a few of them for each agent', () => {
+  test('with permanent filters keeps only a few per agent', () => {
     const { clock } = new VirtualWorld();
     const filters = new Filters(clock);
     const offered = (index: number) => ({ ...NOTHING, cpus: index, mem: 1000 - index });

@@ -1,6 +1,9 @@
-/** What a framework's task has written can be read while its agent keeps it, also when the master has forgotten the task. */
+/**
+ * The output of a framework's task can be read while its agent keeps it, even after the master has
+ * forgotten the task.
+ */
 import { expect, test } from 'vitest';
-import type { TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
+import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
@@ -27,7 +30,7 @@ function withEndedTask() {
   return { cluster, master, framework, status: framework.updates.at(-1)! };
 }
 
-/** The piece, or why there is none. */
+/** Returns the output, or the error. */
 function read(
   cluster: SmallCluster,
   framework: TestFramework,
@@ -57,7 +60,7 @@ test('after the end was acknowledged, under this master and the next one', () =>
   expect(followed).toMatchObject({ stdout_offset: 3 });
 });
 
-test('without its agent it is told what to say', () => {
+test('without an agent id, the error says what to specify', () => {
   const { cluster, framework, status } = withEndedTask();
   expect(read(cluster, framework, { task_id: status.task_id })).toContain('"agent_id"');
   expect(read(cluster, framework, { ...status, agent_id: { value: 'a2' } })).toContain(
@@ -73,7 +76,7 @@ test('by no other framework, and of no task that was submitted', () => {
   const other = new TestFramework(cluster.world, 'f2', { id: { value: 'fw2' } });
   cluster.world.runUntil(() => other.link.state() === 'subscribed');
   expect(read(cluster, other, status)).toContain('no output of task t1');
-  // Its ids are like those of the tasks that have a key.
+  // The framework's ids resemble those of tasks with an idempotency key.
   cluster.submit({ name: 'secret', idempotencyKey: 'backup' });
   cluster.run(1_000);
   const key = new TestFramework(cluster.world, 'f3', { id: { value: 'key' } });

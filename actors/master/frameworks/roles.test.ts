@@ -1,6 +1,7 @@
-/** In which roles a framework is, and in which of them it wants offers: SUBSCRIBE, UPDATE_FRAMEWORK, SUPPRESS, REVIVE. */
+/** A framework's roles and offer suppression: SUBSCRIBE, UPDATE_FRAMEWORK, SUPPRESS and REVIVE. */
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { FrameworkInfo, Offer } from '../../../protocol/frameworks/framework-api.ts';
+import type { FrameworkInfo } from '../../../protocol/frameworks/framework-api.ts';
+import type { Offer } from '../../../protocol/frameworks/framework-events.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';
 
@@ -19,10 +20,10 @@ const inRoles = (roles: string[], suppressed: readonly string[] = []) =>
   new TestFramework(cluster.world, 'f1', { id: { value: 'fw' }, roles }, 'json', suppressed);
 const rolesOffered = (offers: readonly Offer[]) =>
   [...new Set(offers.map(({ allocation_info }) => allocation_info.role))].sort();
-/** Of what is offered within two seconds from now, each offer given back at once. */
+/** Returns the roles of the offers of the next two seconds, declining each offer at once. */
 function offeredTo(framework: TestFramework): readonly string[] {
   const seen: Offer[] = [];
-  // For so long that the other roles get their turn.
+  // Long enough for the other roles to be served.
   const filters = { refuse_seconds: 0.5 };
   if (framework.offers.length > 0) framework.scheduler.decline(framework.take(), filters);
   cluster.run(10);
@@ -34,7 +35,7 @@ function offeredTo(framework: TestFramework): readonly string[] {
   return rolesOffered(seen);
 }
 
-/** The answer to a call that is not as the SDK would write it. */
+/** Sends a raw call that the SDK would not produce, and returns the reply. */
 function subscribe(info: Partial<FrameworkInfo>, more: object = {}) {
   const framework_info = { user: '', name: 'x', ...info };
   return cluster.ask('framework.call', {
@@ -65,8 +66,8 @@ describe('suppressed_roles', () => {
   });
 });
 
-describe('what is refused in one role', () => {
-  test('may be offered in another one, and a revival of that does not bring it back', () => {
+describe('a filter in one role', () => {
+  test('does not apply to another role, and reviving that role does not clear it', () => {
     const framework = inRoles(['a', 'b']);
     cluster.world.runUntil(() => framework.offers.length > 0);
     for (let round = 0; round < 10; round++) {
@@ -88,17 +89,17 @@ describe('what is refused in one role', () => {
 describe('UPDATE_FRAMEWORK', () => {
   const info = { user: 'nobody', name: 'test', failover_timeout: 60 };
 
-  test('changes the roles: offers in those that are left are rescinded', () => {
+  test('changes the roles, and rescinds offers in the removed ones', () => {
     const framework = inRoles(['a']);
     cluster.world.runUntil(() => framework.offers.length > 0);
     framework.scheduler.updateFramework({ ...info, roles: ['b', 'c'] }, ['c']);
     cluster.run(100);
-    expect(framework.heard).toContain('rescinded');
+    expect(framework.received).toContain('rescinded');
     expect(offeredTo(framework)).toEqual(['b']);
     expect(framework.failures).toEqual([]);
   });
 
-  test('holds for the next leader, and for the next subscription', () => {
+  test('persists across a failover and a new subscription', () => {
     const framework = inRoles(['a']);
     cluster.world.runUntil(() => framework.offers.length > 0);
     framework.scheduler.updateFramework({ ...info, roles: ['b'], failover_timeout: 77 });
@@ -129,7 +130,7 @@ describe('UPDATE_FRAMEWORK', () => {
   });
 });
 
-describe('a role that cannot be is named with its field:', () => {
+describe('an invalid role is reported with its field:', () => {
   test.each([
     [
       'role and roles',
@@ -137,7 +138,12 @@ describe('a role that cannot be is named with its field:', () => {
       {},
       /"subscribe.framework_info.role" .*give either "role" or "roles", not both/,
     ],
-    ['no role name', { roles: ['a', 'b c'] }, {}, /framework_info.roles.1" .*no spaces.*"b c"/],
+    [
+      'no role name',
+      { roles: ['a', 'b c'] },
+      {},
+      /framework_info.roles.1" .*must not contain spaces.*"b c"/,
+    ],
     ['the same twice', { roles: ['*', 'default'] }, {}, /roles.1" .*the role is named twice/],
     [
       'a suppressed one that is not among them',
@@ -177,7 +183,7 @@ describe('a role that cannot be is named with its field:', () => {
       expect.stringMatching(`"${name}.role" is not valid: give either "role" or "roles"`),
     ]);
     expect(offeredTo(framework)).toEqual(before);
-    // As the documentation of Mesos writes it: this one, and not all.
+    // The form in Mesos' documentation, which means this role and not all.
     call({ role: 'a' });
     expect(messages.at(-1)).toBe('taken');
     expect(offeredTo(framework)).toEqual(type === 'REVIVE' ? ['a', 'b'] : ['b']);

@@ -1,4 +1,4 @@
-/** What a master is told about offers when it is started (runtime/process/config.ts reads it). */
+/** The master's offer options, which runtime/process/config.ts reads. */
 import { expect, test } from 'vitest';
 import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
@@ -16,22 +16,22 @@ function withSettings(offers: Partial<OfferSettings>) {
   return { cluster, agent, framework };
 }
 
-test('how long an offer stands', () => {
+test('the offer timeout', () => {
   const { cluster, framework } = withSettings({ timeoutMs: 90_000 });
   cluster.run(88_000);
-  expect(framework.heard).not.toContain('rescinded');
+  expect(framework.received).not.toContain('rescinded');
   cluster.run(3_000);
-  expect(framework.heard).toContain('rescinded');
+  expect(framework.received).toContain('rescinded');
 });
 
-test('how long it stands while a task waits for room', () => {
+test('the offer timeout while a task waits for resources', () => {
   const { cluster, framework } = withSettings({ contendedTimeoutMs: 6_000 });
   const id = cluster.submit({ name: 'waits', resources: { cpus: 3 } });
   cluster.run(5_000);
   expect(cluster.get(id).state).toBe('TASK_QUEUED');
   cluster.run(2_000);
   expect(cluster.get(id).state).toBe('TASK_STAGING');
-  expect(framework.heard).toContain('rescinded');
+  expect(framework.received).toContain('rescinded');
 });
 
 test.each([
@@ -40,7 +40,7 @@ test.each([
   ['more than the most', { refuse_seconds: 1e12 }],
   ['for ever', { refuse_seconds: Number.POSITIVE_INFINITY }],
   ['less than anything', { refuse_seconds: Number.NEGATIVE_INFINITY }],
-])('how long a refusal holds that says %s', (_, filters) => {
+])('the duration of a filter that specifies %s', (_, filters) => {
   const { cluster, framework } = withSettings({ refuseSeconds: 20, refuseSecondsMax: 20 });
   framework.scheduler.decline(framework.take(), filters);
   cluster.run(19_000);
@@ -49,7 +49,7 @@ test.each([
   expect(framework.offers).toHaveLength(1);
 });
 
-test('how much an agent must have left to be offered', () => {
+test('the minimum allocatable resources', () => {
   const { cluster, agent, framework } = withSettings({ minAllocatable: [{ cpus: 2, mem: 512 }] });
   const launch = (id: string, cpus: number) => {
     const task = framework.task(id, 'a1', cpus);

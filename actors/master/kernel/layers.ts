@@ -194,7 +194,7 @@ export function addAgentLayer(below: ReturnType<typeof addLaunchLayer>) {
     joinedHosts,
     timeoutMs: timing.relayTimeoutMs,
     getCredentialVersion: (name) => users.getCredentialVersion(name),
-    afterwards: (effect) => writes.afterwards(effect),
+    afterCommit: (effect) => writes.afterCommit(effect),
   });
   const directories = new Directories({ ...below, isSettled: () => leader.isSettled() });
   const liveness = new LivenessMonitor(below);
@@ -243,7 +243,7 @@ export function addOperatorLayer(below: ReturnType<typeof addFrameworkLayer>) {
   const { allocator, writes, leader, timing } = below;
   const agentController = new AgentController({
     ...below,
-    afterwards: (effect) => writes.afterwards(effect),
+    afterCommit: (effect) => writes.afterCommit(effect),
     isLeaderNew: () => leader.servingForMs < timing.pingTimeoutMs,
   });
   return {

@@ -44,7 +44,7 @@ export class LaunchDispatcher {
 
   /** Sends a new launch to its agent once the launch's znode is committed. */
   launch(launch: Launch): void {
-    this.deps.writes.afterwards(() => {
+    this.deps.writes.afterCommit(() => {
       if (!launch.chart.isActive) return;
       launch.isCommitted = true;
       this.sendLaunch(launch);
@@ -53,7 +53,7 @@ export class LaunchDispatcher {
 
   /** Sends a kill once the kill request is committed. */
   kill(launch: Launch): void {
-    this.deps.writes.afterwards(() => {
+    this.deps.writes.afterCommit(() => {
       if (launch.chart.value === 'killing') this.sendKill(launch);
     });
   }

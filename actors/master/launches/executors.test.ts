@@ -36,7 +36,7 @@ describe('a group under the default executor', () => {
     end('c', 'TASK_FAILED');
     expect(last('b')).toMatchObject({ state: 'TASK_RUNNING', ...named });
     end('b');
-    expect(framework.heard).toContain('e ended with 0');
+    expect(framework.received).toContain('e ended with 0');
     expect(fromMesos(offered()).cpus).toBe(4);
   });
 
@@ -70,9 +70,9 @@ describe('a group under the default executor', () => {
   });
 
   test.each<[object, object, RegExp]>([
-    [task('b', { resources: cpus(3) }), usual, /task b: it uses more than was offered/],
-    [task('b', { command: undefined }), usual, /task b: it has no command/],
-    [task('b', { executor: usual }), usual, /beside its group/],
+    [task('b', { resources: cpus(3) }), usual, /task b: the task uses more than was offered/],
+    [task('b', { command: undefined }), usual, /task b: the task has no command/],
+    [task('b', { executor: usual }), usual, /both an executor and a group/],
     [task('a'), usual, /two tasks/],
     [task('b'), { ...custom, type: 'DEFAULT' }, /executor.command/],
     [task('b'), { ...usual, framework_id: { value: 'other' } }, /framework other/],
@@ -91,7 +91,7 @@ describe('a group under the default executor', () => {
 });
 
 describe('a custom executor', () => {
-  test('is launched once, stays when it is idle, and is no task for its framework', () => {
+  test('is launched once, stays when idle, and is not reported as a task to its framework', () => {
     const { accept, agent, offered, end, failOver, framework, settle, last } = withFramework();
     accept(under('a'));
     failOver();
@@ -107,13 +107,13 @@ describe('a custom executor', () => {
       3.5,
       undefined,
     ]);
-    expect(framework.heard).toContain('e says aGk=');
+    expect(framework.received).toContain('e says aGk=');
     end('e', 'TASK_FAILED');
-    expect(framework.heard).toContain('e ended with 1024');
+    expect(framework.received).toContain('e ended with 1024');
     expect(fromMesos(offered()).cpus).toBe(4);
   });
 
-  test('may say more of a task that runs', () => {
+  test('may send further updates for a running task', () => {
     const { accept, agent, launchMessages, settle, last } = withFramework();
     accept(under('a'));
     agent.status(launchMessages.get('a')!.attemptId, 'TASK_RUNNING', { details: { data: 'eA==' } });
@@ -121,7 +121,7 @@ describe('a custom executor', () => {
     expect(last('a')).toMatchObject({ state: 'TASK_RUNNING', data: 'eA==' });
   });
 
-  test('gets nothing while it shuts down, and goes with its framework', () => {
+  test('gets no tasks while it shuts down, and ends with its framework', () => {
     const { accept, agent, framework, last, end, settle, cluster } = withFramework();
     accept(under('a'), under('b', { ...custom, executor_id: { value: 'idle' } }));
     end('b');
@@ -141,7 +141,7 @@ test.each([
   [50, 4],
   [5, 16_000],
 ])(
-  'a framework hears %i of 50 quick statuses of a custom executor with %i bytes each',
+  'a framework receives %i of 50 rapid statuses of a custom executor with %i bytes each',
   (count, bytes) => {
     const { accept, agent, launchMessages, framework, settle } = withFramework();
     accept(under('a'));

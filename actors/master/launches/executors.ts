@@ -66,7 +66,7 @@ export class ExecutorManager {
     const { writes, messenger } = this.deps;
     framework.activity.validCalls.add('MESSAGE');
     // Keeps the message behind earlier launches.
-    writes.afterwards(() =>
+    writes.afterCommit(() =>
       messenger.send(agentId, { type: 'message', attemptId, data: message.data }),
     );
   }

@@ -7,7 +7,7 @@
 import { launchMachine } from '../../../machines/scheduling/launch.ts';
 import type { StatusUpdate } from '../../../protocol/agents/messages.ts';
 import { assert } from '../../../protocol/core/errors.ts';
-import type { TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
+import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
 import type { TaskReason } from '../../../protocol/tasks/task-states.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import { InspectedCollection } from '../../core/inspected-collection.ts';

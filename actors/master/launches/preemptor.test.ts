@@ -1,4 +1,4 @@
-/** Roles that are owed something get it back from those that have more than their part. */
+/** Preemption: roles below their guarantee regain it from roles above theirs. */
 import { expect, test } from 'vitest';
 import type { PolicyName } from '../scheduling/policies/contract.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
@@ -18,7 +18,7 @@ function full(policy: PolicyName) {
   return { cluster, master, agent, tasks };
 }
 
-test('under capacity the newest tasks of the role that has too much wait again, and keep their try', () => {
+test('under capacity, the newest tasks of the role above its guarantee are requeued without using an attempt', () => {
   const { cluster, master, agent, tasks } = full('capacity');
   const owed = [1, 2, 3].map((number) =>
     cluster.submit({ name: `b${number}`, queue: 'b', resources: { cpus: 1 } }),
@@ -29,7 +29,7 @@ test('under capacity the newest tasks of the role that has too much wait again, 
   expect(states(tasks)).toEqual(['TASK_RUNNING', 'TASK_RUNNING', 'TASK_QUEUED', 'TASK_QUEUED']);
   expect(states(owed)).toEqual(['TASK_STAGING', 'TASK_STAGING', 'TASK_QUEUED']);
   expect(cluster.get(tasks[3]!)).toMatchObject({ reason: 'REASON_CONTAINER_PREEMPTED' });
-  // Nobody is below his part now: it stays so.
+  // No role is below its guarantee now, so nothing more changes.
   cluster.run(30_000);
   expect(agent.killed).toHaveLength(2);
   for (const id of tasks.slice(0, 2)) agent.finish(cluster.attempt(id));
@@ -41,7 +41,7 @@ test('under capacity the newest tasks of the role that has too much wait again, 
   expect(cluster.crashes).toEqual([]);
 });
 
-test('the next leader knows what was asked for with the lowest priority, and what is the newest', () => {
+test('the next leader knows the priorities and ages of the tasks', () => {
   const cluster = new SmallCluster();
   const master = cluster.master('m1', { policy: 'capacity' });
   cluster.lead(master);
@@ -63,7 +63,7 @@ test('the next leader knows what was asked for with the lowest priority, and wha
   expect(agent.killed).toHaveLength(2);
 });
 
-test.each(['fcfs', 'lrf', 'drf'] as const)('under %s no task is taken back', (policy) => {
+test.each(['fcfs', 'lrf', 'drf'] as const)('under %s no task is preempted', (policy) => {
   const { cluster, agent } = full(policy);
   cluster.submit({ name: 'b', queue: 'b', resources: { cpus: 1 } });
   cluster.run(30_000);

@@ -34,13 +34,13 @@ export class Preemptor {
     const policy = allocator.policyName;
     // The other policies have no guarantees.
     if (policy !== 'capacity' && policy !== 'drf') return;
-    const claims = [...allocator.listBlockedDemands()];
-    if (claims.length === 0) return;
+    const demands = [...allocator.listBlockedDemands()];
+    if (demands.length === 0) return;
     const mapLaunchesByAllocation = this.mapLaunchesByAllocation();
     const ending: Allocation[] = [];
     for (const [allocation, launch] of mapLaunchesByAllocation)
       if (launch.chart.context.killRequested) ending.push(allocation);
-    for (const allocation of selectVictims({ ledger, policy, demands: claims, ending })) {
+    for (const allocation of selectVictims({ ledger, policy, demands, ending })) {
       const launch = mapLaunchesByAllocation.get(allocation);
       if (launch !== undefined) this.evict(launch);
       else offers.rescindAllocation(allocation);

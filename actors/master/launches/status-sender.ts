@@ -4,7 +4,7 @@
  */
 
 import { limits } from '../../../protocol/core/limits.ts';
-import type { TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
+import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
 import { waitStatusOf } from '../../../protocol/mesos/wait-status.ts';
 import { type CheckResults, HEALTH_REASON } from '../../../protocol/tasks/check-results.ts';
 import type { TaskState } from '../../../protocol/tasks/task-states.ts';

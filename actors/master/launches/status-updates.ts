@@ -160,7 +160,7 @@ export class StatusUpdateHandler {
     if (this.acknowledgements.size === 0) return;
     const { acknowledgements } = this;
     this.acknowledgements = new Map();
-    this.deps.writes.afterwards(() => {
+    this.deps.writes.afterCommit(() => {
       for (const { agentId, attemptId, number } of acknowledgements.values())
         this.deps.messenger.send(agentId, { type: 'acknowledge', attemptId, number });
     });
@@ -176,7 +176,7 @@ export class StatusUpdateHandler {
   }
 
   private abandon(agentId: AgentId, { attemptId }: StatusUpdate): void {
-    this.deps.writes.afterwards(() =>
+    this.deps.writes.afterCommit(() =>
       this.deps.messenger.send(agentId, { type: 'abandon', attemptId }),
     );
   }

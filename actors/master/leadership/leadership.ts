@@ -37,7 +37,7 @@ import { Recovery } from './recovery.ts';
 
 export interface LeadershipDeps extends KernelDeps {
   /** The warm standby's znode cache, which recovery consumes. */
-  readonly memory: TreeCache;
+  readonly cache: TreeCache;
   readonly recoveredLaunches: RecoveredLaunches;
 }
 
@@ -49,7 +49,7 @@ interface Bundled {
 
 export class Leadership implements ServingLeadership {
   readonly kernel: Kernel;
-  readonly door: NatsDispatcher;
+  readonly natsApi: NatsDispatcher;
   private readonly deps: LeadershipDeps;
   private readonly supervisors: Supervisors;
   private readonly recovery: Recovery;
@@ -69,13 +69,13 @@ export class Leadership implements ServingLeadership {
   private idleTick: Timer | undefined;
 
   constructor(deps: LeadershipDeps) {
-    const { ports, options, client, memory } = deps;
+    const { ports, options, client, cache } = deps;
     const injectedBugs = options.injectedBugs ?? NO_INJECTED_BUGS;
     this.deps = deps;
     this.kernel = createKernel(deps);
     const { clock, transport, log, epoch, writes } = this.kernel;
     const { ledger, agents, offers, volumes, directories, users, audit, seal } = this.kernel;
-    const afterwards = (effect: () => void) => writes.afterwards(effect);
+    const afterCommit = (effect: () => void) => writes.afterCommit(effect);
     this.sinceMs = clock.wallMs();
     this.acl = systemAcl(options.digest);
     const { requiresCredentials = () => false } = options;
@@ -83,27 +83,27 @@ export class Leadership implements ServingLeadership {
       client,
       clock,
       log,
-      users: users,
+      users,
       isLocked: requiresCredentials,
       acl: this.acl,
-      afterwards,
+      afterCommit,
     });
     this.aclMigration = aclMigration;
-    this.bundled = options.bundled.map((maker) => {
+    this.bundled = options.bundled.map((factory) => {
       const link = new BundledLink(this.kernel.calls);
-      const framework = maker.create({
+      const framework = factory.create({
         ports: { ...ports, log },
         cluster: options.cluster,
         epoch,
         link,
         client,
-        memory,
+        memory: cache,
         acl: this.acl,
         privateAcl: () => aclMigration.acl,
         getCaller: (owner) => users.onBehalfOf(owner),
         getAccount: (owner) => users.getAccount(owner),
         getCredentialVersion: (name) => users.getCredentialVersion(name),
-        afterCommit: afterwards,
+        afterCommit,
         backlog: () => writes.backlog(),
         seal,
         secrets: this.kernel.secrets,
@@ -124,14 +124,14 @@ export class Leadership implements ServingLeadership {
       taskWithVolume,
     });
     this.supervisors = new Supervisors(this.kernel);
-    this.door = new NatsDispatcher({
+    this.natsApi = new NatsDispatcher({
       cluster: options.cluster,
       epoch,
-      users: users,
+      users,
       audit,
       transport,
       log,
-      afterwards: injectedBugs.has('answered-before-written') ? (effect) => effect() : afterwards,
+      afterCommit: injectedBugs.has('answered-before-written') ? (effect) => effect() : afterCommit,
       mayServe: () => deps.master.mayLead,
       handlers: createHandlers({
         kernel: this.kernel,
@@ -144,7 +144,7 @@ export class Leadership implements ServingLeadership {
     this.launchLoader = new TimeSlicer(clock);
     this.recovery = new Recovery({
       client,
-      cache: memory,
+      cache,
       clock,
       log,
       frameworks: this.kernel.frameworks,
@@ -207,7 +207,7 @@ export class Leadership implements ServingLeadership {
     kernel.joinedHosts.end();
     kernel.secrets.end();
     kernel.writes.end();
-    this.door.end();
+    this.natsApi.end();
     this.supervisors.end();
     kernel.coords.end();
     kernel.directories.end();
@@ -328,7 +328,7 @@ export class Leadership implements ServingLeadership {
 
   private begin(): void {
     const { kernel } = this;
-    this.deps.memory.clear();
+    this.deps.cache.clear();
     kernel.log.info('recovered', { launches: kernel.launches.size });
     kernel.leader.startServing();
     for (const { framework } of this.bundled)

@@ -7,7 +7,7 @@ import { RecoveredLaunches } from './recovered-launches.ts';
 const frameworkId = 'f' as FrameworkId;
 const agentId = 'a1' as AgentId;
 
-/** As it is read from the tree: each time another object. */
+/** Decodes a launch as a scan does, into a new object each time. */
 function read(taskId: string, stagedAtMs: number, port: number): DecodedLaunch {
   const node = {
     info: { task_id: { value: taskId }, resources: [] },
@@ -33,7 +33,7 @@ function reading(
   Array.from(of[enter]());
 }
 
-test('a waiting master enters what stays, and takes out what has gone', () => {
+test('a standby loads the launches that persist, and unloads those that are gone', () => {
   const recoveredLaunches = new RecoveredLaunches();
   const [stays, goes] = [read('stays', 1, 80), read('goes', 2, 81)];
   reading(recoveredLaunches, 'loadConfirmed', stays, goes);
@@ -55,7 +55,7 @@ test('a waiting master enters what stays, and takes out what has gone', () => {
   expect([...recoveredLaunches.launches.takeChanges([])]).toEqual([]);
 });
 
-test('a reading that has met a launch and its successor leaves port and id to the successor', () => {
+test('if a scan finds a launch and its successor, the successor gets the port and the id', () => {
   const recoveredLaunches = new RecoveredLaunches();
   const [former, successor] = [read('web', 1, 80), read('web', 2, 80)];
   reading(recoveredLaunches, 'loadConfirmed', former, successor);
@@ -67,7 +67,7 @@ test('a reading that has met a launch and its successor leaves port and id to th
   expect(recoveredLaunches.getLauncher(frameworkId).launches.get('web')).toBe(successor);
 });
 
-test('one that has changed is as old as before, and older than what the new leader gives', () => {
+test("a changed launch keeps its age, and is older than the new leader's allocations", () => {
   const recoveredLaunches = new RecoveredLaunches();
   const [old, young] = [read('old', 1, 80), read('young', 2, 81)];
   for (const _ of [1, 2]) reading(recoveredLaunches, 'loadConfirmed', old, young);
@@ -85,7 +85,7 @@ test('one that has changed is as old as before, and older than what the new lead
   expect(recoveredLaunches.byAgent.get(agentId)!.get(changed.attemptId)).toBe(changed);
 });
 
-test('a framework whose only launch has changed is as old as before', () => {
+test('a framework whose only launch has changed keeps its age', () => {
   const recoveredLaunches = new RecoveredLaunches();
   const young = read('young', 2, 81);
   const readBoth = (old: DecodedLaunch, enter: 'loadConfirmed' | 'loadAll') => {
@@ -100,13 +100,13 @@ test('a framework whose only launch has changed is as old as before', () => {
   expect(changed.allocations[0]!.account.order).toBeLessThan(young.allocations[0]!.account.order);
 });
 
-test('nothing is kept of the books that a waiting master has had', () => {
+test('the ledger retains no reference to pools that a standby has dropped', () => {
   const recoveredLaunches = new RecoveredLaunches();
   const launch = read('web', 1, 80);
   for (const _ of [1, 2]) reading(recoveredLaunches, 'loadConfirmed', launch);
   const { pool } = launch.allocations[0]!;
   reading(recoveredLaunches, 'loadConfirmed');
-  // Who still had them would find them wrong.
+  // A retained pool would fail the consistency check.
   Object.assign(pool, { attempts: 7 });
   expect(recoveredLaunches.ledger.takeUnbalanced()).toEqual([]);
 });

@@ -37,7 +37,7 @@ export class Recovery {
     this.reader.start(
       treePaths.root,
       () => {
-        for (const keeper of this.deps.stores) keeper.recover(this.reader);
+        for (const store of this.deps.stores) store.recover(this.reader);
         this.deps.reservations.recover(this.reader, this.deps.log);
         this.reader.children(treePaths.frameworks, (id) => this.readFramework(id as FrameworkId));
       },

@@ -1,11 +1,11 @@
-/** A master that waits reads ahead: as a new leader it reads less, and knows the same. */
+/** Warm standby: a new leader reads fewer znodes, and recovers the same state. */
 import { expect, test } from 'vitest';
 import type { TaskId } from '../../../protocol/core/ids.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import { defaultTiming } from '../config/options.ts';
 import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';
 
-/** It has read at least once in this time. */
+/** Long enough for at least one scan. */
 const READ_MS = defaultTiming.standbyScanMs + 2_000;
 
 /** Three tasks run, and the second master has read them. */
@@ -34,7 +34,7 @@ function waitingMaster() {
   return { cluster, second, agent, tasks, start, takeOver };
 }
 
-/** From now on. */
+/** Counts from now on. */
 function requestsAt({ coord }: SmallCluster): { name: string; paths: string[] }[] {
   const requests: { name: string; paths: string[] }[] = [];
   const { refuse } = coord;
@@ -45,14 +45,14 @@ function requestsAt({ coord }: SmallCluster): { name: string; paths: string[] }[
   return requests;
 }
 
-function recordsOf({ actor }: RunningMaster): number | undefined {
+function countRecords({ actor }: RunningMaster): number | undefined {
   const families = actor.metricFamilies();
   return families.find(({ name }) => name.endsWith('_read_ahead'))?.samples[0]?.value;
 }
 
-test('the new leader reads only what has changed since, and knows all as it is now', () => {
+test('the new leader reads only the changed znodes, and has the current state', () => {
   const { cluster, second, agent, tasks, start, takeOver } = waitingMaster();
-  expect(recordsOf(second)).toBe(6);
+  expect(countRecords(second)).toBe(6);
   agent.finish(cluster.attempt(tasks.ends));
   cluster.ask('task.kill', { taskId: tasks.killed });
   const late = start('late');
@@ -66,7 +66,7 @@ test('the new leader reads only what has changed since, and knows all as it is n
   expect(cluster.get(tasks.ends).state).toBe('TASK_FINISHED');
   expect(cluster.get(tasks.killed).state).toMatch(/TASK_KILL/);
   expect(cluster.get(late).state).toBe('TASK_RUNNING');
-  expect(recordsOf(second)).toBe(0);
+  expect(countRecords(second)).toBe(0);
 
   agent.finish(cluster.attempt(tasks.stays));
   cluster.run(100);
@@ -74,19 +74,19 @@ test('the new leader reads only what has changed since, and knows all as it is n
   expect(cluster.crashes).toEqual([]);
 });
 
-test('what has left the tree is forgotten', () => {
+test('deleted znodes are dropped from the cache', () => {
   const { cluster, second, agent, tasks, takeOver } = waitingMaster();
   const id = tasks.ends as TaskId;
   agent.finish(cluster.attempt(id));
   cluster.run(READ_MS);
-  expect(recordsOf(second)).toBe(5);
+  expect(countRecords(second)).toBe(5);
   for (const path of [treePaths.taskState(id), treePaths.task(id)])
     cluster.coord.write('delete', { path });
   takeOver();
   expect(cluster.refusal('task.get', { taskId: id }).code).toBe('NO_TASK');
 });
 
-test('where nothing is written, nothing is asked', () => {
+test('a standby sends no requests while nothing is written', () => {
   const { cluster } = waitingMaster();
   cluster.run(3 * READ_MS);
   const requests = requestsAt(cluster);
@@ -94,7 +94,7 @@ test('where nothing is written, nothing is asked', () => {
   expect(requests.filter(({ name }) => name === 'children')).toEqual([]);
 });
 
-test('a coord of an earlier version does not say what has changed: all is read', () => {
+test('if the coord does not report what has changed, everything is read', () => {
   const { cluster, agent, tasks, takeOver } = waitingMaster();
   agent.finish(cluster.attempt(tasks.ends));
   cluster.run(100);

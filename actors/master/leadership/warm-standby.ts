@@ -20,7 +20,7 @@ export class WarmStandby {
   private readonly ports: Ports;
   private readonly client: SessionClient;
   private readonly options: MasterOptions;
-  private memory: TreeCache = new Map();
+  private cache: TreeCache = new Map();
   private recoveredLaunches = new RecoveredLaunches();
   private readonly work: TimeSlicer;
   private reader: TreeReader | undefined;
@@ -37,16 +37,16 @@ export class WarmStandby {
   }
 
   /** Stops scanning and hands the preloaded state to the caller. */
-  stop(): { readonly memory: TreeCache; readonly recoveredLaunches: RecoveredLaunches } {
-    const { memory, recoveredLaunches } = this;
+  stop(): { readonly cache: TreeCache; readonly recoveredLaunches: RecoveredLaunches } {
+    const { cache, recoveredLaunches } = this;
     this.timer?.cancel();
     this.reader?.cancel();
     this.work.end();
-    this.memory = new Map();
+    this.cache = new Map();
     this.recoveredLaunches = new RecoveredLaunches();
     this.reader = undefined;
     this.records = 0;
-    return { memory, recoveredLaunches };
+    return { cache, recoveredLaunches };
   }
 
   private scheduleScan(): void {
@@ -60,10 +60,10 @@ export class WarmStandby {
   }
 
   private scan(isRepeated = false): void {
-    const { client, memory, recoveredLaunches } = this;
+    const { client, cache, recoveredLaunches } = this;
     const { clock, log } = this.ports;
     const { bundled } = this.options;
-    const reader = new TreeReader({ client, clock, log, cache: memory });
+    const reader = new TreeReader({ client, clock, log, cache });
     this.reader = reader;
     this.zxid = client.pingedZxid;
     recoveredLaunches.beginScan();
@@ -72,11 +72,11 @@ export class WarmStandby {
         const launcher = recoveredLaunches.getLauncher(id as FrameworkId);
         readLaunches(reader, launcher.id, (found) => recoveredLaunches.addFound(found, launcher));
       });
-      for (const maker of bundled) maker.preload(reader);
+      for (const factory of bundled) factory.preload(reader);
     };
     const onLoaded = () => {
       if (recoveredLaunches.isMostlyFresh && !isRepeated) return this.scan(true);
-      this.records = [...memory.values()].reduce((sum, { entries }) => sum + entries.length, 0);
+      this.records = [...cache.values()].reduce((sum, { entries }) => sum + entries.length, 0);
       this.scheduleScan();
     };
     reader.start(treePaths.root, begin, () => {

@@ -4,7 +4,7 @@
  */
 
 import { limits } from '../../../protocol/core/limits.ts';
-import type { FrameworkEvent, TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
+import type { FrameworkEvent, TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
 import { statusInForm } from '../../../protocol/mesos/status-form.ts';
 import type { ChangingCall } from './calls.ts';
 import type { Framework } from './framework.ts';

@@ -8,10 +8,10 @@ import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { AgentId, FrameworkId, RequestId } from '../../../protocol/core/ids.ts';
 import {
-  type FrameworkEvent,
   type FrameworkInfo,
   getFrameworkRoles,
 } from '../../../protocol/frameworks/framework-api.ts';
+import type { FrameworkEvent } from '../../../protocol/frameworks/framework-events.ts';
 import type { OperationStatus } from '../../../protocol/frameworks/operation-api.ts';
 import type { Lifecycle } from '../../core/lifecycle.ts';
 import type { PendingRequest } from '../scheduling/placement/request.ts';
@@ -161,7 +161,7 @@ export interface FrameworkNode {
   readonly isCompleted?: boolean;
 }
 
-/** `over` says that all its launches have ended. */
+/** `isCompleted` says that all its launches have ended. */
 export function encodeFramework(framework: Framework, isCompleted: boolean): Uint8Array {
   const node: FrameworkNode = {
     owner: framework.owner === LOCAL_USER ? undefined : framework.owner,

@@ -8,7 +8,8 @@ import type { AgentMessages, Membership, StatusUpdate } from '../../../protocol/
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import type { AgentId, AttemptId, TaskId } from '../../../protocol/core/ids.ts';
 import type { ExecutorInfo } from '../../../protocol/frameworks/executor-api.ts';
-import type { TaskInfo, TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
+import type { TaskInfo } from '../../../protocol/frameworks/framework-api.ts';
+import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import type { CheckResults } from '../../../protocol/tasks/check-results.ts';
 import { getTaskGraceMs } from '../../../protocol/tasks/spec/task-info.ts';

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { Role } from '../scheduling/roles/role.ts';
 import { MeasuredSum, toUsageQuantities } from './measured-usage.ts';
 
-test('the sum of all agents, whatever order they come and go in, also those that use nothing', () => {
+test('the total is right in any order of adding and removing agents, including idle ones', () => {
   const role = new Role('a', undefined);
   const use = (cpus: number) => ({
     all: toUsageQuantities(cpus, 0),

@@ -5,7 +5,8 @@
  */
 
 import type { AgentId, Epoch } from '../../../protocol/core/ids.ts';
-import type { Filters, InverseOffer } from '../../../protocol/frameworks/framework-api.ts';
+import type { Filters } from '../../../protocol/frameworks/framework-api.ts';
+import type { InverseOffer } from '../../../protocol/frameworks/framework-events.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { OfferSettings } from '../config/options.ts';
 import type { EventStream } from '../model/event-stream.ts';

@@ -18,7 +18,7 @@ interface Pause {
   /** Monotonic end of the pause; undefined once it is over. */
   untilMs: number | undefined;
   /** The framework has asked for offers since it last answered one. */
-  hasAsked: boolean;
+  hasRequested: boolean;
 }
 
 export class OfferBackoff {
@@ -41,8 +41,8 @@ export class OfferBackoff {
     const lengthMs =
       before === undefined ? FIRST_PAUSE_MS : Math.min(PAUSE_MAX_MS, 2 * before.lengthMs);
     const untilMs = clock.monotonicMs() + lengthMs;
-    const hasAsked = before?.hasAsked ?? false;
-    this.byFramework.set(framework.id, { framework, lengthMs, untilMs, hasAsked });
+    const hasRequested = before?.hasRequested ?? false;
+    this.byFramework.set(framework.id, { framework, lengthMs, untilMs, hasRequested });
     log.info('framework does not answer offers; backing off', {
       frameworkId: framework.id,
       seconds: lengthMs / 1000,
@@ -69,8 +69,8 @@ export class OfferBackoff {
    */
   onOffersRequested({ id }: Framework): void {
     const pause = this.byFramework.get(id);
-    if (pause === undefined || pause.hasAsked) return;
-    pause.hasAsked = true;
+    if (pause === undefined || pause.hasRequested) return;
+    pause.hasRequested = true;
     this.resume(pause);
   }
 

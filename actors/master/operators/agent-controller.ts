@@ -34,7 +34,7 @@ export interface AgentControllerDeps {
   readonly messenger: AgentMessenger;
   readonly ledger: Ledger;
   readonly offers: Pick<OfferManager, 'rescindOfAgent'>;
-  readonly afterwards: (effect: () => void) => void;
+  readonly afterCommit: (effect: () => void) => void;
   /**
    * True while agents that lost their NATS server together with the previous leader may still be
    * reconnecting.
@@ -115,11 +115,11 @@ export class AgentController {
 
   /** Removes the agent, declares its attempts lost, and tells it to abandon them. */
   evict(agent: Agent, reason: string): void {
-    const { liveness, messenger, afterwards } = this.deps;
+    const { liveness, messenger, afterCommit } = this.deps;
     const attempts = [...agent.attempts.keys(), ...agent.orphans.keys()];
     liveness.withdraw(agent);
     liveness.remove(agent, reason);
-    afterwards(() => {
+    afterCommit(() => {
       for (const attemptId of attempts) messenger.send(agent.id, { type: 'abandon', attemptId });
     });
   }

@@ -1,4 +1,4 @@
-/** Turns become multis; what is told waits for them. */
+/** The changes of a turn become multis, and effects wait for their commit. */
 import { describe, expect, test } from 'vitest';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
@@ -16,12 +16,12 @@ function started() {
       sent.push({ operations: request.operations, answer }),
   } as unknown as CoordClient;
   const writes = new WriteBatcher(client, '/mesos/candidate', (error) => failures.push(error.code));
-  const told: string[] = [];
-  const tell = (word: string) => writes.afterwards(() => told.push(word));
+  const effects: string[] = [];
+  const addEffect = (word: string) => writes.afterCommit(() => effects.push(word));
   const decide = (index: number) => sent[index]!.answer({ ok: true, value: {} as never });
   const refuse = (index: number) =>
     sent[index]!.answer({ ok: false, error: new MesozooError('NO_NODE') });
-  return { writes, sent, told, tell, decide, refuse, failures };
+  return { writes, sent, effects, addEffect, decide, refuse, failures };
 }
 
 describe('writes', () => {
@@ -33,58 +33,58 @@ describe('writes', () => {
     );
   });
 
-  test('what is told waits until all before it is decided, whatever the order of the answers', () => {
-    const { writes, told, tell, decide } = started();
-    tell('1');
+  test('effects wait until all earlier writes are committed, whatever the order of the replies', () => {
+    const { writes, effects, addEffect, decide } = started();
+    addEffect('1');
     writes.send([[set('/a')]]);
-    tell('2');
+    addEffect('2');
     writes.send([]);
-    tell('3');
+    addEffect('3');
     writes.send([[set('/b')]]);
     decide(1);
-    expect(told).toEqual([]);
+    expect(effects).toEqual([]);
     decide(0);
-    expect(told).toEqual(['1', '2', '3']);
+    expect(effects).toEqual(['1', '2', '3']);
   });
 
-  test('with nothing to write and nothing under way it is told at once', () => {
-    const { writes, told, tell, sent } = started();
-    tell('now');
+  test('with nothing to write and nothing in flight, effects run at once', () => {
+    const { writes, effects, addEffect, sent } = started();
+    addEffect('now');
     writes.send([]);
-    expect(told).toEqual(['now']);
+    expect(effects).toEqual(['now']);
     expect(sent).toEqual([]);
   });
 
-  test('a refused write ends it: told once, and nothing after it has an effect', () => {
-    const { writes, told, tell, decide, refuse, failures } = started();
-    tell('1');
+  test('a failed write is reported once, and no later effect runs', () => {
+    const { writes, effects, addEffect, decide, refuse, failures } = started();
+    addEffect('1');
     writes.send([[set('/a')]]);
-    tell('2');
+    addEffect('2');
     writes.send([[set('/b')]]);
     refuse(0);
     decide(1);
-    expect(told).toEqual([]);
+    expect(effects).toEqual([]);
     expect(failures).toEqual(['NO_NODE']);
   });
 
-  test('a turn of very many writes is sent a few at a time, and told when all of it is decided', () => {
-    const { writes, sent, told, tell, decide } = started();
-    tell('all');
+  test('a very large batch is sent a few multis at a time, and its effects run when all are committed', () => {
+    const { writes, sent, effects, addEffect, decide } = started();
+    addEffect('all');
     writes.send(Array.from({ length: 20_000 }, (_, index) => [set(`/${index}`)]));
-    tell('next');
+    addEffect('next');
     expect(writes.canSend()).toBe(false);
     expect(sent).toHaveLength(2);
     for (let index = 0; index < sent.length; index++) decide(index);
     expect(sent).toHaveLength(21);
-    expect(told).toEqual(['all']);
+    expect(effects).toEqual(['all']);
     writes.send([]);
-    expect(told).toEqual(['all', 'next']);
+    expect(effects).toEqual(['all', 'next']);
   });
 
-  test('there is room for one under way, and for a second that is worth it', () => {
+  test('one multi may be in flight, and a second only if it is large enough', () => {
     const { writes, decide } = started();
     const gather = (count: number) => {
-      for (let effect = 0; effect < count; effect++) writes.afterwards(() => undefined);
+      for (let effect = 0; effect < count; effect++) writes.afterCommit(() => undefined);
     };
     writes.send([[set('/first')]]);
     gather(10);

@@ -4,7 +4,7 @@
  *
  * Each multi includes a check of the candidate znode. This fences the leader: nothing is written
  * after its session has ended. External effects (replies, events, agent messages) are registered
- * with `afterwards` and run once all earlier changes are committed. A failed or uncertain write
+ * with `afterCommit` and run once all earlier changes are committed. A failed or uncertain write
  * ends the leadership: `onFailure` is called once, and no further effect runs.
  */
 
@@ -70,7 +70,7 @@ export class WriteBatcher {
   /**
    * Runs the effect once all earlier changes are committed; never, if the leadership ends first.
    */
-  afterwards(effect: () => void): void {
+  afterCommit(effect: () => void): void {
     this.pendingEffects.push(effect);
   }
 

@@ -1,4 +1,7 @@
-/** What the leader believes of the agent of a joined machine. What NATS lets it say: tests/cluster/hostile-agent.integration.test.ts. */
+/**
+ * How far the leader trusts the agent of a joined host. Its NATS permissions are tested in
+ * tests/cluster/hostile-agent.integration.test.ts.
+ */
 import { describe, expect, test } from 'vitest';
 import type { StatusUpdate } from '../../../protocol/agents/messages.ts';
 import { decode, encode, pack } from '../../../protocol/core/codec.ts';
@@ -15,7 +18,7 @@ const EVIL = 'evil-M00000002-S0';
 const on = (agentId: string) => ({ constraints: [{ attribute: 'agentId', equals: agentId }] });
 const sealOf = (machine: string) => new Seal(deriveHostSecret('secret', machine));
 
-/** A task runs on the agent `victimId`, and another on the hostile machine. */
+/** One task runs on the agent `victimId`, and another on the hostile host. */
 function started(victimId = GOOD) {
   const cluster = new SmallCluster();
   const master = cluster.master('m1');
@@ -52,7 +55,7 @@ function started(victimId = GOOD) {
   return { cluster, victim, evil, transport, theirs, own, say, end, heard, agents, register };
 }
 
-describe.each([GOOD, 'agent-1-0123456789abcdef'])('about the agent %s, another machine', (id) => {
+describe.each([GOOD, 'agent-1-0123456789abcdef'])('for the agent %s, another host', (id) => {
   test.each(['its own', "the other's"])('ends no task, under %s id', (whose) => {
     const { cluster, evil, theirs, say, end, register } = started(id);
     const as = whose === 'its own' ? EVIL : id;
@@ -64,7 +67,7 @@ describe.each([GOOD, 'agent-1-0123456789abcdef'])('about the agent %s, another m
     expect(cluster.listStates(theirs).at(-1)).toBe('TASK_RUNNING');
   });
 
-  test('answers no question that was put there', () => {
+  test('cannot answer a request that was sent to it', () => {
     const { cluster, victim, theirs, say } = started(id);
     victim.silent = true;
     const output = cluster.send('task.output', encode({ taskId: theirs }, 'json'));
@@ -102,7 +105,7 @@ describe.each([GOOD, 'agent-1-0123456789abcdef'])('about the agent %s, another m
     expect(tryAll()).toEqual(passed.slice(1));
   });
 
-  test('opens nothing that was sealed for it, and signs no grant that it takes', () => {
+  test('cannot decrypt what was sealed for it, or sign a grant that it accepts', () => {
     const { cluster, victim, evil, theirs, own } = started(id);
     const sealed = (agent: typeof evil, taskId: string) =>
       agent.attempts.get(cluster.attempt(taskId))!.message.info.command!.sealed!;
@@ -136,12 +139,12 @@ describe.each([GOOD, 'agent-1-0123456789abcdef'])('about the agent %s, another m
   });
 });
 
-describe('of its own tasks a machine', () => {
+describe('for its own tasks, a host', () => {
   test.each([
     ['names another task in the details', { details: { task_id: { value: 'other' } } }],
     ['has details of no form', { details: { labels: 7 } }],
     ['would outgrow a znode', { used: { cpuSeconds: 1, more: 'x'.repeat(limits.znodeDataBytes) } }],
-  ])('says nothing that %s', (_, more) => {
+  ])('cannot send an update that %s', (_, more) => {
     const { cluster, evil, own, say, end } = started();
     say(EVIL, { type: 'status', epoch: evil.epoch, update: end(own, more) });
     expect(cluster.get(own).state).toBe('TASK_RUNNING');
@@ -149,13 +152,13 @@ describe('of its own tasks a machine', () => {
     expect(cluster.get(own).state).toBe('TASK_FINISHED');
   });
 
-  test('leads clients to subjects of its own alone', () => {
+  test('can direct clients only to its own subjects', () => {
     const { cluster, own } = started();
     expect(cluster.ask('task.attach', { taskId: own }).subject).toBe('mz.task.at.evil.token');
   });
 });
 
-test('a machine has a bounded number of agents, of a bounded size', () => {
+test("the number and size of a host's agents are limited", () => {
   const { say, agents, register } = started();
   const attributes = { large: 'x'.repeat(limits.agentInfoBytes) };
   say('evil-M11111111-S0', { ...register, info: { ...register.info, attributes } });
@@ -164,13 +167,13 @@ test('a machine has a bounded number of agents, of a bounded size', () => {
   expect(agents()).toHaveLength(1 + limits.agentsPerHost);
 });
 
-describe('the real agent of a joined machine', () => {
+describe('the real agent of a joined host', () => {
   const stateInTree = ({ cluster, agent }: EndToEndCluster) => {
     const data = cluster.coord.nodes.get(treePaths.agent(agent.agentId as AgentId))?.data;
     return data && decode(data).value;
   };
 
-  test('has no session, follows the leader, and is in the tree all the same', () => {
+  test('has no session, follows the leader, and still has a znode', () => {
     const way = new EndToEndCluster({ machine: 'far' });
     const { cluster } = way;
     const taskId = cluster.submit({ name: 'a', sealedEnv: { KEY: 'v' }, resources: { cpus: 3 } });
@@ -194,7 +197,7 @@ describe('the real agent of a joined machine', () => {
     expect(stateInTree(way)).toBeUndefined();
   });
 
-  test('finds a leader whose word it has missed', () => {
+  test('finds a leader whose announcement it has missed', () => {
     const way = new EndToEndCluster({ machine: 'far' });
     way.cluster.world.intercept = ({ subject }) =>
       subject === 'mz.agent.all' ? 'lose' : 'deliver';

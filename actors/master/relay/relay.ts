@@ -26,7 +26,7 @@ export interface RelayDeps {
   readonly subjects: Subjects;
   readonly timeoutMs: number;
   readonly getCredentialVersion: (name: string) => string | undefined;
-  readonly afterwards: (effect: () => void) => void;
+  readonly afterCommit: (effect: () => void) => void;
 }
 type Refuse = (error: MesozooError) => void;
 type OutputRead = AgentMessages['outputRead'];
@@ -107,7 +107,7 @@ export class OutputRelay {
         leaseMs,
       );
     // After the launch, where that waits for its decision.
-    this.deps.afterwards(() =>
+    this.deps.afterCommit(() =>
       this.deps.messenger.send(agentId, {
         type: 'follow',
         requestId,
@@ -192,7 +192,7 @@ export class OutputRelay {
 
   /** The agent ends the visit when he loses the right to it (agent/visits.ts). */
   private visitorOf(framework: Framework, asked: Attach | Exec) {
-    const name = (framework.isBundled && asked.visitor) || framework.owner;
+    const name = (framework.isBundled && asked.onBehalfOf) || framework.owner;
     if (name === LOCAL_USER) return {};
     return { user: { name, credentialVersion: this.deps.getCredentialVersion(name) } };
   }

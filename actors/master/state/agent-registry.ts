@@ -19,6 +19,7 @@ import type { Inspection } from '../../ports/inspection.ts';
 import { type Agent, type AgentEventType, agentChart } from '../model/agent.ts';
 import type { Launch } from '../model/launch.ts';
 import { MeasuredSum, NO_USAGE, toUsageQuantities } from '../model/measured-usage.ts';
+import type { OpenAgent } from '../scheduling/ledger/allocation.ts';
 import { subtractOrNothing } from '../scheduling/ledger/allocation.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import { type MaintenanceStore, toDrainView } from './maintenance.ts';
@@ -123,7 +124,7 @@ export class AgentRegistry {
     if (chart.state !== 'active' || info?.protocolVersion !== AGENT_PROTOCOL_VERSION) return;
     const { hostname, attributes, account } = info;
     const total = subtractExternalUse(info, externallyUsed);
-    const agent = { agentId: id, hostname, attributes, total, account, taken: externallyUsed };
+    const agent: OpenAgent = { agentId: id, hostname, attributes, total, account, externallyUsed };
     if (chart.value === 'active') this.ledger.open(agent);
     else this.ledger.locate(agent);
   }
@@ -215,6 +216,9 @@ export class AgentRegistry {
   }
 }
 
-function subtractExternalUse({ total }: AgentInfo, taken: Resources | undefined): Resources {
-  return taken === undefined ? total : subtractOrNothing(total, taken);
+function subtractExternalUse(
+  { total }: AgentInfo,
+  externallyUsed: Resources | undefined,
+): Resources {
+  return externallyUsed === undefined ? total : subtractOrNothing(total, externallyUsed);
 }

@@ -5,7 +5,7 @@
 
 import type { AgentId } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import type { TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
+import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
 import { isFinal } from '../../../protocol/tasks/task-states.ts';
 import { Durations } from '../../shared/durations.ts';
 import { Activity, Counter } from '../model/activity.ts';

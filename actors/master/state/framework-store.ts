@@ -68,7 +68,7 @@ export class FrameworkStore {
 
   /**
    * Launch znodes are descendants of framework znodes, so `records` must be written before the
-   * launch changes, and `ends` after them.
+   * launch changes, and `completions` after them.
    */
   takeChanges(acl: AclEntry[]): FrameworkWrites {
     const changes = [...this.dirty];

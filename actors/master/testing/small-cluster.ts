@@ -60,7 +60,7 @@ export class SmallCluster {
     id: string,
     {
       retention,
-      bounds,
+      historyLimits,
       history,
       storage,
       ...options
@@ -83,7 +83,12 @@ export class SmallCluster {
         version: '0',
         digest: 'system:secret',
         bundled: [
-          bundledTasks(hosted, { cluster: 'mz', masterId: id as MasterId, retention, bounds }),
+          bundledTasks(hosted, {
+            cluster: 'mz',
+            masterId: id as MasterId,
+            retention,
+            historyLimits,
+          }),
         ],
         ...options,
       });

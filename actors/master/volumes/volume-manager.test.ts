@@ -32,7 +32,7 @@ function started() {
 }
 
 describe('a volume of a framework', () => {
-  test('is held by its task, also under the next leader, and offered again past a filter', () => {
+  test('is held by its task, also after a failover, and is offered again despite a filter', () => {
     const { accept, launch, launchMessages, onOffer, failOver, end, framework, listed } = started();
     accept(reserve, create(volume()), launch('t', volume('v', 64, 'other')));
     expect(launchMessages.get('t')!.volumes).toEqual([
@@ -46,7 +46,7 @@ describe('a volume of a framework', () => {
     expect(onOffer()).toEqual([volume()]);
   });
 
-  test('is plain disk after DESTROY, and another directory when it is made again', () => {
+  test('is plain disk after DESTROY, and gets a new directory when it is created again', () => {
     const { accept, listed, agent, offered } = started();
     accept(reserve, create(volume()));
     const { id } = listed()[0]!;
@@ -92,7 +92,7 @@ describe('a volume of a framework', () => {
     expect(accept(create(volume()))).toMatch(/128 volumes at most/);
   });
 
-  test('is offered by an agent that comes back with less disk free than it takes', () => {
+  test('is still offered by an agent that returns with less free disk than its size', () => {
     const { accept, agent, settle, onOffer } = started();
     accept(reserve, create(volume()));
     Object.assign(agent.total, { disk: 10 });
@@ -118,11 +118,11 @@ describe('a volume of a framework', () => {
   });
 });
 
-describe('a volume that people make', () => {
+describe('a volume that a user creates', () => {
   const cache = { name: 'cache', sizeMiB: 600 };
   const volumes = [{ name: 'cache' }];
 
-  test('takes disk, draws tasks of any queue to its agent, and stays while one needs it', () => {
+  test('takes disk, pins tasks of any queue to its agent, and cannot be removed while one needs it', () => {
     const { cluster, settle, offered, addAgent, framework, launchMessages, failOver, end } =
       started();
     const made = cluster.ask('volume.create', cache);
@@ -145,7 +145,7 @@ describe('a volume that people make', () => {
     expect(cluster.ask('volume.remove', { name: 'cache' })).toEqual(made);
   });
 
-  test('leaves the disk of an agent that was away, under whichever leader it comes back', () => {
+  test('is removed from the disk of an absent agent when that returns, under any leader', () => {
     const { cluster, agent, settle, failOver } = started();
     const { id } = cluster.ask('volume.create', cache);
     agent.silent = true;

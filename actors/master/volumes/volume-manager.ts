@@ -160,7 +160,7 @@ export class VolumeManager {
   private sendRemoval(agentId: AgentId, volumeId: string): void {
     const { agents, messenger, writes } = this.deps;
     if (agents.isActive(agentId))
-      writes.afterwards(() => messenger.send(agentId, { type: 'removeVolume', volumeId }));
+      writes.afterCommit(() => messenger.send(agentId, { type: 'removeVolume', volumeId }));
   }
 }
 

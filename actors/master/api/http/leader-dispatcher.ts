@@ -63,7 +63,7 @@ export class LeaderDispatcher {
   private afterCommit(reply: HttpReply): HttpReply {
     const { kernel } = this.context.leadership;
     const respond = (answer: HttpResponse) =>
-      kernel.writes.afterwards(() => {
+      kernel.writes.afterCommit(() => {
         if (this.unanswered.delete(reply)) reply(answer);
       });
     const stream: HttpReply['stream'] = (...args) =>

@@ -35,7 +35,7 @@ function createDispatcher(maxPayloadBytes = 1000) {
     epoch: 7 as Epoch,
     transport,
     log: silentLog,
-    afterwards: (effect) => effects.push(effect),
+    afterCommit: (effect) => effects.push(effect),
     mayServe: () => mayServe,
     handlers: { 'cluster.state': { handle: (_, { respond }) => waiting.push(respond as Respond) } },
   });

@@ -58,7 +58,7 @@ export interface NatsDispatcherDeps {
   readonly audit: Pick<AuditLog, 'record'>;
   readonly transport: Transport;
   readonly log: Logger;
-  readonly afterwards: (effect: () => void) => void;
+  readonly afterCommit: (effect: () => void) => void;
   /**
    * False while another master may be the leader. That master receives the request too, and answers
    * it.
@@ -223,7 +223,7 @@ export class NatsDispatcher {
         const { target } = describe({}) ?? auditFrequent((request as { taskId?: string }).taskId);
         audit.record(caller, { action: route.name, target, denied: error.message });
       }
-      this.deps.afterwards(() => {
+      this.deps.afterCommit(() => {
         if (waiter === undefined) this.reportRefusal(route, input, error, caller);
         else if (this.pending.delete(waiter)) this.publishError(waiter, error.toBody());
       });
@@ -252,7 +252,7 @@ export class NatsDispatcher {
       this.pending.delete(waiter);
       return;
     }
-    this.deps.afterwards(() => {
+    this.deps.afterCommit(() => {
       if (!this.pending.delete(waiter)) return;
       this.deps.transport.publish(waiter.reply, bytes);
     });

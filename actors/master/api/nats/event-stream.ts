@@ -15,7 +15,7 @@ export interface NatsEventStreamDeps {
   readonly clock: Clock;
   readonly transport: Transport;
   readonly log: Logger;
-  readonly afterwards: (effect: () => void) => void;
+  readonly afterCommit: (effect: () => void) => void;
   readonly id: string;
   readonly inbox: string;
   /** The reply subject of heartbeats. Default: an inbox of the master. */
@@ -55,7 +55,7 @@ export class NatsEventStream implements EventStream {
   }
 
   deliver(event: FrameworkEvent): void {
-    this.deps.afterwards(() => this.publish(event));
+    this.deps.afterCommit(() => this.publish(event));
   }
 
   markAlive(): void {

@@ -89,7 +89,7 @@ function subscribe(
         clock: kernel.clock,
         transport: kernel.transport,
         log: kernel.log,
-        afterwards: (effect) => kernel.writes.afterwards(effect),
+        afterCommit: (effect) => kernel.writes.afterCommit(effect),
         isReachable: () => kernel.leader.isReachable(),
         id: streamId,
         inbox: call.events,

@@ -45,7 +45,7 @@ function createApi() {
     epoch: 1 as Epoch,
     transport,
     log: silentLog,
-    afterwards: (effect) => effects.push(effect),
+    afterCommit: (effect) => effects.push(effect),
     mayServe: () => true,
     handlers: createRoleHandlers(operators),
   }).register();

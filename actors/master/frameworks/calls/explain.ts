@@ -33,9 +33,10 @@ export interface ExplainerDeps {
 /** Only the closest matches are listed, so that the reply fits in one message. */
 const AGENTS_LISTED = 20;
 const HOSTS_LISTED = 5;
-const HELD_FOR_BACKFILL = 'kept for one that goes first';
-const DIRECTORY_HINT = ' that has the directory in which it was submitted (--no-cwd does without)';
-const CAPACITY_REMEDY = 'the end of tasks that run, asking for less, or more agents';
+const HELD_FOR_BACKFILL = 'held for an earlier task (backfill reservation)';
+const DIRECTORY_HINT =
+  ' that has the directory in which it was submitted (use --no-cwd to run without it)';
+const CAPACITY_REMEDY = 'wait for running tasks to end, request less, or add agents';
 
 export class Explainer {
   private readonly deps: ExplainerDeps;
@@ -53,7 +54,7 @@ export class Explainer {
       const requestId = qualifyRequestId(framework, request_id);
       const request = this.deps.allocator.getPending(requestId);
       if (request === undefined)
-        throw new MesozooError('NO_REQUEST', `no request ${request_id} waits for resources`);
+        throw new MesozooError('NO_REQUEST', `there is no pending request ${request_id}`);
       return skip_queue_position
         ? this.explainCause(requestId, request)
         : this.explainRequest(requestId, request);
@@ -116,7 +117,7 @@ export class Explainer {
     const { backfillRequestId, backfillAgents } = allocator;
     const kept: Shortfall = {
       reason: HELD_FOR_BACKFILL,
-      description: `kept for ${backfillRequestId}`,
+      description: `held for ${backfillRequestId}`,
       missing: 0,
     };
     const findShortfalls = createShortfallFinder(request, ledger);
@@ -152,26 +153,26 @@ export class Explainer {
       return {
         why: `no agent can run tasks as the account ${request.account}`,
         waitingFor: 'agents',
-        remedy: `an agent that runs as ${request.account}, or as root`,
+        remedy: `start an agent that runs as ${request.account} or as root`,
         ...common,
       };
     if (isShort(({ reason }) => reason.startsWith('not allowed')))
       return {
         why: `its constraints hold for no agent${evaluated.some(lacksOnlyDirectory) ? DIRECTORY_HINT : ''}`,
         waitingFor: 'constraints',
-        remedy: 'other constraints, or an agent for which they hold',
+        remedy: 'change the constraints, or add an agent that satisfies them',
         ...common,
       };
     if (isShort(({ reason }) => reason.startsWith('not allowed') || reason.startsWith(TOO_NEAR)))
       return {
-        why: 'others of its name run on all agents that its constraints allow, or too near to them',
-        remedy: 'the end of one of them, or an agent elsewhere',
+        why: 'its spread constraint rules out every allowed agent, because of other tasks with its name',
+        remedy: 'wait for one of those tasks to end, or add an agent elsewhere',
         waitingFor: 'constraints',
         ...common,
       };
     if (isShort(({ reason }) => /^not allowed| in total$/.test(reason)))
       return {
-        why: 'it asks for more than any agent has: it waits until an agent that is large enough comes',
+        why: 'it asks for more than any agent has: it waits for a large enough agent',
         remedy: 'ask for less, or start a larger agent',
         waitingFor: 'resources',
         ...common,
@@ -179,16 +180,17 @@ export class Explainer {
     const fitting = evaluated.filter((one) => one.lacks.length === 0).length;
     if (request.gang !== undefined && allocator.findPlacement(id) === undefined) {
       const why = never
-        ? `the agents that there are could run ${possible} parts of this size at the same time, not ${parts}`
+        ? `the current agents could run ${possible} parts of this size at the same time, not ${parts}`
         : `its ${parts} parts must start at the same time, and ${fitting} of ${evaluated.length} agents have room for one${place(';')}`;
-      const remedy = possible < parts ? 'fewer or smaller parts, or more agents' : CAPACITY_REMEDY;
+      const remedy =
+        possible < parts ? 'use fewer or smaller parts, or add agents' : CAPACITY_REMEDY;
       return { why, remedy, waitingFor: 'resources', ...common };
     }
     if (fitting > 0 || evaluated.some(({ lacks }) => lacks[0]?.reason === HELD_FOR_BACKFILL))
       return {
         why: `others go first${place(':')}`,
         waitingFor: 'turn',
-        remedy: `the start of those before it, or ${allocator.isStrict ? 'a policy that is not strict' : 'room on another agent'}`,
+        remedy: `wait for the earlier tasks to start, or ${allocator.isStrict ? 'use a policy that is not strict' : 'add an agent'}`,
         ...common,
       };
     const nearest = common.agents[0];
@@ -208,7 +210,7 @@ function explainQuota({ role, description, setting, isTooLarge }: QuotaViolation
     waitingFor: 'bound',
     remedy:
       setting === 'guarantee'
-        ? `a smaller "guarantee" of role ${role}, more room, or the policy capacity, which lends it`
+        ? `a smaller "guarantee" of role ${role}, more agents, or the policy "capacity", which lends unused guarantees`
         : `a greater "${setting}" of role ${role}, or ${otherwise}`,
   };
 }

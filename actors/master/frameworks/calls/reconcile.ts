@@ -4,7 +4,7 @@
  */
 
 import type { AgentId } from '../../../../protocol/core/ids.ts';
-import type { TaskStatus } from '../../../../protocol/frameworks/framework-api.ts';
+import type { TaskStatus } from '../../../../protocol/frameworks/framework-events.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import { buildStatus } from '../../launches/status-sender.ts';
 import type { Cause } from '../../model/causes.ts';
@@ -63,8 +63,8 @@ export class Reconciler {
 
   /** An empty list means all operations with an unacknowledged status. */
   reconcileOperations(framework: Framework, requested: readonly Named<'operation_id'>[]): void {
-    const asked = requested.length > 0 ? requested : framework.operations.values();
-    for (const { operation_id, agent_id } of asked) {
+    const queried = requested.length > 0 ? requested : framework.operations.values();
+    for (const { operation_id, agent_id } of queried) {
       const known = framework.operations.get(operation_id.value);
       if (known !== undefined) {
         const { uuid: _, ...status } = known;

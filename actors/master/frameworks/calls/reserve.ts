@@ -138,8 +138,8 @@ function dryRun(
         message: `the resources were offered to the role "${role}", and can only be reserved for that role`,
         cause: { kind: 'wrongRole', named: reservation.role, expected: role },
       };
-    const problem = check(type, { reservation, resources });
-    if (problem !== undefined) return { message: problem };
+    const message = check(type, { reservation, resources });
+    if (message !== undefined) return { message };
     const [from, to] = getSourceAndTarget(type, reservation);
     if (!trySubtract(available, getPoolKey({ reservation: from }), resources)) {
       const offered = offers.flatMap(listRemainingResources);
@@ -247,8 +247,8 @@ export function applyReservationOperation(
 
 /** Returns the source and target reservations of an operation. Undefined means unreserved. */
 function getSourceAndTarget(type: ReservationOperation['type'], reservation: Reservation) {
-  const madeOf = reservation.volume && { ...reservation, volume: undefined };
-  return type === 'RESERVE' || type === 'CREATE' ? [madeOf, reservation] : [reservation, madeOf];
+  const source = reservation.volume && { ...reservation, volume: undefined };
+  return type === 'RESERVE' || type === 'CREATE' ? [source, reservation] : [reservation, source];
 }
 
 function find(allocations: Iterable<Allocation>, key: string): Allocation | undefined {

@@ -75,7 +75,7 @@ export class Allocator implements LedgerListener {
   private orderedFor = -1;
   private readonly isHeldForBackfill = (pool: ResourcePool) => this.backfill.has(pool);
 
-  constructor(ledger: Ledger, policy: Policy, least = defaultMinAllocatable) {
+  constructor(ledger: Ledger, policy: Policy, minAllocatable = defaultMinAllocatable) {
     this.ledger = ledger;
     this.policy = policy;
     this.headroom = new Headroom(ledger.roles, () => this.policy.keepsHeadroom === true);
@@ -89,7 +89,7 @@ export class Allocator implements LedgerListener {
       onGroupRemoved: (group) => this.quotas.forget(group),
       onQueueRemoved: (queue) => this.activeQueues.delete(queue),
     });
-    this.isAllocatable = compileMinAllocatable(least);
+    this.isAllocatable = compileMinAllocatable(minAllocatable);
     this.offerableAgents = new OfferableAgents(this.isAllocatable);
     ledger.listener = this;
   }
@@ -123,7 +123,7 @@ export class Allocator implements LedgerListener {
     for (const queue of this.pending.queues.values()) this.activateQueue(queue);
   }
 
-  // ── Who waits ───────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Pending demand ───────────────────────────────────────────────────────────────────────────────────────────
 
   /** Only active frameworks are allocated resources. */
   activateFramework(frameworkId: FrameworkId): void {
@@ -229,7 +229,7 @@ export class Allocator implements LedgerListener {
    * count as ahead of it.
    */
   getQueuePosition(requestId: RequestId): QueuePosition {
-    const standsInLine = ({ queue, requestClass, first }: RequestGroup) =>
+    const isEligible = ({ queue, requestClass, first }: RequestGroup) =>
       this.isActive(queue) &&
       requestClass.lacksOnlyCapacity &&
       this.quotas.findBlockingRole(first!) === undefined;
@@ -237,7 +237,7 @@ export class Allocator implements LedgerListener {
       this.pending.get(requestId)!,
       this.policy,
       this.pending.queues.values(),
-      standsInLine,
+      isEligible,
     );
   }
 
@@ -295,30 +295,30 @@ export class Allocator implements LedgerListener {
           this.quotas.findBlockingRole(first) !== undefined
         )
           continue;
-        const suits = (pool: ResourcePool) =>
+        const isFeasible = (pool: ResourcePool) =>
           (!this.isHeldForBackfill(pool) || this.backfill.entry?.group === group) &&
           requestClass.isFeasible(pool);
         // Requests with a spread constraint affect each other's placement, so they are handled one
         // at a time.
         const count = requestClass.kind === undefined ? size : 1;
-        yield { role: queue.account.role, request: first.request, count, isFeasible: suits };
+        yield { role: queue.account.role, request: first.request, count, isFeasible };
       }
     }
     for (const queue of this.offerQueues.values()) {
       const { offerConsumer, account, search } = queue;
       if (!this.isActive(queue) || offerConsumer.isFull() || search.next() !== undefined) continue;
-      const suits = (pool: ResourcePool) =>
+      const isFeasible = (pool: ResourcePool) =>
         pool.agent !== undefined && !offerConsumer.excludes(pool.agentId, pool.agent.total);
       yield {
         role: account.role,
         request: undefined,
         count: Number.POSITIVE_INFINITY,
-        isFeasible: suits,
+        isFeasible,
       };
     }
   }
 
-  // ── Who gets something ──────────────────────────────────────────────────────────────────────────────────────
+  // ── Allocation ──────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
    * Runs the allocator. `more` is true if another call could place more without any other change.
@@ -466,7 +466,7 @@ export class Allocator implements LedgerListener {
   private serveOfferQueue(queue: OfferQueue, placements: Placement[]): boolean {
     const { account } = queue;
     const reserved = queue.mayUseReserved
-      ? this.reserved.find(account.role, (place) => queue.accepts(place))
+      ? this.reserved.find(account.role, (one) => queue.accepts(one))
       : undefined;
     if (reserved === undefined) queue.mayUseReserved = false;
     const pool = reserved ?? queue.search.next();
@@ -474,15 +474,15 @@ export class Allocator implements LedgerListener {
     const isEarlier = (first: QueueEntry) =>
       isBefore(this.policy, [first.group.queue.account, first], [account, queue.next]);
     if (reserved === undefined && this.reserveForEarlier(isEarlier)) return false;
-    const placement = queue.getOfferable(pool);
-    const allocation = this.ledger.allocateTo(account, pool, { user: '' }, placement, 0);
+    const resources = queue.getOfferable(pool);
+    const allocation = this.ledger.allocateTo(account, pool, { user: '' }, resources, 0);
     queue.next = this.createOfferEntry();
     placements.push({ frameworkId: account.frameworkId, request: undefined, allocation, rank: 0 });
     this.backfill.countOvertake();
     return true;
   }
 
-  // ── The agents that are kept ────────────────────────────────────────────────────────────────────────────────
+  // ── Backfill reservation ────────────────────────────────────────────────────────────────────────────────────
 
   private serveBackfillReservation(placements: Placement[]): void {
     const { entry, agents } = this.backfill;
@@ -501,9 +501,9 @@ export class Allocator implements LedgerListener {
       for (const pool of this.backfill.moveIfStalled()) this.onCapacityIncreased(pool);
       return;
     }
-    const kept = this.backfill.end();
+    const released = this.backfill.end();
     this.place(entry, placement, placements);
-    for (const pool of kept) this.onCapacityIncreased(pool);
+    for (const pool of released) this.onCapacityIncreased(pool);
   }
 
   /**
@@ -544,7 +544,7 @@ export class Allocator implements LedgerListener {
       if (this.candidates.has(pool)) this.onCapacityIncreased(pool);
   }
 
-  // ── What changes ────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Ledger events ───────────────────────────────────────────────────────────────────────────────────────────
 
   onOpened(pool: ResourcePool): void {
     this.invalidateHeadroom(pool);
@@ -661,7 +661,7 @@ export class Allocator implements LedgerListener {
     };
   }
 
-  // ── Bounds of roles ─────────────────────────────────────────────────────────────────────────────────────────
+  // ── Quotas ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Describes the quota that blocks a request, if any. */
   explainQuota(requestId: RequestId): QuotaViolation | undefined {

@@ -1,4 +1,4 @@
-/** Who may pass a request that waits for room. */
+/** Backfill: which requests may overtake one that waits for resources. */
 import { describe, expect, test } from 'vitest';
 import type { RequestId } from '../../../../protocol/core/ids.ts';
 import { createAgent, createRequest, SmallMaster } from './testing/small-master.ts';
@@ -28,14 +28,14 @@ describe.each([
     expect(master.allocate(true)).toHaveLength(1);
   });
 
-  test('does not pass one that waited before the policy became strict', () => {
+  test('does not overtake a request that was pending before the policy became strict', () => {
     const master = withLargeOnes(false);
     master.allocator.usePolicy(master.policy('fcfs', true));
     come(master);
     expect(master.allocate(true)).toHaveLength(0);
   });
 
-  test('does not pass the second of a strict line when the first has left', () => {
+  test('does not overtake the second request of a strict queue when the first is withdrawn', () => {
     const master = withLargeOnes(true);
     master.allocator.dequeue('first' as RequestId);
     come(master);

@@ -72,7 +72,7 @@ export class EquivalenceClass implements PlacementPredicate {
    * For requests with default amounts, which depend on the agent: by the agent's memory, then by
    * its cpus.
    */
-  private readonly partsBySize = new Map<number, Map<number, RankResources>>();
+  private readonly rankResourcesBySize = new Map<number, Map<number, RankResources>>();
   private cachedShare = 0;
   private shareVersion = -1;
   private possible = false;
@@ -102,11 +102,11 @@ export class EquivalenceClass implements PlacementPredicate {
     this.constraints = new Constraints(demands.constraints);
     // A request for no resources, such as a notification task, cannot delay the holder of the
     // backfill reservation.
-    const asksNothing =
+    const isEmptyRequest =
       !this.isExclusive &&
       this.gang === SINGLE_RANK &&
       Object.values(demands.resources).every((amount) => amount === 0);
-    this.isHeldForBackfill = asksNothing ? () => false : isHeldForBackfill;
+    this.isHeldForBackfill = isEmptyRequest ? () => false : isHeldForBackfill;
     this.score = createScorer(demands.placement);
     this.search = candidates.search(this);
   }
@@ -120,15 +120,15 @@ export class EquivalenceClass implements PlacementPredicate {
     const { version } = this.candidates;
     if (this.largest?.version !== version) {
       const most = { ...this.demands.resources, cpus: 0, mem: 0 };
-      let partsOnEach = this.isExclusive ? this.gang.perAgent : 1;
+      let ranksPerAgent = this.isExclusive ? this.gang.perAgent : 1;
       for (const pool of this.candidates) {
         if (!this.fitsIfEmpty(pool)) continue;
         const got = this.isExclusive ? pool.agent!.total : this.getRankResources(pool).resources;
         most.cpus = Math.max(most.cpus, got.cpus);
         most.mem = Math.max(most.mem, got.mem);
-        partsOnEach = Math.min(partsOnEach, this.countIfEmpty(pool));
+        ranksPerAgent = Math.min(ranksPerAgent, this.countIfEmpty(pool));
       }
-      const agents = Math.ceil(this.gang.parts / (this.kind === undefined ? partsOnEach : 1));
+      const agents = Math.ceil(this.gang.parts / (this.kind === undefined ? ranksPerAgent : 1));
       const { cpus = 0, mem = 0 } = times(toQuantities(most), agents);
       this.largest = { version, quantities: { ...this.requested, cpus, mem } };
     }
@@ -230,11 +230,11 @@ export class EquivalenceClass implements PlacementPredicate {
   getRankResources({ agent }: ResourcePool): RankResources {
     if (this.demands.unnamed === undefined || agent === undefined) return this.part;
     const { cpus, mem } = agent.total;
-    const byCpus = this.partsBySize.get(mem) ?? new Map<number, RankResources>();
+    const byCpus = this.rankResourcesBySize.get(mem) ?? new Map<number, RankResources>();
     const known = byCpus.get(cpus);
     if (known !== undefined) return known;
     const part = toRankResources(resolveDefaults(agent.total, this.demands));
-    this.partsBySize.set(mem, byCpus.set(cpus, part));
+    this.rankResourcesBySize.set(mem, byCpus.set(cpus, part));
     return part;
   }
 

@@ -1,6 +1,6 @@
 /**
- * A role that has less than its guarantee gets it back under the policy `capacity`, whenever that can be done: compared with
- * trying out everything that could end on an agent.
+ * Under the policy `capacity`, a role below its guarantee regains it whenever that is possible.
+ * Checked against an exhaustive search over the victims on each agent.
  */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -28,7 +28,7 @@ class World extends SmallMaster {
       this.ledger.open(createAgent(`n${number}`, { mem: 4096 }));
   }
 
-  ask(role: string, cpus: number): void {
+  submitRequest(role: string, cpus: number): void {
     const request = createRequest(`t${this.count++}`, { cpus, mem: cpus * 1024 }, { role });
     this.waiting.set(request.requestId, request);
     this.enqueue(request);
@@ -41,11 +41,11 @@ class World extends SmallMaster {
     this.place();
   }
 
-  /** Until nobody has to go any more. */
+  /** Repeats until there are no more victims. */
   settle(): void {
     for (let round = 0; round < 50; round++) {
-      const claims = this.allocator.listBlockedDemands();
-      const gone = selectVictims({ ledger: this.ledger, policy: 'capacity', demands: claims });
+      const demands = this.allocator.listBlockedDemands();
+      const gone = selectVictims({ ledger: this.ledger, policy: 'capacity', demands });
       if (gone.length === 0) return;
       for (const allocation of gone)
         this.end([...this.allocated].find(([, other]) => other === allocation)![0]);
@@ -54,7 +54,7 @@ class World extends SmallMaster {
     throw new Error('it does not come to rest');
   }
 
-  /** Who waits although he is owed what he asks for, and others could give it. */
+  /** Finds a pending request within its role's guarantee that preemption could satisfy. */
   owed(): readonly string[] {
     return [...this.waiting.values()]
       .filter(({ role }) => this.isBelow(this.roles.find(role)!))
@@ -67,10 +67,10 @@ class World extends SmallMaster {
   }
 
   private couldRun({ role, resources }: PendingRequest, pool: ResourcePool): boolean {
-    // It is kept for somebody.
+    // The agent is under a backfill reservation.
     if (this.allocator.backfillAgents.has(pool)) return false;
     const others = [...pool.allocations].filter(({ account }) => account.role.name !== role);
-    return subsetsOf(others).some((gone) => {
+    return listSubsets(others).some((gone) => {
       const free = { ...pool.free, ports: [[1, 10]] as const };
       for (const { resources: given } of gone) {
         free.cpus += given.cpus;
@@ -90,14 +90,14 @@ class World extends SmallMaster {
   }
 }
 
-function subsetsOf<Item>(items: readonly Item[]): readonly (readonly Item[])[] {
+function listSubsets<Item>(items: readonly Item[]): readonly (readonly Item[])[] {
   const [first, ...others] = items;
   if (first === undefined) return [[]];
-  const without = subsetsOf(others);
+  const without = listSubsets(others);
   return [...without, ...without.map((some) => [first, ...some])];
 }
 
-test('whoever is owed something waits only where nobody can give it', () => {
+test('a request within its guarantee waits only if no preemption can satisfy it', () => {
   const step = fc.record({
     role: fc.constantFrom('a', 'b', 'c', 'a', 'b', undefined),
     cpus: fc.integer({ min: 1, max: 3 }),
@@ -110,7 +110,7 @@ test('whoever is owed something waits only where nobody can give it', () => {
         const world = new World(agents);
         for (const { role, cpus } of steps)
           if (role === undefined) world.endOne(cpus);
-          else world.ask(role, cpus);
+          else world.submitRequest(role, cpus);
         world.settle();
         expect(world.owed()).toEqual([]);
       },

@@ -20,7 +20,7 @@ test('under drf an unused guarantee is kept free, and under capacity it is lent'
   for (let count = 0; count < 4; count++) submit('greedy');
   expect(running()).toEqual([0, 1]);
   expect(cluster.ask('task.explain', { taskId: ids[2] }).why).toMatch(
-    /owed has a guarantee of cpus/,
+    /owed has an unused guarantee of cpus/,
   );
   submit('owed/below');
   expect(running()).toEqual([0, 1, 4]);

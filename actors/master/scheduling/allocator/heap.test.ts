@@ -2,12 +2,12 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Heap } from './heap.ts';
 
-/** A number comes in; undefined: the first one leaves. */
+/** A number is pushed; undefined pops. */
 const steps = fc.array(fc.option(fc.integer({ min: 0, max: 20 }), { nil: undefined }), {
   maxLength: 200,
 });
 
-test('the least is the first, in whatever order they come and leave', () => {
+test('the smallest item is first after any sequence of pushes and pops', () => {
   fc.assert(
     fc.property(steps, (all) => {
       const heap = new Heap<number>((a, b) => a < b);

@@ -1,6 +1,7 @@
 /**
- * Random histories with everything that operators and agents can do, under changing policies, against a slow and obvious
- * account: nothing is placed beyond a bound or too near to others of its kind, and nobody waits for what he could have.
+ * Random histories of operator and agent actions under changing policies, checked against a naive
+ * model: no placement violates a quota or a spread constraint, and no request that could be placed
+ * stays pending.
  */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -51,7 +52,7 @@ class World {
   private readonly master = new SmallMaster('fcfs');
   private isStrict = false;
   private readonly agents = new Map<string, OpenAgent>();
-  /** Where closed ones are, too. */
+  /** Includes closed agents. */
   private readonly known = new Map<string, OpenAgent>();
   private readonly waiting = new Map<string, PendingRequest>();
   private readonly settings = new Map<string, Partial<RoleSettings>>();
@@ -65,7 +66,7 @@ class World {
     else if (kind === 'close') {
       this.agents.delete(`a${a}`);
       master.ledger.close(`a${a}` as AgentId);
-    } else if (kind === 'ask') this.ask(name, a, b);
+    } else if (kind === 'ask') this.submitRequest(name, a, b);
     else if (kind === 'end') this.end(a);
     else if (kind === 'withdraw') {
       const id = [...this.waiting.keys()][a];
@@ -86,7 +87,7 @@ class World {
     this.allocate();
   }
 
-  /** Everything ends, one after the other: whoever can run at all gets his turn. */
+  /** Ends all tasks one by one. Every request that can run at all must be placed. */
   end(which: number): void {
     const [ended] = this.allocated.splice(which, 1);
     if (ended !== undefined) this.master.ledger.release(ended.allocation);
@@ -109,7 +110,7 @@ class World {
     this.master.ledger.open(agent);
   }
 
-  private ask(role: string, a: number, b: number): void {
+  private submitRequest(role: string, a: number, b: number): void {
     const constraints = kinds[(a + b) % kinds.length]!;
     const request = createRequest(
       `t${this.count++}`,
@@ -135,7 +136,7 @@ class World {
 
   private allocate(): void {
     const { master } = this;
-    // Once more: whoever was to get an agent may have lost it to others of his kind elsewhere.
+    // Once more: a request may have lost its agent to tasks of its kind that were placed elsewhere.
     const placements = [...master.allocate(true), ...master.allocate(true)];
     for (const { request, allocation, rank } of placements) {
       this.allocated.push({ request, allocation });
@@ -150,14 +151,14 @@ class World {
   }
 
   private checkNothingIdle(): void {
-    const kept = [...this.master.allocator.backfillAgents].map(({ agentId }) => agentId);
+    const backfillAgents = [...this.master.allocator.backfillAgents].map(({ agentId }) => agentId);
     const wants = (request: PendingRequest, agent: OpenAgent) =>
       fits(agent.total, request.resources) && this.allows(request, agent);
-    for (const agentId of kept)
+    for (const agentId of backfillAgents)
       expect([...this.waiting.values()].some((one) => wants(one, this.agents.get(agentId)!))).toBe(
         true,
       );
-    const others = [...this.agents.values()].filter(({ agentId }) => !kept.includes(agentId));
+    const others = [...this.agents.values()].filter(({ agentId }) => !backfillAgents.includes(agentId));
     for (const request of this.waiting.values())
       if (this.couldRun(request, others, (agent) => this.freeOn(agent)))
         throw new Error(`${request.requestId} waits, and there is room for it`);
@@ -166,31 +167,35 @@ class World {
   private couldRun(
     request: PendingRequest,
     agents: readonly OpenAgent[],
-    roomOn: (agent: OpenAgent) => Resources,
+    getFree: (agent: OpenAgent) => Resources,
   ): boolean {
     const { parts, perAgent } = request.gang ?? SINGLE_RANK;
     const { cpus, mem } = request.resources;
     let ranks = 0;
     for (const agent of agents) {
-      const room = roomOn(agent);
-      if (!fits(room, request.resources) || !this.allows(request, agent)) continue;
-      ranks += Math.min(perAgent, Math.floor(room.cpus / cpus), Math.floor(room.mem / mem));
+      const available = getFree(agent);
+      if (!fits(available, request.resources) || !this.allows(request, agent)) continue;
+      ranks += Math.min(
+        perAgent,
+        Math.floor(available.cpus / cpus),
+        Math.floor(available.mem / mem),
+      );
     }
     return (
       ranks >= parts &&
-      this.boundOf(request, parts) === undefined &&
+      this.findQuota(request, parts) === undefined &&
       !this.needsHeadroom(request, parts)
     );
   }
 
-  /** Under `drf`, so much stays free as the other role at the top lacks of its guarantee. */
+  /** Under `drf`, the unused guarantee of the other top-level role stays free. */
   private needsHeadroom({ role, resources }: PendingRequest, parts: number): boolean {
     const other = role === 'w' ? 'x' : 'w';
     const guarantee = this.settings.get(other)?.guarantee;
     if (this.master.allocator.policyName !== 'drf' || guarantee === undefined) return false;
     return (['cpus', 'mem'] as const).some((name) => {
-      let lack = this.mostOf(guarantee, name);
-      let free = this.mostOf({ fraction: 1 }, name);
+      let lack = this.getMaximum(guarantee, name);
+      let free = this.getMaximum({ fraction: 1 }, name);
       for (const { allocation } of this.allocated) {
         if (allocation.account.role.name.startsWith(other)) lack -= allocation.resources[name];
         if (this.agents.has(allocation.pool.agentId)) free -= allocation.resources[name];
@@ -218,7 +223,7 @@ class World {
     );
   }
 
-  private boundOf({ role, user, resources }: PendingRequest, more: number): string | undefined {
+  private findQuota({ role, user, resources }: PendingRequest, more: number): string | undefined {
     return roleNames.find((name) => {
       const own = this.settings.get(name);
       if (own === undefined || !`${role}/`.startsWith(`${name}/`)) return false;
@@ -228,20 +233,21 @@ class World {
       const tasks = allocated.filter(({ request }) => request !== undefined);
       const ofUser = tasks.filter(({ request }) => request?.user === user);
       const { tasksMax = 1000, tasksPerUserMax = 1000, maximum } = own;
-      // Of x and its children a part is one of the nearest maximum above, which the account does not follow.
+      // For x and its children, a fraction refers to the nearest maximum above, which the model
+      // does not track.
       if (maximum !== undefined && 'fraction' in maximum && name.includes('/')) return true;
       const isPassed = (['cpus', 'mem'] as const).some((resource) => {
         const sum = allocated.reduce(
           (all, { allocation }) => all + allocation.resources[resource],
           0,
         );
-        return sum + more * resources[resource] > this.mostOf(maximum, resource);
+        return sum + more * resources[resource] > this.getMaximum(maximum, resource);
       });
       return tasks.length + more > tasksMax || ofUser.length + more > tasksPerUserMax || isPassed;
     });
   }
 
-  private mostOf(maximum: Quota | undefined, resource: 'cpus' | 'mem'): number {
+  private getMaximum(maximum: Quota | undefined, resource: 'cpus' | 'mem'): number {
     if (maximum === undefined) return Number.POSITIVE_INFINITY;
     if ('amounts' in maximum) return (maximum.amounts[resource] ?? Number.POSITIVE_INFINITY) / 1000;
     const whole = [...this.agents.values()].reduce((sum, { total }) => sum + total[resource], 0);
@@ -249,7 +255,7 @@ class World {
   }
 }
 
-test('whatever happens, nobody waits for what he could have', () => {
+test('in random histories, no request that could be placed stays pending', () => {
   fc.assert(
     fc.property(fc.boolean(), fc.array(step, { maxLength: 70, size: 'max' }), (takes, steps) => {
       const world = new World();

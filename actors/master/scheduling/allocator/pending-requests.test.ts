@@ -1,4 +1,4 @@
-/** Nobody waits for ever for what the cluster has, and nothing is kept idle for who could not use it. */
+/** No request starves, and no agent is held idle for a request that could not use it. */
 import { describe, expect, test } from 'vitest';
 import type { AgentId } from '../../../../protocol/core/ids.ts';
 import { fromAmounts } from '../../../../protocol/resources/quantities.ts';
@@ -12,7 +12,7 @@ const unique = (attribute: string) => ({
 });
 
 describe.each(policyNames)('%s', (policy) => {
-  test('no agent is kept for who lacks more than room: another of his kind runs near', () => {
+  test('no backfill reservation is made for a request that a spread constraint blocks', () => {
     const master = new SmallMaster(policy);
     for (const id of ['a', 'b']) master.addAgent(createAgent(id));
     for (const id of ['w1', 'w2', 'w3']) master.enqueue(createRequest(id, {}, unique('hostname')));
@@ -23,7 +23,7 @@ describe.each(policyNames)('%s', (policy) => {
     expect(master.placed()).toEqual(['w3']);
   });
 
-  test('who meets a bound of his role makes nobody hurry to answer offers', () => {
+  test('a request that is blocked by quota does not shorten offer timeouts', () => {
     const master = new SmallMaster(policy);
     master.roles.set('r', { ...DEFAULT_SETTINGS, tasksMax: 1 });
     master.addAgent(createAgent('a'));
@@ -35,7 +35,7 @@ describe.each(policyNames)('%s', (policy) => {
     expect(master.allocator.isContended()).toBe(true);
   });
 
-  test('a part of the whole grows with it', () => {
+  test('a fractional maximum grows with the cluster', () => {
     const master = new SmallMaster(policy);
     master.roles.set('r', { ...DEFAULT_SETTINGS, maximum: { fraction: 0.5 } });
     master.addAgent(createAgent('a'));
@@ -46,7 +46,7 @@ describe.each(policyNames)('%s', (policy) => {
     expect(master.placed()).toHaveLength(2);
   });
 
-  test('who takes anything gets more when his role holds less, wherever that was', () => {
+  test("an offer-based framework gets more when its role's allocation shrinks on any agent", () => {
     const master = new SmallMaster(policy);
     master.roles.set('r', {
       ...DEFAULT_SETTINGS,
@@ -63,9 +63,9 @@ describe.each(policyNames)('%s', (policy) => {
     expect(master.allocate(true).map(getPlacedAgent)).toEqual(['b']);
   });
 
-  test('a large task does not wait for an agent that never gets free', () => {
+  test('a large task does not wait for an agent that never becomes free', () => {
     const master = new SmallMaster(policy);
-    // The one has more room now, but what it runs stays for ever.
+    // This agent has more free resources now, but its tasks never end.
     master.addAgent(createAgent('a'), { cpus: 2 });
     master.addAgent(createAgent('b'));
     for (let index = 0; index < 6; index++) master.enqueue(createRequest(`s${index}`));
@@ -82,7 +82,7 @@ describe.each(policyNames)('%s', (policy) => {
   });
 });
 
-test('strict: the first does not wait for an agent that never gets free either', () => {
+test('strict: the first request does not wait for an agent that never becomes free either', () => {
   const master = new SmallMaster('fcfs', true);
   master.addAgent(createAgent('a'), { cpus: 2 });
   const used = master.addAgent(createAgent('b'), { cpus: 3 });
@@ -92,7 +92,7 @@ test('strict: the first does not wait for an agent that never gets free either',
   expect(master.placed()).toEqual(['big', 'small']);
 });
 
-test('strict: who lacks more than room holds up nobody', () => {
+test('strict: a request that is blocked by more than capacity blocks no other', () => {
   const master = new SmallMaster('fcfs', true);
   master.addAgent(createAgent('a'));
   for (const id of ['w1', 'w2']) master.enqueue(createRequest(id, {}, unique('hostname')));
@@ -100,8 +100,8 @@ test('strict: who lacks more than room holds up nobody', () => {
   expect(master.placed()).toEqual(['w1', 't']);
 });
 
-describe('no two of a kind run near to each other', () => {
-  test('also where the agent of the first gets nothing new at the moment', () => {
+describe('no two tasks of a kind violate their spread constraint', () => {
+  test('even if the agent of the first is closed', () => {
     const master = new SmallMaster('fcfs');
     master.addAgent(createAgent('a', {}, { rack: 'r1' }));
     master.enqueue(createRequest('w1', {}, unique('rack')));

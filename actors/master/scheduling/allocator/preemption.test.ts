@@ -1,4 +1,4 @@
-/** Who has to give back, and that what waits then really runs. */
+/** Selection of preemption victims, and that the pending request then really runs. */
 import { describe, expect, test } from 'vitest';
 import type { AgentId, FrameworkId } from '../../../../protocol/core/ids.ts';
 import { fromAmounts } from '../../../../protocol/resources/quantities.ts';
@@ -27,7 +27,7 @@ class World extends SmallMaster {
       this.ledger.open(createAgent(`n${number}`, { cpus: 4, mem: 4096 }));
   }
 
-  /** So many tasks of 1 cpu and 1 GB run in the role, as `prefix1` and on. */
+  /** Runs this many tasks of 1 cpu and 1 GB in the role, named `prefix1` and so on. */
   runs(role: string, prefix: string, count: number, more: Partial<PendingRequest> = {}): void {
     for (let index = 1; index <= count; index++)
       this.enqueue(createRequest(`${prefix}${index}`, { mem: 1024 }, { role, ...more }));
@@ -55,7 +55,7 @@ class World extends SmallMaster {
     return selectVictims({ ledger, policy, demands: this.allocator.listBlockedDemands(), ending });
   }
 
-  /** Ids of the tasks that have to go, which then are gone. */
+  /** Releases the victims and returns their ids. */
   preempts(): readonly string[] {
     const ids = this.chosen().map(
       (allocation) => [...this.allocated].find(([, other]) => other === allocation)![0],
@@ -78,7 +78,7 @@ describe('capacity', () => {
     expect(world.preempts()).toEqual([]);
   });
 
-  test('nobody goes while all that ends already is enough', () => {
+  test('nothing is preempted while the tasks that are already ending free enough', () => {
     const world = new World('capacity', halves, 1);
     world.runs('a', 'a', 4);
     world.waits('b', 'b', 1);
@@ -87,7 +87,7 @@ describe('capacity', () => {
     expect(world.chosen(ending)).toEqual([]);
   });
 
-  test('what makes room goes from one agent, where the request can then run', () => {
+  test('the victims are on one agent, where the request can then run', () => {
     const world = new World('capacity', halves, 3);
     world.runs('a', 'a', 12);
     world.waits('b', 'big', 1, { cpus: 4, mem: 4096 });
@@ -97,13 +97,13 @@ describe('capacity', () => {
     expect(world.placed()).toEqual(['big1']);
   });
 
-  test('nothing goes in vain', () => {
+  test('nothing is preempted in vain', () => {
     const world = new World('capacity', halves, 1);
     world.runs('a', 'a', 4);
-    // Only two may go, and that is not enough.
+    // Only two tasks may be preempted, which is not enough.
     world.waits('b', 'b', 1, { cpus: 3 });
     expect(world.preempts()).toEqual([]);
-    // Nor for what could run nowhere else either.
+    // Nor is anything preempted for a request that could not run there.
     world.enqueue(
       createRequest('far', {}, { role: 'b', constraints: [{ attribute: 'rack', equals: 'r1' }] }),
     );
@@ -111,19 +111,19 @@ describe('capacity', () => {
     expect(world.preempts()).toEqual([]);
   });
 
-  test('no more goes than is needed, also where tasks are of several sizes', () => {
+  test('no more is preempted than needed, also with tasks of different sizes', () => {
     const world = new World('capacity', { a: part(0.25), b: part(0.75) }, 1);
     world.runs('a', 'old', 1);
     world.enqueue(createRequest('large', { cpus: 2, mem: 2048 }, { role: 'a' }));
     expect(world.placed()).toEqual(['large']);
     world.runs('a', 'small', 1);
     world.waits('b', 'b', 1, { cpus: 2, mem: 2048 });
-    // The small one would go first, but is not enough, and the large one is.
+    // The small task would be first, but does not suffice; the large one does.
     expect(world.preempts()).toEqual(['large']);
     expect(world.placed()).toEqual(['b1']);
   });
 
-  test('the role of the lowest priority loses first, and none what it was promised', () => {
+  test('the role with the lowest priority loses first, and none falls below its guarantee', () => {
     const roles = { low: part(0.25), high: part(0.25, { priority: 5 }), b: part(0.5) };
     const world = new World('capacity', roles, 2);
     world.runs('low', 'l', 4);
@@ -132,7 +132,7 @@ describe('capacity', () => {
     expect(world.preempts()).toEqual(['l4', 'l3', 'h4', 'h3']);
   });
 
-  test('of equal roles the one that is most over its guarantee, and there the lowest priority', () => {
+  test('among equal roles, the one furthest above its guarantee loses its lowest-priority task', () => {
     const world = new World('capacity', { a: part(0.25), b: part(0.25), c: part(0.5) }, 4);
     world.runs('a', 'keen', 5, { priority: 1 });
     world.runs('a', 'old', 5);
@@ -143,7 +143,7 @@ describe('capacity', () => {
     expect(gone.filter((id) => id.startsWith('b'))).toEqual(['b6']);
   });
 
-  test('siblings settle it among themselves where the role above has enough', () => {
+  test('siblings preempt only each other if their parent has its guarantee', () => {
     const roles = { x: part(0.5), 'x/one': part(0.5), 'x/two': part(0.5), y: part(0.5) };
     const world = new World('capacity', roles, 2);
     world.runs('x/one', 'one', 4);
@@ -152,7 +152,7 @@ describe('capacity', () => {
     expect(world.preempts()).toEqual(['one4', 'one3']);
   });
 
-  test('open offers go before tasks', () => {
+  test('outstanding offers are revoked before tasks', () => {
     const world = new World('capacity', halves, 2);
     world.runs('a', 'a', 6);
     const offer = world.offer('a', 'n1', 1);
@@ -164,7 +164,7 @@ describe('capacity', () => {
     expect(world.placed()).toEqual(['b1']);
   });
 
-  test('a maximum is kept', () => {
+  test('a maximum is respected', () => {
     const roles = {
       a: part(0.5),
       b: part(0.5, { maximum: { amounts: fromAmounts({ cpus: 1 }) } }),
@@ -177,7 +177,7 @@ describe('capacity', () => {
     expect(world.preempts()).toEqual([]);
   });
 
-  test('a framework that takes anything gets offers back, but no task ends for it', () => {
+  test('offers are revoked for an offer-based framework, but no tasks', () => {
     const world = new World('capacity', halves, 1);
     world.runs('a', 'a', 3);
     world.addOfferConsumer('f', 'b');
@@ -190,7 +190,7 @@ describe('capacity', () => {
     expect(world.chosen()).toEqual([]);
   });
 
-  test('many agents and requests: a call ends soon, and goes on with the next one', () => {
+  test('with many agents and requests, a call is bounded and the next one continues', () => {
     const world = new World('capacity', halves, 500);
     world.runs('a', 'a', 2000);
     world.waits('b', 'b', 1000);
@@ -209,7 +209,7 @@ describe('drf', () => {
     a: { ...DEFAULT_SETTINGS, guarantee: { amounts: fromAmounts({ cpus: 4 }) } },
   };
 
-  test('takes back offers for a guarantee that was set, and no tasks', () => {
+  test('revokes offers for an explicit guarantee, but no tasks', () => {
     const world = new World('drf', {}, 3);
     world.offer('b', 'n1', 4);
     world.offer('b', 'n2', 4);
@@ -232,7 +232,7 @@ describe('drf', () => {
   });
 });
 
-test.each(['fcfs', 'lrf'] as const)('%s takes nothing back', (policy) => {
+test.each(['fcfs', 'lrf'] as const)('%s preempts nothing', (policy) => {
   const world = new World(policy, halves, 1);
   world.runs('a', 'a', 4);
   world.waits('b', 'b', 1);

@@ -21,11 +21,9 @@ import {
 import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';
 import { SINGLE_RANK } from '../placement/gang.ts';
 import type { PendingRequest } from '../placement/request.ts';
-import { computeFraction } from '../policies/capacity.ts';
-import { isLess, type PolicyName, type Rank, roundShare } from '../policies/contract.ts';
-import { isBelowGuarantee } from '../policies/drf.ts';
+import { isLess, type PolicyName, type Rank } from '../policies/contract.ts';
+import { type Guarantees, guaranteesByPolicy } from '../policies/guarantees.ts';
 import type { Role } from '../roles/role.ts';
-import type { Roles } from '../roles/roles.ts';
 
 /** A demand that is blocked only by a lack of free resources. */
 export interface BlockedDemand {
@@ -46,39 +44,6 @@ export interface PreemptionInput {
   readonly ending?: Iterable<Allocation>;
 }
 
-/** A policy's interpretation of guarantees. */
-interface Guarantees {
-  /** Whether the role would be below its guarantee with this allocation. */
-  isBelow(role: Role, allocated: Quantities): boolean;
-  /** Whether the role has a guarantee at all. */
-  hasGuarantee(role: Role): boolean;
-  /** The role with the higher usage is preempted first. */
-  getUsage(role: Role, allocated: Quantities): number;
-  readonly onlyOffers: boolean;
-}
-
-const guaranteesByPolicy: Readonly<Record<PolicyName, ((roles: Roles) => Guarantees) | undefined>> =
-  {
-    fcfs: undefined,
-    lrf: undefined,
-    capacity: (roles) => {
-      const getUsage = (role: Role, allocated: Quantities) =>
-        roundShare(computeFraction(allocated, roles.getGuarantee(role)));
-      return {
-        isBelow: (role, allocated) => getUsage(role, allocated) < 1,
-        hasGuarantee: () => true,
-        getUsage,
-        onlyOffers: false,
-      };
-    },
-    drf: (roles) => ({
-      isBelow: (role, allocated) => isBelowGuarantee(roles, role, allocated),
-      hasGuarantee: ({ settings }) => settings.guarantee !== undefined,
-      getUsage: (_, allocated) => dominantShare(allocated, roles.clusterTotal),
-      onlyOffers: true,
-    }),
-  };
-
 /**
  * Returns the allocations to revoke. Call again once they are released and reallocated, since there
  * may be more.
@@ -96,13 +61,13 @@ export function selectVictims({
   const found: Allocation[] = [];
   const waiting = [...demands]
     .filter(({ role }) => plan.isStarved(role.path))
-    .map((demand) => ({ claim: demand, left: demand.count }));
+    .map((demand) => ({ demand, left: demand.count }));
   while (plan.examined < EXAMINED_MAX) {
-    const next = findMin(waiting, ({ claim, left }) =>
-      left > 0 && plan.isStarved(claim.role.path) ? plan.rankDemand(claim) : undefined,
+    const next = findMin(waiting, ({ demand, left }) =>
+      left > 0 && plan.isStarved(demand.role.path) ? plan.rankDemand(demand) : undefined,
     );
     if (next === undefined) break;
-    const victims = plan.serve(next.claim);
+    const victims = plan.serve(next.demand);
     if (victims === undefined) next.left = 0;
     else {
       next.left -= 1;
@@ -395,11 +360,11 @@ function isOffer({ attempts }: Allocation): boolean {
 
 function findMin<Item>(
   items: Iterable<Item>,
-  rankOf: (item: Item) => Rank | undefined,
+  getRank: (item: Item) => Rank | undefined,
 ): Item | undefined {
   let first: { item: Item; rank: Rank } | undefined;
   for (const item of items) {
-    const rank = rankOf(item);
+    const rank = getRank(item);
     if (rank !== undefined && (first === undefined || isLess(rank, first.rank)))
       first = { item, rank };
   }

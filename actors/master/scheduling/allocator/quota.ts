@@ -87,7 +87,7 @@ export class QuotaEnforcer {
       description: string,
     ) => ({
       role: role.name,
-      description: description,
+      description,
       setting,
       isTooLarge,
     });

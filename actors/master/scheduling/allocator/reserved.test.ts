@@ -1,4 +1,4 @@
-/** What is reserved on an agent: who gets it, and who does not. */
+/** Which roles can use the reserved resources of an agent. */
 import { expect, it } from 'vitest';
 import type { AgentId } from '../../../../protocol/core/ids.ts';
 import { NOTHING } from '../../../../protocol/resources/resources.ts';
@@ -22,7 +22,7 @@ const placedOn = (master: SmallMaster) =>
       allocation.resources.cpus,
     ]);
 
-it('is offered to its role and to those below it, apart from what all may have', () => {
+it('is offered to its role and subroles, separately from unreserved resources', () => {
   const master = masterWithReserved('db');
   master.addOfferConsumer('other', 'web');
   master.addOfferConsumer('below', 'db/test');
@@ -64,7 +64,7 @@ it('stays reserved while the agent is away, or too small for it', () => {
   expect(placedOn(master)).toEqual([['db', undefined, 1]]);
   master.ledger.close(a1);
   master.ledger.open(createAgent('a1'));
-  // What it took before is more than the rest has now, and some of what is reserved.
+  // The earlier allocation now exceeds the unreserved resources, and overlaps the reserved ones.
   expect(placedOn(master)).toEqual([]);
   for (const allocation of master.ledger.get(a1)!.allocations) master.ledger.release(allocation);
   expect(placedOn(master)).toEqual([

@@ -1,7 +1,7 @@
 /**
- * The ledger against a slow and obvious account: a list of who holds what, added up again after every step of a random
- * history in which agents come, go and come back smaller, holdings are taken, cut, joined and given back, and some of it is
- * reserved.
+ * Checks the ledger against a naive model: a list of allocations that is summed again after every
+ * step of a random history. Agents come, go and return with fewer resources; allocations are made,
+ * split, merged and released; some resources are reserved.
  */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -53,11 +53,12 @@ class Histories {
   private entries: Entry[] = [];
   private readonly totals = new Map<string, number>();
   private lastPort = 0;
-  /** Books of which something is handed out, those of reservations too. */
+  /** The open pools, including reserved ones. */
   private readonly opened = new Set<ResourcePool>();
 
   constructor() {
-    // What its users hold is kept up from now on, and of other roles added up when somebody asks.
+    // This role's user totals are maintained incrementally from now on; those of other roles are
+    // computed on demand.
     const userLimit = { factor: 1, partMin: 1, step: fromAmounts({ cpus: 1 }) };
     this.roles.set('x', { ...DEFAULT_SETTINGS, userLimit });
     const nothing = () => undefined;
@@ -95,7 +96,7 @@ class Histories {
     for (const agent of agentIds) this.checkAgent(agent);
     for (const framework of frameworks)
       expect(ledger.sumByFramework(framework as FrameworkId).cpus * 10).toBeCloseTo(
-        cpusOf(entries.filter((entry) => entry.framework === framework)),
+        sumCpus(entries.filter((entry) => entry.framework === framework)),
       );
     for (const name of roleNames) this.checkRole(name);
     const whole = [...this.opened].reduce((sum, { agent }) => sum + agent!.total.cpus, 0);
@@ -110,7 +111,7 @@ class Histories {
       agentId: agent as AgentId,
       hostname: agent,
       attributes: {},
-      total: { ...resourcesOf(tenths, []), ports: [[1, 1000]] },
+      total: { ...sumResources(tenths, []), ports: [[1, 1000]] },
     });
   }
 
@@ -123,21 +124,21 @@ class Histories {
     const ports = Array.from({ length: step.which % 3 }, () => ++this.lastPort);
     const attempts = user === '' ? 0 : 1 + (step.which % 2);
     const consumer = { frameworkId: framework as FrameworkId, role, user, kind: taskKind };
-    // More than there is only while it is closed: what an agent or the tree reports is so.
+    // Overcommit only while the agent is closed, as agent reports and recovered launches can.
     const free = this.totals.has(agent) ? this.ledger.get(agent as AgentId)!.free.cpus * 10 : 1000;
     const cpus = Math.min(step.tenths, Math.round(free));
-    const resources = resourcesOf(cpus, ports);
+    const resources = sumResources(cpus, ports);
     const allocation = this.ledger.allocate(agent as AgentId, consumer, resources, attempts);
     const entry = { allocation, agent, framework, role, user, kind: taskKind };
     this.entries.push({ ...entry, cpus, ports, attempts });
   }
 
-  /** What nobody holds there, or half of it. */
+  /** All that is free in the pool, or half of it. */
   private reserve({ agent, role, which }: Omit<Step, 'kind'>): void {
     const free = this.ledger.get(agent as AgentId)?.free;
     if (free === undefined || free.cpus === 0) return;
     const tenths = Math.ceil((free.cpus * 10) / (1 + (which % 2)));
-    this.ledger.reserve(agent as AgentId, { role }, resourcesOf(tenths, []));
+    this.ledger.reserve(agent as AgentId, { role }, sumResources(tenths, []));
   }
 
   private unreserve({ agent, role }: Omit<Step, 'kind'>): void {
@@ -151,7 +152,7 @@ class Histories {
     const cpus = Math.min(tenths, Math.round((pool?.free.cpus ?? 0) * 10));
     if (cpus === 0) return;
     const consumer = { frameworkId: framework as FrameworkId, role, user: 'u' };
-    const resources = resourcesOf(cpus, []);
+    const resources = sumResources(cpus, []);
     const allocation = this.ledger.allocate(agent as AgentId, consumer, resources, 1, { role });
     const entry = { allocation, agent, framework, role, user: 'u', kind: undefined };
     this.entries.push({ ...entry, cpus, ports: [], attempts: 1 });
@@ -173,10 +174,10 @@ class Histories {
     if (whole === undefined) return;
     const cpus = Math.min(tenths, whole.cpus);
     const ports = whole.ports.slice(0, 1);
-    const allocation = this.ledger.split(whole.allocation, resourcesOf(cpus, ports))!;
+    const allocation = this.ledger.split(whole.allocation, sumResources(cpus, ports))!;
     whole.cpus -= cpus;
     whole.ports = whole.ports.slice(1);
-    // One more where there was none to be had.
+    // Counts one more attempt if the allocation had none to give.
     whole.attempts = Math.max(0, whole.attempts - 1);
     this.entries.push({ ...whole, allocation, cpus, ports, attempts: 1 });
   }
@@ -200,10 +201,10 @@ class Histories {
     const total = this.totals.get(agent);
     const parts = new Set(own.map(({ allocation }) => allocation.pool));
     for (const pool of this.opened) if (pool.agentId === agent) parts.add(pool);
-    for (const pool of parts) this.checkBooks(pool);
-    // Whatever is reserved: all that is free, and what is held, are no more than there is.
+    for (const pool of parts) this.checkPool(pool);
+    // Whatever is reserved, free and allocated resources never exceed the total.
     const free = [...parts].reduce((sum, pool) => sum + pool.free.cpus * 10, 0);
-    const allocated = cpusOf(own);
+    const allocated = sumCpus(own);
     expect(free).toBeCloseTo(total === undefined || total < allocated ? 0 : free);
     if (total !== undefined && total >= allocated)
       expect(free + allocated).toBeLessThan(total + 0.001);
@@ -211,14 +212,14 @@ class Histories {
       expect(free).toBeCloseTo(Math.max(0, total - allocated));
   }
 
-  private checkBooks(pool: ResourcePool): void {
+  private checkPool(pool: ResourcePool): void {
     const own = this.entries.filter(({ allocation }) => allocation.pool === pool);
-    expect(pool.allocated.cpus * 10).toBeCloseTo(cpusOf(own));
+    expect(pool.allocated.cpus * 10).toBeCloseTo(sumCpus(own));
     expect(countPorts(pool.allocated.ports)).toBe(own.flatMap(({ ports }) => ports).length);
-    expect(pool.attempts).toBe(attemptsOf(own));
+    expect(pool.attempts).toBe(sumAttempts(own));
     expect(pool.allocations.size).toBe(own.length);
     const ofKind = own.filter((entry) => entry.kind === 'web' && entry.user !== '');
-    expect(this.ledger.getSpread('web')?.get(pool) ?? 0).toBe(attemptsOf(ofKind));
+    expect(this.ledger.getSpread('web')?.get(pool) ?? 0).toBe(sumAttempts(ofKind));
   }
 
   private checkRole(name: string): void {
@@ -229,38 +230,38 @@ class Histories {
       expect(all).toEqual([]);
       return;
     }
-    expect(role.allocated.quantities.cpus).toBe(cpusOf(all) * 100);
-    expect(role.own.quantities.cpus).toBe(cpusOf(own) * 100);
+    expect(role.allocated.quantities.cpus).toBe(sumCpus(all) * 100);
+    expect(role.own.quantities.cpus).toBe(sumCpus(own) * 100);
     expect(role.allocated.quantities.ports).toBe(all.flatMap(({ ports }) => ports).length * 1000);
-    expect(role.tasks).toBe(attemptsOf(all.filter(({ user }) => user !== '')));
+    expect(role.tasks).toBe(sumAttempts(all.filter(({ user }) => user !== '')));
     const byUser = this.ledger.getTotalsByUser(role);
     for (const user of users) {
       const ofUser = all.filter((entry) => entry.user === user);
-      expect(toAmounts(byUser.get(user) ?? {}).cpus ?? 0).toBe(cpusOf(ofUser) / 10);
-      if (user !== '') expect(role.tasksByUser.get(user) ?? 0).toBe(attemptsOf(ofUser));
+      expect(toAmounts(byUser.get(user) ?? {}).cpus ?? 0).toBe(sumCpus(ofUser) / 10);
+      if (user !== '') expect(role.tasksByUser.get(user) ?? 0).toBe(sumAttempts(ofUser));
     }
     for (const framework of frameworks) {
       const ofFramework = own.filter((entry) => entry.framework === framework);
       const account = role.accounts.get(framework as FrameworkId);
-      expect(account?.allocated.quantities.cpus ?? 0).toBe(cpusOf(ofFramework) * 100);
+      expect(account?.allocated.quantities.cpus ?? 0).toBe(sumCpus(ofFramework) * 100);
       expect(account?.refCount ?? 0).toBe(ofFramework.length);
     }
   }
 }
 
-function resourcesOf(tenths: number, ports: readonly number[]): Resources {
+function sumResources(tenths: number, ports: readonly number[]): Resources {
   return { ...NOTHING, cpus: tenths / 10, mem: tenths, ports: ports.map((port) => [port, port]) };
 }
 
-function cpusOf(entries: readonly Entry[]): number {
+function sumCpus(entries: readonly Entry[]): number {
   return entries.reduce((sum, { cpus }) => sum + cpus, 0);
 }
 
-function attemptsOf(entries: readonly Entry[]): number {
+function sumAttempts(entries: readonly Entry[]): number {
   return entries.reduce((sum, { attempts }) => sum + attempts, 0);
 }
 
-test('whatever happens, the books say what a list of all holdings says', () => {
+test('in random histories, the ledger agrees with a plain list of allocations', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
       const histories = new Histories();

@@ -16,7 +16,7 @@ const consumer = (framework: string, role: string, user = 'local') => ({
   user,
 });
 const agentId = 'a' as AgentId;
-const agentOf = (cpus: number) => ({
+const createAgent = (cpus: number) => ({
   agentId,
   hostname: 'a.host',
   attributes: {},
@@ -24,9 +24,9 @@ const agentOf = (cpus: number) => ({
 });
 
 describe('the ledger', () => {
-  test('a part of an offer is one attempt more, or one of those that the offer stands for', () => {
+  test("a split takes one of the offer's attempts, or adds one", () => {
     const ledger = new Ledger(new Roles());
-    ledger.open(agentOf(8));
+    ledger.open(createAgent(8));
     const offer = ledger.allocate(agentId, consumer('f', 'r', ''), some(4), 0);
     const launch = ledger.split(offer, some(1))!;
     expect(ledger.get(agentId)).toMatchObject({ attempts: 1, allocated: { cpus: 4 } });
@@ -41,7 +41,7 @@ describe('the ledger', () => {
     expect(ledger.takeUnbalanced()).toEqual([]);
   });
 
-  test('what is joined counts for the user of the whole', () => {
+  test('a merged allocation counts for the user of its target', () => {
     const roles = new Roles();
     const ledger = new Ledger(roles);
     const [one, other] = ['u', 'v'].map((user) =>
@@ -54,17 +54,17 @@ describe('the ledger', () => {
     expect(ledger.takeUnbalanced()).toEqual([]);
   });
 
-  test('what is given back twice is a fault of ours', () => {
+  test('a double release violates an invariant', () => {
     const ledger = new Ledger(new Roles());
     const allocation = ledger.allocate(agentId, consumer('f', 'r'), some(1), 1);
     ledger.release(allocation);
-    expect(() => ledger.release(allocation)).toThrow(/more than it gave/);
+    expect(() => ledger.release(allocation)).toThrow(/released twice/);
   });
 
-  test('books that do not balance are told, of that agent alone', () => {
+  test('an accounting mismatch is reported for that agent only', () => {
     const ledger = new Ledger(new Roles());
-    ledger.open(agentOf(8));
-    ledger.open({ ...agentOf(8), agentId: 'b' as AgentId });
+    ledger.open(createAgent(8));
+    ledger.open({ ...createAgent(8), agentId: 'b' as AgentId });
     const [one] = [1, 2].map(() => ledger.allocate(agentId, consumer('f', 'r'), some(1), 1));
     expect(ledger.takeUnbalanced()).toEqual([]);
     ledger.release(one!);
@@ -72,20 +72,20 @@ describe('the ledger', () => {
     expect(ledger.takeUnbalanced()).toEqual([agentId]);
   });
 
-  test('what runs on reserved resources is not given again when the agent comes back smaller', () => {
+  test('allocated reserved resources are not allocated again when the agent returns with fewer', () => {
     const ledger = new Ledger(new Roles());
-    ledger.open(agentOf(8));
+    ledger.open(createAgent(8));
     ledger.reserve(agentId, { role: 'r' }, some(6));
     const allocation = ledger.allocate(agentId, consumer('f', 'r'), some(4), 1, { role: 'r' });
-    ledger.open(agentOf(5));
+    ledger.open(createAgent(5));
     expect(ledger.get(agentId)?.free.cpus).toBe(1);
     ledger.release(allocation);
     expect(ledger.get(agentId)?.free.cpus).toBe(5);
   });
 
-  test('a port that two hold is told too', () => {
+  test('a port that is allocated twice is reported too', () => {
     const ledger = new Ledger(new Roles());
-    ledger.open(agentOf(8));
+    ledger.open(createAgent(8));
     for (const user of ['u', 'v'])
       ledger.allocate(agentId, consumer('f', 'r', user), some(1, 7), 1);
     expect(ledger.takeUnbalanced()).toEqual([agentId]);

@@ -89,17 +89,17 @@ export class Ledger {
 
   /** Yields the open unreserved pools. */
   *openAgents(): Generator<ResourcePool> {
-    for (const pools of this.all()) if (pools.agent !== undefined) yield pools;
+    for (const pool of this.all()) if (pool.agent !== undefined) yield pool;
   }
 
   /** Yields all unreserved pools. */
   *all(): Generator<ResourcePool> {
-    for (const pools of this.pools.values()) if (pools.reservation === undefined) yield pools;
+    for (const pool of this.pools.values()) if (pool.reservation === undefined) yield pool;
   }
 
   /** Yields one pool per agent and reservation. */
   *allReserved(): Generator<ResourcePool> {
-    for (const pools of this.pools.values()) if (pools.reservation !== undefined) yield pools;
+    for (const pool of this.pools.values()) if (pool.reservation !== undefined) yield pool;
   }
 
   /** Makes the agent's resources available for allocation. Call again when they have changed. */
@@ -158,8 +158,8 @@ export class Ledger {
    * pools are simply reopened.
    */
   rearrange(agentId: AgentId, change: () => void): void {
-    const pools = this.pools.get(agentId);
-    const whole = pools?.agent && pools.lastKnown;
+    const pool = this.pools.get(agentId);
+    const whole = pool?.agent && pool.lastKnown;
     this.close(agentId);
     change();
     if (whole !== undefined) this.open(whole);
@@ -170,21 +170,21 @@ export class Ledger {
    * tasks that run there.
    */
   locate(agent: OpenAgent): void {
-    for (const pools of this.listPools(agent.agentId)) {
-      pools.lastKnown = agent;
-      if (pools.allocations.size > 0) this.listener?.onLocated(pools);
+    for (const pool of this.listPools(agent.agentId)) {
+      pool.lastKnown = agent;
+      if (pool.allocations.size > 0) this.listener?.onLocated(pool);
     }
   }
 
   /** Stops allocating on the agent. Existing allocations remain. */
   close(agentId: AgentId): void {
-    for (const pools of this.listPools(agentId)) {
-      if (pools.agent === undefined) continue;
-      this.roles.removeCapacity(toQuantities(pools.agent.total));
-      pools.agent = undefined;
-      this.updateFree(pools);
-      this.listener?.onClosed(pools);
-      this.dropEmpty(pools);
+    for (const pool of this.listPools(agentId)) {
+      if (pool.agent === undefined) continue;
+      this.roles.removeCapacity(toQuantities(pool.agent.total));
+      pool.agent = undefined;
+      this.updateFree(pool);
+      this.listener?.onClosed(pool);
+      this.dropEmpty(pool);
     }
   }
 
@@ -230,12 +230,12 @@ export class Ledger {
     reservation?: Reservation,
   ): Allocation {
     const account = this.acquireAccount(consumer.frameworkId, consumer.role);
-    const pools = this.getOrCreatePool(agentId, reservation);
+    const pool = this.getOrCreatePool(agentId, reservation);
     if (this.lastAllocated?.resources !== resources)
       this.lastAllocated = { resources, quantities: toQuantities(resources) };
     const allocation = this.allocateTo(
       account,
-      pools,
+      pool,
       consumer,
       resources,
       attempts,
@@ -257,11 +257,11 @@ export class Ledger {
     attempts: number,
     quantities = toQuantities(resources),
   ): Allocation {
-    const pools = from as MutablePool;
+    const pool = from as MutablePool;
     const { role } = account;
     account.refCount += 1;
     const allocation: MutableAllocation = {
-      pool: pools,
+      pool,
       account,
       user: consumer.user,
       kind: consumer.kind,
@@ -271,14 +271,14 @@ export class Ledger {
       priority: consumer.priority ?? 0,
       order: ++this.lastOrder,
     };
-    pools.allocations.add(allocation);
-    pools.allocated = addResources(pools.allocated, resources);
-    pools.attempts += attempts;
+    pool.allocations.add(allocation);
+    pool.allocated = addResources(pool.allocated, resources);
+    pool.attempts += attempts;
     this.totals.count(allocation, 1);
     allocation.account.allocated.allocationCount += 1;
     for (const above of role.path) above.allocated.allocationCount += 1;
     role.own.allocationCount += 1;
-    this.updateFree(pools);
+    this.updateFree(pool);
     return allocation;
   }
 
@@ -293,20 +293,20 @@ export class Ledger {
   }
 
   release(allocation: Allocation): void {
-    const pools = allocation.pool as MutablePool;
+    const pool = allocation.pool as MutablePool;
     assert(
-      pools.allocations.delete(allocation),
-      `allocation on agent ${pools.agentId} was released twice`,
+      pool.allocations.delete(allocation),
+      `allocation on agent ${pool.agentId} was released twice`,
     );
-    pools.allocated = subtractResources(pools.allocated, allocation.resources);
-    pools.attempts -= allocation.attempts;
+    pool.allocated = subtractResources(pool.allocated, allocation.resources);
+    pool.attempts -= allocation.attempts;
     this.totals.count(allocation, -1);
-    this.updateFree(pools);
-    if (pools.agent !== undefined) this.listener?.onCapacityIncreased(pools);
+    this.updateFree(pool);
+    if (pool.agent !== undefined) this.listener?.onCapacityIncreased(pool);
     this.listener?.onReleased(allocation);
-    this.dropEmpty(pools);
+    this.dropEmpty(pool);
     this.releaseAccount(allocation.account);
-    this.openMissing(pools.agentId);
+    this.openMissing(pool.agentId);
   }
 
   /** On an overcommitted agent, a closed reservation may fit again after a release. */
@@ -324,14 +324,14 @@ export class Ledger {
   /** Releases part of an allocation. Its attempt count does not change. */
   releasePart(from: Allocation, resources: Resources): void {
     const whole = from as MutableAllocation;
-    const pools = from.pool as MutablePool;
+    const pool = from.pool as MutablePool;
     assert(contains(whole.resources, resources), 'a part must not exceed its allocation');
     this.totals.count({ ...whole, quantities: toQuantities(resources), attempts: 0 }, -1);
     whole.resources = subtractResources(whole.resources, resources);
     whole.quantities = toQuantities(whole.resources);
-    pools.allocated = subtractResources(pools.allocated, resources);
-    this.updateFree(pools);
-    if (pools.agent !== undefined) this.listener?.onCapacityIncreased(pools);
+    pool.allocated = subtractResources(pool.allocated, resources);
+    this.updateFree(pool);
+    if (pool.agent !== undefined) this.listener?.onCapacityIncreased(pool);
   }
 
   /**
@@ -376,12 +376,12 @@ export class Ledger {
    */
   split(from: Allocation, resources: Resources): Allocation | undefined {
     const whole = from as MutableAllocation;
-    const pools = from.pool as MutablePool;
+    const pool = from.pool as MutablePool;
     const isNew = whole.attempts === 0;
-    if (isNew && pools.attempts >= attemptsPerAgentMax) return undefined;
+    if (isNew && pool.attempts >= attemptsPerAgentMax) return undefined;
     assert(contains(whole.resources, resources), 'a part must not exceed its allocation');
     const allocation: MutableAllocation = {
-      pool: pools,
+      pool,
       account: whole.account,
       user: whole.user,
       kind: whole.kind,
@@ -394,18 +394,18 @@ export class Ledger {
     whole.resources = subtractResources(whole.resources, resources);
     whole.quantities = toQuantities(whole.resources);
     if (isNew) {
-      pools.attempts += 1;
+      pool.attempts += 1;
       this.totals.countTasks(allocation, 1);
     } else whole.attempts -= 1;
     whole.account.refCount += 1;
-    pools.allocations.add(allocation);
-    this.changed.add(pools);
+    pool.allocations.add(allocation);
+    this.changed.add(pool);
     return allocation;
   }
 
   /** Merges `other` into `into`. Both must have the same pool and account. */
   merge(into: Allocation, other: Allocation): void {
-    const pools = into.pool as MutablePool;
+    const pool = into.pool as MutablePool;
     const whole = into as MutableAllocation;
     assert(
       other.pool === into.pool && other.account === into.account && other !== into,
@@ -415,8 +415,8 @@ export class Ledger {
     whole.resources = addResources(into.resources, other.resources);
     whole.quantities = toQuantities(whole.resources);
     whole.attempts += other.attempts;
-    pools.allocations.delete(other);
-    this.changed.add(pools);
+    pool.allocations.delete(other);
+    this.changed.add(pool);
     this.releaseAccount(other.account);
   }
 
@@ -426,7 +426,7 @@ export class Ledger {
    */
   takeUnbalanced(): readonly AgentId[] {
     const wrong: AgentId[] = [];
-    for (const pools of this.changed) if (!isBalanced(pools)) wrong.push(pools.agentId);
+    for (const pool of this.changed) if (!isBalanced(pool)) wrong.push(pool.agentId);
     this.changed.clear();
     return wrong;
   }
@@ -436,16 +436,16 @@ export class Ledger {
   }
 
   private openPool(agent: OpenAgent, total: Resources, reservation: Reservation | undefined): void {
-    const pools = this.getOrCreatePool(agent.agentId, reservation);
+    const pool = this.getOrCreatePool(agent.agentId, reservation);
     // The pool may have been created for a recovered task, whose copy of a volume has the task's
     // own path.
-    pools.reservation = reservation;
-    pools.lastKnown = agent;
-    if (pools.allocations.size > 0) this.listener?.onLocated(pools);
-    pools.agent = { ...agent, total };
-    this.updateFree(pools);
+    pool.reservation = reservation;
+    pool.lastKnown = agent;
+    if (pool.allocations.size > 0) this.listener?.onLocated(pool);
+    pool.agent = { ...agent, total };
+    this.updateFree(pool);
     this.roles.addCapacity(toQuantities(total));
-    this.listener?.onOpened(pools);
+    this.listener?.onOpened(pool);
   }
 
   private move(
@@ -454,8 +454,8 @@ export class Ledger {
     resources: Resources,
     sign: 1 | -1,
   ): void {
-    const pools = this.pools.get(agentId);
-    const from = sign === 1 ? pools : this.pools.get(getReservedPoolKey(agentId, reservation));
+    const pool = this.pools.get(agentId);
+    const from = sign === 1 ? pool : this.pools.get(getReservedPoolKey(agentId, reservation));
     assert(
       from !== undefined && contains(from.free, resources),
       'only free resources can be reserved or unreserved',
@@ -464,17 +464,17 @@ export class Ledger {
   }
 
   private listPools(agentId: AgentId): readonly MutablePool[] {
-    const parts = [this.pools.get(agentId)];
+    const found = [this.pools.get(agentId)];
     for (const { reservation } of this.reservations.on(agentId).values())
-      parts.push(this.pools.get(getReservedPoolKey(agentId, reservation)));
-    return parts.filter((pools) => pools !== undefined);
+      found.push(this.pools.get(getReservedPoolKey(agentId, reservation)));
+    return found.filter((pool) => pool !== undefined);
   }
 
   private getOrCreatePool(agentId: AgentId, reservation?: Reservation): MutablePool {
     const key = reservation === undefined ? agentId : getReservedPoolKey(agentId, reservation);
-    let pools = this.pools.get(key);
-    if (pools === undefined) {
-      pools = {
+    let pool = this.pools.get(key);
+    if (pool === undefined) {
+      pool = {
         agentId,
         reservation,
         agent: undefined,
@@ -484,21 +484,21 @@ export class Ledger {
         attempts: 0,
         allocations: new Set(),
       };
-      this.pools.set(key, pools);
+      this.pools.set(key, pool);
     }
-    return pools;
+    return pool;
   }
 
-  private updateFree(pools: MutablePool): void {
-    pools.free =
-      pools.agent === undefined ? NOTHING : subtractOrNothing(pools.agent.total, pools.allocated);
+  private updateFree(pool: MutablePool): void {
+    pool.free =
+      pool.agent === undefined ? NOTHING : subtractOrNothing(pool.agent.total, pool.allocated);
     // A pool is checked only once its agent has registered, so a warm standby checks none.
-    if (pools.lastKnown !== undefined) this.changed.add(pools);
+    if (pool.lastKnown !== undefined) this.changed.add(pool);
   }
 
-  private dropEmpty(pools: MutablePool): void {
-    if (pools.agent !== undefined || pools.allocations.size > 0) return;
-    const { agentId, reservation } = pools;
+  private dropEmpty(pool: MutablePool): void {
+    if (pool.agent !== undefined || pool.allocations.size > 0) return;
+    const { agentId, reservation } = pool;
     this.pools.delete(
       reservation === undefined ? agentId : getReservedPoolKey(agentId, reservation),
     );

@@ -97,7 +97,7 @@ export function explainViolation(constraint: Constraint, agent: OpenAgent): stri
   const { attribute, because } = constraint;
   if (because !== undefined) return because;
   if (getAttribute(agent, attribute) === undefined) return `it has no attribute ${attribute}`;
-  return `the task asks that ${formatConstraint(constraint)}`;
+  return `the task requires that ${formatConstraint(constraint)}`;
 }
 
 function formatConstraint(constraint: Constraint): string {
@@ -107,8 +107,8 @@ function formatConstraint(constraint: Constraint): string {
   if (not !== undefined) clauses.push(`is not ${not}`);
   if (among !== undefined) clauses.push(`is one of ${among.join(', ')}`);
   if (like !== undefined) clauses.push(`is like ${like}`);
-  if (exists !== undefined) clauses.push(exists ? 'is there' : 'is not there');
-  if (unique === true) clauses.push('is that of no other such task');
-  if (atMost !== undefined) clauses.push(`is that of fewer than ${atMost} such tasks`);
+  if (exists !== undefined) clauses.push(exists ? 'exists' : 'does not exist');
+  if (unique === true) clauses.push('is unique among tasks of this name');
+  if (atMost !== undefined) clauses.push(`is shared by at most ${atMost} tasks of this name`);
   return `${attribute} ${clauses.join(' and ')}`;
 }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { ResourcePool } from '../ledger/ledger.ts';
 import { OfferableAgents, OfferCursor } from './offerable-agents.ts';
 
-function agentsOf(...names: string[]) {
+function createAgents(...names: string[]) {
   const offerableAgents = new OfferableAgents(({ cpus }) => cpus > 0);
   const agents = names.map((agentId) => ({ agentId, free: { cpus: 1, mem: 1 } }));
   const pool = agents as unknown as ResourcePool[];
@@ -17,8 +17,8 @@ function agentsOf(...names: string[]) {
   return { offerableAgents, pool, fill, grow };
 }
 
-test('whoever does not want an agent meets it again when it has grown, and others as it was', () => {
-  const { offerableAgents, pool, grow } = agentsOf('a', 'b');
+test('a cursor that skipped an agent sees it again when it gains resources; other cursors are unaffected', () => {
+  const { offerableAgents, pool, grow } = createAgents('a', 'b');
   const seen: ResourcePool[] = [];
   const picky = new OfferCursor(offerableAgents, (one) => seen.push(one) < 0);
   const glad = new OfferCursor(offerableAgents, () => true);
@@ -34,8 +34,8 @@ test('whoever does not want an agent meets it again when it has grown, and other
   expect(seen).toHaveLength(5);
 });
 
-test('full agents are skipped by all, until they have something again', () => {
-  const { offerableAgents, pool, fill, grow } = agentsOf('a', 'b', 'c');
+test('all cursors skip full agents until those have free resources again', () => {
+  const { offerableAgents, pool, fill, grow } = createAgents('a', 'b', 'c');
   const [one, other] = [
     new OfferCursor(offerableAgents, () => true),
     new OfferCursor(offerableAgents, () => true),

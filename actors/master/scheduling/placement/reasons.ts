@@ -28,7 +28,7 @@ type Demands = Pick<
 >;
 
 /** Prefix of the reason for a violated spread constraint. */
-export const TOO_NEAR = 'too near to others';
+export const TOO_NEAR = 'spread constraint';
 
 /** Prefix of the reason for an agent that cannot run tasks as the required account. */
 export const OTHER_ACCOUNT = 'not allowed: it runs neither as';
@@ -59,14 +59,14 @@ export function createShortfallFinder(
       const description = `${TOO_NEAR}: ${crowded.atMost} of its name may run ${where}`;
       shortfalls.push({ reason: description, description, missing: 1 });
     }
-    const booked = resolveDefaults(agent.total, demands);
+    const effective = resolveDefaults(agent.total, demands);
     for (const name of names) {
-      const requested = getAmount(booked, name);
+      const requested = getAmount(effective, name);
       const [total, left] = [getAmountOrPorts(agent.total, name), getAmountOrPorts(free, name)];
       if (left >= requested) continue;
       // Default memory is proportional to the cpus, so it is not reported separately while cpus are
       // short.
-      if (name === 'mem' && demands.unnamed?.mem && free.cpus < booked.cpus) continue;
+      if (name === 'mem' && demands.unnamed?.mem && free.cpus < effective.cpus) continue;
       const taken =
         agent.externallyUsed === undefined ? 0 : getAmountOrPorts(agent.externallyUsed, name);
       const outside = taken === 0 ? '' : `, ${taken} taken by programs outside the cluster`;
@@ -82,13 +82,13 @@ export function createShortfallFinder(
     if (demands.exclusive === true && allocations.size > 0)
       shortfalls.push({
         reason: 'not empty',
-        description: 'not empty: the task wants it for itself',
+        description: 'not empty: the task is exclusive',
         missing: 1,
       });
     if (attempts >= attemptsPerAgentMax)
       shortfalls.push({
         reason: 'too many attempts',
-        description: `attempts: it has ${attempts}, and is given ${attemptsPerAgentMax} at the most`,
+        description: `attempts: it has ${attempts}, and the limit is ${attemptsPerAgentMax}`,
         missing: 1,
       });
     return shortfalls;

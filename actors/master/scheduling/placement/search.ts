@@ -44,8 +44,8 @@ export class Search {
     const { score } = this.predicate;
     if (score !== undefined) {
       while (this.scanNext() !== undefined);
-      const ranked = [...this.found].map((pool) => ({ pool, itsRank: score(pool) }));
-      ranked.sort((a, b) => b.itsRank - a.itsRank);
+      const ranked = [...this.found].map((pool) => ({ pool, poolScore: score(pool) }));
+      ranked.sort((a, b) => b.poolScore - a.poolScore);
       for (const { pool } of ranked) if (this.predicate.accepts(pool)) yield pool;
       return;
     }
@@ -90,18 +90,18 @@ export class Search {
     return undefined;
   }
 
-  private best(rank: (pool: ResourcePool) => number): ResourcePool | undefined {
+  private best(getScore: (pool: ResourcePool) => number): ResourcePool | undefined {
     while (this.found.size < COMPARED_MAX && this.scanNext() !== undefined);
     let best: ResourcePool | undefined;
-    let bestRank = 0;
+    let bestScore = 0;
     let compared = 0;
     for (const pool of this.found) {
       if (!this.predicate.accepts(pool)) {
         this.found.delete(pool);
         continue;
       }
-      const score = rank(pool);
-      if (best === undefined || score > bestRank) [best, bestRank] = [pool, score];
+      const score = getScore(pool);
+      if (best === undefined || score > bestScore) [best, bestScore] = [pool, score];
       if (++compared === COMPARED_MAX) break;
     }
     return best;

@@ -1,4 +1,7 @@
-/** `unique` and `atMost`, on a master whose agents are drained, fall silent and come back to another leader. */
+/**
+ * `unique` and `atMost` while agents are drained, become unreachable, and reregister with a new
+ * leader.
+ */
 import { describe, expect, test } from 'vitest';
 import { SmallCluster } from '../../testing/small-cluster.ts';
 
@@ -29,9 +32,7 @@ describe('a second instance does not come into the same rack', () => {
     expect(cluster.get(second).state).toBe('TASK_QUEUED');
     expect(cluster.ask('task.explain', { taskId: second })).toMatchObject({
       waitingFor: 'constraints',
-      agents: [
-        { agentId: 'a2', shortfalls: ['too near to others: 1 of its name may run on one rack'] },
-      ],
+      agents: [{ agentId: 'a2', lacks: ['spread constraint: 1 of its name may run on one rack'] }],
     });
     cluster.agent('a3', master, {}, rack('r2'));
     cluster.run(1_000);
@@ -46,7 +47,7 @@ describe('a second instance does not come into the same rack', () => {
     cluster.run(100);
     agent.silent = true;
     const next = cluster.failOver(master);
-    // Nobody knows yet in which rack the first one runs.
+    // The leader does not know yet in which rack the first instance runs.
     const second = cluster.submit(web);
     cluster.run(3_000);
     expect(cluster.get(second).state).toBe('TASK_QUEUED');
@@ -83,7 +84,7 @@ describe('a second instance does not come into the same rack', () => {
     cluster.failOver(master);
     const second = cluster.submit(web);
     cluster.run(30_000);
-    // The first starts again, at its old place in the line.
+    // The first instance starts again, at its old queue position.
     expect(cluster.get(first).attempt).toMatchObject({ agentId: 'a2' });
     expect(cluster.get(second).state).toBe('TASK_QUEUED');
   });

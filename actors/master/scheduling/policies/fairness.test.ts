@@ -1,17 +1,17 @@
 /**
- * The four properties of dominant resource fairness (Ghodsi et al., NSDI 2011, section 3), on one pool of resources with
- * users who always want one task more. The paper proves them for tasks that can be divided. Ours cannot: each property
- * holds up to what one task more or less makes, and the tests say how much that is. The smaller tasks are beside the
- * cluster, the nearer it comes to the paper.
+ * The four properties of Dominant Resource Fairness (Ghodsi et al., NSDI 2011, section 3), on one
+ * pool with users who always want one more task. The paper proves them for divisible tasks. Ours
+ * are indivisible, so each property holds up to the size of one task, and the tests state the exact
+ * bound.
  */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { createAgent, createRequest, SmallMaster } from '../allocator/testing/small-master.ts';
 
-/** Of a task, or of the pool: processors and memory. */
+/** The cpus and memory of a task or of the pool. */
 type Amounts = readonly [cpus: number, mem: number];
 
-/** How many tasks each user gets, if nobody's end. */
+/** Returns how many tasks each user gets if none ever ends. */
 function sharedOut(pool: Amounts, demands: readonly Amounts[]): readonly number[] {
   const master = new SmallMaster('drf');
   const [cpus, mem] = pool;
@@ -30,13 +30,13 @@ function sharedOut(pool: Amounts, demands: readonly Amounts[]): readonly number[
   return counts;
 }
 
-/** How many whole tasks so much is enough for. */
+/** Returns how many whole tasks fit in these amounts. */
 function tasksIn(amounts: Amounts, demand: Amounts): number {
   return Math.floor(Math.min(amounts[0] / demand[0], amounts[1] / demand[1]) + EPSILON);
 }
 
-/** Of the pool, by the resource of which it takes most. */
-function shareOf(demand: Amounts, pool: Amounts, tasks = 1): number {
+/** Returns the dominant share of the pool. */
+function getShare(demand: Amounts, pool: Amounts, tasks = 1): number {
   return tasks * Math.max(demand[0] / pool[0], demand[1] / pool[1]);
 }
 
@@ -63,20 +63,20 @@ describe('dominant resource fairness', () => {
     const counts = sharedOut(pool, demands);
     expect(counts).toEqual([3, 2]);
     for (const [user, count] of counts.entries())
-      expect(shareOf(demands[user]!, pool, count)).toBeCloseTo(2 / 3);
+      expect(getShare(demands[user]!, pool, count)).toBeCloseTo(2 / 3);
   });
 
   /**
-   * Sharing incentive: nobody would rather have an nth of the pool for himself. Exactly: of his dominant resource he gets
-   * more than an nth, less the mean of what one task of each user takes of theirs.
+   * Sharing incentive: no user would prefer a private nth of the pool. Precisely: a user's dominant
+   * share exceeds 1/n minus the mean dominant share of one task of each user.
    */
-  test('everybody gets as much as in a pool of his own that is an nth of it', () => {
+  test('every user gets as much as from a private nth of the pool', () => {
     fc.assert(
       fc.property(cluster, ({ pool, demands }) => {
         const counts = sharedOut(pool, demands);
-        const mean = demands.reduce((sum, one) => sum + shareOf(one, pool), 0) / demands.length;
+        const mean = demands.reduce((sum, one) => sum + getShare(one, pool), 0) / demands.length;
         for (const [user, count] of counts.entries())
-          expect(shareOf(demands[user]!, pool, count)).toBeGreaterThan(
+          expect(getShare(demands[user]!, pool, count)).toBeGreaterThan(
             1 / demands.length - mean - EPSILON,
           );
       }),
@@ -84,8 +84,11 @@ describe('dominant resource fairness', () => {
     );
   });
 
-  /** Envy-freeness. Exactly: without one of the tasks of another one, all that he has is not enough for one task more. */
-  test('nobody would rather have what another one has', () => {
+  /**
+   * Envy-freeness. Precisely: another user's allocation, less one of its tasks, would not fit one
+   * more task of this user.
+   */
+  test("no user would prefer another's allocation", () => {
     fc.assert(
       fc.property(cluster, ({ pool, demands }) => {
         const counts = sharedOut(pool, demands);
@@ -100,8 +103,9 @@ describe('dominant resource fairness', () => {
   });
 
   /**
-   * Pareto efficiency: nobody can have more without another one having less. Exactly: what is left is not enough for a
-   * task of whoever has the smallest part. It may be enough for others: that is kept for him until it is.
+   * Pareto efficiency: no user can get more without another getting less. Precisely: the remainder
+   * does not fit a task of the user with the smallest share. It may fit others' tasks, but is under
+   * that user's backfill reservation.
    */
   test('nothing is left that the next one could use', () => {
     fc.assert(
@@ -115,10 +119,11 @@ describe('dominant resource fairness', () => {
           pool,
         );
         expect(Math.min(...left)).toBeGreaterThanOrEqual(0);
-        const shares = counts.map((count, user) => shareOf(demands[user]!, pool, count));
+        const shares = counts.map((count, user) => getShare(demands[user]!, pool, count));
         const least = Math.min(...shares);
         const next = demands.filter((_, user) => shares[user]! <= least + EPSILON);
-        // Where several have the smallest part one of them is next, and the others are behind him.
+        // If several users have the smallest share, one of them is next and the others queue behind
+        // it.
         expect(next.some((one) => tasksIn(left, one) === 0)).toBe(true);
       }),
       RUNS,
@@ -126,18 +131,19 @@ describe('dominant resource fairness', () => {
   });
 
   /**
-   * Strategy-proofness: nobody gets more done by asking for something else than he needs. Exactly: in what he gets, but for
-   * the last task that he asked for, he can run fewer tasks more than the largest task of all is greater than his own.
+   * Strategy-proofness: no user gains by misreporting demands. Precisely: not counting the last
+   * task requested, the gain in real tasks is less than the ratio of the largest task to the user's
+   * own.
    */
-  test('whoever asks for something else than he needs gains nothing', () => {
+  test('misreporting demands gains nothing', () => {
     fc.assert(
       fc.property(cluster, demand, ({ pool, demands }, lie) => {
         const [honest, ...others] = demands;
         const [count] = sharedOut(pool, demands);
         const [given] = sharedOut(pool, [lie, ...others]);
         const useful = tasksIn(times(lie, Math.max(0, given! - 1)), honest!);
-        const largest = Math.max(...demands.map((one) => shareOf(one, pool)));
-        expect(useful - count!).toBeLessThan(largest / shareOf(honest!, pool) + EPSILON);
+        const largest = Math.max(...demands.map((one) => getShare(one, pool)));
+        expect(useful - count!).toBeLessThan(largest / getShare(honest!, pool) + EPSILON);
       }),
       RUNS,
     );

@@ -12,7 +12,7 @@ import { conformsToPolicy } from './testing/conformance.ts';
 
 for (const name of ['fcfs', 'lrf', 'capacity', 'drf'] as const) conformsToPolicy(name);
 
-/** Places one after another on an agent that has room for all. */
+/** Places the requests one by one on an agent that fits them all. */
 function order(policy: PolicyName, prepare: (master: SmallMaster) => void): readonly string[] {
   const master = new SmallMaster(policy);
   prepare(master);
@@ -34,14 +34,14 @@ describe('fcfs', () => {
     expect(placed).toEqual(['x1', 'y2', 'y1', 'x2']);
   });
 
-  test('keeps an agent for the first that waits for room; others use the rest', () => {
+  test('makes a backfill reservation for the first request that does not fit; others use the remaining agents', () => {
     const master = new SmallMaster('fcfs');
     const used = master.addAgent(createAgent('a'), { cpus: 1 });
     master.addAgent(createAgent('b'), { cpus: 2 });
     master.enqueue(createRequest('big', { cpus: 4 }));
     expect(master.placed()).toEqual([]);
     for (let index = 0; index < 4; index++) master.enqueue(createRequest(`s${index}`));
-    // Agent a has more room and is kept: the small ones get b.
+    // Agent a has more free resources and is reserved, so the small tasks get b.
     const placements = master.allocate();
     expect(placements.map(({ request }) => request?.requestId)).toEqual(['s0', 's1']);
     expect(placements.map(getPlacedAgent)).toEqual(['b', 'b']);
@@ -51,7 +51,7 @@ describe('fcfs', () => {
     expect(master.placed()).toEqual(['s2', 's3']);
   });
 
-  test('no agent is kept for who meets a bound meanwhile', () => {
+  test('the backfill reservation ends when its request becomes blocked by quota', () => {
     const master = new SmallMaster('fcfs');
     const boundedTo = (cpus: number) =>
       master.roles.set('r', { ...DEFAULT_SETTINGS, maximum: { amounts: { cpus: cpus * 1000 } } });
@@ -65,7 +65,7 @@ describe('fcfs', () => {
     expect(master.placed()).toEqual(['small']);
   });
 
-  test('strict: nobody passes the first, in no role', () => {
+  test('strict: no request of any role overtakes the first', () => {
     const master = new SmallMaster('fcfs', true);
     const used = master.addAgent(createAgent('a'), { cpus: 2 });
     master.enqueue(
@@ -80,14 +80,14 @@ describe('fcfs', () => {
     expect(master.placed()).toEqual(['small']);
   });
 
-  test('agents take turns', () => {
+  test('agents are used round robin', () => {
     const master = new SmallMaster('fcfs');
     for (const id of ['a', 'b', 'c']) master.addAgent(createAgent(id));
     for (let index = 0; index < 6; index++) master.enqueue(createRequest(`t${index}`));
     expect(master.allocate().map(getPlacedAgent)).toEqual(['a', 'b', 'c', 'a', 'b', 'c']);
   });
 
-  test('a framework that takes anything has its turn among those who wait', () => {
+  test('an offer-based framework is queued among the requests', () => {
     const master = new SmallMaster('fcfs');
     master.enqueue(createRequest('t1', { cpus: 2 }));
     master.addOfferConsumer('f', 'default');
@@ -98,7 +98,7 @@ describe('fcfs', () => {
 });
 
 describe('lrf', () => {
-  test('the smallest part of the cluster goes first, whatever resource is scarce to it', () => {
+  test('the smallest dominant share goes first, whichever resource is dominant', () => {
     const placed = order('lrf', (master) =>
       master.enqueue(
         createRequest('processors', { cpus: 100, mem: 0 }),
@@ -109,7 +109,7 @@ describe('lrf', () => {
     expect(placed).toEqual(['little', 'memory', 'processors']);
   });
 
-  test('who was passed by a hundred later ones goes before all', () => {
+  test('a request that a hundred later ones have overtaken goes first', () => {
     const placed = order('lrf', (master) => {
       for (let index = 0; index < 150; index++) master.enqueue(createRequest(`before${index}`));
       master.enqueue(createRequest('big', { cpus: 2 }));
@@ -119,7 +119,7 @@ describe('lrf', () => {
   });
 });
 
-/** What it means is in fairness.test.ts. */
+/** The fairness properties are tested in fairness.test.ts. */
 describe('drf', () => {
   test('weights, level by level', () => {
     const master = new SmallMaster('drf');
@@ -137,7 +137,7 @@ describe('drf', () => {
 describe('capacity', () => {
   const part = (share: number) => ({ ...DEFAULT_SETTINGS, guarantee: { fraction: share } });
 
-  test('who has the smallest part of his guarantee goes first', () => {
+  test('the role that uses the smallest fraction of its guarantee goes first', () => {
     const master = new SmallMaster('capacity');
     master.roles.set('a', part(0.25));
     master.roles.set('b', part(0.75));
@@ -148,7 +148,7 @@ describe('capacity', () => {
     expect(master.placed()).toEqual(['b0', 'a0', 'b1', 'b2', 'b3', 'a1', 'b4', 'b5']);
   });
 
-  test('below its guarantee a role goes before a greater priority that has its own', () => {
+  test('a role below its guarantee precedes a higher-priority role that has reached its own', () => {
     const master = new SmallMaster('capacity');
     master.roles.set('low', part(0.5));
     master.roles.set('high', { ...part(0.25), priority: 5 });

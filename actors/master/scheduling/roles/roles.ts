@@ -170,7 +170,7 @@ export class Roles {
           guaranteed[name] =
             (guaranteed[name] ?? 0) + resolveAmount(settings.guarantee, clusterTotal, name);
     }
-    const found = { guaranteed: guaranteed, weights };
+    const found = { guaranteed, weights };
     this.childGuarantees.set(parent, found);
     return found;
   }

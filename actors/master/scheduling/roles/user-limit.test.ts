@@ -1,10 +1,10 @@
-/** How a role is divided among its users. What YARN does in such cases is played in simulation/play/. */
+/** How a role is divided among its users. simulation/play/ compares such cases with YARN. */
 import { expect, test } from 'vitest';
 import { fromAmounts } from '../../../../protocol/resources/quantities.ts';
 import { createAgent, createRequest, SmallMaster } from '../allocator/testing/small-master.ts';
 import { DEFAULT_SETTINGS } from './role.ts';
 
-const limitOf = (factor: number, partMin: number) => ({
+const createUserLimit = (factor: number, partMin: number) => ({
   ...DEFAULT_SETTINGS,
   guarantee: { fraction: 0.5 },
   userLimit: { factor, partMin, step: fromAmounts({ cpus: 1, mem: 1024 }) },
@@ -13,7 +13,7 @@ const limitOf = (factor: number, partMin: number) => ({
 /** Tasks of one cpu, each user's all at once, in a role that has half of 16 cpus. */
 function placed(factor: number, partMin: number, requested: object) {
   const master = new SmallMaster('capacity');
-  master.roles.set('r', limitOf(factor, partMin));
+  master.roles.set('r', createUserLimit(factor, partMin));
   for (const [user, count] of Object.entries(requested))
     for (let index = 0; index < count; index++)
       master.enqueue(createRequest(`${user}${index}`, { mem: 1024 }, { role: 'r', user }));
@@ -23,24 +23,24 @@ function placed(factor: number, partMin: number, requested: object) {
 }
 
 test.each([
-  // At the limit there is one more.
+  // A user exactly at the limit gets one more task.
   { factor: 1, partMin: 1, requested: { u: 16 }, allocated: { u: 9 } },
   { factor: 0.5, partMin: 1, requested: { u: 16 }, allocated: { u: 5 } },
   { factor: 0.5, partMin: 1, requested: { u: 16, v: 16 }, allocated: { u: 5, v: 5 } },
   { factor: 100, partMin: 1, requested: { u: 16 }, allocated: { u: 16 } },
   { factor: 100, partMin: 0.5, requested: { u: 16, v: 16 }, allocated: { u: 9, v: 7 } },
   { factor: 100, partMin: 0.5, requested: { u: 16, v: 2 }, allocated: { u: 14, v: 2 } },
-])('factor $factor, at least $partMin: of $wanted run $held', ({ allocated, ...given }) => {
+])('factor $factor, at least $partMin: of $requested run $allocated', ({ allocated, ...given }) => {
   expect(placed(given.factor, given.partMin, given.requested).allocated).toEqual(allocated);
 });
 
-test('whoever is over his limit goes on when his own tasks end', () => {
+test('a user above the limit continues when their own tasks end', () => {
   const { master } = placed(0.5, 1, { u: 16 });
   master.end('u0');
   expect(master.placed()).toHaveLength(1);
 });
 
-test('and when the limit is taken away', () => {
+test('and when the limit is removed', () => {
   const { master } = placed(0.5, 1, { u: 16 });
   master.roles.set('r', DEFAULT_SETTINGS);
   master.allocator.settingsChanged();

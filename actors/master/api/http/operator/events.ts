@@ -98,7 +98,7 @@ export class OperatorEvents {
     const subscriber: Subscriber = { caller, mediaType };
     this.subscribers = [...this.subscribers, subscriber];
     this.listen();
-    this.kernel.writes.afterwards(() => {
+    this.kernel.writes.afterCommit(() => {
       const gone = () => this.drop(subscriber);
       subscriber.stream = openRecords(reply, { name: 'master.Event', mediaType, gone });
       for (const record of records) subscriber.stream.sendRecord(record);
@@ -153,7 +153,7 @@ export class OperatorEvents {
     }
     const { subscribers } = this;
     const records = subscribers.map(getRecord);
-    kernel.writes.afterwards(() => {
+    kernel.writes.afterCommit(() => {
       for (const [index, record] of records.entries())
         if (record !== undefined) subscribers[index]!.stream?.sendRecord(record);
     });

@@ -64,7 +64,7 @@ export class SchedulerStream implements EventStream {
 
   /** Sends an ERROR event instead of SUBSCRIBED, and ends the stream. */
   refuse(message: string): void {
-    this.kernel.writes.afterwards(() => this.send({ type: 'ERROR', error: { message } }));
+    this.kernel.writes.afterCommit(() => this.send({ type: 'ERROR', error: { message } }));
     this.end();
   }
 
@@ -86,7 +86,7 @@ export class SchedulerStream implements EventStream {
 
   deliver(event: FrameworkEvent, cause?: Cause): void {
     const translated = translateEvent(this.context, this.framework, event, cause);
-    this.kernel.writes.afterwards(() => this.send(translated));
+    this.kernel.writes.afterCommit(() => this.send(translated));
   }
 
   markAlive(): void {
@@ -111,7 +111,7 @@ export class SchedulerStream implements EventStream {
 
   end(): void {
     this.acknowledgements.flush();
-    this.kernel.writes.afterwards(() => {
+    this.kernel.writes.afterCommit(() => {
       if (this.records === undefined)
         this.send({ type: 'ERROR', error: { message: 'Framework has been removed' } });
       this.records!.end();
