@@ -26,7 +26,7 @@ import { version } from '../../runtime/process/version.ts';
 import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
 import { openFiles } from '../../runtime/storage/files.ts';
 import { SqliteHistory } from '../../runtime/storage/history/store.ts';
-import { withPage } from '../../web/server/front.ts';
+import { withWebUi } from '../../web/server/middleware.ts';
 import { bundledTasks } from '../framework/tasks/tasks-framework.ts';
 import { MasterActor } from './master.ts';
 
@@ -53,7 +53,7 @@ void runProcess({
     // tasks from the znodes.
     const isSingleUser = config.httpSecret !== undefined;
     if (!isSingleUser) await anonymousProbe.begin();
-    const http = withPage(openHttp(), {
+    const http = withWebUi(openHttp(), {
       transport: connected.transport,
       clock: systemClock,
       random: systemRandom,

@@ -7,7 +7,7 @@ import { createLogger } from '../../runtime/basics/log.ts';
 import { systemRandom } from '../../runtime/basics/random.ts';
 import { InspectionListener, PROCESS_SILENT } from '../../runtime/inspection/listener.ts';
 import { connectTransport } from '../../runtime/nats/nats.ts';
-import { ask, pause, startCluster, type TestCluster } from './harness.ts';
+import { pause, requestJson, startCluster, type TestCluster } from './harness.ts';
 
 let cluster: TestCluster;
 beforeAll(async () => {
@@ -51,9 +51,10 @@ it('shows every actor, a task through its whole life, and how another master ris
     );
 
   listener.watch([{ detail: 'full' }]);
-  while (kindsWithDefinition().size < 7) await pause(20);
+  while (kindsWithDefinition().size < 8) await pause(20);
   expect([...kindsWithDefinition()].sort()).toEqual([
     'agent',
+    'agent-status',
     'contender',
     'coordinator',
     'framework',
@@ -63,7 +64,7 @@ it('shows every actor, a task through its whole life, and how another master ris
   ]);
 
   const client = await cluster.client();
-  await ask(client, 'mz.task.submit', { name: 'seen', command: 'true' }, 10_000);
+  await requestJson(client, 'mz.task.submit', { name: 'seen', command: 'true' }, 10_000);
   await saw('task', / finished$/);
   await saw('attempt', /^ACKNOWLEDGED forgotten$/);
   await saw('launch', /^END_ACKNOWLEDGED /);

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { Metrics } from '../../../protocol/cluster/cluster-api.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import { readPrometheus } from '../../../tests/support/prometheus.ts';
+import { parsePrometheus } from '../../../tests/support/prometheus.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { formatPrometheus } from '../../shared/prometheus.ts';
 import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';
@@ -17,7 +17,8 @@ function startCluster() {
   return { cluster, master, agent };
 }
 const getMetrics = (cluster: SmallCluster) => cluster.ask('metrics.get', {}) as unknown as Metrics;
-const page = ({ actor }: RunningMaster) => readPrometheus(formatPrometheus(actor.metricFamilies()));
+const page = ({ actor }: RunningMaster) =>
+  parsePrometheus(formatPrometheus(actor.metricFamilies()));
 
 /** Submits a task and lets it run. */
 function run({ cluster, agent }: ReturnType<typeof startCluster>, queue: string, cpus: number) {
@@ -172,7 +173,7 @@ test('Prometheus gets the same values from the leader, and no cluster metrics fr
   expect(ofOther.get('mesozoo_master_leading')?.samples.get('')).toBe(0);
 
   const guide = readFileSync(
-    new URL('../../../docs/guides/who-gets-what.md', import.meta.url),
+    new URL('../../../docs/guides/scheduling.md', import.meta.url),
     'utf8',
   );
   const listed = [...guide.matchAll(/^\| `(mesozoo_\w+)`/gm)].map(([, name]) => name!);

@@ -1,4 +1,4 @@
-/** The master's Prometheus metrics. docs/guides/who-gets-what.md lists their names. */
+/** The master's Prometheus metrics. docs/guides/scheduling.md lists their names. */
 
 import type { Ratios, ResourceShares } from '../../../protocol/cluster/cluster-api.ts';
 import { inUnits } from '../../../protocol/resources/quantities.ts';

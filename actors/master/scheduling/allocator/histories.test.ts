@@ -158,7 +158,9 @@ class World {
       expect([...this.waiting.values()].some((one) => wants(one, this.agents.get(agentId)!))).toBe(
         true,
       );
-    const others = [...this.agents.values()].filter(({ agentId }) => !backfillAgents.includes(agentId));
+    const others = [...this.agents.values()].filter(
+      ({ agentId }) => !backfillAgents.includes(agentId),
+    );
     for (const request of this.waiting.values())
       if (this.couldRun(request, others, (agent) => this.freeOn(agent)))
         throw new Error(`${request.requestId} waits, and there is room for it`);
