@@ -1,14 +1,14 @@
-/** The page: a list of the cluster's actors, their statecharts, what happened to them, and time. */
+/** Entry point of the statechart inspector: actor list, live charts, event log and timeline. */
 import { render } from 'preact';
-import { start } from './store.ts';
-import { App } from './view/app.ts';
-import { elk } from './view/chart/layouts.ts';
-import { html } from './view/html.ts';
-import { listenToKeys } from './view/keyboard.ts';
-import { applyTheme } from './view/theme.ts';
+import { App } from './inspector/app.ts';
+import { getElk } from './inspector/chart/layouts.ts';
+import { listenToKeys } from './inspector/keyboard.ts';
+import { start } from './live/store.ts';
+import { html } from './ui/html.ts';
+import { applyTheme } from './ui/theme.ts';
 
 applyTheme();
-elk();
+getElk();
 start();
 listenToKeys();
 render(html`<${App} />`, document.getElementById('page')!);

@@ -1,22 +1,22 @@
-/** Fills a cluster with separate tasks of many names and roles: the first end, and leave for the history; the others wait. */
+/** Fills a cluster with tasks of many names and roles. The first `ended` finish and move to the history; the rest stay queued. */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
-import { subjectsOf } from '../../protocol/nats/subjects.ts';
+import { createSubjects } from '../../protocol/nats/subjects.ts';
 import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
 import { ask } from '../load/znode-load.ts';
 
 const OUTSTANDING = 500;
-const PATIENCE_MS = 120_000;
-/** So many ended tasks stay in the tree. */
+const TIMEOUT_MS = 120_000;
+/** The number of ended tasks that the master keeps in the znode tree. */
 const IN_TREE = 10_000;
 const kinds = ['unit-tests', 'train', 'align', 'render', 'report'];
 
-export function askTasks<Name extends keyof TaskReplies>(
+export function requestTasks<Name extends keyof TaskReplies>(
   connection: NatsConnection,
   name: Name,
   request: object,
 ): Promise<TaskReplies[Name]> {
-  return ask(connection, subjectsOf('mz').task(name), { ...request }, PATIENCE_MS) as never;
+  return ask(connection, createSubjects('mz').task(name), { ...request }, TIMEOUT_MS) as never;
 }
 
 export async function fill(
@@ -27,7 +27,7 @@ export async function fill(
   let next = 0;
   const submit = async () => {
     for (let index = next++; index < tasks; index = next++)
-      await askTasks(connection, 'submit', {
+      await requestTasks(connection, 'submit', {
         name: `${kinds[index % kinds.length]}-${((index * 7919) % tasks).toString(16)}`,
         queue: `team-${index % 7}/project-${index % 3}`,
         command: 'true',
@@ -36,9 +36,9 @@ export async function fill(
       });
   };
   await Promise.all(Array.from({ length: OUTSTANDING }, submit));
-  // Not by a search: the first view is to meet a master that has never searched.
+  // Do not poll with a search: the first page load must find the master's search index cold.
   for (;;) {
-    const { tasksInTree, copies } = await askTasks(connection, 'history', {});
+    const { tasksInTree, copies } = await requestTasks(connection, 'history', {});
     if (tasksInTree <= IN_TREE && tasksInTree + (copies[0]?.tasks ?? 0) >= ended) return;
     await pause(250);
   }

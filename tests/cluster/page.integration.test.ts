@@ -1,31 +1,31 @@
-/** The masters' page, and that of `mesozoo inspect --serve`, on one real cluster in a real browser. */
+/** Tests the masters' web UI and the standalone inspector on one real cluster, in a real browser. */
 import type { Browser, Page } from 'puppeteer-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { systemClock } from '../../runtime/basics/clock.ts';
 import { createLogger } from '../../runtime/basics/log.ts';
 import { systemRandom } from '../../runtime/basics/random.ts';
 import { connectTransport } from '../../runtime/nats/nats.ts';
-import { type InspectionServer, serveInspection } from '../../web/server/inspector/server.ts';
+import { type InspectionServer, serveInspection } from '../../web/server/inspector-server.ts';
 import { openClusterPage } from '../../web/testing/cluster-page.ts';
 import { load } from '../../web/testing/page.ts';
 import { browserMissing, launchBrowser } from '../support/browser.ts';
-import { ask, patientMasters, startCluster, type TestCluster } from './harness.ts';
+import { longMasterSessionEnv, requestJson, startCluster, type TestCluster } from './harness.ts';
 import { clusterCases, failoverCase } from './page/cluster-cases.ts';
-import { doorCases } from './page/door-cases.ts';
+import type { Fixture } from './page/fixture.ts';
+import { serverCases } from './page/server-cases.ts';
 import { taskCases } from './page/task-cases.ts';
-import type { World } from './page/world.ts';
 
 if (browserMissing !== undefined) console.log(browserMissing);
 
 const timeout = 60_000;
 
-describe.skipIf(browserMissing !== undefined)('the page of a cluster', () => {
+describe.skipIf(browserMissing !== undefined)('the web UI', () => {
   let cluster: TestCluster;
   let server: InspectionServer;
   let browser: Browser;
-  let world: World;
+  let fixture: Fixture;
   beforeAll(async () => {
-    cluster = await startCluster({ agents: 1, pages: true, env: patientMasters });
+    cluster = await startCluster({ agents: 1, http: true, env: longMasterSessionEnv });
     const { transport } = await connectTransport({
       url: cluster.natsUrl,
       role: 'client',
@@ -43,10 +43,10 @@ describe.skipIf(browserMissing !== undefined)('the page of a cluster', () => {
     });
     browser = await launchBrowser();
     const client = await cluster.client();
-    world = {
+    fixture = {
       cluster,
       async open(hash, settings) {
-        const url = `http://localhost:${cluster.pagePorts.masters[0]}/${hash}`;
+        const url = `http://localhost:${cluster.httpPorts.masters[0]}/${hash}`;
         const opened = await openClusterPage(browser, url, settings);
         onTestFinished(async () => {
           await opened.close();
@@ -54,8 +54,8 @@ describe.skipIf(browserMissing !== undefined)('the page of a cluster', () => {
         });
         return opened;
       },
-      async ask(name, request = {}) {
-        const reply = await ask(client, `mz.${name}`, request);
+      async call(name, request = {}) {
+        const reply = await requestJson(client, `mz.${name}`, request);
         expect(reply.error).toBeUndefined();
         return reply as never;
       },
@@ -67,11 +67,11 @@ describe.skipIf(browserMissing !== undefined)('the page of a cluster', () => {
     await cluster?.stop();
   });
 
-  doorCases(() => world);
-  clusterCases(() => world);
-  taskCases(() => world);
+  serverCases(() => fixture);
+  clusterCases(() => fixture);
+  taskCases(() => fixture);
 
-  test('shows a leader die and the next one rise', { timeout: 180_000 }, async () => {
+  test('the inspector shows a master failover', { timeout: 180_000 }, async () => {
     const page = await browser.newPage();
     const errors: string[] = [];
     page.on('pageerror', (error) => errors.push(String(error)));
@@ -81,8 +81,8 @@ describe.skipIf(browserMissing !== undefined)('the page of a cluster', () => {
     await page.click(masters);
     await page.waitForSelector(lit('serving'), { timeout });
     await page.waitForSelector(lit('contending'), { timeout });
-    const leads = await sessionOf(page, lit('serving'));
-    const follows = await sessionOf(page, lit('contending'));
+    const leads = await getSessionId(page, lit('serving'));
+    const follows = await getSessionId(page, lit('contending'));
     cluster.signal(await cluster.leadingMaster(), 'SIGKILL');
     await page.waitForSelector(`[data-session="${leads}"] .state-gone`, { timeout });
     await page.waitForSelector(`[data-session="${follows}"] ${lit('serving')}`, { timeout });
@@ -90,10 +90,10 @@ describe.skipIf(browserMissing !== undefined)('the page of a cluster', () => {
     await page.close();
   });
 
-  failoverCase(() => world);
+  failoverCase(() => fixture);
 });
 
-const lit = (state: string) => `.state.is-lit[data-path$="${state}"]`;
+const lit = (state: string) => `.state.is-highlighted[data-path$="${state}"]`;
 
-const sessionOf = (page: Page, selector: string) =>
+const getSessionId = (page: Page, selector: string) =>
   page.$eval(selector, (found) => found.closest('.panel')?.getAttribute('data-session'));

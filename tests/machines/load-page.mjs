@@ -1,4 +1,7 @@
-/** `load-page.mjs URL`, for any Node: asks for the page and all that it names, and prints "STATUS PATH" of each. */
+/**
+ * `load-page.mjs URL`: fetches the web UI and every resource that it references, and prints "STATUS
+ * PATH" for each. Runs on any Node version.
+ */
 const seen = new Set([process.argv[2]]);
 for (const url of seen) {
   const response = await fetch(url, { headers: { accept: 'text/html, */*' } });

@@ -1,20 +1,23 @@
-/** From a chart to the input of the Eclipse Layout Kernel: every node and label with the room that it needs. */
+/**
+ * Converts a chart to the input of the Eclipse Layout Kernel (ELK), with the size of every node and
+ * label.
+ */
 import type { ElkExtendedEdge, ElkLabel, ElkNode } from 'elkjs/lib/elk-api.js';
 import type { ChartEdge, ChartGraph, ChartNode, ChartTransition } from './graph.ts';
 import * as size from './sizes.ts';
 
 export type Direction = 'DOWN' | 'RIGHT';
-/** `plain` leaves out what makes a chart smaller, and what the kernel has been seen to fail on. */
-export type Care = 'careful' | 'plain';
+/** `plain` omits the options that make a chart more compact, on which ELK sometimes fails. */
+export type LayoutMode = 'compact' | 'plain';
 
-export function elkGraphOf(
+export function toElkGraph(
   graph: ChartGraph,
   direction: Direction,
   measure: size.MeasureText,
-  care: Care = 'careful',
+  mode: LayoutMode = 'compact',
 ): ElkNode {
   const order = new Map([...graph.nodes.keys()].map((path, index) => [path, index]));
-  const leadsOn = (edge: ChartEdge) => order.get(edge.from)! < order.get(edge.to)!;
+  const isForward = (edge: ChartEdge) => order.get(edge.from)! < order.get(edge.to)!;
   return {
     id: 'chart',
     layoutOptions: {
@@ -25,23 +28,23 @@ export function elkGraphOf(
       'org.eclipse.elk.json.shapeCoords': 'ROOT',
       'org.eclipse.elk.json.edgeCoords': 'ROOT',
       'elk.padding': '[top=16,left=16,bottom=16,right=16]',
-      ...everywhere,
-      ...(care === 'plain' ? {} : outermost),
+      ...commonOptions,
+      ...(mode === 'plain' ? {} : rootOptions),
     },
-    children: graph.top.map((path) => elkNodeOf(graph, path, measure)),
-    edges: graph.edges.map((edge) => elkEdgeOf(edge, leadsOn(edge), measure)),
+    children: graph.top.map((path) => toElkNode(graph, path, measure)),
+    edges: graph.edges.map((edge) => toElkEdge(edge, isForward(edge), measure)),
   };
 }
 
-/** The kernel takes these at the outermost level only; inside of states it fails on some charts. */
-const outermost = {
+/** Options for the root only: ELK fails on some charts if nested states have them. */
+const rootOptions = {
   'elk.layered.considerModelOrder.strategy': 'NODES_AND_EDGES',
-  // Charts are written in the order in which they are lived through: what leads back is drawn upwards.
+  // States are declared in lifecycle order, so transitions to earlier states point upwards.
   'elk.layered.cycleBreaking.strategy': 'MODEL_ORDER',
 };
 
-/** Said again at each state with states inside: the kernel hands nothing down. */
-const everywhere = {
+/** Repeated on every compound state, because ELK does not inherit options. */
+const commonOptions = {
   'elk.layered.cycleBreaking.strategy': 'GREEDY',
   'elk.layered.nodePlacement.strategy': 'NETWORK_SIMPLEX',
   'elk.layered.thoroughness': '20',
@@ -55,13 +58,14 @@ const everywhere = {
   'elk.layered.spacing.edgeEdgeBetweenLayers': '12',
 };
 
-function elkNodeOf(graph: ChartGraph, path: string, measure: size.MeasureText): ElkNode {
+function toElkNode(graph: ChartGraph, path: string, measure: size.MeasureText): ElkNode {
   const node = graph.nodes.get(path)!;
-  const own = sizeOf(node, measure);
+  const own = measureNode(node, measure);
   if (node.children.length === 0) {
-    // The label of a loop hangs beside its state: lower than that it would touch the lines of other transitions.
+    // The label of a self-transition sits beside its state. A shorter state would let it touch
+    // other edges.
     const loop = graph.edges.find((edge) => edge.from === path && edge.to === path);
-    const loopHeight = loop === undefined ? 0 : labelOf(loop.transitions, measure).height! + 8;
+    const loopHeight = loop === undefined ? 0 : toElkLabel(loop.transitions, measure).height! + 8;
     return { id: path, width: own.width, height: Math.max(own.height, loopHeight) };
   }
   return {
@@ -70,13 +74,13 @@ function elkNodeOf(graph: ChartGraph, path: string, measure: size.MeasureText): 
       'elk.padding': `[top=${own.height + 10},left=16,bottom=16,right=16]`,
       'elk.nodeSize.constraints': 'MINIMUM_SIZE',
       'elk.nodeSize.minimum': `(${own.width},${own.height + 40})`,
-      ...everywhere,
+      ...commonOptions,
     },
-    children: node.children.map((child) => elkNodeOf(graph, child, measure)),
+    children: node.children.map((child) => toElkNode(graph, child, measure)),
   };
 }
 
-export function sizeOf(
+export function measureNode(
   node: ChartNode,
   measure: size.MeasureText,
 ): { width: number; height: number } {
@@ -95,23 +99,27 @@ export function sizeOf(
   };
 }
 
-function elkEdgeOf(edge: ChartEdge, leadsOn: boolean, measure: size.MeasureText): ElkExtendedEdge {
+function toElkEdge(
+  edge: ChartEdge,
+  isForward: boolean,
+  measure: size.MeasureText,
+): ElkExtendedEdge {
   const isInitial = edge.transitions.length === 0;
   return {
     id: edge.id,
     sources: [edge.from],
     targets: [edge.to],
-    labels: isInitial ? [] : [labelOf(edge.transitions, measure)],
-    // Inside of states this does what the order of the chart does outside: what one begins with stands first.
+    labels: isInitial ? [] : [toElkLabel(edge.transitions, measure)],
+    // Within nested states, edge priorities replace the model order: the initial state comes first.
     layoutOptions: {
-      'elk.layered.priority.direction': isInitial ? '50' : leadsOn ? '10' : '0',
+      'elk.layered.priority.direction': isInitial ? '50' : isForward ? '10' : '0',
       'elk.layered.priority.straightness': isInitial ? '10' : '0',
     },
   };
 }
 
-function labelOf(transitions: readonly ChartTransition[], measure: size.MeasureText): ElkLabel {
-  const lines = transitions.flatMap(labelLines);
+function toElkLabel(transitions: readonly ChartTransition[], measure: size.MeasureText): ElkLabel {
+  const lines = transitions.flatMap(getLabelLines);
   const width = Math.max(...lines.map((line) => measure(line.text, line.font)));
   return {
     text: transitions.map((transition) => transition.event).join(' '),
@@ -127,8 +135,8 @@ export interface LabelLine {
   readonly transition: ChartTransition;
 }
 
-/** The event with its guard, and below it the actions. */
-export function labelLines(transition: ChartTransition): readonly LabelLine[] {
+/** Returns the label's lines: the event with its guard, then the actions. */
+export function getLabelLines(transition: ChartTransition): readonly LabelLine[] {
   const { event, guard, actions } = transition;
   const first: LabelLine = {
     text: guard === undefined ? event : `${event} [${guard}]`,

@@ -1,7 +1,7 @@
-/** From the answer of the layout to what is drawn: boxes, rounded paths and labels in the chart's own coordinates. */
+/** Converts ELK's output to boxes, rounded paths and labels in chart coordinates. */
 import type { ElkEdgeSection, ElkNode, ElkPoint } from 'elkjs/lib/elk-api.js';
 import type { Direction, LabelLine } from './elk-graph.ts';
-import { labelLines } from './elk-graph.ts';
+import { getLabelLines } from './elk-graph.ts';
 import type { ChartEdge, ChartGraph, ChartNode } from './graph.ts';
 
 export interface Box {
@@ -25,18 +25,18 @@ export interface PlacedEdge {
 export interface Geometry {
   readonly graph: ChartGraph;
   readonly direction: Direction;
-  /** With everything that is written on the chart, or with the names alone. */
+  /** True if actions and tags are included, false for names only. */
   readonly isFull: boolean;
   readonly width: number;
   readonly height: number;
-  /** Ancestors before what is inside of them. */
+  /** Ancestors come before their descendants. */
   readonly nodes: readonly PlacedNode[];
   readonly edges: readonly PlacedEdge[];
 }
 
 const cornerRadius = 7;
 
-export function geometryOf(
+export function toGeometry(
   graph: ChartGraph,
   { direction, isFull }: { readonly direction: Direction; readonly isFull: boolean },
   laidOut: ElkNode,
@@ -44,7 +44,7 @@ export function geometryOf(
   const nodes: PlacedNode[] = [];
   const place = (elk: ElkNode) => {
     const node = graph.nodes.get(elk.id)!;
-    nodes.push({ node, ...boxOf(elk) });
+    nodes.push({ node, ...toBox(elk) });
     for (const child of elk.children ?? []) place(child);
   };
   for (const child of laidOut.children ?? []) place(child);
@@ -54,11 +54,11 @@ export function geometryOf(
     const label = elk.labels?.[0];
     return {
       edge,
-      path: roundedPath((elk.sections ?? []).flatMap(pointsOf)),
+      path: roundedPath((elk.sections ?? []).flatMap(getPoints)),
       label:
         label === undefined
           ? undefined
-          : { ...boxOf(label), lines: edge.transitions.flatMap(labelLines) },
+          : { ...toBox(label), lines: edge.transitions.flatMap(getLabelLines) },
     };
   });
   return {
@@ -72,15 +72,15 @@ export function geometryOf(
   };
 }
 
-function boxOf({ x, y, width, height }: Partial<Box>): Box {
+function toBox({ x, y, width, height }: Partial<Box>): Box {
   return { x: x ?? 0, y: y ?? 0, width: width ?? 0, height: height ?? 0 };
 }
 
-function pointsOf({ startPoint, bendPoints, endPoint }: ElkEdgeSection): readonly ElkPoint[] {
+function getPoints({ startPoint, bendPoints, endPoint }: ElkEdgeSection): readonly ElkPoint[] {
   return [startPoint, ...(bendPoints ?? []), endPoint];
 }
 
-/** Corners become arcs, as far as the pieces beside them have room. */
+/** Builds an SVG path with rounded corners. Short segments reduce the radius. */
 export function roundedPath(points: readonly ElkPoint[]): string {
   const first = points[0];
   if (first === undefined) return '';

@@ -1,14 +1,18 @@
 /**
- * From a machine to what is drawn: nodes (states, initial dots, and a node for "in any of these states") and edges (all
- * transitions from one node to another, a row each). Transitions that lead nowhere stand inside their state.
+ * Converts a machine definition to a graph. Nodes are states, initial dots and "in any state"
+ * nodes. An edge bundles all transitions between two nodes. Targetless transitions become rows
+ * inside their state.
  */
-import type { StateDefinition, StateType } from './definition.ts';
+import type { StateDefinition, StateType } from '../model/machine-definition.ts';
 
 export type NodeKind =
   | StateType
   /** The dot that points to the initial state. */
   | 'initial'
-  /** Where transitions of a state into its own inside begin: they hold in any of its inner states. */
+  /**
+   * The source of a state's transitions to its own descendants, which apply in any of its
+   * substates.
+   */
   | 'any';
 
 export interface ChartNode {
@@ -17,7 +21,7 @@ export interface ChartNode {
   readonly kind: NodeKind;
   readonly title: string;
   readonly tags: readonly string[];
-  /** What stands below the title. */
+  /** The rows below the title. */
   readonly rows: readonly NodeRow[];
   /** A region of a parallel state. */
   readonly isRegion: boolean;
@@ -27,13 +31,13 @@ export interface ChartNode {
 export interface NodeRow {
   readonly kind: 'entry' | 'exit' | 'invoke' | 'inner' | 'ignored';
   readonly text: string;
-  /** Of an inner transition: what it is lit by. */
+  /** The targetless transition that this row shows, for highlighting. */
   readonly transition?: ChartTransition;
 }
 
 export interface ChartTransition {
   readonly id: string;
-  /** The path of the state that has it. */
+  /** The path of the state that declares it. */
   readonly source: string;
   readonly targets: readonly string[];
   readonly eventType: string;
@@ -54,48 +58,50 @@ export interface ChartGraph {
   readonly nodes: ReadonlyMap<string, ChartNode>;
   readonly edges: readonly ChartEdge[];
   readonly transitions: readonly ChartTransition[];
-  /** The nodes outside of all others, in their order. */
+  /** The top-level nodes, in declaration order. */
   readonly top: readonly string[];
 }
 
-export function chartOf(machine: StateDefinition): ChartGraph {
-  const drawing = new Drawing();
-  const top = drawing.addState(machine, undefined);
+export function buildGraph(machine: StateDefinition): ChartGraph {
+  const builder = new GraphBuilder();
+  const top = builder.addState(machine, undefined);
   return {
-    nodes: drawing.nodes,
-    edges: [...drawing.edges.entries()].map(([id, edge]) => ({ id, ...edge })),
-    transitions: drawing.transitions,
+    nodes: builder.nodes,
+    edges: [...builder.edges.entries()].map(([id, edge]) => ({ id, ...edge })),
+    transitions: builder.transitions,
     top,
   };
 }
 
-class Drawing {
+class GraphBuilder {
   readonly nodes = new Map<string, ChartNode>();
   readonly edges = new Map<string, { from: string; to: string; transitions: ChartTransition[] }>();
   readonly transitions: ChartTransition[] = [];
 
-  /** Gives the nodes that are drawn inside of it. */
+  /** Adds a state recursively. Returns the paths of its child nodes. */
   addState(state: StateDefinition, parent: StateDefinition | undefined): readonly string[] {
     const { path } = state;
-    const own = state.transitions.map(
+    const transitions = state.transitions.map(
       (transition, index): ChartTransition => ({
         id: `${path}#${index}`,
         source: path,
         ...transition,
       }),
     );
-    this.transitions.push(...own);
-    const rows = rowsOf(state, own);
+    this.transitions.push(...transitions);
+    const rows = buildRows(state, transitions);
     const isRoot = parent === undefined;
     const children = state.states.map((child) => child.path);
     if (state.initial !== undefined) children.unshift(this.addInitialDot(state.initial, path));
-    const leadsInside = own.some(({ targets }) => targets.some((target) => isInside(target, path)));
-    // The machine itself has no box: what it does in every state stands in that node, too.
+    const leadsInside = transitions.some(({ targets }) =>
+      targets.some((target) => isInside(target, path)),
+    );
+    // The root has no box, so its rows go into the "in any state" node.
     if (leadsInside || (isRoot && rows.length > 0))
       children.push(this.addAny(path, isRoot ? rows : []));
-    for (const transition of own)
+    for (const transition of transitions)
       for (const target of transition.targets)
-        this.connect(isInside(target, path) ? anyOf(path) : path, target, transition);
+        this.connect(isInside(target, path) ? getAnyPath(path) : path, target, transition);
     if (!isRoot)
       this.addNode(path, {
         kind: state.type,
@@ -117,7 +123,7 @@ class Drawing {
   }
 
   private addAny(path: string, rows: readonly NodeRow[]): string {
-    const any = anyOf(path);
+    const any = getAnyPath(path);
     this.addNode(any, { kind: 'any', title: 'in any state', rows });
     return any;
   }
@@ -142,8 +148,11 @@ class Drawing {
   }
 }
 
-function rowsOf(state: StateDefinition, own: readonly ChartTransition[]): readonly NodeRow[] {
-  const inner = own.filter((transition) => transition.targets.length === 0);
+function buildRows(
+  state: StateDefinition,
+  transitions: readonly ChartTransition[],
+): readonly NodeRow[] {
+  const inner = transitions.filter((transition) => transition.targets.length === 0);
   const acting = inner.filter((transition) => transition.actions.length > 0);
   const ignored = inner.filter((transition) => transition.actions.length === 0);
   const rows = (kind: NodeRow['kind'], texts: readonly string[]) =>
@@ -154,20 +163,20 @@ function rowsOf(state: StateDefinition, own: readonly ChartTransition[]): readon
     ...rows('exit', state.exit),
     ...rows('invoke', state.invokes),
     ...acting.map(
-      (transition): NodeRow => ({ kind: 'inner', text: transitionText(transition), transition }),
+      (transition): NodeRow => ({ kind: 'inner', text: formatTransition(transition), transition }),
     ),
     ...rows('ignored', ignoredEvents === '' ? [] : [ignoredEvents]),
   ];
 }
 
-/** `EVENT [guard] / action, action`, as UML writes it. */
-export function transitionText({ event, guard, actions }: ChartTransition): string {
+/** Formats a transition in UML notation: `EVENT [guard] / action, action`. */
+export function formatTransition({ event, guard, actions }: ChartTransition): string {
   const condition = guard === undefined ? '' : ` [${guard}]`;
   return `${event}${condition}${actions.length === 0 ? '' : ` / ${actions.join(', ')}`}`;
 }
 
 const join = (path: string, key: string) => (path === '' ? key : `${path}.${key}`);
-const anyOf = (path: string) => join(path, '*');
+const getAnyPath = (path: string) => join(path, '*');
 
 const isInside = (path: string, ancestor: string) =>
   path !== ancestor && (ancestor === '' || path.startsWith(`${ancestor}.`));

@@ -1,4 +1,6 @@
-/** The charts of the cluster, laid out by the real kernel: all there, inside of each other, and nothing on top of anything. */
+/**
+ * Lays out the cluster's charts with the real ELK, and checks completeness, nesting and overlaps.
+ */
 import ElkModule from 'elkjs/lib/elk.bundled.js';
 import { describe, expect, test } from 'vitest';
 import type { AnyStateMachine } from 'xstate';
@@ -9,31 +11,35 @@ import { frameworkMachine } from '../../machines/scheduling/framework.ts';
 import { launchMachine } from '../../machines/scheduling/launch.ts';
 import { masterMachine } from '../../machines/scheduling/master.ts';
 import { taskMachine } from '../../machines/scheduling/task.ts';
-import { definitionOf } from '../../runtime/inspection/form.ts';
-import { overlapsOf } from '../testing/overlaps.ts';
+import { serializeDefinition } from '../../runtime/inspection/events.ts';
+import { findOverlaps } from '../testing/overlaps.ts';
 import { everythingMachine } from '../testing/scenarios.ts';
 import type { Box, Geometry } from './geometry.ts';
 import { roundedPath } from './geometry.ts';
-import { bestFor, type Elk, type Layouts, layOut } from './layout.ts';
+import { type Elk, type Layouts, layOut, pickLayout } from './layout.ts';
 import { fonts, type MeasureText } from './sizes.ts';
 
-// Its types are those of a CommonJS module.
-const Kernel = ElkModule as unknown as new () => Elk;
-const elk = new Kernel();
-/** Fonts differ from machine to machine: narrow ones and wide ones. */
+// ELK's types describe a CommonJS module.
+const ElkConstructor = ElkModule as unknown as new () => Elk;
+const elk = new ElkConstructor();
+/** Font widths vary between hosts, so test narrow and wide ones. */
 const measureWith =
   (widthOfLetter: number): MeasureText =>
   (text, font) =>
     text.length * fonts[font].sizePx * widthOfLetter;
 const measure = measureWith(0.6);
 
-async function allOf(machine: AnyStateMachine, kernel = elk, ruler = measure): Promise<Layouts> {
-  const given = await Array.fromAsync(layOut(definitionOf(machine), kernel, ruler));
-  expect(given.map(({ full, brief }) => [full.length, brief.length])).toEqual([
+async function layOutAll(
+  machine: AnyStateMachine,
+  kernel = elk,
+  ruler = measure,
+): Promise<Layouts> {
+  const layoutsSoFar = await Array.fromAsync(layOut(serializeDefinition(machine), kernel, ruler));
+  expect(layoutsSoFar.map(({ full, brief }) => [full.length, brief.length])).toEqual([
     [1, 1],
     [2, 2],
   ]);
-  return given.at(-1)!;
+  return layoutsSoFar.at(-1)!;
 }
 
 const machines: readonly (readonly [string, AnyStateMachine])[] = [
@@ -48,8 +54,8 @@ const machines: readonly (readonly [string, AnyStateMachine])[] = [
 ];
 
 describe.each(machines)('%s', (_name, machine) => {
-  test.each([0.5, 0.6, 0.7])('is drawn without overlaps, letters %f wide', async (width) => {
-    const { full, brief } = await allOf(machine, elk, measureWith(width));
+  test.each([0.5, 0.6, 0.7])('has no overlaps with a character width of %f', async (width) => {
+    const { full, brief } = await layOutAll(machine, elk, measureWith(width));
     const geometries = [...full, ...brief];
     expect(geometries.map(({ direction, isFull }) => [direction, isFull])).toEqual([
       ['DOWN', true],
@@ -58,15 +64,15 @@ describe.each(machines)('%s', (_name, machine) => {
       ['RIGHT', false],
     ]);
     for (const geometry of geometries) {
-      expect(missingOf(geometry)).toEqual([]);
-      expect(outsideOf(geometry)).toEqual([]);
-      expect(overlapsOf(geometry)).toEqual([]);
+      expect(findMissing(geometry)).toEqual([]);
+      expect(findOutside(geometry)).toEqual([]);
+      expect(findOverlaps(geometry)).toEqual([]);
     }
   });
 });
 
-/** Nodes without a place, transitions without a row, edges without a line. */
-function missingOf({ graph, nodes, edges }: Geometry): string[] {
+/** Finds nodes without a position, transitions without a row, and edges without a path. */
+function findMissing({ graph, nodes, edges }: Geometry): string[] {
   const placed = new Set(nodes.map(({ node }) => node.path));
   const written = new Set([
     ...edges.flatMap(({ label }) => label?.lines.map((line) => line.transition.id) ?? []),
@@ -83,8 +89,8 @@ function missingOf({ graph, nodes, edges }: Geometry): string[] {
   ];
 }
 
-/** States that stick out of the one that they are in, or of the drawing. */
-function outsideOf({ nodes, width, height }: Geometry): string[] {
+/** Finds states that extend beyond their parent or the chart. */
+function findOutside({ nodes, width, height }: Geometry): string[] {
   const boxes = new Map(nodes.map(({ node, ...box }) => [node.path, box]));
   const whole = { x: 0, y: 0, width, height };
   const parents = new Map(
@@ -102,33 +108,33 @@ const isInside = (inner: Box, outer: Box) =>
   inner.x + inner.width <= outer.x + outer.width + 0.5 &&
   inner.y + inner.height <= outer.y + outer.height + 0.5;
 
-test('a kernel that fails on the careful form is asked for the plain one', async () => {
-  const asked: boolean[] = [];
-  const moody: Elk = {
+test('falls back to plain options if ELK fails on the compact ones', async () => {
+  const calls: boolean[] = [];
+  const flakyElk: Elk = {
     layout(graph) {
-      const isCareful =
+      const isCompact =
         graph.layoutOptions?.['elk.layered.considerModelOrder.strategy'] !== undefined;
-      asked.push(isCareful);
-      return isCareful ? Promise.reject(new Error('no')) : elk.layout(graph);
+      calls.push(isCompact);
+      return isCompact ? Promise.reject(new Error('no')) : elk.layout(graph);
     },
   };
-  const { full } = await allOf(coordinatorMachine, moody);
+  const { full } = await layOutAll(coordinatorMachine, flakyElk);
   expect(full[0]!.nodes.length).toBeGreaterThan(5);
-  expect(asked.filter((isCareful) => isCareful)).toHaveLength(4);
-  expect(asked.filter((isCareful) => !isCareful)).toHaveLength(4);
+  expect(calls.filter((isCompact) => isCompact)).toHaveLength(4);
+  expect(calls.filter((isCompact) => !isCompact)).toHaveLength(4);
 });
 
-test('the form follows the room: brief where the full one could not be read, unless it is asked for', async () => {
-  const layouts = await allOf(taskMachine);
-  expect(bestFor(layouts, 'auto', 2000, 1600).isFull).toBe(true);
-  expect(bestFor(layouts, 'auto', 400, 400).isFull).toBe(false);
-  expect(bestFor(layouts, 'full', 400, 400).isFull).toBe(true);
-  expect(bestFor(layouts, 'brief', 2000, 1600).isFull).toBe(false);
-  expect(bestFor(layouts, 'full', 3000, 300).direction).toBe('RIGHT');
-  expect(bestFor(layouts, 'full', 400, 3000).direction).toBe('DOWN');
+test('picks the brief layout if the full one would be unreadable, unless full detail is requested', async () => {
+  const layouts = await layOutAll(taskMachine);
+  expect(pickLayout(layouts, 'auto', 2000, 1600).isFull).toBe(true);
+  expect(pickLayout(layouts, 'auto', 400, 400).isFull).toBe(false);
+  expect(pickLayout(layouts, 'full', 400, 400).isFull).toBe(true);
+  expect(pickLayout(layouts, 'brief', 2000, 1600).isFull).toBe(false);
+  expect(pickLayout(layouts, 'full', 3000, 300).direction).toBe('RIGHT');
+  expect(pickLayout(layouts, 'full', 400, 3000).direction).toBe('DOWN');
 });
 
-test('corners are rounded as far as there is room', () => {
+test('rounds corners as far as the segments allow', () => {
   const path = roundedPath([
     { x: 0, y: 0 },
     { x: 0, y: 100 },

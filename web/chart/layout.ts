@@ -1,11 +1,11 @@
 /**
- * Lays a chart out in four ways: downwards and to the right, with everything that is written on it and with the names
- * alone. Which of them reads best depends on the room that there is.
+ * Lays a chart out in four variants: top-down or left-to-right, with full detail or names only. The
+ * best one depends on the available space.
  */
 import type { ElkNode } from 'elkjs/lib/elk-api.js';
-import { type Direction, elkGraphOf } from './elk-graph.ts';
-import { type Geometry, geometryOf } from './geometry.ts';
-import { type ChartGraph, chartOf } from './graph.ts';
+import { type Direction, toElkGraph } from './elk-graph.ts';
+import { type Geometry, toGeometry } from './geometry.ts';
+import { buildGraph, type ChartGraph } from './graph.ts';
 import { readMachine } from './machine-config.ts';
 import type { MeasureText } from './sizes.ts';
 
@@ -15,25 +15,25 @@ export interface Elk {
 
 export interface Layouts {
   readonly full: readonly Geometry[];
-  /** Without actions, tags and what stands inside of states. */
+  /** Without actions, tags and rows. */
   readonly brief: readonly Geometry[];
-  /** These are all; otherwise one that reads better may follow. */
+  /** False while further variants are being computed. */
   readonly isAll: boolean;
 }
 
-/** Gives what can be shown first, downwards, and then all four. */
+/** Yields the top-down variants first, then all four. */
 export async function* layOut(
   definition: string,
   elk: Elk,
   measure: MeasureText,
 ): AsyncGenerator<Layouts> {
-  const graph = chartOf(readMachine(definition));
-  const withoutDetail = briefly(graph);
+  const graph = buildGraph(readMachine(definition));
+  const withoutDetail = stripDetails(graph);
   const one = async (drawn: ChartGraph, direction: Direction) => {
     const laidOut = await elk
-      .layout(elkGraphOf(drawn, direction, measure))
-      .catch(() => elk.layout(elkGraphOf(drawn, direction, measure, 'plain')));
-    return geometryOf(drawn, { direction, isFull: drawn === graph }, laidOut);
+      .layout(toElkGraph(drawn, direction, measure))
+      .catch(() => elk.layout(toElkGraph(drawn, direction, measure, 'plain')));
+    return toGeometry(drawn, { direction, isFull: drawn === graph }, laidOut);
   };
   const both = (direction: Direction) =>
     Promise.all([one(graph, direction), one(withoutDetail, direction)]);
@@ -45,30 +45,38 @@ export async function* layOut(
 
 export type Detail = 'auto' | 'full' | 'brief';
 
-/** Smaller than this, what is written cannot be read. */
+/** Text is unreadable below this scale. */
 const readableScale = 0.62;
 
-/** The one that can be drawn largest; by itself the page leaves details out only where they would be unreadable. */
-export function bestFor(layouts: Layouts, detail: Detail, width: number, height: number): Geometry {
+/**
+ * Picks the variant that can be drawn largest. `auto` omits details only if they would be
+ * unreadable.
+ */
+export function pickLayout(
+  layouts: Layouts,
+  detail: Detail,
+  width: number,
+  height: number,
+): Geometry {
   const full = largest(layouts.full, width, height);
   if (detail === 'full') return full;
   const brief = largest(layouts.brief, width, height);
   if (detail === 'brief') return brief;
-  return scaleOf(full, width, height) >= readableScale ? full : brief;
+  return getScale(full, width, height) >= readableScale ? full : brief;
 }
 
 function largest(geometries: readonly Geometry[], width: number, height: number): Geometry {
   return geometries.reduce((best, next) =>
-    scaleOf(next, width, height) > scaleOf(best, width, height) * 1.05 ? next : best,
+    getScale(next, width, height) > getScale(best, width, height) * 1.05 ? next : best,
   );
 }
 
-function scaleOf(geometry: Geometry, width: number, height: number): number {
+function getScale(geometry: Geometry, width: number, height: number): number {
   return Math.min(width / Math.max(1, geometry.width), height / Math.max(1, geometry.height));
 }
 
-/** The same nodes and edges, and transitions by the same ids. */
-function briefly(graph: ChartGraph): ChartGraph {
+/** Removes details but keeps all nodes, edges and transition ids. */
+function stripDetails(graph: ChartGraph): ChartGraph {
   return {
     ...graph,
     nodes: new Map([...graph.nodes].map(([path, node]) => [path, { ...node, rows: [], tags: [] }])),

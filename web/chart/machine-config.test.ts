@@ -1,4 +1,4 @@
-/** What the page reads in a machine's configuration is what XState makes of it. */
+/** Checks that the inspector parses a machine configuration as XState does. */
 import { describe, expect, test } from 'vitest';
 import type { AnyStateMachine } from 'xstate';
 import { agentMachine } from '../../machines/agent/agent.ts';
@@ -8,9 +8,9 @@ import { frameworkMachine } from '../../machines/scheduling/framework.ts';
 import { launchMachine } from '../../machines/scheduling/launch.ts';
 import { masterMachine } from '../../machines/scheduling/master.ts';
 import { taskMachine } from '../../machines/scheduling/task.ts';
-import { definitionOf } from '../../runtime/inspection/form.ts';
+import { serializeDefinition } from '../../runtime/inspection/events.ts';
+import type { StateDefinition } from '../model/machine-definition.ts';
 import { everythingMachine } from '../testing/scenarios.ts';
-import type { StateDefinition } from './definition.ts';
 import { readMachine } from './machine-config.ts';
 
 interface Flat {
@@ -33,18 +33,18 @@ const flat = (state: StateDefinition): Flat[] => [
 ];
 
 function byXState(machine: AnyStateMachine): Flat[] {
-  const pathOf = (node: { path: readonly string[] }) => node.path.join('.');
+  const getPath = (node: { path: readonly string[] }) => node.path.join('.');
   return [machine.root.id, ...idsBelow(machine.root)].map((id) => {
     const node = machine.getStateNodeById(id);
     const transitions = [...node.transitions.values()].flat();
     return {
-      path: pathOf(node),
+      path: getPath(node),
       type: node.type,
-      initial: node.type === 'compound' ? pathOf(node.initial.target[0]!) : undefined,
+      initial: node.type === 'compound' ? getPath(node.initial.target[0]!) : undefined,
       transitions: [...transitions, ...(node.always ?? [])]
         .map(({ eventType, guard, target }) => {
           const name = guard === undefined ? '' : typeof guard === 'string' ? guard : 'inline';
-          return `${eventType} [${name}] ${(target ?? []).map(pathOf).join()}`;
+          return `${eventType} [${name}] ${(target ?? []).map(getPath).join()}`;
         })
         .sort(),
     };
@@ -55,7 +55,7 @@ function idsBelow(node: AnyStateMachine['root']): string[] {
   return Object.values(node.states).flatMap((child) => [child.id, ...idsBelow(child)]);
 }
 
-describe('read as XState reads it', () => {
+describe('is parsed as XState parses it', () => {
   test.each([
     ['coordinator', coordinatorMachine],
     ['master', masterMachine],
@@ -66,24 +66,28 @@ describe('read as XState reads it', () => {
     ['framework', frameworkMachine],
     ['everything', everythingMachine],
   ] as [string, AnyStateMachine][])('%s', (_name, machine) => {
-    const states = flat(readMachine(definitionOf(machine)));
+    const states = flat(readMachine(serializeDefinition(machine)));
     expect(states.length).toBeGreaterThan(5);
     expect(states).toEqual(byXState(machine));
   });
 });
 
-describe('says what is wrong with', () => {
+describe('reports the error in', () => {
   test.each([
-    ['no machine', '{"a":1}', 'not the configuration of an XState machine'],
-    ['null', 'null', 'not the configuration of an XState machine'],
-    ['a target that is not there', '{"id":"m","states":{"a":{"on":{"E":"b"}}}}', 'a leads to b'],
-    ['text that is no JSON', '{', 'JSON'],
+    ['no machine', '{"a":1}', 'not an XState machine configuration'],
+    ['null', 'null', 'not an XState machine configuration'],
+    [
+      'an unknown target',
+      '{"id":"m","states":{"a":{"on":{"E":"b"}}}}',
+      'a has a transition to the unknown state b',
+    ],
+    ['invalid JSON', '{', 'JSON'],
   ])('%s', (_name, json, expected) => {
     expect(() => readMachine(json)).toThrow(expected);
   });
 });
 
-test('names come out of strings, objects and functions; short forms are allowed', () => {
+test('reads names from strings, objects and functions, and accepts shorthands', () => {
   const machine = readMachine(
     JSON.stringify({
       id: 'm',

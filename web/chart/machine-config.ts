@@ -1,18 +1,22 @@
 /**
- * Reads a machine's configuration, which is what `@statelyai/inspect` sends as its definition: the many short forms
- * that XState allows become one, and targets become paths. In JSON, functions stand as `{type: name}`.
+ * Parses an XState machine configuration, as `@statelyai/inspect` sends it. Normalizes XState's
+ * shorthands and resolves targets to paths. In the JSON, functions appear as `{type: name}`.
  */
-import { eventLabel, type StateDefinition, type TransitionDefinition } from './definition.ts';
+import {
+  formatEventType,
+  type StateDefinition,
+  type TransitionDefinition,
+} from '../model/machine-definition.ts';
 
-type Many<T> = T | readonly T[];
+type OneOrMany<T> = T | readonly T[];
 type Named = string | { readonly type?: string } | null;
 
 interface TransitionConfig {
-  readonly target?: Many<string>;
+  readonly target?: OneOrMany<string>;
   readonly guard?: Named;
-  readonly actions?: Many<Named>;
+  readonly actions?: OneOrMany<Named>;
 }
-type Transitions = Many<string | TransitionConfig> | null;
+type Transitions = OneOrMany<string | TransitionConfig> | null;
 
 interface InvokeConfig {
   readonly src?: Named;
@@ -32,93 +36,93 @@ interface StateConfig {
   readonly after?: Readonly<Record<string, Transitions>>;
   readonly always?: Transitions;
   readonly onDone?: Transitions;
-  readonly invoke?: Many<InvokeConfig>;
-  readonly entry?: Many<Named>;
-  readonly exit?: Many<Named>;
-  readonly tags?: Many<string>;
+  readonly invoke?: OneOrMany<InvokeConfig>;
+  readonly entry?: OneOrMany<Named>;
+  readonly exit?: OneOrMany<Named>;
+  readonly tags?: OneOrMany<string>;
 }
 
-/** A state, and where it stands. */
-interface Place {
+/** A state's configuration and its position in the tree. */
+interface StateNode {
   readonly config: StateConfig;
   readonly key: string;
   readonly id: string;
   readonly path: string;
-  readonly parent: Place | undefined;
+  readonly parent: StateNode | undefined;
 }
 
-/** Throws what is wrong with it, in words that the page shows. */
+/** Throws an error for display if the configuration is invalid. */
 export function readMachine(json: string): StateDefinition {
   const config = JSON.parse(json) as StateConfig | null;
   if (typeof config !== 'object' || config === null || !(config.states || config.on))
-    throw new Error('what came is not the configuration of an XState machine');
+    throw new Error('the definition is not an XState machine configuration');
   const key = config.id ?? '(machine)';
-  const root: Place = { config, key, id: key, path: '', parent: undefined };
+  const root: StateNode = { config, key, id: key, path: '', parent: undefined };
   const pathsById = new Map<string, string>();
   collectIds(root, pathsById);
   return readState(root, pathsById);
 }
 
-function readState(place: Place, pathsById: ReadonlyMap<string, string>): StateDefinition {
-  const { config } = place;
-  const children = childrenOf(place);
+function readState(node: StateNode, pathsById: ReadonlyMap<string, string>): StateDefinition {
+  const { config } = node;
+  const children = getChildren(node);
   const initial = typeof config.initial === 'object' ? config.initial.target : config.initial;
-  const type = typeOf(config);
+  const type = getStateType(config);
   const first = type === 'compound' ? (initial?.replace(/^\./, '') ?? children[0]!.key) : undefined;
   return {
-    key: place.key,
-    path: place.path,
+    key: node.key,
+    path: node.path,
     type,
-    initial: first === undefined ? undefined : targetPath(place, `.${first}`, pathsById),
+    initial: first === undefined ? undefined : targetPath(node, `.${first}`, pathsById),
     isDeepHistory: config.history === 'deep',
     states: children.map((child) => readState(child, pathsById)),
-    transitions: transitionsOf(place, pathsById),
+    transitions: readTransitions(node, pathsById),
     entry: names(config.entry),
     exit: names(config.exit),
-    invokes: many(config.invoke).map((invoked) => nameOf(invoked.src ?? invoked.id ?? null)),
-    tags: many(config.tags),
+    invokes: toArray(config.invoke).map((invoked) => readName(invoked.src ?? invoked.id ?? null)),
+    tags: toArray(config.tags),
   };
 }
 
-function typeOf(config: StateConfig): StateDefinition['type'] {
+function getStateType(config: StateConfig): StateDefinition['type'] {
   if (config.type === 'parallel' || config.type === 'final' || config.type === 'history')
     return config.type;
   if (config.history) return 'history';
   return Object.keys(config.states ?? {}).length > 0 ? 'compound' : 'atomic';
 }
 
-function transitionsOf(
-  place: Place,
+function readTransitions(
+  node: StateNode,
   pathsById: ReadonlyMap<string, string>,
 ): readonly TransitionDefinition[] {
-  const { config, id } = place;
+  const { config, id } = node;
   const read = (eventType: string, transitions: Transitions | undefined) =>
-    // `EVENT: undefined` is an event that is known, and changes nothing.
-    (transitions === null || transitions === undefined ? [{}] : many(transitions)).map((each) =>
-      readTransition(place, eventType, each, pathsById),
+    // `EVENT: undefined` declares an event that is ignored.
+    (transitions === null || transitions === undefined ? [{}] : toArray(transitions)).map((each) =>
+      readTransition(node, eventType, each, pathsById),
     );
-  const readIfThere = (eventType: string, transitions: Transitions | undefined) =>
+  const readOptional = (eventType: string, transitions: Transitions | undefined) =>
     transitions === null || transitions === undefined ? [] : read(eventType, transitions);
   return [
     ...Object.entries(config.on ?? {}).flatMap(([type, transitions]) => read(type, transitions)),
-    ...readIfThere(`xstate.done.state.${id}`, config.onDone),
-    ...many(config.invoke).flatMap((invoked, index) => {
+    ...readOptional(`xstate.done.state.${id}`, config.onDone),
+    ...toArray(config.invoke).flatMap((invoked, index) => {
       const actor = invoked.id ?? `${index}.${id}`;
       return [
-        ...readIfThere(`xstate.done.actor.${actor}`, invoked.onDone),
-        ...readIfThere(`xstate.error.actor.${actor}`, invoked.onError),
-        ...readIfThere(`xstate.snapshot.${actor}`, invoked.onSnapshot),
+        ...readOptional(`xstate.done.actor.${actor}`, invoked.onDone),
+        ...readOptional(`xstate.error.actor.${actor}`, invoked.onError),
+        ...readOptional(`xstate.snapshot.${actor}`, invoked.onSnapshot),
       ];
     }),
     ...Object.entries(config.after ?? {}).flatMap(([delay, transitions]) =>
-      readIfThere(`xstate.after.${delay}.${id}`, transitions),
+      readOptional(`xstate.after.${delay}.${id}`, transitions),
     ),
-    ...readIfThere('', config.always),
+    ...readOptional('', config.always),
   ];
 }
 
 function readTransition(
-  place: Place,
+  node: StateNode,
   eventType: string,
   transition: string | TransitionConfig,
   pathsById: ReadonlyMap<string, string>,
@@ -127,26 +131,30 @@ function readTransition(
     typeof transition === 'string' ? { target: transition } : transition;
   return {
     eventType,
-    event: eventLabel(eventType),
-    guard: guard === undefined ? undefined : nameOf(guard),
+    event: formatEventType(eventType),
+    guard: guard === undefined ? undefined : readName(guard),
     actions: names(actions),
-    targets: many(target).map((each) => targetPath(place, each, pathsById)),
+    targets: toArray(target).map((each) => targetPath(node, each, pathsById)),
   };
 }
 
-/** `#id.below`, `.below` the state itself, or beside it. */
-function targetPath(place: Place, target: string, pathsById: ReadonlyMap<string, string>): string {
+/** Resolves a target: `#id.child`, `.child` or a sibling. */
+function targetPath(
+  node: StateNode,
+  target: string,
+  pathsById: ReadonlyMap<string, string>,
+): string {
   const found = target.startsWith('#')
-    ? pathOfId(target.slice(1), pathsById)
+    ? resolveId(target.slice(1), pathsById)
     : target.startsWith('.')
-      ? join(place.path, target.slice(1))
-      : join(place.parent?.path ?? '', target);
+      ? join(node.path, target.slice(1))
+      : join(node.parent?.path ?? '', target);
   if (found === undefined || ![...pathsById.values()].includes(found))
-    throw new Error(`${place.path || place.key} leads to ${target}, which is not in the machine`);
+    throw new Error(`${node.path || node.key} has a transition to the unknown state ${target}`);
   return found;
 }
 
-function pathOfId(id: string, pathsById: ReadonlyMap<string, string>): string | undefined {
+function resolveId(id: string, pathsById: ReadonlyMap<string, string>): string | undefined {
   const whole = pathsById.get(id);
   if (whole !== undefined) return whole;
   const dot = id.indexOf('.');
@@ -154,36 +162,36 @@ function pathOfId(id: string, pathsById: ReadonlyMap<string, string>): string | 
   return above === undefined ? undefined : join(above, id.slice(dot + 1));
 }
 
-function collectIds(place: Place, into: Map<string, string>): void {
-  into.set(place.id, place.path);
-  for (const child of childrenOf(place)) collectIds(child, into);
+function collectIds(node: StateNode, into: Map<string, string>): void {
+  into.set(node.id, node.path);
+  for (const child of getChildren(node)) collectIds(child, into);
 }
 
-function childrenOf(place: Place): readonly Place[] {
-  return Object.entries(place.config.states ?? {}).map(([key, config]) => ({
+function getChildren(node: StateNode): readonly StateNode[] {
+  return Object.entries(node.config.states ?? {}).map(([key, config]) => ({
     config,
     key,
-    id: config.id ?? idBelow(place, key),
-    path: join(place.path, key),
-    parent: place,
+    id: config.id ?? getDefaultId(node, key),
+    path: join(node.path, key),
+    parent: node,
   }));
 }
 
-/** XState's: the machine's id and all keys, whatever ids the states between have. */
-function idBelow(place: Place, key: string): string {
-  let root = place;
+/** Returns XState's default id: the machine id and all keys, regardless of the ids of ancestors. */
+function getDefaultId(node: StateNode, key: string): string {
+  let root = node;
   while (root.parent !== undefined) root = root.parent;
-  return [root.id, place.path, key].filter(Boolean).join('.');
+  return [root.id, node.path, key].filter(Boolean).join('.');
 }
 
-function many<T>(value: Many<T> | undefined): readonly T[] {
+function toArray<T>(value: OneOrMany<T> | undefined): readonly T[] {
   if (value === undefined) return [];
   return Array.isArray(value) ? (value as readonly T[]) : [value as T];
 }
 
-const names = (actions: Many<Named> | undefined) => many(actions).map(nameOf);
+const names = (actions: OneOrMany<Named> | undefined) => toArray(actions).map(readName);
 
-function nameOf(named: Named): string {
+function readName(named: Named): string {
   const name = typeof named === 'string' ? named : named?.type;
   return name?.replace(/^xstate\./, '') || 'inline';
 }

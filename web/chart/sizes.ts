@@ -1,6 +1,6 @@
-/** How large what stands in a chart is, in its own units: shared by what makes room and what draws. */
+/** Dimensions of chart elements in chart units, shared by layout and rendering. */
 
-/** How wide a text is in a font: the browser's canvas, or an estimate in tests. */
+/** Returns the width of a text: measured on a canvas in the browser, estimated in tests. */
 export type MeasureText = (text: string, font: TextFont) => number;
 
 export type TextFont = 'title' | 'row' | 'label' | 'labelActions';

@@ -1,21 +1,24 @@
-/** The cluster's page. All of it is loaded at once: the master that has served it may be gone a moment later. */
+/**
+ * Entry point of the cluster's web UI. All views load up front, because the master that serves them
+ * may fail at any time.
+ */
 import { render } from 'preact';
-import { html } from '../view/html.ts';
-import { applyTheme } from '../view/theme.ts';
-import { followAddress } from './frame/address.ts';
-import { App } from './frame/app.ts';
-import { listenToKeys } from './frame/keys.ts';
-import { takeLoginFromAddress } from './link/credentials.ts';
-import { connect } from './link/link.ts';
-import { followLeader } from './link/rights.ts';
-import { startClock } from './parts/time.ts';
+import { html } from '../ui/html.ts';
+import { applyTheme } from '../ui/theme.ts';
+import { connect } from './api/connection.ts';
+import { consumeLoginFromUrl } from './api/credentials.ts';
+import { pollLeader } from './api/permissions.ts';
+import { startClock } from './components/time.ts';
+import { listenToKeys } from './navigation/keys.ts';
+import { trackRoute } from './navigation/route.ts';
+import { App } from './shell/app.ts';
 
 applyTheme();
-takeLoginFromAddress();
-addEventListener('hashchange', () => takeLoginFromAddress() && connect());
-followAddress();
+consumeLoginFromUrl();
+addEventListener('hashchange', () => consumeLoginFromUrl() && connect());
+trackRoute();
 connect();
-followLeader();
+pollLeader();
 startClock();
 listenToKeys();
 render(html`<${App} />`, document.getElementById('page')!);

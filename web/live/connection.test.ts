@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { type Connection, type ConnectionState, connectLive } from './connection.ts';
 
-/** What a browser has, with the other end in our hands. */
+/** A fake browser WebSocket that the test controls. */
 class Socket extends EventTarget {
   static readonly OPEN = 1;
   static readonly made: Socket[] = [];
@@ -22,7 +22,7 @@ class Socket extends EventTarget {
     this.dispatchEvent(new Event('open'));
   }
 
-  tell(message: object): void {
+  deliver(message: object): void {
     this.dispatchEvent(new MessageEvent('message', { data: JSON.stringify(message) }));
   }
 
@@ -40,7 +40,7 @@ beforeEach(() => {
   Socket.made.length = 0;
   states = [];
   connection = connectLive({
-    way: () => ({ url: 'ws://localhost/live' }),
+    getTarget: () => ({ url: 'ws://localhost/live' }),
     onState: (state) => states.push(state),
     onMessage: () => undefined,
     watched: () => ['master.m'],
@@ -52,7 +52,7 @@ afterEach(() => {
 });
 
 const last = () => Socket.made.at(-1)!;
-/** How long until it is tried again. */
+/** Returns the delay until the next connection attempt. */
 function waitedMs(): number {
   const before = Socket.made.length;
   let ms = 0;
@@ -60,12 +60,12 @@ function waitedMs(): number {
   return ms;
 }
 
-test('tells at each opening what is watched', () => {
+test('sends the watch list on each connection', () => {
   last().accept();
   expect(last().sent).toEqual(['{"watch":["master.m"]}']);
 });
 
-test('waits longer each time, also where the server accepts and closes at once, until it has said something', () => {
+test('backs off until the first message, even if the server accepts and closes at once', () => {
   const waits = Array.from({ length: 3 }, () => {
     last().accept();
     last().close(1006);
@@ -73,12 +73,12 @@ test('waits longer each time, also where the server accepts and closes at once, 
   });
   expect(waits).toEqual([250, 500, 1000]);
   last().accept();
-  last().tell({ hello: {} });
+  last().deliver({ hello: {} });
   last().close(1006);
   expect(waitedMs()).toBe(250);
 });
 
-test('does not try again by itself what the server has refused, and does when it is told to', () => {
+test('after a rejection, reconnects only on request', () => {
   last().accept();
   last().close(1008, 'at most 64 actors can be watched');
   expect(states.at(-1)).toEqual({ state: 'refused', reason: 'at most 64 actors can be watched' });

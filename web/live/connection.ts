@@ -1,29 +1,36 @@
-/** The WebSocket to the server: kept open, opened again when it drops, and told which actors are watched. */
-import type { Way } from '../model/link-wire.ts';
-import { refusedCode, type ServerMessage, type WatchRequest } from '../model/wire.ts';
-import { backoffMs } from './backoff.ts';
+/**
+ * The inspector's WebSocket. It reconnects automatically and sends the list of actors to watch.
+ */
+
+import {
+  rejectedCode,
+  type ServerMessage,
+  type WatchRequest,
+} from '../model/inspector-protocol.ts';
+import type { SocketTarget } from '../model/relay-protocol.ts';
+import { getBackoffMs } from './backoff.ts';
 
 export type ConnectionState =
   | { readonly state: 'connecting' }
   | { readonly state: 'open' }
-  /** Dropped; `retryAt` is of the browser's clock. */
+  /** Disconnected; `retryAt` is by the browser's clock. */
   | { readonly state: 'lost'; readonly retryAt: number }
-  /** The server does not take what this page sends, and would not the next time: nothing is tried by itself. */
+  /** The server rejected a request permanently, so there is no automatic retry. */
   | { readonly state: 'refused'; readonly reason: string };
 
 export interface ConnectionDeps {
-  /** Asked at every opening: where to, and what is said first. */
-  readonly way: () => Way;
+  /** Called for each connection attempt. */
+  readonly getTarget: () => SocketTarget;
   readonly onState: (state: ConnectionState) => void;
   readonly onMessage: (message: ServerMessage) => void;
-  /** Asked at every opening: a new connection knows nothing of an older one. */
+  /** Called for each new connection, because the server keeps no state between connections. */
   readonly watched: () => readonly string[];
 }
 
 export interface Connection {
-  /** Tells the server; without a connection the next one does. */
+  /** Sends the watch list. If disconnected, the next connection sends it. */
   watch(sessionIds: readonly string[]): void;
-  /** Does not wait for the next try. */
+  /** Skips the backoff delay. */
   retryNow(): void;
 }
 
@@ -34,31 +41,32 @@ export function connectLive(deps: ConnectionDeps): Connection {
 
   const open = () => {
     clearTimeout(timer);
-    const { url, greeting } = deps.way();
+    const { url, handshake } = deps.getTarget();
     const opening = new WebSocket(url);
     socket = opening;
     opening.addEventListener('open', () => {
       deps.onState({ state: 'open' });
-      if (greeting === undefined) watch(deps.watched());
-      else opening.send(JSON.stringify(greeting));
+      if (handshake === undefined) watch(deps.watched());
+      else opening.send(JSON.stringify(handshake));
     });
     opening.addEventListener('message', ({ data }) => {
-      // Not before: a server that closes what it has just accepted is no better than one that does not answer.
+      // Reset on the first message, not on open: a server that accepts and closes at once must
+      // still cause backoff.
       failures = 0;
       deps.onMessage(JSON.parse(String(data)) as ServerMessage);
     });
-    // A master listens only once it has let the page in.
-    if (greeting !== undefined)
+    // A master ignores messages until it has authenticated the client.
+    if (handshake !== undefined)
       opening.addEventListener('message', () => watch(deps.watched()), { once: true });
     opening.addEventListener('close', ({ code, reason }) => {
       if (socket !== opening) return;
       socket = undefined;
-      if (code === refusedCode) {
+      if (code === rejectedCode) {
         deps.onState({ state: 'refused', reason });
         return;
       }
       failures += 1;
-      const waitMs = backoffMs(failures);
+      const waitMs = getBackoffMs(failures);
       deps.onState({ state: 'lost', retryAt: Date.now() + waitMs });
       timer = setTimeout(open, waitMs);
     });

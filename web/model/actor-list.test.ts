@@ -2,7 +2,9 @@ import { expect, test } from 'vitest';
 import { listActors } from './actor-list.ts';
 import { History } from './history.ts';
 
-function historyOf(...actors: readonly (readonly [id: string, state: string, status?: string])[]) {
+function createHistory(
+  ...actors: readonly (readonly [id: string, state: string, status?: string])[]
+) {
   const history = new History();
   actors.forEach(([sessionId, value, status = 'active'], index) => {
     history.add([
@@ -19,11 +21,11 @@ const shown = (history: History, filter = '', at?: number) =>
     filter,
   ).rows.map((row) =>
     row.row === 'group'
-      ? `# ${row.kind} ${row.living}/${row.total}`
+      ? `# ${row.kind} ${row.live}/${row.total}`
       : `${row.actor.id} ${row.step.toText}${row.leads ? ' leads' : ''}${row.ended ? ' ended' : ''}`,
   );
 
-const cluster = historyOf(
+const cluster = createHistory(
   ['task.t1', 'finished', 'done'],
   ['task.t2', 'queued'],
   ['agent.agent-10', 'registered'],
@@ -34,7 +36,7 @@ const cluster = historyOf(
   ['master.m2', 'leading', 'stopped'],
 );
 
-test('kinds from the quorum outwards, names by their numbers, the newest living task first', () => {
+test('orders kinds by a fixed list, names numerically, and tasks live and newest first', () => {
   expect(shown(cluster)).toEqual([
     '# coordinator 1/1',
     '1 leading leads',
@@ -52,14 +54,14 @@ test('kinds from the quorum outwards, names by their numbers, the newest living 
   ]);
 });
 
-test('every word of the filter is somewhere in kind, name or state', () => {
+test('every filter term must match the kind, name or state', () => {
   expect(shown(cluster, 'TASK que')).toEqual(['# task 2/3', 't2 queued']);
   expect(shown(cluster, 'agent-9')).toEqual(['# agent 2/2', 'agent-9 registered']);
   expect(shown(cluster, 'nobody')).toEqual([]);
   expect(listActors(cluster, undefined, 'task')).toMatchObject({ shown: 3, total: 8 });
 });
 
-test('at a moment of the past only those are there who were', () => {
+test('lists only the actors that existed at a past moment', () => {
   expect(shown(cluster, '', 3)).toEqual([
     '# agent 1/1',
     'agent-10 registered',

@@ -1,6 +1,7 @@
-/** The list of actors at a moment: grouped by kind, counted, filtered and sorted, as rows of equal height. */
+/** Builds the actor list for a moment: grouped by kind, counted, filtered and sorted. */
+
+import { isLeading } from './format.ts';
 import { type Actor, type History, isEnded, type Moment, type Step } from './history.ts';
-import { isLeading } from './words.ts';
 
 export interface ActorRow {
   readonly row: 'actor';
@@ -15,8 +16,8 @@ export interface GroupRow {
   readonly kind: string;
   readonly shown: number;
   readonly total: number;
-  readonly living: number;
-  /** Of those that are shown, in their order: what "open all" opens. */
+  readonly live: number;
+  /** The first visible actors, which "open all" opens. */
   readonly sessionIds: readonly string[];
 }
 
@@ -28,21 +29,27 @@ export interface ActorList {
   readonly total: number;
 }
 
-/** From the quorum outwards; kinds that the page does not know come after these. */
+/** Display order. Unknown kinds come last. */
 const kindOrder = [
   'coordinator',
+  'quiescence',
   'master',
   'agent',
+  'agent-status',
   'framework',
   'launch',
   'task',
   'attempt',
   'health',
   'executor',
+  'session',
+  'contender',
+  'host',
+  'child',
 ];
-/** Of these there are many, and the newest matter most. */
+/** These kinds have many actors, of which the newest matter most. */
 const newestFirst = new Set(['launch', 'task', 'attempt']);
-/** More charts than this side by side cannot be read. */
+/** More charts side by side would be unreadable. */
 export const openAtOnceMax = 6;
 
 export function listActors(
@@ -50,22 +57,22 @@ export function listActors(
   moment: Moment | undefined,
   filter: string,
 ): ActorList {
-  const words = filter.toLowerCase().split(/\s+/).filter(Boolean);
-  const groups = new Map<string, { rows: ActorRow[]; total: number; living: number }>();
+  const terms = filter.toLowerCase().split(/\s+/).filter(Boolean);
+  const groups = new Map<string, { rows: ActorRow[]; total: number; live: number }>();
   let total = 0;
   for (const actor of history.actors.values()) {
     const step = history.stepAt(actor, moment);
     if (step === undefined) continue;
     let group = groups.get(actor.kind);
     if (group === undefined) {
-      group = { rows: [], total: 0, living: 0 };
+      group = { rows: [], total: 0, live: 0 };
       groups.set(actor.kind, group);
     }
     const ended = isEnded(step);
     total += 1;
     group.total += 1;
-    if (!ended) group.living += 1;
-    if (words.length === 0 || matches(actor, step, words))
+    if (!ended) group.live += 1;
+    if (terms.length === 0 || matches(actor, step, terms))
       group.rows.push({
         row: 'actor',
         actor,
@@ -86,18 +93,18 @@ export function listActors(
       kind,
       shown: group.rows.length,
       total: group.total,
-      living: group.living,
+      live: group.live,
       sessionIds: group.rows.slice(0, openAtOnceMax + 1).map((row) => row.actor.sessionId),
     });
-    // Thousands of rows: spread arguments would meet the engine's limit.
+    // Spreading thousands of rows as arguments would exceed the engine's limit.
     for (const row of group.rows) rows.push(row);
   }
   return { rows, shown, total };
 }
 
-function matches(actor: Actor, step: Step, words: readonly string[]): boolean {
+function matches(actor: Actor, step: Step, terms: readonly string[]): boolean {
   const text = `${actor.kind} ${actor.id} ${step.toText}`.toLowerCase();
-  return words.every((word) => text.includes(word));
+  return terms.every((term) => text.includes(term));
 }
 
 function byKind(one: string, other: string): number {
@@ -106,7 +113,7 @@ function byKind(one: string, other: string): number {
   return rank(one) - rank(other) || compareNames(one, other);
 }
 
-/** The order stays the same while leaders change, so that nothing jumps under the pointer. */
+/** Sorts by name only, so that rows do not move when the leader changes. */
 function byName(one: ActorRow, other: ActorRow): number {
   return compareNames(one.actor.id, other.actor.id);
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { countUntil, History, isGone } from './history.ts';
-import type { InspectionEvent, LiveItem, StateValue } from './wire.ts';
+import type { InspectionEvent, LiveItem, StateValue } from './inspector-protocol.ts';
 
 let ids = 0;
 function nextId(): string {
@@ -32,7 +32,7 @@ const sent = (at: number, sessionId: string, type: string, more: object = {}) =>
     sourceId: 's',
   });
 
-const told = (history: History, sessionId: string) =>
+const describeSteps = (history: History, sessionId: string) =>
   history.actors
     .get(sessionId)!
     .steps.map(
@@ -46,12 +46,12 @@ test('events and the snapshots that follow them become one step each', () => {
     sent(2, 'master.m', 'GO', { payload: 7 }),
     moved(2, 'master.m', 'GO', { b: 'c' }, { context: { n: 1 } }),
   ]);
-  expect(told(history, 'master.m')).toEqual(['1 - →a', '2 GO a→b.c']);
+  expect(describeSteps(history, 'master.m')).toEqual(['1 - →a', '2 GO a→b.c']);
   const last = history.actors.get('master.m')!.steps.at(-1)!;
   expect(last).toMatchObject({ sourceId: 's', since: 2, snapshot: { context: { n: 1 } } });
 });
 
-test('an event that changed nothing is told, in full detail and in the list', () => {
+test('records an event that changed nothing, at both detail levels', () => {
   const history = new History();
   history.add([
     actor(1, 'master.m', 'a'),
@@ -60,11 +60,16 @@ test('an event that changed nothing is told, in full detail and in the list', ()
     moved(3, 'master.m', 'GO', 'b'),
     moved(4, 'master.m', 'AGAIN', 'b'),
   ]);
-  expect(told(history, 'master.m')).toEqual(['1 - →a', '2 IGNORED a→a', '3 GO a→b', '4 AGAIN b→b']);
+  expect(describeSteps(history, 'master.m')).toEqual([
+    '1 - →a',
+    '2 IGNORED a→a',
+    '3 GO a→b',
+    '4 AGAIN b→b',
+  ]);
   expect(history.actors.get('master.m')!.steps.at(-1)!.since).toBe(3);
 });
 
-test('since when is what the server says at first, and the time of the step later', () => {
+test('takes the time in a state from the server at first, and from the step later', () => {
   const history = new History();
   history.add([actor(100, 'agent.a', 'x', { since: 40 })]);
   expect(history.actors.get('agent.a')!.steps.at(-1)!.since).toBe(40);
@@ -72,10 +77,10 @@ test('since when is what the server says at first, and the time of the step late
   expect(history.actors.get('agent.a')!.steps.at(-1)!.since).toBe(120);
 });
 
-test('an actor that is told of again as it was is no step; otherwise it is one', () => {
+test('a repeated actor event is a step only if the state differs', () => {
   const history = new History();
   history.add([actor(1, 'agent.a', 'x'), actor(2, 'agent.a', 'x'), actor(3, 'agent.a', 'y')]);
-  expect(told(history, 'agent.a')).toEqual(['1 - →x', '3 - x→y']);
+  expect(describeSteps(history, 'agent.a')).toEqual(['1 - →x', '3 - x→y']);
 });
 
 test('a definition serves every actor of its kind', () => {
@@ -84,12 +89,12 @@ test('a definition serves every actor of its kind', () => {
     actor(1, 'agent.a', 'x'),
     item(2, { type: '@xstate.actor', sessionId: 'agent.b', definition: '{"id":"agent"}' }),
   ]);
-  expect(history.definitionOf('agent.a')).toBe('{"id":"agent"}');
-  expect(history.definitionOf('agent.nobody')).toBe('{"id":"agent"}');
-  expect(history.definitionOf('master.m')).toBeUndefined();
+  expect(history.getDefinition('agent.a')).toBe('{"id":"agent"}');
+  expect(history.getDefinition('agent.nobody')).toBe('{"id":"agent"}');
+  expect(history.getDefinition('master.m')).toBeUndefined();
 });
 
-test('one that is gone keeps its last state', () => {
+test('a stopped actor keeps its last state', () => {
   const history = new History();
   history.add([
     actor(1, 'agent.a', 'x'),
@@ -124,13 +129,13 @@ describe('at a moment', () => {
   });
 });
 
-test('steps of clocks that differ are put in the order of time', () => {
+test('orders steps from different clocks by time', () => {
   const history = new History();
   history.add([actor(10, 'agent.a', 'x'), actor(30, 'agent.b', 'x'), actor(20, 'agent.c', 'x')]);
   expect(history.steps.map(({ at }) => at)).toEqual([10, 20, 30]);
 });
 
-test('the past that is told again after a new beginning is not there twice', () => {
+test('skips replayed events after a reconnect', () => {
   const history = new History();
   const past = [
     actor(1, 'agent.a', 'x'),
@@ -139,17 +144,23 @@ test('the past that is told again after a new beginning is not there twice', () 
   ];
   history.add(past);
   history.resume();
-  // In the same millisecond as the last that was known, and new.
+  // A new event in the same millisecond as the last known one.
   history.add([...past, moved(5, 'agent.a', 'G', 'v'), moved(6, 'agent.a', 'H', 'w')]);
-  expect(told(history, 'agent.a')).toEqual(['1 - →x', '5 E x→y', '5 F y→z', '5 G z→v', '6 H v→w']);
+  expect(describeSteps(history, 'agent.a')).toEqual([
+    '1 - →x',
+    '5 E x→y',
+    '5 F y→z',
+    '5 G z→v',
+    '6 H v→w',
+  ]);
 });
 
-test('what a process tells after a new beginning is heard, though its clock is behind that of others', () => {
+test('accepts new events after a reconnect from a process whose clock is behind', () => {
   const history = new History();
-  // Both were started in the same millisecond: their runs are called the same.
-  const of = (process: string, number: number, told: LiveItem) => ({
-    at: told.at,
-    event: { ...told.event, process, id: `run-${number}` },
+  // Both started in the same millisecond, so their run ids are equal.
+  const of = (process: string, number: number, liveItem: LiveItem) => ({
+    at: liveItem.at,
+    event: { ...liveItem.event, process, id: `run-${number}` },
   });
   const past = [
     of('agent-late', 7, actor(500, 'agent.late', 'x')),
@@ -158,21 +169,21 @@ test('what a process tells after a new beginning is heard, though its clock is b
   history.add(past);
   history.resume();
   history.add([...past, of('agent-late', 8, moved(600, 'agent.late', 'E', 'y'))]);
-  expect(told(history, 'agent.late')).toEqual(['500 - →x', '600 E x→y']);
-  expect(told(history, 'agent.early')).toEqual(['9000 - →x']);
+  expect(describeSteps(history, 'agent.late')).toEqual(['500 - →x', '600 E x→y']);
+  expect(describeSteps(history, 'agent.early')).toEqual(['9000 - →x']);
 });
 
-test('a past that begins with how actors were long ago is all heard the first time', () => {
+test('accepts the whole first replay, even if it starts with old snapshots', () => {
   const history = new History();
   history.add([
     { at: 9, event: { ...actor(9, 'agent.a', 'x').event, id: 'run-90' } },
     { at: 2, event: { ...actor(2, 'agent.b', 'x').event, id: 'run-7' } },
   ]);
   expect([...history.actors.keys()]).toEqual(['agent.a', 'agent.b']);
-  expect(told(history, 'agent.b')).toEqual(['2 - →x']);
+  expect(describeSteps(history, 'agent.b')).toEqual(['2 - →x']);
 });
 
-test('an actor is as it was told of last, also by a process whose clock is behind', () => {
+test('the last reported state wins, even from a process whose clock is behind', () => {
   const history = new History();
   history.add([
     actor(100, 'framework.f', 'x'),
@@ -190,28 +201,28 @@ test('an actor is as it was told of last, also by a process whose clock is behin
   expect(history.steps).toEqual(steps);
 });
 
-test('the oldest steps are forgotten, never the state that somebody is in', () => {
+test("evicts the oldest steps, but never a live actor's current state", () => {
   const history = new History(100);
   history.add([actor(0, 'agent.quiet', 'x')]);
   for (let at = 1; at <= 500; at += 1)
     history.add([moved(at, 'agent.busy', 'E', at % 2 ? 'y' : 'z')]);
   expect(history.steps.length).toBeLessThanOrEqual(100);
   expect(history.steps.length).toBeGreaterThan(80);
-  expect(told(history, 'agent.quiet')).toEqual(['0 - →x']);
+  expect(describeSteps(history, 'agent.quiet')).toEqual(['0 - →x']);
   const busy = history.actors.get('agent.busy')!.steps;
   expect(busy.length).toBeLessThanOrEqual(100);
   expect(busy.at(-1)!.at).toBe(500);
 });
 
-test('who has ended is forgotten with its last step, and not met again when the past is told again', () => {
+test('evicts an ended actor with its last step, and ignores it in a replay', () => {
   const history = new History(100);
   const task = (index: number) => [
     actor(3 * index, `task.t${index}`, 'running'),
     moved(3 * index + 1, `task.t${index}`, 'FINISHED', 'finished', { status: 'done' }),
   ];
-  const first = task(0).map((told, index) => ({
-    ...told,
-    event: { ...told.event, id: `run-${index + 1}` },
+  const first = task(0).map((liveItem, index) => ({
+    ...liveItem,
+    event: { ...liveItem.event, id: `run-${index + 1}` },
   }));
   history.add([actor(0, 'agent.quiet', 'x'), ...first]);
   for (let index = 1; index <= 500; index += 1) history.add(task(index));

@@ -1,23 +1,24 @@
 /**
- * Everything that the page has been told, in the order of time: who there is, and each step that somebody made. All
- * views ask here, for the present as for any moment of the past. Bounded: the oldest steps are forgotten.
+ * The inspector's bounded history of actors and their steps, in time order. All views read from it,
+ * for the present and the past. The oldest steps are evicted.
  */
-import { textOfState } from './state-value.ts';
+
 import type {
   EventObject,
   InspectedSnapshot,
   InspectionEvent,
   LiveItem,
   StateValue,
-} from './wire.ts';
+} from './inspector-protocol.ts';
+import { formatStateValue } from './state-value.ts';
 
-/** One actor, one event: what it was, and the state before and after. */
+/** One event of one actor, with the states before and after it. */
 export interface Step {
-  /** In the order of arrival; with `at` it is the step's place in time. */
+  /** The arrival sequence number, which orders steps with equal `at`. */
   readonly number: number;
   readonly at: number;
   readonly actorId: string;
-  /** Absent where the page only learned in which state the actor is. */
+  /** Undefined if only the actor's state was reported. */
   readonly event: EventObject | undefined;
   readonly sourceId: string | undefined;
   readonly from: StateValue | undefined;
@@ -35,26 +36,26 @@ export interface Actor {
   readonly sessionId: string;
   readonly kind: string;
   readonly id: string;
-  /** The order in which the page met them. */
+  /** The order in which actors were first seen. */
   readonly arrival: number;
   definition: string | undefined;
-  /** In the order of time; never empty. */
+  /** In time order; never empty. */
   readonly steps: Step[];
 }
 
-/** A moment: everything up to it has happened. */
+/** A point in the history, inclusive. */
 export interface Moment {
   readonly at: number;
-  /** Of steps in the same millisecond, those up to this number. */
+  /** Among steps of the same millisecond, includes those up to this number. */
   readonly number: number;
 }
 
-/** About 400 bytes each. */
+/** A step takes about 400 bytes. */
 export const stepsMax = 200_000;
 
 export class History {
   readonly actors = new Map<string, Actor>();
-  /** In the order of time. */
+  /** In time order. */
   readonly steps: Step[] = [];
   private readonly definitions = new Map<string, string>();
   private readonly pending = new Map<
@@ -63,9 +64,11 @@ export class History {
   >();
   private nextNumber = 1;
   private nextArrival = 0;
-  /** By run of a process, whose events are numbered: the highest number heard, and that before the new beginning. */
-  private readonly heardUntil = new Map<string, number>();
-  private knownUntil: ReadonlyMap<string, number> = new Map();
+  /**
+   * The highest event number received from each process run: now, and before the last reconnect.
+   */
+  private readonly receivedUpTo = new Map<string, number>();
+  private replayedUpTo: ReadonlyMap<string, number> = new Map();
   private readonly max: number;
 
   constructor(max = stepsMax) {
@@ -74,21 +77,30 @@ export class History {
 
   add(items: readonly LiveItem[]): void {
     for (const item of items) this.addOne(item);
-    if (this.steps.length > this.max) this.forgetOldest();
+    if (this.steps.length > this.max) this.evictOldest();
   }
 
-  /** The server begins again with the past that it remembers: what is already known of it is not to be told twice. */
+  /**
+   * Called after a reconnect, when the server replays its buffer. Events already received are then
+   * skipped.
+   */
   resume(): void {
-    this.knownUntil = new Map(this.heardUntil);
+    this.replayedUpTo = new Map(this.receivedUpTo);
     this.pending.clear();
   }
 
-  /** Its own, or that of another actor of its kind: an actor that has died cannot be asked any more. */
-  definitionOf(sessionId: string): string | undefined {
+  /**
+   * Returns the actor's machine definition, or that of another actor of its kind: a stopped actor
+   * can no longer send its own.
+   */
+  getDefinition(sessionId: string): string | undefined {
     return this.actors.get(sessionId)?.definition ?? this.definitions.get(splitId(sessionId).kind);
   }
 
-  /** The last step of an actor up to a moment, or up to now; undefined where it was not there yet. */
+  /**
+   * Returns the actor's last step up to a moment, or up to now. Undefined if the actor did not
+   * exist yet.
+   */
   stepAt(actor: Actor, moment: Moment | undefined): Step | undefined {
     return moment === undefined
       ? actor.steps.at(-1)
@@ -96,27 +108,27 @@ export class History {
   }
 
   private addOne({ at, event }: LiveItem): void {
-    const isKnown = this.isKnown(event);
-    // Known, and not there: it was forgotten.
-    if (isKnown && !this.actors.has(event.sessionId)) return;
+    const isReplayed = this.isReplayed(event);
+    // A replayed event of an actor that has been evicted.
+    if (isReplayed && !this.actors.has(event.sessionId)) return;
     if (event.type === '@xstate.actor') {
-      const actor = this.actorOf(event.sessionId);
+      const actor = this.getOrCreateActor(event.sessionId);
       if (event.definition !== undefined) {
         actor.definition = event.definition;
         this.definitions.set(actor.kind, event.definition);
       }
       const last = actor.steps.at(-1);
       const snapshot = event.snapshot ?? {};
-      const isNews =
+      const hasChanged =
         last === undefined ||
         (event.snapshot !== undefined &&
-          (textOfState(snapshot.value) !== last.toText ||
+          (formatStateValue(snapshot.value) !== last.toText ||
             (snapshot.status ?? last.status) !== last.status));
-      if (isNews && !isKnown) this.record(actor, at, undefined, undefined, snapshot);
+      if (hasChanged && !isReplayed) this.record(actor, at, undefined, undefined, snapshot);
       return;
     }
-    if (isKnown) return;
-    const actor = this.actorOf(event.sessionId);
+    if (isReplayed) return;
+    const actor = this.getOrCreateActor(event.sessionId);
     const waiting = this.pending.get(event.sessionId);
     if (event.type === '@xstate.event') {
       if (waiting !== undefined) this.recordIgnored(actor, waiting);
@@ -131,17 +143,20 @@ export class History {
     this.record(actor, at, cause, waiting?.sourceId, event.snapshot);
   }
 
-  /** By their numbers, not by their times: each process has a clock of its own. */
-  private isKnown({ process = '', id = '' }: InspectionEvent): boolean {
+  /**
+   * Detects replayed events by sequence number, not by time, because each process has its own
+   * clock.
+   */
+  private isReplayed({ process = '', id = '' }: InspectionEvent): boolean {
     const dash = id.lastIndexOf('-');
-    // Runs of different processes may be called the same.
+    // Run ids are unique only within a process.
     const run = `${process} ${id.slice(0, Math.max(0, dash))}`;
     const number = Number(id.slice(dash + 1));
-    if (number > (this.heardUntil.get(run) ?? 0)) this.heardUntil.set(run, number);
-    return id !== '' && number <= (this.knownUntil.get(run) ?? 0);
+    if (number > (this.receivedUpTo.get(run) ?? 0)) this.receivedUpTo.set(run, number);
+    return id !== '' && number <= (this.replayedUpTo.get(run) ?? 0);
   }
 
-  /** An event that no snapshot followed left everything as it was. */
+  /** Records an event that was followed by no snapshot, and so changed nothing. */
   private recordIgnored(
     actor: Actor,
     { event, sourceId, at }: { event: EventObject; sourceId?: string; at: number },
@@ -150,18 +165,21 @@ export class History {
     this.record(actor, at, event, sourceId, last?.snapshot ?? {});
   }
 
-  /** Of one actor the last that is told is the newest, whatever the clocks of its processes say. */
+  /**
+   * Appends a step. An actor's steps stay in arrival order, even if the clocks of its processes
+   * disagree.
+   */
   private record(
     actor: Actor,
-    toldAt: number,
+    reportedAt: number,
     event: EventObject | undefined,
     sourceId: string | undefined,
     snapshot: InspectedSnapshot,
   ): void {
     const last = actor.steps.at(-1);
-    const at = Math.max(toldAt, last?.at ?? toldAt);
+    const at = Math.max(reportedAt, last?.at ?? reportedAt);
     const value = snapshot.value ?? last?.to;
-    const toText = textOfState(value);
+    const toText = formatStateValue(value);
     const status = snapshot.status ?? last?.status ?? 'active';
     const stayed = last !== undefined && last.toText === toText && last.status === status;
     const step: Step = {
@@ -182,7 +200,7 @@ export class History {
     insertInTime(this.steps, step);
   }
 
-  private actorOf(sessionId: string): Actor {
+  private getOrCreateActor(sessionId: string): Actor {
     let actor = this.actors.get(sessionId);
     if (actor === undefined) {
       actor = {
@@ -198,10 +216,10 @@ export class History {
   }
 
   /**
-   * A tenth at a time, so that it is rare. Each actor keeps its last step, which is the state it is in, until it has
-   * ended: with its end it is forgotten.
+   * Evicts the oldest tenth of the steps, so that eviction is rare. A live actor keeps its last
+   * step, which holds its state; an ended actor is removed together with that step.
    */
-  private forgetOldest(): void {
+  private evictOldest(): void {
     const dropped = this.steps.splice(0, Math.ceil(this.max / 10));
     const border = dropped.at(-1)!;
     for (const actorId of new Set(dropped.map((step) => step.actorId))) {
@@ -224,10 +242,13 @@ export function splitId(sessionId: string): { kind: string; id: string } {
 
 export const isEnded = (step: Step) => step.status !== 'active';
 
-/** It is not there any more, though its chart has not ended: removed, or its process fell silent. */
+/**
+ * True if the actor disappeared without reaching a final state: it was removed, or its process
+ * stopped reporting.
+ */
 export const isGone = (step: Step) => step.status === 'stopped';
 
-/** How many of these steps had happened at a moment. */
+/** Counts the steps up to a moment, by binary search. */
 export function countUntil(steps: readonly Step[], moment: Moment): number {
   let low = 0;
   let high = steps.length;
@@ -242,10 +263,10 @@ export function countUntil(steps: readonly Step[], moment: Moment): number {
 const isAfter = (step: Moment, moment: Moment) =>
   step.at > moment.at || (step.at === moment.at && step.number > moment.number);
 
-/** Nearly always at the end: clocks of several machines differ by a little. */
+/** Searches from the end, because the clocks of different hosts differ only slightly. */
 function insertInTime(steps: Step[], step: Step): void {
-  let place = steps.length;
-  while (place > 0 && isAfter(steps[place - 1]!, step)) place -= 1;
-  if (place === steps.length) steps.push(step);
-  else steps.splice(place, 0, step);
+  let index = steps.length;
+  while (index > 0 && isAfter(steps[index - 1]!, step)) index -= 1;
+  if (index === steps.length) steps.push(step);
+  else steps.splice(index, 0, step);
 }

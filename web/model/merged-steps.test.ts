@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { History } from './history.ts';
-import { MergedSteps, neighbour } from './merged-steps.ts';
+import { findAdjacentStep, MergedSteps } from './merged-steps.ts';
 
 const ids = ['agent.a', 'agent.b', 'agent.c'];
 
@@ -12,7 +12,7 @@ function move(history: History, sessionId: string, at: number, status = 'active'
   ]);
 }
 
-test('is always what merging again would give, whatever comes in which order, and whoever is open', () => {
+test('always equals a full merge, for any event order and any open charts', () => {
   const action = fc.record({
     who: fc.integer({ min: 0, max: 2 }),
     at: fc.integer({ min: 0, max: 30 }),
@@ -30,21 +30,21 @@ test('is always what merging again would give, whatever comes in which order, an
         const rebuilt = open
           .flatMap((id) => history.actors.get(id)?.steps ?? [])
           .sort((one, other) => one.at - other.at || one.number - other.number);
-        expect(merged.of(history, open)).toEqual(rebuilt);
+        expect(merged.merge(history, open)).toEqual(rebuilt);
       }
     }),
     { numRuns: 300 },
   );
 });
 
-test('what only grew is not merged anew', () => {
+test('appends new steps without merging again', () => {
   const history = new History();
   const merged = new MergedSteps();
   move(history, 'agent.a', 1);
   move(history, 'agent.b', 2);
-  const before = merged.of(history, ids);
+  const before = merged.merge(history, ids);
   move(history, 'agent.a', 3);
-  expect(merged.of(history, ids)).toBe(before);
+  expect(merged.merge(history, ids)).toBe(before);
   expect(before.map(({ at }) => at)).toEqual([1, 2, 3]);
 });
 
@@ -54,11 +54,11 @@ test('steps back and forth, from the present, from a step and from between two',
   const { steps } = history;
   const at = (index: number) => ({ at: steps[index]!.at, number: steps[index]!.number });
   const between = { at: 25, number: Number.POSITIVE_INFINITY };
-  expect(neighbour(steps, undefined, -1)?.at).toBe(20);
-  expect(neighbour(steps, at(1), -1)?.at).toBe(10);
-  expect(neighbour(steps, at(0), -1)).toBeUndefined();
-  expect(neighbour(steps, between, -1)?.at).toBe(20);
-  expect(neighbour(steps, between, 1)?.at).toBe(30);
-  expect(neighbour(steps, at(2), 1)).toBeUndefined();
-  expect(neighbour([], undefined, -1)).toBeUndefined();
+  expect(findAdjacentStep(steps, undefined, -1)?.at).toBe(20);
+  expect(findAdjacentStep(steps, at(1), -1)?.at).toBe(10);
+  expect(findAdjacentStep(steps, at(0), -1)).toBeUndefined();
+  expect(findAdjacentStep(steps, between, -1)?.at).toBe(20);
+  expect(findAdjacentStep(steps, between, 1)?.at).toBe(30);
+  expect(findAdjacentStep(steps, at(2), 1)).toBeUndefined();
+  expect(findAdjacentStep([], undefined, -1)).toBeUndefined();
 });

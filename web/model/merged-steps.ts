@@ -1,4 +1,4 @@
-/** The steps of several actors as one line of time, kept up to date at the price of what is new. */
+/** Merges the steps of several actors into one timeline, incrementally where possible. */
 import { type Actor, countUntil, type History, type Moment, type Step } from './history.ts';
 
 export class MergedSteps {
@@ -8,8 +8,8 @@ export class MergedSteps {
   private newest = 0;
   private first: Step | undefined;
 
-  /** In the order of time. The array is the same one, longer, as long as nothing was forgotten. */
-  of(history: History, sessionIds: readonly string[]): readonly Step[] {
+  /** Returns the steps in time order. The same array grows in place until steps are evicted. */
+  merge(history: History, sessionIds: readonly string[]): readonly Step[] {
     const actors = sessionIds.flatMap((sessionId) => history.actors.get(sessionId) ?? []);
     const ids = actors.map((actor) => actor.sessionId).join('\n');
     const count = actors.reduce((sum, actor) => sum + actor.steps.length, 0);
@@ -48,8 +48,11 @@ function since(steps: readonly Step[], number: number): readonly Step[] {
 
 const inTime = (one: Step, other: Step) => one.at - other.at || one.number - other.number;
 
-/** The step before, or after, a moment; from the present, before is the last but one. */
-export function neighbour(
+/**
+ * Returns the step before or after a moment. From the present, the previous step is the last but
+ * one.
+ */
+export function findAdjacentStep(
   steps: readonly Step[],
   moment: Moment | undefined,
   direction: -1 | 1,
@@ -57,7 +60,8 @@ export function neighbour(
   const count = moment === undefined ? steps.length : countUntil(steps, moment);
   if (direction === 1) return steps[count];
   const current = steps[count - 1];
-  // Between two steps "back" leads to the one that the charts show already; on a step, to the one before it.
+  // Between two steps, "back" selects the step that the charts already show. On a step, it selects
+  // the previous one.
   const isOnStep =
     moment === undefined || (current?.at === moment.at && current.number === moment.number);
   return steps[count - (isOnStep ? 2 : 1)];

@@ -1,5 +1,6 @@
 /**
- * Where each page lies as one script, by the path of its first module: a browser then asks for one file, not a hundred,
- * and the master needs no stripper of types. cli/bundle.ts makes them with a master's bundle, and puts their places here.
+ * Maps each entry module to its bundled script, so that a browser loads one file and the master
+ * need not strip types. scripts/bundle.ts builds the scripts and fills in this table; it is empty
+ * when running from source.
  */
 export const pageBundles: Readonly<Record<string, string>> = {};

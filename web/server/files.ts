@@ -1,6 +1,7 @@
 /**
- * The page's files, as a browser takes them. No bundler is needed (see bundles.ts): modules of `web/` are TypeScript, whose types are
- * blanked out; a few files of libraries come from node_modules, each by name, under `/lib/`. Nothing else is served.
+ * Serves the web UI's static files. Bundling is optional (see bundles.ts): TypeScript modules of
+ * `web/` are served with their types stripped, and an allowlist of library files from node_modules
+ * under `/lib/`. Nothing else is served.
  */
 import { createHash } from 'node:crypto';
 import { readdir, readFile, stat } from 'node:fs/promises';
@@ -12,9 +13,9 @@ import { pageBundles } from './bundles.ts';
 export interface ServedFile {
   readonly body: Buffer;
   readonly type: string;
-  /** Changes with the content. */
+  /** The ETag. */
   readonly tag: string;
-  /** Of an HTML page: what its inline scripts are known by to the Content-Security-Policy. */
+  /** For an HTML file, the Content-Security-Policy hashes of its inline scripts. */
   readonly scriptHashes: readonly string[];
 }
 
@@ -31,7 +32,7 @@ const types: Readonly<Record<string, string>> = {
   '.mjs': 'text/javascript; charset=utf-8',
 };
 
-/** All that the page may load of node_modules; each runs without the internet. */
+/** The allowlist of files in node_modules. None of them needs the internet. */
 export const libraryFiles: ReadonlySet<string> = new Set([
   'preact/dist/preact.mjs',
   'preact/hooks/dist/hooks.mjs',
@@ -43,7 +44,7 @@ export const libraryFiles: ReadonlySet<string> = new Set([
   'elkjs/lib/elk.bundled.js',
 ]);
 
-/** All that the page may load of protocol/: files that import no library. */
+/** The allowlist of files in protocol/. None of them imports a library. */
 export const sharedFiles: ReadonlySet<string> = new Set([
   'agents/agent-ids.ts',
   'auth/owners.ts',
@@ -55,49 +56,58 @@ export const sharedFiles: ReadonlySet<string> = new Set([
   'tasks/text/format-explanation.ts',
   'tasks/text/format-result.ts',
   'tasks/text/parse-values.ts',
+  'tasks/text/task-label.ts',
 ]);
 
-/** Lower-case names in directories of such names; not the server's own directory, nor tests and their helpers. */
-const OWN_FILE =
+/** Matches lower-case paths, except the server's own code, tests and test helpers. */
+const SOURCE_FILE =
   /^(?!(?:server|testing|tools)\/)(?:[a-z][a-z0-9-]*\/)*[a-z][a-z0-9-]*\.(?:ts|css|svg)$/;
 
-export class PageFiles {
+export class StaticFiles {
   private readonly directory: string;
-  private readonly kept = new Map<string, { readonly stamp: string; readonly file: ServedFile }>();
+  private readonly cached = new Map<
+    string,
+    { readonly stamp: string; readonly file: ServedFile }
+  >();
 
-  /** Tests serve a page of their own. */
+  /** Tests pass their own directory. */
   constructor(directory = webDirectory) {
     this.directory = directory;
   }
 
-  /** Undefined for what is not served or not there. Read again when the file has changed. */
+  /**
+   * Returns undefined if the path is missing or not allowed. The cache is invalidated when the file
+   * changes.
+   */
   async read(path: string): Promise<ServedFile | undefined> {
-    const place = this.placeOf(path);
-    if (place === undefined) return undefined;
-    const stamp = await stampOf(place);
+    const filePath = this.resolvePath(path);
+    if (filePath === undefined) return undefined;
+    const stamp = await readStamp(filePath);
     if (stamp === undefined) return undefined;
-    const kept = this.kept.get(place);
-    if (kept?.stamp === stamp) return kept.file;
-    const file = served(await readFile(place), extname(place));
-    this.kept.set(place, { stamp, file });
+    const cached = this.cached.get(filePath);
+    if (cached?.stamp === stamp) return cached.file;
+    const file = toServedFile(await readFile(filePath), extname(filePath));
+    this.cached.set(filePath, { stamp, file });
     return file;
   }
 
-  /** The paths of all that is served of one directory, with those below it. */
+  /** Lists the URL paths of all servable files below a directory. */
   async list(directory: string): Promise<readonly string[]> {
     const names = await readdir(join(this.directory, directory), { recursive: true });
-    const paths = names.map((name) => `${directory}/${name}`).filter((path) => OWN_FILE.test(path));
+    const paths = names
+      .map((name) => `${directory}/${name}`)
+      .filter((path) => SOURCE_FILE.test(path));
     return paths.sort().map((path) => `/${path}`);
   }
 
-  /** The colours, and all styles of the cluster's page in the order of their names. */
+  /** Concatenates the design tokens and all stylesheets of the cluster's web UI, in name order. */
   async styles(): Promise<ServedFile> {
     const paths = ['/styles/tokens.css', ...(await this.list('cluster/styles'))];
     const files = await Promise.all(paths.map((path) => this.read(path)));
-    return served(Buffer.concat(files.flatMap((file) => file?.body ?? [])), '.css');
+    return toServedFile(Buffer.concat(files.flatMap((file) => file?.body ?? [])), '.css');
   }
 
-  private placeOf(path: string): string | undefined {
+  private resolvePath(path: string): string | undefined {
     if (path === '/') return join(this.directory, 'index.html');
     if (Object.hasOwn(pageBundles, path)) return pageBundles[path];
     if (path === '/cluster/') return join(this.directory, 'cluster', 'index.html');
@@ -109,19 +119,25 @@ export class PageFiles {
       const name = path.slice('/lib/'.length);
       return libraryFiles.has(name) ? join(modulesDirectory, name) : undefined;
     }
-    return OWN_FILE.test(path.slice(1)) ? join(this.directory, path.slice(1)) : undefined;
+    return SOURCE_FILE.test(path.slice(1)) ? join(this.directory, path.slice(1)) : undefined;
   }
 }
 
-export interface Allowed {
-  /** Where else it may open WebSockets: `ws://other:*`. */
+export interface AllowedSources {
+  /** Additional WebSocket origins, such as `ws://other:*`. */
   readonly sockets?: readonly string[];
-  /** Our own pages may frame each other. */
+  /** Allows same-origin frames. */
   readonly frames?: boolean;
 }
 
-/** Only what comes from here runs, nothing is sent anywhere else, and no foreign page may frame this one. */
-export function headersOf(file: ServedFile, allowed: Allowed = {}): Record<string, string> {
+/**
+ * Returns the cache and security headers: only same-origin scripts run, no data leaves for other
+ * origins, and no foreign page may frame this one.
+ */
+export function buildHeaders(
+  file: ServedFile,
+  allowed: AllowedSources = {},
+): Record<string, string> {
   const framing = allowed.frames ? "'self'" : "'none'";
   const policy = [
     "default-src 'none'",
@@ -146,9 +162,9 @@ export function headersOf(file: ServedFile, allowed: Allowed = {}): Record<strin
   };
 }
 
-async function stampOf(place: string): Promise<string | undefined> {
+async function readStamp(filePath: string): Promise<string | undefined> {
   try {
-    const found = await stat(place);
+    const found = await stat(filePath);
     return found.isFile() ? `${found.mtimeMs} ${found.size}` : undefined;
   } catch (error) {
     if (['ENOENT', 'ENAMETOOLONG'].includes((error as NodeJS.ErrnoException).code!))
@@ -157,26 +173,26 @@ async function stampOf(place: string): Promise<string | undefined> {
   }
 }
 
-function served(content: Buffer, extension: string): ServedFile {
-  const body = extension === '.ts' ? Buffer.from(withoutTypes(content.toString('utf8'))) : content;
+function toServedFile(content: Buffer, extension: string): ServedFile {
+  const body = extension === '.ts' ? Buffer.from(stripTypes(content.toString('utf8'))) : content;
   return {
     body,
     type: types[extension]!,
     tag: `"${createHash('sha256').update(body).digest('base64url').slice(0, 27)}"`,
-    scriptHashes: extension === '.html' ? hashesOfScripts(body.toString('utf8')) : [],
+    scriptHashes: extension === '.html' ? hashInlineScripts(body.toString('utf8')) : [],
   };
 }
 
-function hashesOfScripts(html: string): string[] {
+function hashInlineScripts(html: string): string[] {
   return [...html.matchAll(/<script(?![^>]*\ssrc=)[^>]*>([\s\S]*?)<\/script>/g)].map(
     ([, script]) => `'sha256-${createHash('sha256').update(script!).digest('base64')}'`,
   );
 }
 
 let warned = false;
-function withoutTypes(code: string): string {
+function stripTypes(code: string): string {
   if (warned) return stripTypeScriptTypes(code);
-  // Node tells at the first call that this may still change. It is what runs this very file, too.
+  // Suppress Node's one-time experimental warning: the same feature already runs this file.
   warned = true;
   const { emitWarning } = process;
   process.emitWarning = () => undefined;

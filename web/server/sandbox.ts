@@ -1,8 +1,9 @@
 /**
- * The frame in which the page shows HTML that a task has made. Reports need their inline styles and scripts, which the
- * page's own policy forbids, and `srcdoc` would inherit it. This document has no origin, and may load and send nothing.
+ * The iframe document in which the web UI shows HTML written by a task. Reports need inline styles
+ * and scripts, which the web UI's Content-Security-Policy forbids and `srcdoc` would inherit. This
+ * document has an opaque origin and no network access.
  */
-import type { HttpAnswer } from '../../actors/ports/actor.ts';
+import type { HttpResponse } from '../../actors/ports/actor.ts';
 
 const policy = [
   'sandbox allow-scripts',
@@ -16,7 +17,7 @@ const policy = [
   "frame-ancestors 'self'",
 ];
 
-export const sandboxAnswer: HttpAnswer = {
+export const sandboxResponse: HttpResponse = {
   status: 200,
   contentType: 'text/html; charset=utf-8',
   headers: { 'content-security-policy': policy.join('; '), 'referrer-policy': 'no-referrer' },

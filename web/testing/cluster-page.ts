@@ -1,4 +1,4 @@
-/** The cluster's page in a browser, used as a person would: by what can be read on it. */
+/** Drives the cluster's web UI in a browser, locating elements by their visible text. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { Browser, ElementHandle, Page } from 'puppeteer-core';
@@ -6,22 +6,22 @@ import { load, type PageSettings } from './page.ts';
 
 export interface ClusterPage {
   readonly page: Page;
-  /** What it has thrown, and what its policy has refused: to be empty. */
+  /** Uncaught errors and Content-Security-Policy violations. Expected to be empty. */
   readonly errors: readonly string[];
   reload(): Promise<void>;
-  /** Waits until it stands there, within `selector` if that is given. */
+  /** Waits for the text to appear, within `selector` if given. */
   see(text: string, selector?: string): Promise<void>;
-  /** Waits for the button or link with just this text to be on, and clicks it. */
+  /** Waits for an enabled button or link with exactly this text, and clicks it. */
   press(label: string): Promise<void>;
-  /** Waits for the field, and types this in the place of what it holds. */
+  /** Waits for the field, and replaces its content. */
   fill(selector: string, text: string): Promise<void>;
-  /** What axe finds against WCAG 2.2 AA, and whether the page is wider than its window: to be empty. */
+  /** Returns axe's WCAG 2.2 AA violations, plus any horizontal overflow. */
   violations(): Promise<readonly string[]>;
   close(): Promise<void>;
 }
 
-/** Runs in the page: it is there, and so are the statecharts where it shows one. */
-const isWhole = `document.querySelector('.top') !== null && (!location.hash.startsWith('#/charts?') ||
+/** Evaluated in the browser: true once the shell, and any requested chart, has rendered. */
+const isLoaded = `document.querySelector('.top') !== null && (!location.hash.startsWith('#/charts?') ||
   document.querySelector('iframe.charts')?.contentDocument?.querySelector('.state') != null)`;
 const waiting = { timeout: 30_000, polling: 50 };
 
@@ -39,9 +39,9 @@ export async function openClusterPage(
   await page.setViewport({ width, height });
   await page.emulateMediaFeatures([{ name: 'prefers-color-scheme', value: colors }]);
   await page.bringToFront();
-  const reload = () => load(page, () => page.reload(), isWhole);
-  // To its own address with a "#" a browser goes without loading anything.
-  await load(page, () => (page.url() === 'about:blank' ? page.goto(url) : page.reload()), isWhole);
+  const reload = () => load(page, () => page.reload(), isLoaded);
+  // Navigating to the current URL with a hash would not reload it.
+  await load(page, () => (page.url() === 'about:blank' ? page.goto(url) : page.reload()), isLoaded);
   const missing = (what: string) => async (cause: unknown) => {
     const shown = await page.evaluate('document.body.innerText');
     throw new Error(`the page has no "${what}":\n${shown}\n${errors.join('\n')}`, { cause });
@@ -51,9 +51,9 @@ export async function openClusterPage(
     errors,
     reload,
     async see(text, selector = 'body') {
-      const isThere = `[...document.querySelectorAll(${JSON.stringify(selector)})]
+      const condition = `[...document.querySelectorAll(${JSON.stringify(selector)})]
         .some((each) => each.innerText.replace(/\\s+/g, ' ').includes(${JSON.stringify(text)}))`;
-      await page.waitForFunction(isThere, waiting).catch(missing(text));
+      await page.waitForFunction(condition, waiting).catch(missing(text));
     },
     async press(label) {
       const find = `[...document.querySelectorAll('a, button')].find((each) =>
@@ -61,7 +61,8 @@ export async function openClusterPage(
       const found = await page.waitForFunction(find, waiting).catch(missing(label));
       await (found.asElement() as ElementHandle).click();
     },
-    // Puppeteer's own empties the field without an event: a drawing in between would bring the old text back.
+    // Puppeteer's fill clears the field without an event, so a render in between would restore the
+    // old text.
     async fill(selector, text) {
       await page.waitForSelector(selector, { timeout: waiting.timeout }).catch(missing(selector));
       await page.focus(selector);
@@ -69,12 +70,12 @@ export async function openClusterPage(
       if (text === '') await page.keyboard.press('Backspace');
       else await page.keyboard.type(text);
     },
-    violations: () => violationsOf(page),
+    violations: () => listViolations(page),
     close: () => page.close(),
   };
 }
 
-export async function violationsOf(page: Page): Promise<readonly string[]> {
+export async function listViolations(page: Page): Promise<readonly string[]> {
   const axe = createRequire(import.meta.url).resolve('axe-core/axe.min.js');
   if (await page.evaluate(`typeof axe === 'undefined'`))
     await page.evaluate(readFileSync(axe, 'utf8'));

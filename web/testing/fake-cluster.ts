@@ -1,4 +1,7 @@
-/** Actors that run the real charts of `machines/`, moved by hand, and told as the inspection of a cluster tells them. */
+/**
+ * A fake cluster for the inspector: tests drive the real charts of `machines/`, and it emits their
+ * inspection events.
+ */
 import {
   type AnyMachineSnapshot,
   type AnyStateMachine,
@@ -12,9 +15,9 @@ import { coordinatorMachine } from '../../machines/quorum/coordinator.ts';
 import { frameworkMachine } from '../../machines/scheduling/framework.ts';
 import { masterMachine } from '../../machines/scheduling/master.ts';
 import { taskMachine } from '../../machines/scheduling/task.ts';
-import { definitionOf } from '../../runtime/inspection/form.ts';
+import { serializeDefinition } from '../../runtime/inspection/events.ts';
 import { splitId } from '../model/history.ts';
-import type { InspectedSnapshot, InspectionEvent, LiveItem } from '../model/wire.ts';
+import type { InspectedSnapshot, InspectionEvent, LiveItem } from '../model/inspector-protocol.ts';
 
 const machines: Readonly<Record<string, AnyStateMachine>> = {
   coordinator: coordinatorMachine,
@@ -44,31 +47,31 @@ interface FakeActor {
 export class FakeCluster {
   readonly actors = new Map<string, FakeActor>();
   private readonly watched = new Set<string>();
-  private readonly tell: (items: readonly LiveItem[]) => void;
+  private readonly emit: (items: readonly LiveItem[]) => void;
   private readonly now: () => number;
-  private told = 0;
+  private emitted = 0;
 
-  constructor(tell: (items: readonly LiveItem[]) => void, now: () => number = Date.now) {
-    this.tell = tell;
+  constructor(emit: (items: readonly LiveItem[]) => void, now: () => number = Date.now) {
+    this.emit = emit;
     this.now = now;
   }
 
-  /** A new actor, and the events that it has already gone through. */
+  /** Starts an actor and sends it the given events. */
   start(sessionId: string, ...events: readonly (string | FakeEvent)[]): void {
-    this.run(sessionId, this.machineOf(sessionId), ...events);
+    this.run(sessionId, this.getMachine(sessionId), ...events);
   }
 
-  /** One that is met somewhere on its way: what it has gone through before is not told. */
+  /** Adds an actor in the state after these events, without emitting them. */
   appear(sessionId: string, ...events: readonly string[]): void {
-    const machine = this.machineOf(sessionId);
+    const machine = this.getMachine(sessionId);
     let [snapshot] = initialTransition(machine, inputs[splitId(sessionId).kind]);
     for (const type of events) [snapshot] = transition(machine, snapshot, { type });
     const actor = { sessionId, machine, snapshot, since: this.now() };
     this.actors.set(sessionId, actor);
-    this.tell([this.introduction(actor)]);
+    this.emit([this.createActorEvent(actor)]);
   }
 
-  /** With a machine that is not one of the cluster's. */
+  /** Like `start`, with any machine. */
   run(
     sessionId: string,
     machine: AnyStateMachine,
@@ -77,11 +80,11 @@ export class FakeCluster {
     const [snapshot] = initialTransition(machine, inputs[splitId(sessionId).kind]);
     const actor = { sessionId, machine, snapshot, since: this.now() };
     this.actors.set(sessionId, actor);
-    this.tell([this.introduction(actor)]);
+    this.emit([this.createActorEvent(actor)]);
     for (const event of events) this.send(sessionId, event);
   }
 
-  /** Throws where the chart does not know the event in its present state. */
+  /** Throws if the chart does not accept the event in its current state. */
   send(sessionId: string, eventOrType: string | FakeEvent, sourceId?: string): void {
     const actor = this.actors.get(sessionId)!;
     const event = typeof eventOrType === 'string' ? { type: eventOrType } : eventOrType;
@@ -92,7 +95,7 @@ export class FakeCluster {
     [actor.snapshot] = transition(actor.machine, actor.snapshot, event) as [AnyMachineSnapshot, []];
     const at = this.now();
     actor.since = at;
-    this.tell([
+    this.emit([
       { at, event: { type: '@xstate.event', id: this.nextId(), sessionId, sourceId, event } },
       {
         at,
@@ -101,34 +104,36 @@ export class FakeCluster {
           id: this.nextId(),
           sessionId,
           event,
-          snapshot: this.seen(actor),
+          snapshot: this.getSnapshot(actor),
         },
       },
     ]);
   }
 
-  /** Those that are watched are told in full from now on, beginning with their definition. */
+  /** Sets the watched actors, which then emit full events, starting with their definition. */
   watch(sessionIds: readonly string[]): void {
     const added = sessionIds.filter((sessionId) => !this.watched.has(sessionId));
     this.watched.clear();
     for (const sessionId of sessionIds) this.watched.add(sessionId);
     const known = added.flatMap((sessionId) => this.actors.get(sessionId) ?? []);
-    if (known.length > 0) this.tell(known.map((actor) => this.introduction(actor)));
+    if (known.length > 0) this.emit(known.map((actor) => this.createActorEvent(actor)));
   }
 
-  introduction(actor: FakeActor): LiveItem {
+  createActorEvent(actor: FakeActor): LiveItem {
     const event: InspectionEvent = {
       type: '@xstate.actor',
       id: this.nextId(),
       sessionId: actor.sessionId,
       name: actor.sessionId,
-      definition: this.watched.has(actor.sessionId) ? definitionOf(actor.machine) : undefined,
-      snapshot: this.seen(actor),
+      definition: this.watched.has(actor.sessionId)
+        ? serializeDefinition(actor.machine)
+        : undefined,
+      snapshot: this.getSnapshot(actor),
     };
     return { at: this.now(), event };
   }
 
-  private seen({ sessionId, snapshot, since }: FakeActor): InspectedSnapshot {
+  private getSnapshot({ sessionId, snapshot, since }: FakeActor): InspectedSnapshot {
     const { value, status, context, tags } = snapshot;
     return this.watched.has(sessionId)
       ? { value, status, context, tags: [...tags], since }
@@ -136,11 +141,11 @@ export class FakeCluster {
   }
 
   private nextId(): string {
-    this.told += 1;
-    return `fake-${this.told}`;
+    this.emitted += 1;
+    return `fake-${this.emitted}`;
   }
 
-  private machineOf(sessionId: string): AnyStateMachine {
+  private getMachine(sessionId: string): AnyStateMachine {
     const machine = machines[splitId(sessionId).kind];
     if (machine === undefined) throw new Error(`no machine for ${sessionId}`);
     return machine;

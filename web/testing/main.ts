@@ -1,8 +1,8 @@
 /**
- * For work on the page: serves it with a cluster that is none. `node web/testing/main.ts [failover|traffic|tasks|all]`
- * and the port; a change in `web/` needs a reload.
+ * Serves the inspector with a fake cluster, for development: `node web/testing/main.ts
+ * [failover|traffic|tasks|all] [PORT]`. Reload the page after a change in `web/`.
  */
-import type { LiveItem } from '../model/wire.ts';
+import type { LiveItem } from '../model/inspector-protocol.ts';
 import { FakeCluster } from './fake-cluster.ts';
 import { startPageServer } from './page-server.ts';
 import * as scenarios from './scenarios.ts';
@@ -11,7 +11,7 @@ const [scenario = 'failover', port = '3080'] = process.argv.slice(2);
 const past: LiveItem[] = [];
 const server = await startPageServer({
   port: Number(port),
-  greeting: () => [{ hello: { cluster: 'mz', version: '0.1.0', nowMs: Date.now() } }, past],
+  handshake: () => [{ hello: { cluster: 'mz', version: '0.1.0', nowMs: Date.now() } }, past],
   onWatch: (sessionIds) => cluster.watch(sessionIds),
 });
 const cluster = new FakeCluster((items) => {
@@ -26,8 +26,8 @@ async function failovers(): Promise<void> {
   let [leadingMaster, nextMaster] = ['master-1', 'master-2'];
   for (;;) {
     await pause(4000);
-    for (const _ of scenarios.leaderDies(cluster, leads, next)) await pause(600);
-    for (const _ of scenarios.masterDies(cluster, leadingMaster, nextMaster)) await pause(600);
+    for (const _ of scenarios.failOverCoord(cluster, leads, next)) await pause(600);
+    for (const _ of scenarios.failOverMaster(cluster, leadingMaster, nextMaster)) await pause(600);
     [leads, next] = [next, leads];
     [leadingMaster, nextMaster] = [nextMaster, leadingMaster];
   }

@@ -1,7 +1,10 @@
-/** Where a drawn chart cannot be read: boxes and labels on each other, and lines through labels that are not theirs. */
+/**
+ * Finds layout defects: overlapping boxes or labels, and edges that cross a state or another edge's
+ * label.
+ */
 import type { Box, Geometry } from '../chart/geometry.ts';
 
-export function overlapsOf(geometry: Geometry): readonly string[] {
+export function findOverlaps(geometry: Geometry): readonly string[] {
   const found: string[] = [];
   const leaves = geometry.nodes.filter(({ node }) => node.children.length === 0);
   const labels = geometry.edges.flatMap(({ edge, label }) =>
@@ -9,24 +12,27 @@ export function overlapsOf(geometry: Geometry): readonly string[] {
   );
   labels.forEach((label, index) => {
     for (const other of labels.slice(index + 1))
-      if (meet(label, other)) found.push(`labels of ${label.id} and ${other.id}`);
+      if (intersects(label, other)) found.push(`labels of ${label.id} and ${other.id}`);
     for (const { node, ...box } of leaves)
-      if (meet(label, box)) found.push(`the label of ${label.id} and ${node.path}`);
+      if (intersects(label, box)) found.push(`the label of ${label.id} and ${node.path}`);
     for (const { edge, path } of geometry.edges)
-      if (edge.id !== label.id && segmentsOf(path).some((segment) => meet(segment, grown(label))))
+      if (
+        edge.id !== label.id &&
+        getSegments(path).some((segment) => intersects(segment, grown(label)))
+      )
         found.push(`the line of ${edge.id} runs through the label of ${label.id}`);
   });
   leaves.forEach((leaf, index) => {
     for (const other of leaves.slice(index + 1))
-      if (meet(leaf, other)) found.push(`${leaf.node.path} and ${other.node.path}`);
+      if (intersects(leaf, other)) found.push(`${leaf.node.path} and ${other.node.path}`);
     for (const { edge, path } of geometry.edges)
-      if (segmentsOf(path).some((segment) => meet(segment, shrunk(leaf))))
+      if (getSegments(path).some((segment) => intersects(segment, shrunk(leaf))))
         found.push(`the line of ${edge.id} runs through ${leaf.node.path}`);
   });
   return found;
 }
 
-function meet(one: Box, other: Box): boolean {
+function intersects(one: Box, other: Box): boolean {
   return (
     one.x < other.x + other.width &&
     other.x < one.x + one.width &&
@@ -35,7 +41,7 @@ function meet(one: Box, other: Box): boolean {
   );
 }
 
-/** Lines end at the border of a box. */
+/** Edges may touch the border of a box. */
 const shrunk = ({ x, y, width, height }: Box): Box => ({
   x: x + 1,
   y: y + 1,
@@ -43,7 +49,7 @@ const shrunk = ({ x, y, width, height }: Box): Box => ({
   height: height - 2,
 });
 
-/** To labels of others they keep a distance. */
+/** Edges must keep clear of other edges' labels. */
 const grown = ({ x, y, width, height }: Box): Box => ({
   x: x - 1,
   y: y - 1,
@@ -51,8 +57,8 @@ const grown = ({ x, y, width, height }: Box): Box => ({
   height: height + 2,
 });
 
-/** Each straight piece as a thin box. */
-function segmentsOf(path: string): readonly Box[] {
+/** Returns each straight segment as a thin box. */
+function getSegments(path: string): readonly Box[] {
   const numbers = [...path.matchAll(/-?\d+(?:\.\d+)?/g)].map(([text]) => Number(text));
   const points: { x: number; y: number }[] = [];
   for (let index = 0; index < numbers.length; index += 2)

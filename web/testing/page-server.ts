@@ -1,10 +1,14 @@
-/** The page as `mesozoo inspect --serve` serves it, told what it shows by whoever holds the other end, not by a cluster. */
+/** A stand-in for the server of `mesozoo inspect --serve`, whose messages come from the test. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type WebSocket, WebSocketServer } from 'ws';
-import { refusedCode, type ServerMessage, type WatchRequest } from '../model/wire.ts';
-import { PageFiles } from '../server/files.ts';
-import { answer } from '../server/inspector/server.ts';
+import {
+  rejectedCode,
+  type ServerMessage,
+  type WatchRequest,
+} from '../model/inspector-protocol.ts';
+import { StaticFiles } from '../server/files.ts';
+import { serveFile } from '../server/inspector-server.ts';
 
 const host = '127.0.0.1';
 
@@ -14,25 +18,25 @@ export interface PageServer {
   send(message: ServerMessage): void;
   /** Drops every connection; new ones are accepted. */
   drop(): void;
-  /** Closes every connection as one that has asked for what it may not. */
+  /** Closes every connection with a permanent rejection. */
   refuse(reason: string): void;
   stop(): Promise<void>;
 }
 
 export interface PageServerDeps {
   readonly port?: number;
-  /** What a page is told when it comes. */
-  readonly greeting: () => readonly ServerMessage[];
+  /** The messages that a new client receives first. */
+  readonly handshake: () => readonly ServerMessage[];
   readonly onWatch: (sessionIds: readonly string[]) => void;
 }
 
 export async function startPageServer(deps: PageServerDeps): Promise<PageServer> {
-  const files = new PageFiles();
-  const http = createServer((request, response) => void answer(request, response, files, host));
+  const files = new StaticFiles();
+  const http = createServer((request, response) => void serveFile(request, response, files, host));
   const sockets = new WebSocketServer({ server: http, path: '/live' });
-  const tell = (socket: WebSocket, message: ServerMessage) => socket.send(JSON.stringify(message));
+  const emit = (socket: WebSocket, message: ServerMessage) => socket.send(JSON.stringify(message));
   sockets.on('connection', (socket) => {
-    for (const message of deps.greeting()) tell(socket, message);
+    for (const message of deps.handshake()) emit(socket, message);
     socket.on('message', (data) => {
       deps.onWatch((JSON.parse(String(data)) as WatchRequest).watch);
     });
@@ -48,11 +52,11 @@ export async function startPageServer(deps: PageServerDeps): Promise<PageServer>
     url: `http://${host}:${address.port}/`,
     port: address.port,
     send(message) {
-      for (const socket of sockets.clients) tell(socket, message);
+      for (const socket of sockets.clients) emit(socket, message);
     },
     drop,
     refuse(reason) {
-      for (const socket of sockets.clients) socket.close(refusedCode, reason);
+      for (const socket of sockets.clients) socket.close(rejectedCode, reason);
     },
     async stop() {
       drop();

@@ -1,6 +1,6 @@
-/** The page in a browser, fed by a cluster that is moved by hand. */
+/** Opens the inspector in a browser, fed by a fake cluster. */
 import type { Browser, Page } from 'puppeteer-core';
-import type { LiveItem, ServerMessage } from '../model/wire.ts';
+import type { LiveItem, ServerMessage } from '../model/inspector-protocol.ts';
 import { FakeCluster } from './fake-cluster.ts';
 import { type PageServer, startPageServer } from './page-server.ts';
 
@@ -8,11 +8,10 @@ export interface OpenedPage {
   readonly page: Page;
   readonly server: PageServer;
   readonly cluster: FakeCluster;
-  /** What the page has logged as an error: to be empty. */
+  /** Errors and warnings that the page logged. Expected to be empty. */
   readonly errors: readonly string[];
-  /** As if its address had been given again. */
   reload(): Promise<void>;
-  /** The lists of actors that it asked to watch. */
+  /** The watch lists that the page has sent. */
   readonly watches: readonly (readonly string[])[];
   close(): Promise<void>;
 }
@@ -22,27 +21,33 @@ export interface PageSettings {
   readonly width?: number;
   readonly height?: number;
   readonly colors?: 'light' | 'dark';
-  /** What has happened before the page is opened. */
+  /** Sets up the cluster before the page opens. */
   readonly past?: (cluster: FakeCluster) => void;
 }
 
-/** Chromium gives up what it loads when an interface comes or goes, as those of containers do. */
+/**
+ * Chromium aborts loading when a network interface appears or disappears, as those of containers
+ * do.
+ */
 const networkChanged = 'net::ERR_NETWORK_CHANGED';
 const loadTimeoutMs = 8000;
-const loadTriesMax = 8;
-/** Runs in the page: its modules, and the worker's script, which is asked for last. */
-const allIsThere = `document.querySelector('.page') !== null && performance.getEntriesByType('resource')
+const loadAttemptsMax = 8;
+/**
+ * Evaluated in the browser: true once the modules and the worker script, which is requested last,
+ * have loaded.
+ */
+const isInspectorLoaded = `document.querySelector('.page') !== null && performance.getEntriesByType('resource')
   .some((each) => each.name.endsWith('/elk-worker.min.js') && each.responseStatus === 200)`;
 
 export async function openPage(browser: Browser, settings: PageSettings = {}): Promise<OpenedPage> {
   const past: LiveItem[] = [];
   const watches: (readonly string[])[] = [];
-  const greeting = (): readonly ServerMessage[] => [
+  const handshake = (): readonly ServerMessage[] => [
     { hello: { cluster: 'mz', version: '0.1.0', nowMs: Date.now() } },
     past,
   ];
   const server = await startPageServer({
-    greeting,
+    handshake,
     onWatch: (sessionIds) => {
       watches.push(sessionIds);
       cluster.watch(sessionIds);
@@ -57,15 +62,15 @@ export async function openPage(browser: Browser, settings: PageSettings = {}): P
   const errors: string[] = [];
   page.on('pageerror', (error) => errors.push(String(error)));
   page.on('console', (message) => {
-    const isOfPage = !message.text().includes(networkChanged);
-    if (isOfPage && (message.type() === 'error' || message.type() === 'warn'))
+    const isFromPage = !message.text().includes(networkChanged);
+    if (isFromPage && (message.type() === 'error' || message.type() === 'warn'))
       errors.push(message.text());
   });
   await page.setViewport({ width: settings.width ?? 1440, height: settings.height ?? 900 });
   await page.emulateMediaFeatures([
     { name: 'prefers-color-scheme', value: settings.colors ?? 'light' },
   ]);
-  // A page behind another one is given no frames.
+  // A background tab gets no animation frames.
   await page.bringToFront();
   await load(page, () => page.goto(`${server.url}${settings.hash ?? ''}`));
   return {
@@ -82,21 +87,21 @@ export async function openPage(browser: Browser, settings: PageSettings = {}): P
   };
 }
 
-/** Until all of the page is there. */
+/** Navigates, and retries until the page has loaded completely. */
 export async function load(
   page: Page,
   arrive: () => Promise<unknown>,
-  isThere = allIsThere,
+  condition = isInspectorLoaded,
 ): Promise<void> {
-  for (let tries = 0; tries < loadTriesMax; tries += 1) {
+  for (let attempt = 0; attempt < loadAttemptsMax; attempt += 1) {
     await arrive().catch((error: Error) => {
       if (!error.message.includes(networkChanged)) throw error;
     });
     const deadlineAt = Date.now() + loadTimeoutMs;
     while (Date.now() < deadlineAt) {
-      if (await page.evaluate(isThere)) return;
+      if (await page.evaluate(condition)) return;
       await new Promise((resolve) => setTimeout(resolve, 50));
     }
   }
-  throw new Error(`the page could not be loaded in ${loadTriesMax} tries`);
+  throw new Error(`the page did not load in ${loadAttemptsMax} attempts`);
 }

@@ -1,4 +1,4 @@
-/** Clusters for development and tests: a small one whose leaders die and rise, and large ones. */
+/** Scenarios for the fake cluster: a small cluster with failovers, and large ones. */
 import { setup } from 'xstate';
 import type { FakeCluster, FakeEvent } from './fake-cluster.ts';
 
@@ -27,38 +27,48 @@ export function smallCluster(cluster: FakeCluster): void {
   cluster.start('attempt.hello-7c1f.1', 'CHECKPOINTED', 'STARTED');
 }
 
-/** The leading coord dies and comes back; another one is elected. Each call is one moment of it. */
-export function* leaderDies(cluster: FakeCluster, dies: string, rises: string): Generator<void> {
-  cluster.start(`coordinator.${dies}`);
+/**
+ * The leading coord restarts and another is elected. Each iteration is one step of the failover.
+ */
+export function* failOverCoord(
+  cluster: FakeCluster,
+  oldLeader: string,
+  newLeader: string,
+): Generator<void> {
+  cluster.start(`coordinator.${oldLeader}`);
   yield;
-  cluster.send(`coordinator.${rises}`, 'LEADER_LOST');
+  cluster.send(`coordinator.${newLeader}`, 'LEADER_LOST');
   yield;
-  cluster.send(`coordinator.${rises}`, 'PRE_VOTE_WON', 'coordinator.coord-3');
+  cluster.send(`coordinator.${newLeader}`, 'PRE_VOTE_WON', 'coordinator.coord-3');
   yield;
-  cluster.send(`coordinator.${rises}`, 'ELECTED', 'coordinator.coord-3');
+  cluster.send(`coordinator.${newLeader}`, 'ELECTED', 'coordinator.coord-3');
   yield;
-  cluster.send(`coordinator.${dies}`, votes);
-  yield;
-}
-
-export function* masterDies(cluster: FakeCluster, dies: string, rises: string): Generator<void> {
-  cluster.start(`master.${dies}`);
-  yield;
-  cluster.send(`master.${rises}`, 'ELECTED', 'coordinator.coord-1');
-  yield;
-  cluster.send(`master.${rises}`, 'RECOVERED');
-  for (const agent of ['agent-1', 'agent-2', 'agent-3'])
-    cluster.send(`agent.${agent}`, 'LEADER_DETECTED', `master.${rises}`);
-  yield;
-  for (const agent of ['agent-1', 'agent-2', 'agent-3'])
-    cluster.send(`agent.${agent}`, 'REGISTERED', `master.${rises}`);
-  cluster.send(`master.${dies}`, 'SESSION_CONNECTED');
+  cluster.send(`coordinator.${oldLeader}`, votes);
   yield;
 }
 
-/** So many tasks, each somewhere on its way. */
+export function* failOverMaster(
+  cluster: FakeCluster,
+  oldLeader: string,
+  newLeader: string,
+): Generator<void> {
+  cluster.start(`master.${oldLeader}`);
+  yield;
+  cluster.send(`master.${newLeader}`, 'ELECTED', 'coordinator.coord-1');
+  yield;
+  cluster.send(`master.${newLeader}`, 'RECOVERED');
+  for (const agent of ['agent-1', 'agent-2', 'agent-3'])
+    cluster.send(`agent.${agent}`, 'LEADER_DETECTED', `master.${newLeader}`);
+  yield;
+  for (const agent of ['agent-1', 'agent-2', 'agent-3'])
+    cluster.send(`agent.${agent}`, 'REGISTERED', `master.${newLeader}`);
+  cluster.send(`master.${oldLeader}`, 'SESSION_CONNECTED');
+  yield;
+}
+
+/** Adds tasks in a mix of states. */
 export function manyTasks(cluster: FakeCluster, count: number): void {
-  const ways = [
+  const histories = [
     ['DEPENDENCIES_FINISHED', 'LAUNCHED', 'ATTEMPT_RUNNING'],
     ['DEPENDENCIES_FINISHED'],
     [],
@@ -67,10 +77,13 @@ export function manyTasks(cluster: FakeCluster, count: number): void {
     ['DEPENDENCIES_FINISHED', 'LAUNCHED', 'ATTEMPT_RUNNING', 'KILL_REQUESTED', 'ATTEMPT_KILLED'],
   ];
   for (let index = 0; index < count; index += 1)
-    cluster.appear(`task.batch-${String(index).padStart(5, '0')}`, ...ways[index % ways.length]!);
+    cluster.appear(
+      `task.batch-${String(index).padStart(5, '0')}`,
+      ...histories[index % histories.length]!,
+    );
 }
 
-/** Agents that find and lose their leader, over and over: one call is one event somewhere. */
+/** Agents repeatedly find and lose their leader. Each iteration sends one event. */
 export function* traffic(cluster: FakeCluster, agents: number): Generator<void> {
   for (let round = 0; ; round += 1)
     for (let index = 1; index <= agents; index += 1) {
@@ -88,15 +101,18 @@ export function manyAgents(cluster: FakeCluster, count: number): void {
     cluster.start(`agent.agent-${index}`, 'RECOVERED');
 }
 
-/** Nested and parallel states, history, eventless and delayed transitions: all that a chart can have. */
+/**
+ * A machine with every chart feature: nested and parallel states, history, and eventless and
+ * delayed transitions.
+ */
 export const everythingMachine = setup({
-  types: { context: {} as { tries: number }, events: {} as { type: string } },
+  types: { context: {} as { attempts: number }, events: {} as { type: string } },
   guards: { isFresh: () => true, mayRetry: () => false },
   actions: { open: () => undefined, shut: () => undefined, count: () => undefined },
-  delays: { patience: 2000 },
+  delays: { coolDown: 2000 },
 }).createMachine({
   id: 'everything',
-  context: { tries: 0 },
+  context: { attempts: 0 },
   initial: 'off',
   on: { BREAK: '.broken' },
   states: {
@@ -111,7 +127,7 @@ export const everythingMachine = setup({
           initial: 'cold',
           states: {
             cold: { on: { HEAT: 'warm' }, tags: 'COLD' },
-            warm: { after: { patience: 'cold', 500: { guard: 'mayRetry', target: 'cold' } } },
+            warm: { after: { coolDown: 'cold', 500: { guard: 'mayRetry', target: 'cold' } } },
           },
         },
         fan: {

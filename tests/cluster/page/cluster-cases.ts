@@ -1,112 +1,114 @@
-/** The views of the cluster, used as a person would. */
+/** Browser tests of the cluster views: Overview, Agents, Roles, Frameworks, Quorum and Znodes. */
 import { expect, onTestFinished, test } from 'vitest';
-import { pageLink } from '../../../cli/format/page-link.ts';
+import { formatWebUiUrl } from '../../../cli/format/web-ui-url.ts';
 import type { AgentReplies } from '../../../protocol/cluster/agent-api.ts';
-import { patient, type World } from './world.ts';
+import { type Fixture, testOptions } from './fixture.ts';
 
-export function clusterCases(world: () => World): void {
-  test('Now says what needs a look, and leads there; Back and keys work', patient, async () => {
-    const { ask, open } = world();
-    const { page, see, press, reload } = await open('');
-    await see('of 1 agent serves', '.figures');
-    await ask('task.submit', { name: 'breaks', command: 'exit 3' });
-    await see('breaks has failed', '.look');
-    await see('breaks', '.mine');
-    await press('See task');
-    await page.waitForSelector('main.view-task');
-    await page.goBack();
-    await see('Succeeded TSR');
-    await page.keyboard.press('g');
-    await page.waitForSelector('dialog input:focus');
-    await page.keyboard.type('agent-1');
-    await see('agent on', '[aria-selected=true]');
-    await page.keyboard.press('Enter');
-    await see('It serves');
-    await press('Statechart');
-    await page.waitForSelector('iframe');
-    await reload();
-    const charts = await page.waitForFrame((frame) => frame.url().includes('/web/#open=agent.'));
-    await charts.waitForSelector('.state.is-lit[data-path*="registered"]');
-  });
+export function clusterCases(fixture: () => Fixture): void {
+  test(
+    'the Overview shows alerts and links to them; Back and shortcuts work',
+    testOptions,
+    async () => {
+      const { call, open } = fixture();
+      const { page, see, press, reload } = await open('');
+      await see('of 1 agent active', '.summary');
+      const { taskId } = await call('task.submit', { name: 'breaks', command: 'exit 3' });
+      const { number } = await call<{ number: number }>('task.get', { taskId });
+      await see(`Task ${number} (breaks) failed`, '.alerts');
+      await see(`${number} breaks`, '.my-tasks');
+      await press('View task');
+      await page.waitForSelector('main.view-task');
+      await page.goBack();
+      await see('Success rate TSR');
+      await page.keyboard.press('g');
+      await page.waitForSelector('dialog input:focus');
+      await page.keyboard.type('agent-1');
+      await see('agent on', '[aria-selected=true]');
+      await page.keyboard.press('Enter');
+      await see('Active since');
+      await press('Statechart');
+      await page.waitForSelector('iframe');
+      await reload();
+      const charts = await page.waitForFrame((frame) => frame.url().includes('/web/#open=agent.'));
+      await charts.waitForSelector('.state.is-highlighted[data-path*="registered"]');
+    },
+  );
 
-  test('an agent is drained and undrained', patient, async () => {
-    const { ask, open } = world();
+  test('an agent is drained and undrained', testOptions, async () => {
+    const { call, open } = fixture();
     const { page, see, press } = await open('#/agents');
     await see('agent-1');
     await page.keyboard.press('j');
     await page.keyboard.press('Enter');
     await press('Drain');
-    await see('It is drained');
-    expect((await ask<AgentReplies['agents']>('cluster.agents')).agents[0]!.state).toBe('drained');
+    await see('Drained since');
+    expect((await call<AgentReplies['agents']>('cluster.agents')).agents[0]!.state).toBe('drained');
     await press('Undrain');
-    await see('It serves');
+    await see('Active since');
+  });
+
+  test('a role change is previewed, applied and reverted', testOptions, async () => {
+    const { call, open } = fixture();
+    await call('role.set', { role: 'team', weight: 2 });
+    onTestFinished(async () => void (await call('role.remove', { role: 'team' })));
+    const readSettings = async () =>
+      JSON.stringify([await call('role.list'), await call('policy.get')]);
+    const before = await readSettings();
+    const { page, see, press, reload, fill } = await open('#/roles');
+    const enter = async (text: string) => {
+      await fill('[aria-label="Maximum of team"]', text);
+      await page.keyboard.press('Enter');
+    };
+    await enter('much');
+    await see('Cannot apply');
+    await enter('cpus=1');
+    await press('Dominant resource fairness DRF');
+    await reload();
+    await see('mesozoo role set team --maximum cpus=1 mesozoo policy drf');
+    expect(await readSettings()).toBe(before);
+    await press('Apply');
+    await see('Applied at');
+    expect(await readSettings()).toMatch(/"maximum":"cpus=1".*"policy":"drf"/);
+    await press('Preview revert');
+    await press('Apply');
+    await see('team: maximum cpus=1 → none', '[role=status]');
+    expect(await readSettings()).toBe(before);
   });
 
   test(
-    'a change of roles is a preview until it is applied, and can be taken back',
-    patient,
+    'a user logs in by link, sees disabled actions, and is logged out when removed',
+    testOptions,
     async () => {
-      const { ask, open } = world();
-      await ask('role.set', { role: 'team', weight: 2 });
-      onTestFinished(async () => void (await ask('role.remove', { role: 'team' })));
-      const present = async () => JSON.stringify([await ask('role.list'), await ask('policy.get')]);
-      const before = await present();
-      const { page, see, press, reload, fill } = await open('#/roles');
-      const give = async (text: string) => {
-        await fill('[aria-label="Maximum of team"]', text);
-        await page.keyboard.press('Enter');
-      };
-      await give('much');
-      await see('This cannot be applied');
-      await give('cpus=1');
-      await press('Smallest share DRF');
-      await reload();
-      await see('mesozoo role set team --maximum cpus=1 mesozoo policy drf');
-      expect(await present()).toBe(before);
-      await press('Apply');
-      await see('Applied at');
-      expect(await present()).toMatch(/"maximum":"cpus=1".*"policy":"drf"/);
-      await press('Preview going back');
-      await press('Apply');
-      await see('team: maximum cpus=1 → none', '[role=status]');
-      expect(await present()).toBe(before);
-    },
-  );
-
-  test(
-    'a user comes by his link, sees what he may not do, and is out when he is removed',
-    patient,
-    async () => {
-      const { ask, open } = world();
-      const { password } = await ask<{ password: string }>('user.add', { name: 'ada' });
+      const { call, open } = fixture();
+      const { password } = await call<{ password: string }>('user.add', { name: 'ada' });
       const { page, see, press } = await open(
-        new URL(pageLink('any', { user: 'ada', password })).hash,
+        new URL(formatWebUiUrl('any', { user: 'ada', password })).hash,
       );
-      await see('ada', '.who');
+      await see('ada', '.user-menu');
       expect(page.url()).not.toContain('login');
       expect(await page.evaluate('[document.cookie, localStorage.length]')).toEqual(['', 0]);
-      await see('You have no task yet');
+      await see('You have no tasks yet');
       await press('Agents');
       await page.locator('[data-row]').click();
-      await see('Only operators', '.action:has([aria-disabled=true])');
+      await see('Operators only', '.action:has([aria-disabled=true])');
       await press('Statecharts');
-      await see('Only operators may see the statecharts');
-      await ask('user.remove', { name: 'ada' });
-      await see('This cluster asks who you are');
+      await see('Only operators may view the statecharts');
+      await call('user.remove', { name: 'ada' });
+      await see('Log in to this cluster');
     },
   );
 
   test(
     'each view meets WCAG AA and fits its window, wide and narrow, light and dark',
-    patient,
+    testOptions,
     async () => {
-      const { page, see, violations } = await world().open('');
+      const { page, see, violations } = await fixture().open('');
       const views = [
-        ['#/now', 'Succeeded'],
+        ['#/overview', 'Success rate'],
         ['#/agents', 'agent-1'],
-        ['#/roles?new:guarantee=25%25', 'Nothing that runs is ended'],
-        ['#/frameworks/tasks', 'Open offers'],
-        ['#/quorum', '3 of 3 answer'],
+        ['#/roles?new:guarantee=25%25', 'No running task is preempted'],
+        ['#/frameworks/tasks', 'Outstanding offers'],
+        ['#/quorum', '3 of 3 reachable'],
         ['#/znodes/mesos', 'json.info_'],
       ] as const;
       for (const [hash, text] of views) {
@@ -125,27 +127,27 @@ export function clusterCases(world: () => World): void {
   );
 }
 
-/** The last case: it leaves the cluster without a quorum. */
-export function failoverCase(world: () => World): void {
+/** Must run last, because it leaves the cluster without a quorum. */
+export function failoverCase(fixture: () => Fixture): void {
   test(
-    'goes on with the next master, says when none is left, comes back, and says when none leads',
-    patient,
+    'fails over to the next master, and reports a lost connection and a missing leader',
+    testOptions,
     async () => {
-      const { cluster, open } = world();
-      await cluster.untilWell();
+      const { cluster, open } = fixture();
+      await cluster.waitUntilHealthy();
       const { page, see } = await open('#/quorum');
-      await see('in line');
+      await see('Standby');
       await page.evaluate('window.isSamePage = true');
       await cluster.kill('master-1');
-      await see('master-2 leading since');
+      await see('master-2 Leader since');
       await cluster.kill('master-2');
       await see('Connection lost since');
-      await see('3 of 3 answer');
-      // Without a quorum it serves the page, and cannot lead.
+      await see('3 of 3 reachable');
+      // Without a quorum the master serves the web UI but cannot become leader.
       await Promise.all(['coord-1', 'coord-2'].map((coord) => cluster.kill(coord)));
       cluster.start('master-2');
-      await see('No master leads since');
-      await see('Live', '.heard');
+      await see('No leading master since');
+      await see('Live', '.connection-status');
       expect(await page.evaluate('window.isSamePage')).toBe(true);
     },
   );

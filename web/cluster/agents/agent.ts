@@ -1,63 +1,69 @@
-/** One agent: how it is, what runs there, and taking it out of use. */
+/** The detail view of one agent: state, resources, running tasks and drain controls. */
 
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { agentNameOf } from '../../../protocol/agents/agent-ids.ts';
-import type { AgentLine, OverviewReplies } from '../../../protocol/cluster/overview-api.ts';
+import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
+import type { AgentRow, OverviewReplies } from '../../../protocol/cluster/overview-api.ts';
+import { formatMebibytes } from '../../../protocol/core/format.ts';
 import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
-import { type Content, html } from '../../view/html.ts';
-import { hrefOf } from '../frame/address.ts';
-import { rowKeys, useKeys } from '../frame/keys.ts';
-import { ask } from '../link/link.ts';
-import { onlyOperators } from '../link/rights.ts';
-import { useAsked } from '../link/use-asked.ts';
-import { Action } from '../parts/action.ts';
-import { ChartLink } from '../parts/chart-link.ts';
-import { Command } from '../parts/command.ts';
-import { Mark } from '../parts/mark.ts';
-import { Panel } from '../parts/panel.ts';
-import { clock } from '../parts/time.ts';
-import { count, mebibytes, plural, resourceName, resources } from '../parts/words.ts';
-import { FillBar, fillWords } from './fill.ts';
-import { agentStates } from './words.ts';
+import { type Content, html } from '../../ui/html.ts';
+import { sendRequest } from '../api/connection.ts';
+import { denyUnlessOperator } from '../api/permissions.ts';
+import { useRequest } from '../api/use-request.ts';
+import { Action } from '../components/action.ts';
+import { ChartLink } from '../components/chart-link.ts';
+import { Command } from '../components/command.ts';
+import {
+  formatNumber,
+  formatResourceName,
+  formatResources,
+  pluralize,
+} from '../components/format.ts';
+import { Panel } from '../components/panel.ts';
+import { StatusIcon } from '../components/status-icon.ts';
+import { formatTime } from '../components/time.ts';
+import { rowKeys, useKeys } from '../navigation/keys.ts';
+import { buildHref } from '../navigation/route.ts';
+import { AllocationBar, formatAllocation } from './allocation.ts';
+import { agentStates } from './states.ts';
 
 const TASKS_SHOWN = 200;
-const patiences = [
-  ['', 'let its tasks end'],
-  ['3600', 'move its tasks in 1 h'],
-  ['600', 'move its tasks in 10 m'],
-  ['0', 'move its tasks now'],
+const drainDeadlines = [
+  ['', 'No deadline'],
+  ['3600', 'Deadline: 1 hour'],
+  ['600', 'Deadline: 10 minutes'],
+  ['0', 'Deadline: now'],
 ] as const;
 
 export function Agent({ agentId }: { agentId: string }): VNode {
-  const asked = useAsked<OverviewReplies['search']>('cluster.search', { agentId });
-  const line = asked.value?.agents[0];
+  const result = useRequest<OverviewReplies['search']>('cluster.search', { agentId });
+  const agent = result.value?.agents[0];
   useKeys(rowKeys);
-  if (line === undefined)
-    return html`<${Panel} title=${agentId} asked=${asked}>
-      ${asked.value && html`<p class="empty">The leading master knows no such agent: it has left, or was given up. <a href="#/agents">See all</a></p>`}
+  if (agent === undefined)
+    return html`<${Panel} title=${agentId} result=${result}>
+      ${result.value && html`<p class="empty">This agent is not registered: it has shut down or was removed. <a href="#/agents">All agents</a></p>`}
     <//>`;
-  const { hostname, state, total, attributes, reserved = [] } = line;
+  const { hostname, state, total, attributes, reserved = [] } = agent;
   return html`<div class="columns">
     <div class="column">
-      <${Panel} title=${agentNameOf(agentId)} note=${`on ${hostname}`} side=${html`<${ChartLink} of=${[`agent.${agentId}`]} />`}>
-        <p class="pad verdict"><${Mark} kind=${agentStates[state][0]} /><span>It ${agentStates[state][1]}${stateWords(line)}</span></p>
-        ${state !== 'gone' && html`<${Drain} line=${line} />`}
+      <${Panel} title=${getAgentName(agentId)} note=${`on ${hostname}`} side=${html`<${ChartLink} of=${[`agent.${agentId}`]} />`}>
+        <p class="pad status-summary"><${StatusIcon} kind=${agentStates[state].icon} /><span>${agentStates[state].label}${formatStateDetails(agent)}</span></p>
+        ${state !== 'gone' && html`<${DrainControls} agent=${agent} />`}
       <//>
-      <${Running} agentId=${agentId} />
+      <${RunningTasks} agentId=${agentId} />
     </div>
     <div class="column">
-      <${Panel} title="What it has">
-        <dl class="facts">
+      <${Panel} title="Resources">
+        <dl class="properties">
           ${Object.keys(total).map(
             (name) =>
-              html`<dt>${resourceName(name)}</dt><dd><${FillBar} fill=${line} name=${name} />${fillWords(line, name)}</dd>`,
+              html`<dt>${formatResourceName(name)}</dt><dd><${AllocationBar} summary=${agent} name=${name} />${formatAllocation(agent, name)}</dd>`,
           )}
-          ${reserved.map((one) => html`<dt>reserved</dt><dd>${resources(one.resources)} for ${one.role}</dd>`)}
+          ${reserved.map((one) => html`<dt>reserved</dt><dd>${formatResources(one.resources)} for ${one.role}</dd>`)}
         </dl>
       <//>
-      <${Panel} title="Attributes" note="what constraints can ask for">
-        <dl class="facts">
+      <${Panel} title="Attributes" note="for use in constraints">
+        <dl class="properties">
           ${Object.entries({ id: agentId, hostname, ...attributes }).map(([name, value]) => html`<dt>${name}</dt><dd>${value}</dd>`)}
         </dl>
       <//>
@@ -65,69 +71,76 @@ export function Agent({ agentId }: { agentId: string }): VNode {
   </div>`;
 }
 
-/** What follows "It serves". */
-export function stateWords({ state, attempts, drain, silence, ...line }: AgentLine): string {
-  const since = (atMs?: number) => (atMs === undefined ? '' : ` since ${clock(atMs)}`);
-  const tasks = plural(attempts, 'task');
-  if (state === 'gone') return ` for good${since(line.goneSinceMs)}.`;
-  if (state === 'drained') return `${since(drain!.sinceMs)}: nothing runs there, and nothing will.`;
+/** Returns the rest of a sentence that begins with the agent's state or host name. */
+export function formatStateDetails({
+  state,
+  attempts,
+  drain,
+  unreachable,
+  ...agent
+}: AgentRow): string {
+  const since = (atMs?: number) => (atMs === undefined ? '' : ` since ${formatTime(atMs)}`);
+  const tasks = pluralize(attempts, 'task');
+  if (state === 'gone') return `${since(agent.goneSinceMs)}: permanently removed.`;
+  if (state === 'drained')
+    return `${since(drain!.sinceMs)}: no tasks are running, and none will be scheduled.`;
   if (state === 'draining')
     return drain!.untilMs === undefined
-      ? `${since(drain!.sinceMs)}: it gets nothing new, and waits for the end of ${tasks}.`
-      : `${since(drain!.sinceMs)}: what is left of ${tasks} is moved at ${clock(drain!.untilMs)}.`;
-  if (state !== 'unreachable') return `${since(line.registeredAtMs)}.`;
-  if (silence?.untilMs === undefined) return `${since(silence?.sinceMs)}.`;
-  const loss = attempts === 0 ? '' : `, with ${tasks}`;
-  return `${since(silence.sinceMs)}: unless it comes back, it is given up at ${clock(silence.untilMs, true)}${loss}.`;
+      ? `${since(drain!.sinceMs)}: accepts no new tasks; waiting for ${tasks} to end.`
+      : `${since(drain!.sinceMs)}: any of its ${tasks} still running at ${formatTime(drain!.untilMs)} will be requeued.`;
+  if (state !== 'unreachable') return `${since(agent.registeredAtMs)}.`;
+  if (unreachable?.untilMs === undefined) return `${since(unreachable?.sinceMs)}.`;
+  const affected = attempts === 0 ? '' : `, with ${tasks}`;
+  return `${since(unreachable.sinceMs)}: unless it reconnects, it will be removed at ${formatTime(unreachable.untilMs, true)}${affected}.`;
 }
 
-function Drain({ line: { agentId, drain, attempts } }: { line: AgentLine }): VNode {
+function DrainControls({ agent: { agentId, drain, attempts } }: { agent: AgentRow }): VNode {
   const [within, setWithin] = useState('');
   const isDrained = drain !== undefined;
   const withinSeconds = within === '' ? undefined : Number(within);
   const run = (name: string, more?: object) => async () => {
-    await ask(`cluster.${name}`, { agentId, ...more });
+    await sendRequest(`cluster.${name}`, { agentId, ...more });
   };
-  const isHarmful = withinSeconds !== undefined && attempts > 0;
-  const hasChoice = attempts > 0;
-  const option = isHarmful ? ` --within ${within}s` : '';
+  const evictsTasks = withinSeconds !== undefined && attempts > 0;
+  const hasTasks = attempts > 0;
+  const option = evictsTasks ? ` --within ${within}s` : '';
   const command = isDrained && option === '' ? `undrain ${agentId}` : `drain ${agentId}${option}`;
   return html`<div class="buttons pad">
-      ${isDrained && html`<${Action} key="undrain" label="Undrain" run=${run('undrain')} denied=${onlyOperators()} />`}
+      ${isDrained && html`<${Action} key="undrain" label="Undrain" run=${run('undrain')} denied=${denyUnlessOperator()} />`}
       ${
-        hasChoice &&
-        html`<select class="field" aria-label="What becomes of its tasks" value=${within} onChange=${({ target }: Event) => setWithin((target as HTMLSelectElement).value)}>
-          ${patiences.map(([value, words]) => html`<option value=${value}>${words}</option>`)}
+        hasTasks &&
+        html`<select class="field" aria-label="Drain deadline" value=${within} onChange=${({ target }: Event) => setWithin((target as HTMLSelectElement).value)}>
+          ${drainDeadlines.map(([value, label]) => html`<option value=${value}>${label}</option>`)}
         </select>`
       }
       ${
-        (!isDrained || isHarmful) &&
+        (!isDrained || evictsTasks) &&
         html`<${Action}
-          key="drain" label=${isDrained ? 'Move them' : 'Drain'} run=${run('drain', isHarmful ? { withinSeconds } : {})} denied=${onlyOperators()}
-          confirm=${isHarmful ? `Up to ${plural(attempts, 'task')} will be ended, and wait again.` : undefined}
+          key="drain" label=${isDrained ? 'Set deadline' : 'Drain'} run=${run('drain', evictsTasks ? { withinSeconds } : {})} denied=${denyUnlessOperator()}
+          confirm=${evictsTasks ? `Up to ${pluralize(attempts, 'task')} will be killed and requeued.` : undefined}
         />`
       }
     </div>
     <div class="pad"><${Command} text=${`mesozoo agent ${command}`} /></div>`;
 }
 
-function Running({ agentId }: { agentId: string }): Content {
-  const asked = useAsked<TaskReplies['stats']>('task.stats', { agentId, limit: TASKS_SHOWN });
-  const { tasks = [], more } = asked.value ?? {};
-  const all = html`<a class="link" href=${hrefOf('tasks', '', { q: `agent:${agentId}` })}>All its tasks</a>`;
-  return html`<${Panel} title="Runs there" note=${more ? `the first ${TASKS_SHOWN}` : undefined} side=${all} asked=${asked}>
-    ${asked.value && tasks.length === 0 && html`<p class="empty">Nothing.</p>`}
+function RunningTasks({ agentId }: { agentId: string }): Content {
+  const result = useRequest<TaskReplies['stats']>('task.stats', { agentId, limit: TASKS_SHOWN });
+  const { tasks = [], more } = result.value ?? {};
+  const all = html`<a class="link" href=${buildHref('tasks', '', { q: `agent:${agentId}` })}>All tasks</a>`;
+  return html`<${Panel} title="Running tasks" note=${more ? `first ${TASKS_SHOWN}` : undefined} side=${all} result=${result}>
+    ${result.value && tasks.length === 0 && html`<p class="empty">No running tasks.</p>`}
     ${
       tasks.length > 0 &&
       html`<table>
-        <thead><tr><th>Task</th><th class="right">Cpus used</th><th class="right">Memory used</th><th class="wide"><span class="unseen">More</span></th></tr></thead>
+        <thead><tr><th>Task</th><th class="right">CPUs used</th><th class="right">Memory used</th><th class="wide-only"><span class="visually-hidden">More</span></th></tr></thead>
         <tbody>
           ${tasks.map(
             ({ taskId, attemptId, frameworkId, name, booked, used }) => html`<tr key=${attemptId}>
-              <td class="name"><a data-row href=${frameworkId === 'tasks' ? hrefOf('task', taskId) : hrefOf('frameworks', frameworkId)}>${name}${frameworkId === 'tasks' && /_\d+$/.exec(taskId)?.[0]}</a></td>
-              <td class="right">${used?.cpus === undefined ? '–' : count(used.cpus)} <small>of ${count(booked.cpus)}</small></td>
-              <td class="right">${used ? mebibytes(used.memMiB) : '–'} <small>of ${mebibytes(booked.memMiB)}</small></td>
-              <td class="right wide"><${ChartLink} of=${[`attempt.${attemptId}`]} /></td>
+              <td class="name"><a data-row href=${frameworkId === 'tasks' ? buildHref('task', taskId) : buildHref('frameworks', frameworkId)}>${name}${frameworkId === 'tasks' && /_\d+$/.exec(taskId)?.[0]}</a></td>
+              <td class="right">${used?.cpus === undefined ? '–' : formatNumber(used.cpus)} <small>of ${formatNumber(booked.cpus)}</small></td>
+              <td class="right">${used ? formatMebibytes(used.memMiB) : '–'} <small>of ${formatMebibytes(booked.memMiB)}</small></td>
+              <td class="right wide-only"><${ChartLink} of=${[`attempt.${attemptId}`]} /></td>
             </tr>`,
           )}
         </tbody>

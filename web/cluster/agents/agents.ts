@@ -1,33 +1,35 @@
-/** All agents. The master searches and sorts; only the lines in sight are asked for, and drawn. */
+/**
+ * The agent list. The master filters and sorts it; only the visible rows are fetched and rendered.
+ */
 
 import type { VNode } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import type { AgentState } from '../../../protocol/agents/agent-api.ts';
-import { agentNameOf } from '../../../protocol/agents/agent-ids.ts';
-import type { AgentLine, OverviewReplies } from '../../../protocol/cluster/overview-api.ts';
-import { html } from '../../view/html.ts';
-import { useSight } from '../../view/virtual-list.ts';
-import { address, hrefOf, setQuery } from '../frame/address.ts';
-import { rowKeys, useKeys } from '../frame/keys.ts';
-import { ask } from '../link/link.ts';
-import { useLoaded } from '../link/use-asked.ts';
-import { Command } from '../parts/command.ts';
-import { Mark } from '../parts/mark.ts';
-import { Panel } from '../parts/panel.ts';
-import { SearchField } from '../parts/search.ts';
-import { count, partOf, plural } from '../parts/words.ts';
+import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
+import type { AgentState } from '../../../protocol/cluster/agent-api.ts';
+import type { AgentRow, OverviewReplies } from '../../../protocol/cluster/overview-api.ts';
+import { html } from '../../ui/html.ts';
+import { useVisibleRange } from '../../ui/virtual-list.ts';
+import { sendRequest } from '../api/connection.ts';
+import { usePolling } from '../api/use-request.ts';
+import { Command } from '../components/command.ts';
+import { formatNumber, formatPart, pluralize } from '../components/format.ts';
+import { Panel } from '../components/panel.ts';
+import { SearchField } from '../components/search.ts';
+import { StatusIcon } from '../components/status-icon.ts';
+import { rowKeys, useKeys } from '../navigation/keys.ts';
+import { buildHref, route, setQuery } from '../navigation/route.ts';
 import { Agent } from './agent.ts';
-import { FillBar, FillKey } from './fill.ts';
-import { agentStates, agentsThat } from './words.ts';
+import { AllocationBar, AllocationLegend } from './allocation.ts';
+import { agentStates, formatAgentCount } from './states.ts';
 
-/** As in styles/agents.css. */
+/** Must match styles/views-agents.css. */
 const ROW_PX = 36;
-/** Lines are asked for in whole blocks, so that not every step of a scroll asks. */
-const BLOCK = 50;
+/** Rows are fetched in blocks of this size, so that most scroll events need no request. */
+const FETCH_ROWS = 50;
 const sorts = {
   name: 'Agent',
   state: 'State',
-  cpus: 'Cpus',
+  cpus: 'CPUs',
   mem: 'Memory',
   gpus: 'GPUs',
   tasks: 'Tasks',
@@ -35,58 +37,64 @@ const sorts = {
 const allStates = Object.keys(agentStates) as AgentState[];
 
 export function Agents(): VNode {
-  const { id } = address.value;
-  return id === '' ? html`<${List} />` : html`<${Agent} agentId=${id} />`;
+  const { id } = route.value;
+  return id === '' ? html`<${AgentList} />` : html`<${Agent} agentId=${id} />`;
 }
 
-function List(): VNode {
-  const { q: search = '', state = '', sort: named = '' } = address.value.query;
-  const sort = Object.hasOwn(sorts, named) ? named : 'state';
-  const chosen = allStates.filter((each) => state.split(',').includes(each));
+function AgentList(): VNode {
+  const { q: search = '', state = '', sort: sortName = '' } = route.value.query;
+  const sort = Object.hasOwn(sorts, sortName) ? sortName : 'state';
+  const selectedStates = allStates.filter((each) => state.split(',').includes(each));
   const scroller = useRef<HTMLDivElement>(null);
-  const { first, end } = useSight(scroller, ROW_PX, Number.POSITIVE_INFINITY);
-  const offset = Math.floor(first / BLOCK) * BLOCK;
-  const limit = Math.min(500, Math.ceil(end / BLOCK) * BLOCK - offset);
-  const body = { search, sort, states: chosen.length > 0 ? chosen : undefined, offset, limit };
-  const asked = useLoaded(JSON.stringify(body), async () => ({
-    ...(await ask<OverviewReplies['search']>('cluster.search', body)),
+  const { first, end } = useVisibleRange(scroller, ROW_PX, Number.POSITIVE_INFINITY);
+  const offset = Math.floor(first / FETCH_ROWS) * FETCH_ROWS;
+  const limit = Math.min(500, Math.ceil(end / FETCH_ROWS) * FETCH_ROWS - offset);
+  const body = {
+    search,
+    sort,
+    states: selectedStates.length > 0 ? selectedStates : undefined,
+    offset,
+    limit,
+  };
+  const result = usePolling(JSON.stringify(body), async () => ({
+    ...(await sendRequest<OverviewReplies['search']>('cluster.search', body)),
     offset,
   }));
   useKeys(rowKeys);
   useEffect(() => void scroller.current!.scrollTo(0, 0), [search, state, sort]);
-  const { found = 0, counts = {}, agents = [], offset: from = 0 } = asked.value ?? {};
+  const { found = 0, counts = {}, agents = [], offset: from = 0 } = result.value ?? {};
   const toggle = (each: AgentState) =>
     setQuery({
-      state: allStates.filter((one) => chosen.includes(one) !== (one === each)).join(','),
+      state: allStates.filter((one) => selectedStates.includes(one) !== (one === each)).join(','),
     });
   const tabStop = Math.min(Math.ceil((scroller.current?.scrollTop ?? 0) / ROW_PX), found - 1);
-  return html`<${Panel} title="Agents" note=${asked.value && count(found)} asked=${asked} class="agent-list">
+  return html`<${Panel} title="Agents" note=${result.value && formatNumber(found)} result=${result} class="agent-list">
     <div class="buttons pad">
       <${SearchField} label="Name, host or attribute" />
-      <div class="switches" role="group" aria-label="States">
+      <div class="button-group" role="group" aria-label="States">
         ${allStates
-          .filter((each) => counts[each] || chosen.includes(each))
+          .filter((each) => counts[each] || selectedStates.includes(each))
           .map(
             (
               each,
-            ) => html`<button key=${each} aria-pressed=${chosen.includes(each)} onClick=${() => toggle(each)}>
-              <${Mark} kind=${agentStates[each][0]} />${agentsThat(each, counts[each] ?? 0)}
+            ) => html`<button key=${each} aria-pressed=${selectedStates.includes(each)} onClick=${() => toggle(each)}>
+              <${StatusIcon} kind=${agentStates[each].icon} />${formatAgentCount(each, counts[each] ?? 0)}
             </button>`,
           )}
       </div>
     </div>
-    ${found > 0 && html`<${Heads} sort=${sort} />`}
+    ${found > 0 && html`<${HeaderRow} sort=${sort} />`}
     <div class="agent-rows" ref=${scroller}>
       <div style=${{ height: `${found * ROW_PX}px` }}>
-        ${agents.map((line, at) => html`<${Row} key=${line.agentId} line=${line} index=${from + at} isStop=${from + at === tabStop} />`)}
+        ${agents.map((agent, at) => html`<${Row} key=${agent.agentId} agent=${agent} index=${from + at} isStop=${from + at === tabStop} />`)}
       </div>
     </div>
-    ${found > 0 ? html`<${FillKey} />` : asked.value && html`<${None} isFiltered=${search + state !== ''} />`}
+    ${found > 0 ? html`<${AllocationLegend} />` : result.value && html`<${EmptyList} isFiltered=${search + state !== ''} />`}
   <//>`;
 }
 
-function Heads({ sort }: { sort: string }): VNode {
-  return html`<div class="agent-row heads" role="group" aria-label="Sort by">
+function HeaderRow({ sort }: { sort: string }): VNode {
+  return html`<div class="agent-row is-head" role="group" aria-label="Sort by">
     ${Object.entries(sorts).map(
       ([name, title]) =>
         html`<button class=${`of-${name}`} aria-pressed=${name === sort} onClick=${() => setQuery({ sort: name })}>${title}</button>`,
@@ -94,23 +102,23 @@ function Heads({ sort }: { sort: string }): VNode {
   </div>`;
 }
 
-function Row({ line, index, isStop }: { line: AgentLine; index: number; isStop: boolean }): VNode {
-  const { agentId, hostname, state, total, held, attempts } = line;
-  const [mark, word] = agentStates[state];
+function Row({ agent, index, isStop }: { agent: AgentRow; index: number; isStop: boolean }): VNode {
+  const { agentId, hostname, state, total, allocated, attempts } = agent;
+  const { icon, label } = agentStates[state];
   const cell = (name: string) => html`<span class=${`of-${name}`}>
-    ${total[name] && html`<${FillBar} fill=${line} name=${name} /><span class="wide">${partOf(name, held[name] ?? 0, total[name])}</span>`}
+    ${total[name] && html`<${AllocationBar} summary=${agent} name=${name} /><span class="wide-only">${formatPart(name, allocated[name] ?? 0, total[name])}</span>`}
   </span>`;
-  return html`<a class="agent-row" data-row tabindex=${isStop ? 0 : -1} href=${hrefOf('agents', agentId)} style=${{ top: `${index * ROW_PX}px` }}>
-    <span class="of-name"><span>${agentNameOf(agentId)}</span><small class="wide">${hostname}</small></span>
-    <span class="of-state"><${Mark} kind=${mark} />${word.replace('is ', '')}</span>
+  return html`<a class="agent-row" data-row tabindex=${isStop ? 0 : -1} href=${buildHref('agents', agentId)} style=${{ top: `${index * ROW_PX}px` }}>
+    <span class="of-name"><span>${getAgentName(agentId)}</span><small class="wide-only">${hostname}</small></span>
+    <span class="of-state"><${StatusIcon} kind=${icon} />${label}</span>
     ${cell('cpus')}${cell('mem')}${cell('gpus')}
-    <span class="of-tasks">${plural(attempts, 'task')}</span>
+    <span class="of-tasks">${pluralize(attempts, 'task')}</span>
   </a>`;
 }
 
-function None({ isFiltered }: { isFiltered: boolean }): VNode {
+function EmptyList({ isFiltered }: { isFiltered: boolean }): VNode {
   if (isFiltered)
-    return html`<p class="empty">No agent matches. <a href="#/agents">See all</a></p>`;
-  return html`<p class="empty">No agent is registered. This prints a line that adds another machine:</p>
+    return html`<p class="empty">No agent matches. <a href="#/agents">All agents</a></p>`;
+  return html`<p class="empty">No agent is registered. This command prints the join command for another host:</p>
     <div class="pad"><${Command} text="mesozoo invite" /></div>`;
 }

@@ -1,43 +1,48 @@
-/** The statecharts: the page of `mesozoo inspect --serve`, in a frame, fed by the master that is connected. */
+/**
+ * The Statecharts view: embeds the inspector (`mesozoo inspect --serve`) in an iframe, fed by the
+ * connected master.
+ */
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { Around } from '../../live/around.ts';
-import { readAddress, writeAddress } from '../../model/address.ts';
-import { livePath } from '../../model/link-wire.ts';
-import { html } from '../../view/html.ts';
-import { address, chartsHref, go, hrefOf } from '../frame/address.ts';
-import { connectedHost, linkEpoch, wayTo } from '../link/link.ts';
-import { knownRights, may } from '../link/rights.ts';
+import type { Embedder } from '../../live/embedder.ts';
+import { livePath } from '../../model/relay-protocol.ts';
+import { formatOpenCharts, parseOpenCharts } from '../../model/url-hash.ts';
+import { html } from '../../ui/html.ts';
+import { connectionEpoch, getConnectedHost, getSocketTarget } from '../api/connection.ts';
+import { currentUser, hasPermission } from '../api/permissions.ts';
+import { buildChartsHref, buildHref, navigate, route } from '../navigation/route.ts';
 
-const around: Around = {
-  way: () => wayTo(livePath),
-  opened: (sessionIds) => go(chartsHref(...sessionIds), { replace: true }),
+const embedder: Embedder = {
+  getTarget: () => getSocketTarget(livePath),
+  opened: (sessionIds) => navigate(buildChartsHref(...sessionIds), { replace: true }),
 };
 
 export function Charts(): VNode {
-  if (may('operate')) return html`<${Frame} />`;
-  if (knownRights.value === undefined) return html`<p class="panel empty">Loading …</p>`;
+  if (hasPermission('operate')) return html`<${Frame} />`;
+  if (currentUser.value === undefined) return html`<p class="panel empty">Loading …</p>`;
   return html`<p class="panel empty">
-    Only operators may see the statecharts: they show the tasks of everybody.
+    Only operators may view the statecharts, because they reveal the tasks of all users.
   </p>`;
 }
 
 function Frame(): VNode {
-  const { open = '' } = address.value.query;
-  const hash = writeAddress(readAddress(new URLSearchParams({ open }).toString()));
+  const { open = '' } = route.value.query;
+  const hash = formatOpenCharts(parseOpenCharts(new URLSearchParams({ open }).toString()));
   const [first] = useState(hash);
-  const frame = useRef<HTMLIFrameElement & { around?: Around }>(null);
+  const frame = useRef<HTMLIFrameElement & { embedder?: Embedder }>(null);
   const [isMissing, setMissing] = useState(false);
-  linkEpoch.value;
+  connectionEpoch.value;
   useEffect(() => {
-    const shown = frame.current?.contentDocument?.location;
-    if (shown?.pathname === '/web/' && shown.hash !== hash) shown.replace(`/web/${hash || '#'}`);
+    const frameLocation = frame.current?.contentDocument?.location;
+    if (frameLocation?.pathname === '/web/' && frameLocation.hash !== hash)
+      frameLocation.replace(`/web/${hash || '#'}`);
   }, [hash]);
-  // Its files, megabytes of them, are only fetched when they are needed, and only from where this page came.
+  // The inspector's files are several megabytes, so they load on demand, and only from the master
+  // that served this page.
   if (isMissing)
     return html`<p class="panel empty">
-      The master that served this page is gone.${' '}
-      <a href=${`//${connectedHost()}/${hrefOf('charts', '', address.value.query)}`}>Open the statecharts at ${connectedHost()}</a>
+      The master that served this page is unreachable.${' '}
+      <a href=${`//${getConnectedHost()}/${buildHref('charts', '', route.value.query)}`}>Open the statecharts at ${getConnectedHost()}</a>
     </p>`;
   const onLoad = () => {
     if (frame.current!.contentDocument === null) setMissing(true);
@@ -46,7 +51,7 @@ function Frame(): VNode {
   return html`<iframe
     class="charts" title="Statecharts" src=${`/web/${first}`} onLoad=${onLoad}
     ref=${(element: typeof frame.current) => {
-      frame.current = element && Object.assign(element, { around });
+      frame.current = element && Object.assign(element, { embedder });
     }}
   ></iframe>`;
 }

@@ -1,63 +1,65 @@
-/** Frameworks, and of one of them its open offers and its tasks. */
+/**
+ * The framework list, and the detail view of one framework with its outstanding offers and tasks.
+ */
 
 import type { VNode } from 'preact';
-import { agentNameOf } from '../../../protocol/agents/agent-ids.ts';
+import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import type {
   FrameworkDetails,
-  FrameworkLine,
+  FrameworkRow,
   OverviewReplies,
 } from '../../../protocol/cluster/overview-api.ts';
-import { html } from '../../view/html.ts';
-import { address, hrefOf } from '../frame/address.ts';
-import { rowKeys, useKeys } from '../frame/keys.ts';
-import { useAsked } from '../link/use-asked.ts';
-import { ChartLink } from '../parts/chart-link.ts';
-import { Mark, type MarkKind } from '../parts/mark.ts';
-import { Panel } from '../parts/panel.ts';
-import { Clock, Since } from '../parts/time.ts';
-import { count, resources } from '../parts/words.ts';
+import { html } from '../../ui/html.ts';
+import { useRequest } from '../api/use-request.ts';
+import { ChartLink } from '../components/chart-link.ts';
+import { formatNumber, formatResources } from '../components/format.ts';
+import { Panel } from '../components/panel.ts';
+import { StatusIcon, type StatusKind } from '../components/status-icon.ts';
+import { Clock, Since } from '../components/time.ts';
+import { rowKeys, useKeys } from '../navigation/keys.ts';
+import { buildHref, route } from '../navigation/route.ts';
 
 const SHOWN_MAX = 200;
 
-function standingOf({ state, isBundled }: FrameworkLine): readonly [MarkKind, string] {
+function describeState({ state, isBundled }: FrameworkRow): readonly [StatusKind, string] {
   if (state === 'subscribed.active' || (isBundled && state.startsWith('subscribed')))
-    return ['run', 'connected'];
-  if (state.startsWith('subscribed')) return ['run', 'connected, wants no offers'];
+    return ['run', 'active'];
+  if (state.startsWith('subscribed')) return ['run', 'active, offers suppressed'];
   if (state === 'tornDown') return ['ended', 'torn down'];
-  return ['warn', state === 'awaited' ? 'awaited by a new leader' : 'not connected'];
+  return ['warn', state === 'awaited' ? 'awaiting reregistration' : 'disconnected'];
 }
 
 export function Frameworks(): VNode {
-  const { id, query } = address.value;
+  const { id, query } = route.value;
   const body = { frameworkId: id || undefined, after: query.after, limit: SHOWN_MAX };
-  const asked = useAsked<OverviewReplies['frameworks']>('cluster.frameworks', body);
-  const { frameworks = [], more, details } = asked.value ?? {};
+  const result = useRequest<OverviewReplies['frameworks']>('cluster.frameworks', body);
+  const { frameworks = [], more, details } = result.value ?? {};
   useKeys(rowKeys);
-  if (details !== undefined && asked.error?.code !== 'NO_FRAMEWORK')
-    return html`<${Framework} line=${frameworks[0]} details=${details} />`;
-  if (id !== '') return html`<${Panel} title=${id} asked=${asked} />`;
+  if (details !== undefined && result.error?.code !== 'NO_FRAMEWORK')
+    return html`<${Framework} framework=${frameworks[0]} details=${details} />`;
+  if (id !== '') return html`<${Panel} title=${id} result=${result} />`;
   const next =
     more &&
-    html`<a class="link" href=${hrefOf('frameworks', '', { after: frameworks.at(-1)!.frameworkId })}>The next ${SHOWN_MAX}</a>`;
-  return html`<${Panel} title="Frameworks" note="schedulers that are offered resources, and launch tasks with them" side=${next} asked=${asked}>
+    html`<a class="link" href=${buildHref('frameworks', '', { after: frameworks.at(-1)!.frameworkId })}>Next ${SHOWN_MAX}</a>`;
+  return html`<${Panel} title="Frameworks" note="schedulers that receive resource offers and launch tasks" side=${next} result=${result}>
     ${
-      asked.value &&
+      result.value &&
       html`<table>
         <thead><tr>
-          <th>Name</th><th>State</th><th class="wide">Owner</th><th class="wide">Roles</th><th class="wide">Holds</th>
-          <th class="right">Tasks</th><th class="right">Offers</th><th class="right wide">Requests</th>
+          <th>Name</th><th>State</th><th class="wide-only">Owner</th><th class="wide-only">Roles</th><th class="wide-only">Allocated</th>
+          <th class="right">Tasks</th><th class="right">Offers</th><th class="right wide-only">Requests</th>
         </tr></thead>
         <tbody>
           ${frameworks.map(
-            (line) => html`<tr key=${line.frameworkId}>
-              <td class="name"><a data-row href=${hrefOf('frameworks', line.frameworkId)}>${line.name}</a> ${line.isBundled && html`<small class="wide">runs what is submitted</small>`}</td>
-              <td class="wraps"><${Standing} line=${line} /></td>
-              <td class="wide">${line.owner}</td>
-              <td class="wide wraps">${line.isBundled ? 'all' : line.roles.join(', ')}</td>
-              <td class="wide wraps">${resources(line.held) || html`<small>nothing</small>`}</td>
-              <td class="right">${count(line.tasks)}</td>
-              <td class="right">${count(line.offers)}</td>
-              <td class="right wide">${count(line.requests)}</td>
+            (framework) => html`<tr key=${framework.frameworkId}>
+              <td class="name"><a data-row href=${buildHref('frameworks', framework.frameworkId)}>${framework.name}</a> ${framework.isBundled && html`<small class="wide-only">built in; runs submitted tasks</small>`}</td>
+              <td class="wraps"><${FrameworkState} framework=${framework} /></td>
+              <td class="wide-only">${framework.owner}</td>
+              <td class="wide-only wraps">${framework.isBundled ? 'all' : framework.roles.join(', ')}</td>
+              <td class="wide-only wraps">${formatResources(framework.allocated) || html`<small>none</small>`}</td>
+              <td class="right">${formatNumber(framework.tasks)}</td>
+              <td class="right">${formatNumber(framework.offers)}</td>
+              <td class="right wide-only">${formatNumber(framework.requests)}</td>
             </tr>`,
           )}
         </tbody>
@@ -66,61 +68,61 @@ export function Frameworks(): VNode {
   <//>`;
 }
 
-function Standing({ line }: { line: FrameworkLine }): VNode {
-  const [mark, words] = standingOf(line);
-  return html`<span class="marked-word"><${Mark} kind=${mark} />${words}</span>`;
+function FrameworkState({ framework }: { framework: FrameworkRow }): VNode {
+  const [icon, label] = describeState(framework);
+  return html`<span class="status-label"><${StatusIcon} kind=${icon} />${label}</span>`;
 }
 
 function Framework({
-  line,
+  framework,
   details: { offers, tasks },
 }: {
-  line: FrameworkLine;
+  framework: FrameworkRow;
   details: FrameworkDetails;
 }): VNode {
-  const some = (shown: number, all: number) =>
-    shown === SHOWN_MAX ? `the first ${shown} of ${count(all)}` : count(shown);
-  const heads = html`<th>Agent</th><th class="wide">Role</th><th>Resources</th><th class="right">For</th>`;
+  const formatShownCount = (shown: number, all: number) =>
+    shown === SHOWN_MAX ? `first ${shown} of ${formatNumber(all)}` : formatNumber(shown);
+  const headers = html`<th>Agent</th><th class="wide-only">Role</th><th>Resources</th><th class="right">Age</th>`;
   const cells = (one: FrameworkDetails['offers' | 'tasks'][number]) => html`
-    <td><a href=${hrefOf('agents', one.agentId)}>${agentNameOf(one.agentId)}</a></td>
-    <td class="wide">${one.role}</td>
-    <td class="wraps">${resources(one.resources)}</td>
+    <td><a href=${buildHref('agents', one.agentId)}>${getAgentName(one.agentId)}</a></td>
+    <td class="wide-only">${one.role}</td>
+    <td class="wraps">${formatResources(one.resources)}</td>
     <td class="right"><${Since} atMs=${one.sinceMs} /></td>`;
   return html`
-    <${Panel} title=${line.name} side=${html`<${ChartLink} of=${[`framework.${line.frameworkId}`]} />`}>
-      <dl class="facts">
-        <dt>State</dt><dd><${Standing} line=${line} /></dd>
-        <dt>Id</dt><dd>${line.frameworkId}</dd>
-        <dt>Owner</dt><dd>${line.owner}</dd>
-        <dt>Subscribed</dt><dd><${Clock} atMs=${line.subscribedAtMs} /></dd>
-        <dt>Roles</dt><dd>${line.isBundled ? 'all' : line.roles.map((role) => html`<a class="link" href=${hrefOf('roles', '', { role })}>${role}</a> `)}</dd>
-        <dt>Holds</dt><dd>${resources(line.held) || 'nothing'}</dd>
-        <dt>Requests</dt><dd>${count(line.requests)} wait for resources</dd>
+    <${Panel} title=${framework.name} side=${html`<${ChartLink} of=${[`framework.${framework.frameworkId}`]} />`}>
+      <dl class="properties">
+        <dt>State</dt><dd><${FrameworkState} framework=${framework} /></dd>
+        <dt>ID</dt><dd>${framework.frameworkId}</dd>
+        <dt>Owner</dt><dd>${framework.owner}</dd>
+        <dt>Subscribed</dt><dd><${Clock} atMs=${framework.subscribedAtMs} /></dd>
+        <dt>Roles</dt><dd>${framework.isBundled ? 'all' : framework.roles.map((role) => html`<a class="link" href=${buildHref('roles', '', { role })}>${role}</a> `)}</dd>
+        <dt>Allocated</dt><dd>${formatResources(framework.allocated) || 'none'}</dd>
+        <dt>Requests</dt><dd>${formatNumber(framework.requests)} pending</dd>
       </dl>
     <//>
-    <${Panel} title="Open offers" note=${some(offers.length, line.offers)}>
+    <${Panel} title="Outstanding offers" note=${formatShownCount(offers.length, framework.offers)}>
       ${
         offers.length === 0
-          ? html`<p class="empty">None: it has answered all that it was offered.</p>`
+          ? html`<p class="empty">No outstanding offers.</p>`
           : html`<table>
-            <thead><tr><th>Offer</th>${heads}</tr></thead>
+            <thead><tr><th>Offer</th>${headers}</tr></thead>
             <tbody>${offers.map((offer) => html`<tr key=${offer.offerId}><td>${offer.offerId}</td>${cells(offer)}</tr>`)}</tbody>
           </table>`
       }
     <//>
-    <${Panel} title="Tasks" note=${some(tasks.length, line.tasks)}>
+    <${Panel} title="Tasks" note=${formatShownCount(tasks.length, framework.tasks)}>
       ${
         tasks.length === 0
-          ? html`<p class="empty">None runs.</p>`
+          ? html`<p class="empty">No active tasks.</p>`
           : html`<table>
-            <thead><tr><th>Task</th><th class="wide">State</th>${heads}<th class="wide"><span class="unseen">More</span></th></tr></thead>
+            <thead><tr><th>Task</th><th class="wide-only">State</th>${headers}<th class="wide-only"><span class="visually-hidden">More</span></th></tr></thead>
             <tbody>
               ${tasks.map(
                 (task) => html`<tr key=${task.attemptId}>
-                  <td class="name" title=${task.taskId}>${line.isBundled ? html`<a data-row href=${hrefOf('task', task.taskId)}>${task.name}</a>` : task.name}</td>
-                  <td class="wide">${task.state.replace('TASK_', '').toLowerCase()}</td>
+                  <td class="name" title=${task.taskId}>${framework.isBundled ? html`<a data-row href=${buildHref('task', task.taskId)}>${task.name}</a>` : task.name}</td>
+                  <td class="wide-only">${task.state.replace('TASK_', '').toLowerCase()}</td>
                   ${cells(task)}
-                  <td class="right wide"><${ChartLink} of=${[`launch.${task.attemptId}`, `attempt.${task.attemptId}`]} /></td>
+                  <td class="right wide-only"><${ChartLink} of=${[`launch.${task.attemptId}`, `attempt.${task.attemptId}`]} /></td>
                 </tr>`,
               )}
             </tbody>

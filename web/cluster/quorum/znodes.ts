@@ -1,60 +1,70 @@
-/** The tree, as far as its ACLs show it to everybody: a znode with its children, data and Stat. */
+/** The znode browser: children, data and Stat of any world-readable znode. */
+
 import type { VNode } from 'preact';
+import { quoteShellWord } from '../../../protocol/core/shell-quote.ts';
 import type { StatBody, ZnodeReplies } from '../../../protocol/znodes/znode-api.ts';
-import { html } from '../../view/html.ts';
-import { address, go, hrefOf, setQuery } from '../frame/address.ts';
-import { rowKeys, useKeys } from '../frame/keys.ts';
-import { useAsked } from '../link/use-asked.ts';
-import { Command } from '../parts/command.ts';
-import { Panel } from '../parts/panel.ts';
-import { Clock } from '../parts/time.ts';
-import { count, plural } from '../parts/words.ts';
+import { html } from '../../ui/html.ts';
+import { useRequest } from '../api/use-request.ts';
+import { Command } from '../components/command.ts';
+import { formatNumber, pluralize } from '../components/format.ts';
+import { Panel } from '../components/panel.ts';
+import { Clock } from '../components/time.ts';
+import { rowKeys, useKeys } from '../navigation/keys.ts';
+import { buildHref, navigate, route, setQuery } from '../navigation/route.ts';
 
 const CHILDREN_SHOWN = 500;
 const CHARACTERS_SHOWN = 64 * 1024;
 const permissionNames = ['read', 'write', 'create', 'delete', 'admin'];
 
-const hrefOfPath = (parts: readonly string[]) => hrefOf('znodes', parts.join('/'));
+const buildZnodeHref = (segments: readonly string[]) => buildHref('znodes', segments.join('/'));
 
 export function Znodes(): VNode {
-  const { id, query } = address.value;
-  const parts = id.split('/').filter(Boolean);
-  const path = `/${parts.join('/')}`;
-  const children = useAsked<ZnodeReplies['children']>('znode.children', {
+  const { id, query } = route.value;
+  const segments = id.split('/').filter(Boolean);
+  const path = `/${segments.join('/')}`;
+  const children = useRequest<ZnodeReplies['children']>('znode.children', {
     path,
     after: query.after,
     limit: CHILDREN_SHOWN,
   });
-  const node = useAsked<ZnodeReplies['get']>('znode.get', { path });
-  const access = useAsked<ZnodeReplies['acl.get']>('znode.acl.get', { path }, { everyMs: 10_000 });
-  useKeys({ ...rowKeys, ArrowLeft: ['The znode above', () => go(hrefOfPath(parts.slice(0, -1)))] });
+  const node = useRequest<ZnodeReplies['get']>('znode.get', { path });
+  const access = useRequest<ZnodeReplies['acl.get']>(
+    'znode.acl.get',
+    { path },
+    { everyMs: 10_000 },
+  );
+  useKeys({
+    ...rowKeys,
+    ArrowLeft: ['Parent znode', () => navigate(buildZnodeHref(segments.slice(0, -1)))],
+  });
   const { children: names = [], more, stat } = children.value ?? {};
   const from = html`<input
     class="field" type="search" aria-label="Children after this name" placeholder="Names after …" value=${query.after ?? ''}
     onInput=${({ target }: Event) => setQuery({ after: (target as HTMLInputElement).value }, { replace: true })}
   />`;
-  const trail = html`<nav class="panel trail" aria-label="Path">
-    <a class="link" href=${hrefOfPath([])}>root</a>
-    ${parts.map((part, at) => html`<span>/</span>${at === parts.length - 1 ? html`<b>${part}</b>` : html`<a class="link" href=${hrefOfPath(parts.slice(0, at + 1))}>${part}</a>`}`)}
+  const breadcrumbs = html`<nav class="panel breadcrumbs" aria-label="Path">
+    <a class="link" href=${buildZnodeHref([])}>root</a>
+    ${segments.map((segment, at) => html`<span>/</span>${at === segments.length - 1 ? html`<b>${segment}</b>` : html`<a class="link" href=${buildZnodeHref(segments.slice(0, at + 1))}>${segment}</a>`}`)}
   </nav>`;
-  const why = {
-    NO_NODE: `There is no znode ${path}.`,
-    NO_AUTH: 'Its ACL does not let everybody read it.',
+  const errorMessage = {
+    NO_NODE: `Znode ${path} does not exist.`,
+    NO_AUTH: 'The ACL of this znode does not allow anonymous reads.',
   }[node.error?.code as string];
-  if (why !== undefined) return html`${trail}<p class="panel empty">${why}</p>`;
-  return html`${trail}
+  if (errorMessage !== undefined)
+    return html`${breadcrumbs}<p class="panel empty">${errorMessage}</p>`;
+  return html`${breadcrumbs}
     <div class="columns znodes">
-      <${Panel} title="Children" note=${stat && count(stat.numChildren)} side=${(more || query.after) && from} asked=${children}>
-        ${stat && names.length === 0 && html`<p class="empty">None.</p>`}
+      <${Panel} title="Children" note=${stat && formatNumber(stat.numChildren)} side=${(more || query.after) && from} result=${children}>
+        ${stat && names.length === 0 && html`<p class="empty">No children.</p>`}
         <ul class="children">
-          ${names.map((name, at) => html`<li key=${name}><a data-row tabindex=${at === 0 ? 0 : -1} href=${hrefOfPath([...parts, name])}>${name}</a></li>`)}
+          ${names.map((name, at) => html`<li key=${name}><a data-row tabindex=${at === 0 ? 0 : -1} href=${buildZnodeHref([...segments, name])}>${name}</a></li>`)}
         </ul>
-        ${more && html`<footer><a class="link" href=${hrefOf('znodes', id, { after: names.at(-1) })}>The next ${CHILDREN_SHOWN}</a></footer>`}
+        ${more && html`<footer><a class="link" href=${buildHref('znodes', id, { after: names.at(-1) })}>Next ${CHILDREN_SHOWN}</a></footer>`}
       <//>
       <div class="column">
-        <${Panel} title="Data" note=${node.value && plural(node.value.stat.dataLength, 'byte')} asked=${node}>
+        <${Panel} title="Data" note=${node.value && pluralize(node.value.stat.dataLength, 'byte')} result=${node}>
           ${node.value && html`<${Data} reply=${node.value} />`}
-          <div class="pad"><${Command} text=${`mesozoo zk get '${path.replaceAll("'", `'\\''`)}'`} /></div>
+          <div class="pad"><${Command} text=${`mesozoo zk get ${quoteShellWord(path)}`} /></div>
         <//>
         ${node.value && html`<${Stat} stat=${node.value.stat} acl=${access.value?.acl} />`}
       </div>
@@ -62,14 +72,14 @@ export function Znodes(): VNode {
 }
 
 function Data({ reply: { data, dataBase64 } }: { reply: ZnodeReplies['get'] }): VNode | null {
-  const text = dataBase64 ?? laidOut(String(data ?? ''));
+  const text = dataBase64 ?? prettyPrint(String(data ?? ''));
   if (text === '') return null;
-  return html`${dataBase64 && html`<p class="pad small">They are no text. In base 64:</p>`}
+  return html`${dataBase64 && html`<p class="pad small">Binary data, shown as base64:</p>`}
     <pre class="pad data">${text.slice(0, CHARACTERS_SHOWN)}${text.length > CHARACTERS_SHOWN && ' …'}</pre>`;
 }
 
-/** JSON gets lines, where that changes nothing of it: large numbers would be rounded. */
-function laidOut(text: string): string {
+/** Pretty-prints JSON, unless parsing would change it, for example by rounding large numbers. */
+function prettyPrint(text: string): string {
   try {
     const value = JSON.parse(text);
     return JSON.stringify(value) === text ? JSON.stringify(value, null, 2) : text;
@@ -83,14 +93,14 @@ function Stat({ stat, acl }: { stat: StatBody; acl?: ZnodeReplies['acl.get']['ac
   const when = (atMs: number, zxid: number) =>
     html`${atMs > 0 && html`<${Clock} atMs=${atMs} seconds /> `}<small>zxid 0x${zxid.toString(16)}</small>`;
   return html`<${Panel} title="Stat">
-    <dl class="facts">
-      <dt>Kind</dt><dd>${isEphemeral ? `ephemeral, of the session ${stat.ephemeralOwner}` : 'persistent'}</dd>
+    <dl class="properties">
+      <dt>Type</dt><dd>${isEphemeral ? `ephemeral, owned by session ${stat.ephemeralOwner}` : 'persistent'}</dd>
       <dt>Created</dt><dd>${when(stat.ctimeMs, stat.czxid)}</dd>
-      <dt>Changed</dt><dd>${when(stat.mtimeMs, stat.mzxid)}</dd>
+      <dt>Modified</dt><dd>${when(stat.mtimeMs, stat.mzxid)}</dd>
       <dt>Versions</dt><dd>data ${stat.version}, children ${stat.cversion}, ACL ${stat.aversion}</dd>
       ${acl?.map(
         ({ scheme, id, permissions }) =>
-          html`<dt>ACL</dt><dd>${scheme}:${id} may ${permissionNames.filter((_, bit) => permissions & (1 << bit)).join(', ')}</dd>`,
+          html`<dt>ACL</dt><dd>${scheme}:${id}: ${permissionNames.filter((_, bit) => permissions & (1 << bit)).join(', ')}</dd>`,
       )}
     </dl>
   <//>`;

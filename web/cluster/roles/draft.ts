@@ -1,20 +1,25 @@
-/** Changes of roles and policy that are being tried. They stand in the address: a preview can be sent to an operator. */
-import type { PolicyName, PolicySetting, RoleView } from '../../../protocol/cluster/role-api.ts';
-import { address, setQuery } from '../frame/address.ts';
-import { policyWords } from './shares.ts';
+/**
+ * Unapplied changes to roles and the policy. They are stored in the URL, so a preview can be sent
+ * to an operator.
+ */
 
-/** Title, and option of `mesozoo role set`. */
+import type { PolicyName, PolicySetting, RoleView } from '../../../protocol/cluster/role-api.ts';
+import { quoteShellWordIfNeeded } from '../../../protocol/core/shell-quote.ts';
+import { route, setQuery } from '../navigation/route.ts';
+import { policyLabels } from './shares.ts';
+
+/** For each setting: its column title and its option of `mesozoo role set`. */
 export const settings = {
   weight: ['Weight', '--weight'],
   guarantee: ['Guarantee', '--guarantee'],
   maximum: ['Maximum', '--maximum'],
   priority: ['Priority', '--priority'],
-  tasksMax: ['Tasks', '--tasks-max'],
-  tasksPerUserMax: ['Each user', '--tasks-per-user-max'],
+  tasksMax: ['Max tasks', '--tasks-max'],
+  tasksPerUserMax: ['Per user', '--tasks-per-user-max'],
 } as const;
 export type Setting = keyof typeof settings;
 
-/** As it was typed; empty takes a setting away. */
+/** A value as the user typed it. An empty text unsets the setting. */
 export interface Change {
   readonly role: string;
   readonly setting: Setting;
@@ -26,23 +31,26 @@ export interface Draft {
   readonly policy?: PolicySetting | undefined;
 }
 
-/** What is named `ROLE:SETTING` in the address is a change; `none` stands for nothing. */
-export function presentDraft(): Draft {
-  const { query } = address.value;
+/**
+ * Reads the draft from the route: each `ROLE:SETTING` parameter is a change, and `none` means
+ * unset.
+ */
+export function readDraft(): Draft {
+  const { query } = route.value;
   const changes = Object.entries(query).flatMap(([name, text]) => {
     const [, role, setting] = /^(.+):(\w+)$/.exec(name) ?? [];
     if (role === undefined || !Object.hasOwn(settings, setting!)) return [];
     return [{ role, setting: setting as Setting, text: text === 'none' ? '' : text }];
   });
   const [policy = '', strict] = query.policy?.split(',') ?? [];
-  const isPolicy = Object.hasOwn(policyWords, policy);
+  const isPolicy = Object.hasOwn(policyLabels, policy);
   return {
     changes,
     policy: isPolicy ? { policy: policy as PolicyName, strict: strict === 'strict' } : undefined,
   };
 }
 
-export function queryOf({ changes, policy }: Draft): Record<string, string | undefined> {
+export function toRouteQuery({ changes, policy }: Draft): Record<string, string | undefined> {
   return {
     ...Object.fromEntries(
       changes.map(({ role, setting, text }) => [`${role}:${setting}`, text || 'none']),
@@ -51,21 +59,24 @@ export function queryOf({ changes, policy }: Draft): Record<string, string | und
   };
 }
 
-export function textOf(role: RoleView | undefined, setting: Setting): string {
+export function formatSetting(role: RoleView | undefined, setting: Setting): string {
   const defaults: Partial<Record<Setting, number>> = { weight: 1, priority: 0 };
   return String(role?.settings[setting] ?? defaults[setting] ?? '');
 }
 
-/** What is as it is now is no change. */
+/** Records a change in the draft, or removes it if the text equals the current value. */
 export function change(role: RoleView, setting: Setting, typed: string): void {
   const text = typed.trim();
   setQuery({
-    [`${role.role}:${setting}`]: text === textOf(role, setting) ? undefined : text || 'none',
+    [`${role.role}:${setting}`]: text === formatSetting(role, setting) ? undefined : text || 'none',
   });
 }
 
-/** Of `role.preview` and `role.apply`. What is no number goes as it is: the master says what is wrong. */
-export function requestOf({ changes, policy }: Draft): object {
+/**
+ * Builds the body of `role.preview` and `role.apply`. Non-numeric text is passed through for the
+ * master to validate.
+ */
+export function toRequest({ changes, policy }: Draft): object {
   const valueFor = ({ setting, text }: Change) => {
     if (text === '') return null;
     const isNumber =
@@ -74,24 +85,22 @@ export function requestOf({ changes, policy }: Draft): object {
   };
   const roles = Array.from(
     Map.groupBy(changes, ({ role }) => role),
-    ([role, own]) => ({
+    ([role, roleChanges]) => ({
       role,
-      ...Object.fromEntries(own.map((one) => [one.setting, valueFor(one)])),
+      ...Object.fromEntries(roleChanges.map((one) => [one.setting, valueFor(one)])),
     }),
   );
   return { roles, policy };
 }
 
-export function commandsOf({ changes, policy }: Draft): string {
-  const word = (text: string) =>
-    /^[\w%=,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
+export function toCommands({ changes, policy }: Draft): string {
   const lines = Array.from(
     Map.groupBy(changes, ({ role }) => role),
-    ([role, own]) => {
-      const options = own.map(
-        ({ setting, text }) => `${settings[setting][1]} ${word(text || 'none')}`,
+    ([role, roleChanges]) => {
+      const options = roleChanges.map(
+        ({ setting, text }) => `${settings[setting][1]} ${quoteShellWordIfNeeded(text || 'none')}`,
       );
-      return `mesozoo role set ${word(role)} ${options.join(' ')}`;
+      return `mesozoo role set ${quoteShellWordIfNeeded(role)} ${options.join(' ')}`;
     },
   );
   if (policy) lines.push(`mesozoo policy ${policy.policy}${policy.strict ? ' --strict' : ''}`);

@@ -1,4 +1,7 @@
-/** Who gets how much, and what if: a changed value is a preview, until it is applied. */
+/**
+ * The Roles view: shares, role settings and the scheduling policy. Edits are previewed until they
+ * are applied.
+ */
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { Overview } from '../../../protocol/cluster/overview-api.ts';
@@ -8,93 +11,93 @@ import type {
   RoleReplies,
   RoleView,
 } from '../../../protocol/cluster/role-api.ts';
-import { classes, html } from '../../view/html.ts';
-import { address, setQuery } from '../frame/address.ts';
-import { useAsked } from '../link/use-asked.ts';
-import { Panel } from '../parts/panel.ts';
-import { SearchField } from '../parts/search.ts';
+import { classes, html } from '../../ui/html.ts';
+import { useRequest } from '../api/use-request.ts';
+import { Panel } from '../components/panel.ts';
+import { SearchField } from '../components/search.ts';
+import { route, setQuery } from '../navigation/route.ts';
 import {
   change,
   type Draft,
-  presentDraft,
-  queryOf,
-  requestOf,
+  formatSetting,
+  readDraft,
   type Setting,
   settings,
-  textOf,
+  toRequest,
+  toRouteQuery,
 } from './draft.ts';
 import { Preview } from './preview.ts';
-import { Counts, policyWords, Share, shareKey, useRoles } from './shares.ts';
+import { Counts, policyLabels, Share, shareLegend, useRoles } from './shares.ts';
 
 const SHOWN_MAX = 100;
-/** With more there is a field to search them. */
-const FEW = 12;
+/** A search box appears above this number of roles. */
+const SEARCH_THRESHOLD = 12;
 
 export function Roles(): VNode {
-  const asked = useRoles();
-  const whole =
-    useAsked<Overview>('cluster.overview', {}, { everyMs: 10_000 }).value?.fill.total ?? {};
-  const draft = presentDraft();
+  const result = useRoles();
+  const total =
+    useRequest<Overview>('cluster.overview', {}, { everyMs: 10_000 }).value?.resources.total ?? {};
+  const draft = readDraft();
   const isDrafted = draft.changes.length > 0 || draft.policy !== undefined;
-  const preview = useAsked<RoleReplies['preview']>(
+  const preview = useRequest<RoleReplies['preview']>(
     'role.preview',
-    isDrafted ? requestOf(draft) : undefined,
+    isDrafted ? toRequest(draft) : undefined,
     { everyMs: 5_000 },
   );
-  const { q = '', role: marked } = address.value.query;
+  const { q = '', role: highlighted } = route.value.query;
   useEffect(
-    () => document.querySelector('tr.marked')?.scrollIntoView({ block: 'nearest' }),
-    [marked, !asked.value],
+    () => document.querySelector('tr.highlighted')?.scrollIntoView({ block: 'nearest' }),
+    [highlighted, !result.value],
   );
-  if (asked.value === undefined) return html`<${Panel} title="Roles" asked=${asked} />`;
-  const { policy, more } = asked.value;
-  const all = withDrafted(asked.value.roles, draft);
+  if (result.value === undefined) return html`<${Panel} title="Roles" result=${result} />`;
+  const { policy, more } = result.value;
+  const all = withDrafted(result.value.roles, draft);
   const found = all.filter(({ role }) => role.includes(q.trim()));
-  const shown = found.filter(({ role }, at) => at < SHOWN_MAX || role === marked);
-  const outlook =
+  const shown = found.filter(({ role }, at) => at < SHOWN_MAX || role === highlighted);
+  const estimates =
     isDrafted && !preview.isStale && !preview.error ? preview.value?.roles : undefined;
   const row = (
     role: RoleView,
-  ) => html`<tr key=${role.role} class=${classes({ marked: role.role === marked })}>
+  ) => html`<tr key=${role.role} class=${classes({ highlighted: role.role === highlighted })}>
     <th scope="row" class="name" title=${role.role} style=${{ '--depth': q ? 0 : role.role.split('/').length - 1 }}>
       ${q ? role.role : role.role.split('/').at(-1)}
     </th>
-    <${Share} role=${role} whole=${whole} policy=${policy} after=${outlook?.find((one) => one.role === role.role)?.after.settled} />
+    <${Share} role=${role} total=${total} policy=${policy} after=${estimates?.find((one) => one.role === role.role)?.after.settled} />
     <${Counts} role=${role} />
     ${(Object.keys(settings) as Setting[]).map((setting) => html`<${Field} role=${role} setting=${setting} draft=${draft} />`)}
   </tr>`;
-  return html`<${Policy} present=${policy} chosen=${draft.policy ?? policy} />
+  return html`<${Policy} current=${policy} selected=${draft.policy ?? policy} />
     <div class="columns roles">
-      <${Panel} title="Roles" note="change a value to see what would come of it" asked=${asked}
-        side=${html`${all.length > FEW && html`<${SearchField} label="Find a role" />`}<${NewRole} />`}>
-        ${all.length === 0 && html`<p class="empty">No role is set or in use. A task without one runs in “default”.</p>`}
+      <${Panel} title="Roles" note="edit a value to preview its effect" result=${result}
+        side=${html`${all.length > SEARCH_THRESHOLD && html`<${SearchField} label="Find a role" />`}<${NewRole} />`}>
+        ${all.length === 0 && html`<p class="empty">No roles are configured or in use. Tasks without a role run in “default”.</p>`}
         ${
           shown.length > 0 &&
           html`<table>
             <thead><tr>
-              <th>Role</th><th colspan="2">Share now</th><th class="right wide">Run</th><th class="right">Wait</th>
+              <th>Role</th><th colspan="2">Allocated share</th><th class="right wide-only">Running</th><th class="right">Waiting</th>
               ${Object.values(settings).map(([title]) => html`<th class="setting">${title}</th>`)}
             </tr></thead>
             <tbody>${shown.map(row)}</tbody>
           </table>`
         }
         <footer>
-          ${shareKey}<span><i class="key dashed"></i>after the change</span>
-          ${(more || shown.length < found.length) && html`<span>There are more: <code>mesozoo role ls</code>, or search.</span>`}
+          ${shareLegend}<span><i class="legend-key dashed"></i>after the change</span>
+          ${(more || shown.length < found.length) && html`<span>More roles exist: search, or run <code>mesozoo role ls</code>.</span>`}
         </footer>
       <//>
-      <${Preview} draft=${draft} isDrafted=${isDrafted} asked=${preview} now=${asked.value} whole=${whole} />
+      <${Preview} draft=${draft} isDrafted=${isDrafted} result=${preview} currentRoles=${result.value} total=${total} />
     </div>`;
 }
 
-/** Roles that are only in the draft stand at their place in the tree too. */
+/** Adds the roles that exist only in the draft, in tree order. */
 function withDrafted(roles: readonly RoleView[], { changes }: Draft): readonly RoleView[] {
   const all = new Map(roles.map((one) => [one.role, one]));
   const unset = {
     isSet: false,
     settings: { weight: 1, priority: 0 },
     guaranteed: {},
-    held: {},
+    allocated: {},
     tasks: 0,
     waiting: 0,
   };
@@ -105,31 +108,31 @@ function withDrafted(roles: readonly RoleView[], { changes }: Draft): readonly R
       role = role.replace(/\/?[^/]*$/, '')
     )
       all.set(role, { role, ...unset });
-  const placeOf = ({ role }: RoleView) => role.replaceAll('/', '\0');
-  return [...all.values()].sort((a, b) => (placeOf(a) < placeOf(b) ? -1 : 1));
+  const toSortKey = ({ role }: RoleView) => role.replaceAll('/', '\0');
+  return [...all.values()].sort((a, b) => (toSortKey(a) < toSortKey(b) ? -1 : 1));
 }
 
-function Policy({ present, chosen }: { present: PolicySetting; chosen: PolicySetting }): VNode {
+function Policy({ current, selected }: { current: PolicySetting; selected: PolicySetting }): VNode {
   const choose = (policy: PolicySetting) => {
-    const isPresent = policy.policy === present.policy && policy.strict === present.strict;
-    setQuery(isPresent ? { policy: undefined } : queryOf({ changes: [], policy }));
+    const isCurrent = policy.policy === current.policy && policy.strict === current.strict;
+    setQuery(isCurrent ? { policy: undefined } : toRouteQuery({ changes: [], policy }));
   };
   return html`<section class="panel policy">
-    <h2>Who is next</h2>
-    <div class="switches" role="group" aria-label="Policy">
-      ${(Object.keys(policyWords) as PolicyName[]).map(
+    <h2>Policy</h2>
+    <div class="button-group" role="group" aria-label="Policy">
+      ${(Object.keys(policyLabels) as PolicyName[]).map(
         (
           policy,
-        ) => html`<button aria-pressed=${policy === chosen.policy} onClick=${() => choose(policy === present.policy ? present : { policy, strict: false })}>
-          ${policyWords[policy][0]}${policyWords[policy][1] && html`<small>${policyWords[policy][1]}</small>`}
+        ) => html`<button aria-pressed=${policy === selected.policy} onClick=${() => choose(policy === current.policy ? current : { policy, strict: false })}>
+          ${policyLabels[policy][0]}${policyLabels[policy][1] && html`<small>${policyLabels[policy][1]}</small>`}
         </button>`,
       )}
     </div>
     ${
-      chosen.policy === 'fcfs' &&
-      html`<label><input type="checkbox" checked=${chosen.strict} onChange=${() => choose({ policy: 'fcfs', strict: !chosen.strict })} />nobody passes the first</label>`
+      selected.policy === 'fcfs' &&
+      html`<label><input type="checkbox" checked=${selected.strict} onChange=${() => choose({ policy: 'fcfs', strict: !selected.strict })} />Strict order (no backfill)</label>`
     }
-    <small>${policyWords[chosen.policy][2]}</small>
+    <small>${policyLabels[selected.policy][2]}</small>
   </section>`;
 }
 
@@ -143,27 +146,27 @@ function Field({
   draft: Draft;
 }): VNode {
   const drafted = draft.changes.find((one) => one.role === role.role && one.setting === setting);
-  // What is being typed outlives the answers that come meanwhile.
+  // Local state, so that polling does not overwrite what the user is typing.
   const [typed, setTyped] = useState<string>();
   const [title] = settings[setting];
-  const text = drafted?.text ?? textOf(role, setting);
-  const take = ({ target }: Event) => {
+  const text = drafted?.text ?? formatSetting(role, setting);
+  const commit = ({ target }: Event) => {
     const { value } = target as HTMLInputElement;
     if (value !== text) change(role, setting, value);
     setTyped(undefined);
   };
   const onKeyDown = (event: KeyboardEvent) => {
-    if (event.key === 'Enter') take(event);
+    if (event.key === 'Enter') commit(event);
     if (event.key === 'Escape') (event.target as HTMLInputElement).value = text;
   };
-  const isBound = setting === 'guarantee' || setting === 'maximum';
-  return html`<td class=${`setting ${isBound ? 'bound' : ''}`} data-title=${title}>
+  const isQuota = setting === 'guarantee' || setting === 'maximum';
+  return html`<td class=${`setting ${isQuota ? 'quota' : ''}`} data-title=${title}>
     <input
       class=${classes({ changed: drafted !== undefined })} aria-label=${`${title} of ${role.role}`} placeholder="–" spellcheck=${false}
-      title=${isBound ? 'Such as cpus=4,mem=8G or 25%' : undefined} maxlength="200"
+      title=${isQuota ? 'For example cpus=4,mem=8G or 25%' : undefined} maxlength="200"
       value=${typed ?? text} onKeyDown=${onKeyDown}
       onInput=${({ target }: Event) => setTyped((target as HTMLInputElement).value)}
-      onBlur=${take}
+      onBlur=${commit}
     />
   </td>`;
 }

@@ -1,4 +1,4 @@
-/** What roles have of the cluster: for Now, and for Roles. */
+/** Loads and renders the roles' shares of the cluster, for the Overview and the Roles view. */
 import type { VNode } from 'preact';
 import type {
   Amounts,
@@ -8,64 +8,67 @@ import type {
   RoleView,
 } from '../../../protocol/cluster/role-api.ts';
 import type { SearchReply } from '../../../protocol/tasks/task-search.ts';
-import { classes, html } from '../../view/html.ts';
-import { hrefOf } from '../frame/address.ts';
-import { ask } from '../link/link.ts';
-import { asRefusal } from '../link/refusal.ts';
-import { type Asked, useLoaded } from '../link/use-asked.ts';
-import { count, percent, resourceName } from '../parts/words.ts';
+import { classes, html } from '../../ui/html.ts';
+import { asApiError } from '../api/api-error.ts';
+import { sendRequest } from '../api/connection.ts';
+import { type RequestState, usePolling } from '../api/use-request.ts';
+import { formatNumber, formatPercent, formatResourceName } from '../components/format.ts';
+import { buildHref } from '../navigation/route.ts';
 
-export const policyWords: Readonly<
-  Record<PolicyName, readonly [name: string, short: string, meaning: string]>
+export const policyLabels: Readonly<
+  Record<PolicyName, readonly [name: string, short: string, description: string]>
 > = {
   fcfs: [
-    'First come',
+    'First come, first served',
     'FCFS',
-    'In the order of submission. Weights and guarantees do not count; maxima do.',
+    'Tasks start in submission order. Weights and guarantees are ignored; maximums apply.',
   ],
   lrf: [
-    'Least resources',
+    'Least resources first',
     'LRF',
-    'The smallest request first. Weights and guarantees do not count; maxima do.',
+    'The smallest request starts first. Weights and guarantees are ignored; maximums apply.',
   ],
   capacity: [
     'Capacity',
     '',
-    'The role that has the least of its guarantee. What it has lent is taken back.',
+    'The role furthest below its guarantee goes first. Borrowed resources are reclaimed by preemption.',
   ],
   drf: [
-    'Smallest share',
+    'Dominant resource fairness',
     'DRF',
-    'Of what a role has most of, by weight. Guarantees are kept free.',
+    'The role with the smallest weighted dominant share goes first. Guaranteed resources are reserved.',
   ],
 };
 
-export interface RoleNow extends RoleView {
-  /** `waiting` counts requests for resources: not what is held or blocked, nor the rest of a long array. */
+export interface RoleStatus extends RoleView {
+  /**
+   * All waiting tasks. `waiting` counts only resource requests, so it omits held and blocked tasks
+   * and the rest of a large array.
+   */
   readonly tasksWaiting?: number | undefined;
 }
 
-export interface RolesNow {
-  readonly roles: readonly RoleNow[];
-  /** There are more than were read. */
+export interface RolesState {
+  readonly roles: readonly RoleStatus[];
+  /** True if the list was truncated. */
   readonly more: boolean;
   readonly policy: PolicySetting;
 }
 
 const PAGES_MAX = 4;
 
-export function useRoles(): Asked<RolesNow> {
-  return useLoaded('roles', async () => {
+export function useRoles(): RequestState<RolesState> {
+  return usePolling('roles', async () => {
     const [{ policy, strict }, tasks] = await Promise.all([
-      ask<PolicySetting>('policy.get'),
-      ask<SearchReply>('task.search', { limit: 0, byRole: true }).catch(asRefusal),
+      sendRequest<PolicySetting>('policy.get'),
+      sendRequest<SearchReply>('task.search', { limit: 0, byRole: true }).catch(asApiError),
     ]);
     const counted = tasks instanceof Error ? [] : (tasks.waitingByRole ?? []);
     const tasksWaiting = new Map(counted.map(({ role, waiting }) => [role, waiting]));
-    const roles: RoleNow[] = [];
+    const roles: RoleStatus[] = [];
     let more = true;
     for (let page = 0; more && page < PAGES_MAX; page++) {
-      const reply = await ask<RoleReplies['list']>('role.list', {
+      const reply = await sendRequest<RoleReplies['list']>('role.list', {
         after: roles.at(-1)?.role,
         limit: 500,
       });
@@ -78,63 +81,75 @@ export function useRoles(): Asked<RolesNow> {
   });
 }
 
-/** Of the resource of which it is the greatest part. Ports make no share. */
-export function dominant(amounts: Amounts, whole: Amounts): { name: string; part: number } {
-  return Object.keys(whole)
+/** Returns the dominant resource and its share of the total. Ports are ignored. */
+export function getDominantResource(
+  amounts: Amounts,
+  total: Amounts,
+): { name: string; part: number } {
+  return Object.keys(total)
     .filter((name) => name !== 'ports')
-    .map((name) => ({ name, part: (amounts[name] ?? 0) / whole[name]! }))
+    .map((name) => ({ name, part: (amounts[name] ?? 0) / total[name]! }))
     .reduce((most, one) => (one.part > most.part ? one : most), { name: 'cpus', part: 0 });
 }
 
-/** The resource of its guarantee, where it waits and has less than that of each; under a policy that keeps guarantees. */
-export function owedTo(
-  { settings, guaranteed, held, waiting }: RoleView,
+/**
+ * Returns the resource in which a waiting role falls short, if it is below its guarantee in every
+ * resource and the policy honours guarantees.
+ */
+export function findShortfall(
+  { settings, guaranteed, allocated, waiting }: RoleView,
   { policy }: PolicySetting,
 ) {
   if (waiting === 0 || settings.guarantee === undefined || !['drf', 'capacity'].includes(policy))
     return undefined;
-  const { name, part } = dominant(held, guaranteed);
+  const { name, part } = getDominantResource(allocated, guaranteed);
   const first = Object.keys(guaranteed)[0];
   return part >= 1 ? undefined : part > 0 ? name : first;
 }
 
 export interface ShareProps {
   readonly role: RoleView;
-  readonly whole: Amounts;
+  readonly total: Amounts;
   readonly policy: PolicySetting;
-  /** What it would come to after a change. */
+  /** The estimated allocation after a previewed change. */
   readonly after?: Amounts | undefined;
 }
 
-/** Two cells of a table: the bar, and the same in words. */
-export function Share({ role, whole, policy, after }: ShareProps): VNode {
-  const owed = owedTo(role, policy);
-  const promised = role.settings.guarantee === undefined ? {} : role.guaranteed;
+/** Renders two table cells: the share as a bar and as text. */
+export function Share({ role, total, policy, after }: ShareProps): VNode {
+  const shortResource = findShortfall(role, policy);
+  const guarantee = role.settings.guarantee === undefined ? {} : role.guaranteed;
   const name =
-    owed ?? dominant(Object.keys(role.held).length > 0 ? role.held : promised, whole).name;
-  const partOf = (amounts: Amounts) => Math.min(1, (amounts[name] ?? 0) / (whole[name] || 1));
+    shortResource ??
+    getDominantResource(Object.keys(role.allocated).length > 0 ? role.allocated : guarantee, total)
+      .name;
+  const getShare = (amounts: Amounts) => Math.min(1, (amounts[name] ?? 0) / (total[name] || 1));
   const style = {
-    '--has': 100 * partOf(role.held),
-    ...(promised[name] && { '--sure': 100 * partOf(promised) }),
+    '--share': 100 * getShare(role.allocated),
+    ...(guarantee[name] && { '--guarantee': 100 * getShare(guarantee) }),
   };
   return html`<td class="bar">
-      <span class=${classes({ share: true, short: owed !== undefined })} style=${style}>
-        ${after && html`<i class="after" style=${{ '--after': 100 * partOf(after) }}></i>`}
+      <span class=${classes({ share: true, short: shortResource !== undefined })} style=${style}>
+        ${after && html`<i class="after" style=${{ '--after': 100 * getShare(after) }}></i>`}
       </span>
     </td>
     <td class="wraps">
-      ${partOf(role.held) > 0 || owed ? `${percent(partOf(role.held))} of ${resourceName(name)}` : html`<small>nothing</small>`}
-      ${owed && html`, <span class="warned due">${percent(partOf(promised))} due</span>`}
+      ${getShare(role.allocated) > 0 || shortResource ? `${formatPercent(getShare(role.allocated))} of ${formatResourceName(name)}` : html`<small>none</small>`}
+      ${shortResource && html`, <span class="warning shortfall">${formatPercent(getShare(guarantee))} guaranteed</span>`}
     </td>`;
 }
 
-/** Two more: how many run, and how many wait. */
-export function Counts({ role: { role, tasks, waiting, tasksWaiting } }: { role: RoleNow }): VNode {
-  const figure = (number: number, state: string) =>
+/** Renders two table cells: the numbers of running and waiting tasks. */
+export function Counts({
+  role: { role, tasks, waiting, tasksWaiting },
+}: {
+  role: RoleStatus;
+}): VNode {
+  const renderCount = (number: number, state: string) =>
     number === 0
       ? html`<small>0</small>`
-      : html`<a href=${hrefOf('tasks', '', { q: `role:${role} state:${state}` })}>${count(number)}</a>`;
-  return html`<td class="right wide">${figure(tasks, 'running')}</td><td class="right">${figure(tasksWaiting ?? waiting, 'waiting')}</td>`;
+      : html`<a href=${buildHref('tasks', '', { q: `role:${role} state:${state}` })}>${formatNumber(number)}</a>`;
+  return html`<td class="right wide-only">${renderCount(tasks, 'running')}</td><td class="right">${renderCount(tasksWaiting ?? waiting, 'waiting')}</td>`;
 }
 
-export const shareKey = html`<span><i class="key dark"></i>has</span><span><i class="key tick"></i>guaranteed</span>`;
+export const shareLegend = html`<span><i class="legend-key dark"></i>allocated</span><span><i class="legend-key tick"></i>guaranteed</span>`;

@@ -1,39 +1,42 @@
-/** Why a task waits, or would: what `mesozoo explain` and `submit --dry-run` print. */
+/** Shows why a task is not scheduled, as `mesozoo explain` and `submit --dry-run` do. */
 import type { VNode } from 'preact';
-import { agentNameOf } from '../../../protocol/agents/agent-ids.ts';
-import { type Explanation, sentencesOf } from '../../../protocol/tasks/text/explain-words.ts';
-import { html } from '../../view/html.ts';
-import { hrefOf } from '../frame/address.ts';
-import { count, plural } from '../parts/words.ts';
+import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
+import {
+  type Explanation,
+  formatExplanation,
+} from '../../../protocol/tasks/text/format-explanation.ts';
+import { html } from '../../ui/html.ts';
+import { formatNumber, pluralize } from '../components/format.ts';
+import { buildHref } from '../navigation/route.ts';
 
 const AGENTS_SHOWN = 5;
 
-export function asSentence(words: string): string {
-  return `${words.charAt(0).toUpperCase()}${words.slice(1)}${words.endsWith('.') ? '' : '.'}`;
+export function toSentence(text: string): string {
+  return `${text.charAt(0).toUpperCase()}${text.slice(1)}${text.endsWith('.') ? '' : '.'}`;
 }
 
-export function Why({ reply }: { reply: Explanation }): VNode {
+export function SchedulingExplanation({ reply }: { reply: Explanation }): VNode {
   const { why, ruledOut = [], agents = [], agentsSeen = 0 } = reply;
-  return html`<div class="pad why">
-    <p class="cause">${asSentence(why)}</p>
-    ${sentencesOf(reply).map((sentence) => html`<p>${sentence}</p>`)}
+  return html`<div class="pad explanation">
+    <p class="cause">${toSentence(why)}</p>
+    ${formatExplanation(reply).map((sentence) => html`<p>${sentence}</p>`)}
     ${
       agents.length > 0 &&
-      html`<dl class="facts">
+      html`<dl class="properties">
         ${
           ruledOut.length > 0 &&
-          html`<dt>Ruled out</dt>
+          html`<dt>Filtered out</dt>
           <dd>${ruledOut.map(
-            ({ reason, agents: lacking }) =>
-              html`<p>${count(lacking)} of ${plural(agentsSeen, 'agent')}: ${reason}</p>`,
+            ({ reason, agents: excluded }) =>
+              html`<p>${formatNumber(excluded)} of ${pluralize(agentsSeen, 'agent')}: ${reason}</p>`,
           )}</dd>`
         }
-        <dt>Nearest</dt>
+        <dt>Closest fit</dt>
         <dd>${agents
           .slice(0, AGENTS_SHOWN)
           .map(
             ({ agentId, lacks }) =>
-              html`<p><a href=${hrefOf('agents', agentId)}>${agentNameOf(agentId)}</a>: ${lacks.join('; ') || 'lacks nothing'}</p>`,
+              html`<p><a href=${buildHref('agents', agentId)}>${getAgentName(agentId)}</a>: ${lacks.join('; ') || 'fits'}</p>`,
           )}</dd>
       </dl>`
     }

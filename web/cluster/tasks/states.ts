@@ -1,14 +1,17 @@
-/** How the states of tasks and the progress of arrays are shown. */
-import type { VNode } from 'preact';
-import type { ArrayView } from '../../../protocol/tasks/task-api.ts';
-import { groupOfState, type StateGroup } from '../../../protocol/tasks/task-groups.ts';
-import type { TaskLine } from '../../../protocol/tasks/task-search.ts';
-import type { TaskState } from '../../../protocol/tasks/task-states.ts';
-import { type Content, html } from '../../view/html.ts';
-import { Mark, type MarkKind } from '../parts/mark.ts';
-import { count, duration } from '../parts/words.ts';
+/** Renders task names, task states and array progress. */
 
-export const markOfGroup: Readonly<Record<StateGroup, MarkKind>> = {
+import type { VNode } from 'preact';
+import { formatDuration } from '../../../protocol/core/format.ts';
+import { groupOfState, type StateGroup } from '../../../protocol/tasks/task-groups.ts';
+import type { TaskRow } from '../../../protocol/tasks/task-search.ts';
+import type { TaskState } from '../../../protocol/tasks/task-states.ts';
+import type { ArrayView } from '../../../protocol/tasks/task-views.ts';
+import { formatStateName, formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
+import { type Content, html } from '../../ui/html.ts';
+import { formatNumber } from '../components/format.ts';
+import { StatusIcon, type StatusKind } from '../components/status-icon.ts';
+
+export const iconsByGroup: Readonly<Record<StateGroup, StatusKind>> = {
   failed: 'fail',
   running: 'run',
   waiting: 'wait',
@@ -16,43 +19,32 @@ export const markOfGroup: Readonly<Record<StateGroup, MarkKind>> = {
   finished: 'done',
 };
 
-export const verbOf: Readonly<Record<TaskState, string>> = {
-  TASK_BLOCKED: 'waits',
-  TASK_QUEUED: 'waits',
-  TASK_STAGING: 'starts',
-  TASK_STARTING: 'starts',
-  TASK_RUNNING: 'runs',
-  TASK_KILLING: 'is being killed',
-  TASK_UNREACHABLE: 'is not heard of',
-  TASK_FINISHED: 'finished',
-  TASK_FAILED: 'failed',
-  TASK_KILLED: 'was killed',
-  TASK_ERROR: 'could not start',
-  TASK_LOST: 'was lost',
-};
-
-/** Its verb stands beside it. */
-export function StateMark({ state }: { state: TaskState }): VNode {
-  const kind = state === 'TASK_UNREACHABLE' ? 'warn' : markOfGroup[groupOfState[state]];
-  return html`<${Mark} kind=${kind} />`;
+/** The caller shows the state's label next to it. */
+export function StateIcon({ state }: { state: TaskState }): VNode {
+  const kind = state === 'TASK_UNREACHABLE' ? 'warn' : iconsByGroup[groupOfState[state]];
+  return html`<${StatusIcon} kind=${kind} />`;
 }
 
-export function Verb({ state }: { state: TaskState }): VNode {
-  return html`<span class=${groupOfState[state] === 'failed' ? 'failed' : ''}>${verbOf[state]}</span>`;
+export function StateLabel({ state }: { state: TaskState }): VNode {
+  return html`<span class=${groupOfState[state] === 'failed' ? 'failed' : ''}>${formatStateName(state)}</span>`;
 }
 
-/** `runs on agent-1`, `waits: it is held`, `212 did not finish, 196 run`. */
-export function Doing({ line }: { line: TaskLine }): VNode {
-  const { state, what, array, startedAtMs, endedAtMs } = line;
+/** For example `running on agent-1`, `queued: it is held` or `212 unsuccessful, 196 running`. */
+export function TaskStatus({ row }: { row: TaskRow }): VNode {
+  const { state, statusText, array, startedAtMs, endedAtMs } = row;
   if (array !== undefined)
-    return html`<${ProgressBar} array=${array} /><span title=${what || undefined}>
-      <${ProgressWords} array=${array} />${what && html`<span class="reason">: ${what}</span>`}
+    return html`<${ProgressBar} array=${array} /><span title=${statusText || undefined}>
+      <${ProgressText} array=${array} />${statusText && html`<span class="reason">: ${statusText}</span>`}
     </span>`;
-  const took = startedAtMs && endedAtMs ? ` in ${duration(endedAtMs - startedAtMs)}` : '';
-  const isPlace = groupOfState[state] === 'running' && state !== 'TASK_UNREACHABLE';
+  const took = startedAtMs && endedAtMs ? ` in ${formatDuration(endedAtMs - startedAtMs)}` : '';
+  const namesAgent = groupOfState[state] === 'running' && state !== 'TASK_UNREACHABLE';
   const rest =
-    what === '' ? (state === 'TASK_FINISHED' ? took : '') : `${isPlace ? '' : ':'} ${what}`;
-  return html`<span title=${what || undefined}><${Verb} state=${state} /><span class="reason">${rest}</span></span>`;
+    statusText === ''
+      ? state === 'TASK_FINISHED'
+        ? took
+        : ''
+      : `${namesAgent ? '' : ':'} ${statusText}`;
+  return html`<span title=${statusText || undefined}><${StateLabel} state=${state} /><span class="reason">${rest}</span></span>`;
 }
 
 export function ProgressBar({ array }: { array: ArrayView }): VNode {
@@ -62,23 +54,28 @@ export function ProgressBar({ array }: { array: ArrayView }): VNode {
   return html`<span class="progress" aria-hidden="true">${parts}</span>`;
 }
 
-/** What waits comes last, so that its reason can follow. */
-export function ProgressWords({ array }: { array: ArrayView }): Content {
+/** Waiting elements come last, so that the reason can follow them. */
+export function ProgressText({ array }: { array: ArrayView }): Content {
   const { unfinished, running, finished, waiting } = array;
   const parts = [
-    unfinished > 0 && html`<span class="failed">${count(unfinished)} did not finish</span>`,
-    running > 0 && `${count(running)} ${running === 1 ? 'runs' : 'run'}`,
-    finished > 0 && `${count(finished)} finished`,
-    waiting > 0 && `${count(waiting)} ${waiting === 1 ? 'waits' : 'wait'}`,
+    unfinished > 0 && html`<span class="failed">${formatNumber(unfinished)} unsuccessful</span>`,
+    running > 0 && `${formatNumber(running)} running`,
+    finished > 0 && `${formatNumber(finished)} finished`,
+    waiting > 0 && `${formatNumber(waiting)} waiting`,
   ];
   return parts.filter(Boolean).flatMap((part, index) => (index === 0 ? [part] : [', ', part]));
 }
 
-/** `sweep_7` of an element. */
-export function titleOf({
+/** Returns the task's name, with the index for an array element: `sweep_7`. */
+export function formatTaskName({
   name,
   taskId,
   arrayId,
-}: Pick<TaskLine, 'name' | 'taskId' | 'arrayId'>): string {
+}: Pick<TaskRow, 'name' | 'taskId' | 'arrayId'>): string {
   return arrayId === undefined ? name : name + taskId.slice(arrayId.length);
+}
+
+/** Shows the short number by which the command line also identifies the task. */
+export function TaskNumber({ task }: { task: Pick<TaskRow, 'taskId' | 'number'> }): VNode {
+  return html`<small class="task-number">${formatTaskNumber(task)}</small>${' '}`;
 }

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { WebSocket } from 'ws';
 import { Feed } from './feed.ts';
 
-/** A socket that takes nothing while it is slow. */
+/** A fake socket that can simulate backpressure. */
 class Socket {
   readonly OPEN = 1;
   readyState = 1;
@@ -15,7 +15,7 @@ class Socket {
 }
 
 let socket: Socket;
-const feedOf = (
+const createFeed = (
   ...rest: ConstructorParameters<typeof Feed> extends [unknown, ...infer Rest] ? Rest : never
 ) => new Feed(socket as unknown as WebSocket, ...rest);
 
@@ -26,8 +26,8 @@ beforeEach(() => {
 afterEach(() => void vi.useRealTimers());
 
 describe('a feed', () => {
-  it('gathers what comes within a frame or two into one message', () => {
-    const feed = feedOf();
+  it('batches events that arrive close together', () => {
+    const feed = createFeed();
     feed.add('1');
     feed.add('2');
     expect(socket.sent).toEqual([]);
@@ -37,16 +37,16 @@ describe('a feed', () => {
     expect(socket.sent).toEqual(['[1,2]', '[3]']);
   });
 
-  it('cuts what is much into several messages', () => {
-    const feed = feedOf();
+  it('splits a large batch into several messages', () => {
+    const feed = createFeed();
     const text = JSON.stringify('x'.repeat(200_000));
     for (let each = 0; each < 6; each += 1) feed.add(text);
     vi.advanceTimersByTime(50);
     expect(socket.sent.map((message) => (JSON.parse(message) as []).length)).toEqual([3, 3]);
   });
 
-  it('for one that is too slow drops the oldest, and says how many', () => {
-    const feed = feedOf('array', { events: 3, bytes: 1e9 });
+  it('drops the oldest events for a slow client, and reports the count', () => {
+    const feed = createFeed('array', { events: 3, bytes: 1e9 });
     socket.bufferedAmount = 1e9;
     for (let each = 1; each <= 5; each += 1) feed.add(String(each));
     vi.advanceTimersByTime(500);
@@ -57,26 +57,26 @@ describe('a feed', () => {
   });
 
   it('is bounded in bytes too', () => {
-    const feed = feedOf('array', { events: 1e9, bytes: 8 });
+    const feed = createFeed('array', { events: 1e9, bytes: 8 });
     for (let each = 0; each < 5; each += 1) feed.add('"abc"');
     vi.advanceTimersByTime(50);
     expect(socket.sent).toEqual(['{"dropped":4}', '["abc"]']);
   });
 
-  it('of single events has each for itself', () => {
-    const feed = feedOf('single');
+  it('sends one message per event with single framing', () => {
+    const feed = createFeed('single');
     feed.add('1');
     feed.add('2');
     vi.advanceTimersByTime(50);
     expect(socket.sent).toEqual(['1', '2']);
   });
 
-  it('sends nothing when it has ended, nor to a socket that is closed', () => {
-    const feed = feedOf();
+  it('sends nothing after it has ended or the socket has closed', () => {
+    const feed = createFeed();
     feed.add('1');
     feed.end();
     vi.advanceTimersByTime(500);
-    const other = feedOf();
+    const other = createFeed();
     other.add('1');
     socket.readyState = 3;
     vi.advanceTimersByTime(500);

@@ -1,41 +1,41 @@
 /**
- * What one listener on a WebSocket is sent: gathered for a frame, and no quicker than it takes it. For one that is too
- * slow the oldest events are thrown away, and it is told how many.
+ * The outgoing event queue of one WebSocket client, with batching and backpressure. If the client
+ * is too slow, the oldest events are dropped and it is sent their count.
  */
 import type { WebSocket } from 'ws';
 
-export interface FeedBounds {
+export interface FeedLimits {
   readonly events: number;
   readonly bytes: number;
 }
-/** More than the past has, which each begins with. */
-export const feedBounds: FeedBounds = { events: 150_000, bytes: 96 * 1024 * 1024 };
+/** Larger than the replay buffer, which every new client receives first. */
+export const feedLimits: FeedLimits = { events: 150_000, bytes: 96 * 1024 * 1024 };
 
 const BATCH_MS = 30;
 const MESSAGE_BYTES = 512 * 1024;
-/** So much may be on its way to the socket: beyond it nothing more is given to it until it has left. */
-const UNDERWAY_BYTES = 4 * 1024 * 1024;
+/** Sending pauses while the socket buffers more than this. */
+const BUFFERED_BYTES_MAX = 4 * 1024 * 1024;
 
-/** How the events of one message are put together. */
+/** Whether a message carries an array of events or a single event. */
 export type Framing = 'array' | 'single';
 
 export class Feed {
   private readonly socket: WebSocket;
   private readonly framing: Framing;
-  private readonly bounds: FeedBounds;
+  private readonly limits: FeedLimits;
   private queue: string[] = [];
   private next = 0;
   private bytes = 0;
   private dropped = 0;
   private timer: NodeJS.Timeout | undefined;
 
-  constructor(socket: WebSocket, framing: Framing = 'array', bounds: FeedBounds = feedBounds) {
+  constructor(socket: WebSocket, framing: Framing = 'array', limits: FeedLimits = feedLimits) {
     this.socket = socket;
     this.framing = framing;
-    this.bounds = bounds;
+    this.limits = limits;
   }
 
-  /** At once, before what waits. */
+  /** Sends a message ahead of the queue. */
   sendNow(message: object): void {
     this.socket.send(JSON.stringify(message));
   }
@@ -43,8 +43,8 @@ export class Feed {
   add(text: string): void {
     this.queue.push(text);
     this.bytes += text.length;
-    while (this.queue.length - this.next > this.bounds.events || this.bytes > this.bounds.bytes) {
-      this.take();
+    while (this.queue.length - this.next > this.limits.events || this.bytes > this.limits.bytes) {
+      this.dequeue();
       this.dropped += 1;
     }
     this.timer ??= setTimeout(() => this.send(), BATCH_MS);
@@ -58,27 +58,27 @@ export class Feed {
     this.timer = undefined;
     const { socket } = this;
     if (socket.readyState !== socket.OPEN) return;
-    if (this.dropped > 0 && socket.bufferedAmount < UNDERWAY_BYTES) {
+    if (this.dropped > 0 && socket.bufferedAmount < BUFFERED_BYTES_MAX) {
       if (this.framing === 'array') this.sendNow({ dropped: this.dropped });
       this.dropped = 0;
     }
-    while (this.next < this.queue.length && socket.bufferedAmount < UNDERWAY_BYTES)
-      if (this.framing === 'single') socket.send(this.take());
-      else socket.send(`[${this.takeSome().join(',')}]`);
+    while (this.next < this.queue.length && socket.bufferedAmount < BUFFERED_BYTES_MAX)
+      if (this.framing === 'single') socket.send(this.dequeue());
+      else socket.send(`[${this.dequeueBatch().join(',')}]`);
     if (this.next < this.queue.length) this.timer = setTimeout(() => this.send(), BATCH_MS);
   }
 
-  private takeSome(): string[] {
+  private dequeueBatch(): string[] {
     const texts: string[] = [];
     for (let bytes = 0; bytes < MESSAGE_BYTES && this.next < this.queue.length; ) {
-      const text = this.take();
+      const text = this.dequeue();
       bytes += text.length;
       texts.push(text);
     }
     return texts;
   }
 
-  private take(): string {
+  private dequeue(): string {
     const text = this.queue[this.next]!;
     this.next += 1;
     this.bytes -= text.length;

@@ -1,47 +1,52 @@
 /**
- * The events as Stately's own inspector takes them (`@statelyai/inspect`): one JSON text for each, and of an actor
- * nothing before its beginning with its definition.
+ * Filters events for Stately's inspector (`@statelyai/inspect`), which must receive an actor's
+ * definition before any of its events.
  */
 import type {
   ActorKind,
-  Inspected,
   InspectionEvent,
+  InspectionTarget,
   InspectStartInput,
 } from '../../../protocol/cluster/inspection-api.ts';
 
-/** Where nothing is said. Of tasks and attempts there may be thousands, each with its chart: they are asked for. */
-const usualKinds: readonly ActorKind[] = ['coordinator', 'master', 'agent', 'framework'];
+/**
+ * The default selection. Tasks and attempts can number thousands, so they must be requested
+ * explicitly.
+ */
+const defaultKinds: readonly ActorKind[] = ['coordinator', 'master', 'agent', 'framework'];
 
-export function statelyWanted(wanted: readonly Inspected[]): readonly InspectStartInput[] {
-  const chosen: readonly Inspected[] =
-    wanted.length > 0 ? wanted : usualKinds.map((kind) => ({ kind }));
-  return chosen.map(({ kind, id }) => ({ kind, id, detail: 'full' as const }));
+export function toStatelyLeases(
+  targets: readonly InspectionTarget[],
+): readonly InspectStartInput[] {
+  const selected: readonly InspectionTarget[] =
+    targets.length > 0 ? targets : defaultKinds.map((kind) => ({ kind }));
+  return selected.map(({ kind, id }) => ({ kind, id, detail: 'full' as const }));
 }
 
 export class StatelyFilter {
-  private readonly wanted: readonly InspectStartInput[];
-  private readonly begun = new Set<string>();
+  private readonly targets: readonly InspectStartInput[];
+  private readonly announced = new Set<string>();
 
-  constructor(wanted: readonly Inspected[]) {
-    this.wanted = statelyWanted(wanted);
+  constructor(targets: readonly InspectionTarget[]) {
+    this.targets = toStatelyLeases(targets);
   }
 
-  takes(event: InspectionEvent): boolean {
+  accepts(event: InspectionEvent): boolean {
     const { sessionId } = event;
     if (event.type === '@xstate.actor') {
-      // Its chart may be known already: then it is only told again.
-      if (event.definition === undefined || !this.isWanted(sessionId)) return false;
-      this.begun.add(sessionId);
+      // A repeated definition is harmless, so pass it on.
+      if (event.definition === undefined || !this.isSelected(sessionId)) return false;
+      this.announced.add(sessionId);
       return true;
     }
-    const takes = this.begun.has(sessionId);
+    const accepts = this.announced.has(sessionId);
     if (event.type === '@xstate.snapshot' && event.snapshot.status === 'stopped')
-      this.begun.delete(sessionId);
-    return takes;
+      this.announced.delete(sessionId);
+    return accepts;
   }
 
-  private isWanted(sessionId: string): boolean {
-    return this.wanted.some(({ kind, id }) =>
+  private isSelected(sessionId: string): boolean {
+    return this.targets.some(({ kind, id }) =>
       id === undefined ? sessionId.startsWith(`${kind}.`) : sessionId === `${kind}.${id}`,
     );
   }

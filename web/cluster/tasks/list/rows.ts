@@ -1,112 +1,112 @@
-/** The head and the lines of the list of tasks. */
+/** The header and the rows of the task list. */
 import type { VNode } from 'preact';
 import type { SearchSort } from '../../../../protocol/tasks/task-search.ts';
-import { classes, html } from '../../../view/html.ts';
-import { memo } from '../../../view/memo.ts';
-import { hrefOf, setQuery } from '../../frame/address.ts';
-import { Clock, Since } from '../../parts/time.ts';
-import { count, resources } from '../../parts/words.ts';
-import { Doing, StateMark, titleOf } from '../states.ts';
-import type { Line, Question } from './use-list.ts';
+import { classes, html } from '../../../ui/html.ts';
+import { memo } from '../../../ui/memo.ts';
+import { formatNumber, formatResources } from '../../components/format.ts';
+import { Clock, Since } from '../../components/time.ts';
+import { buildHref, setQuery } from '../../navigation/route.ts';
+import { formatTaskName, StateIcon, TaskNumber, TaskStatus } from '../states.ts';
+import type { ListQuery, ListRow } from './use-list.ts';
 
-/** Class, title, what it sorts by, and whether that begins with the greatest. */
+/** CSS class, title, sort key, and whether the default order is descending. */
 const columns: readonly (readonly [string, string, SearchSort?, boolean?])[] = [
   ['name', 'Task', 'name'],
-  ['what', 'What it does', 'state'],
+  ['status', 'Status', 'state'],
   ['role', 'Role', 'role'],
   ['owner', 'Owner', 'owner'],
-  ['asks', 'Asks for'],
+  ['resources', 'Resources'],
   ['ended', 'Ended', 'ended', true],
   ['age', 'Age', 'age'],
 ];
 
 export const sorts = columns.flatMap(([, , sort]) => sort ?? []);
 
-export interface HeadProps {
-  readonly question: Question;
-  readonly isAllChosen: boolean;
-  readonly chooseAll: () => void;
+export interface HeaderRowProps {
+  readonly listQuery: ListQuery;
+  readonly isAllSelected: boolean;
+  readonly selectAll: () => void;
 }
 
-export function Head({ question, isAllChosen, chooseAll }: HeadProps): VNode {
+export function HeaderRow({ listQuery, isAllSelected, selectAll }: HeaderRowProps): VNode {
   const cells = columns.map(([name, title, sort, isDescending = false]) => {
     if (sort === undefined) return html`<span role="columnheader" class=${name}>${title}</span>`;
-    const isSorted = sort === question.sort;
-    const way = isDescending === question.reverse ? 'ascending' : 'descending';
+    const isSorted = sort === listQuery.sort;
+    const direction = isDescending === listQuery.reverse ? 'ascending' : 'descending';
     const sortBy = () =>
       setQuery({
         sort: sort === 'age' ? undefined : sort,
-        reverse: isSorted && !question.reverse ? 'yes' : undefined,
+        reverse: isSorted && !listQuery.reverse ? 'yes' : undefined,
       });
-    return html`<span role="columnheader" class=${name} aria-sort=${isSorted ? way : undefined}>
+    return html`<span role="columnheader" class=${name} aria-sort=${isSorted ? direction : undefined}>
       <button type="button" onClick=${sortBy}>${title}</button>
     </span>`;
   });
   return html`<div class="task-row is-head" role="row" aria-rowindex="1">
-    <span role="columnheader" class="choice"><label>
-      <input type="checkbox" checked=${isAllChosen} onChange=${chooseAll} />
-      <span class="unseen">Choose all that are found</span>
+    <span role="columnheader" class="selection"><label>
+      <input type="checkbox" checked=${isAllSelected} onChange=${selectAll} />
+      <span class="visually-hidden">Select all matches</span>
     </label></span>
     ${cells}
   </div>`;
 }
 
-export interface RowDeeds {
-  choose(index: number, isRange: boolean): void;
+export interface RowHandlers {
+  select(index: number, isRange: boolean): void;
   fold(index: number, isOpen: boolean): void;
 }
 
 export interface RowProps {
   readonly index: number;
-  /** Undefined while it is being fetched. */
-  readonly line: Line | undefined;
-  readonly isHere: boolean;
+  /** Undefined while the row is loading. */
+  readonly row: ListRow | undefined;
+  readonly hasCursor: boolean;
   readonly isOpen: boolean;
-  readonly isChosen: boolean;
-  /** With all, or with its array: it cannot be left out alone. */
+  readonly isSelected: boolean;
+  /** Selected through "select all" or through its array, so it cannot be deselected on its own. */
   readonly isImplied: boolean;
-  /** The same object each time, so that a line is drawn again only when it has changed. */
-  readonly deeds: { readonly current: RowDeeds };
+  /** A stable ref, so that a row is rendered again only when its data changes. */
+  readonly handlers: { readonly current: RowHandlers };
 }
 
-export const rowIdOf = (index: number) => `task-row-${index}`;
+export const getRowId = (index: number) => `task-row-${index}`;
 
 export const Row = memo((props: RowProps): VNode => {
-  const { index, line, isHere, isOpen, isChosen, isImplied, deeds } = props;
+  const { index, row, hasCursor, isOpen, isSelected, isImplied, handlers } = props;
   const common = {
     role: 'row',
-    id: rowIdOf(index),
+    id: getRowId(index),
     'aria-rowindex': index + 2,
-    class: classes({ 'task-row': true, here: isHere, chosen: isChosen }),
+    class: classes({ 'task-row': true, cursor: hasCursor, selected: isSelected }),
   };
-  if (line === undefined || 'forgotten' in line)
+  if (row === undefined || 'pruned' in row)
     return html`<div ...${common}><span role="gridcell" class="name small">
-      ${line === undefined ? '…' : `${line.taskId} is no longer kept`}
+      ${row === undefined ? '…' : `${row.taskId} has been pruned from the history`}
     </span></div>`;
-  const { taskId, state, array, arrayId, endedAtMs } = line;
-  const title = titleOf(line);
+  const { taskId, state, array, arrayId, endedAtMs } = row;
+  const title = formatTaskName(row);
   const opens = array !== undefined && array.found > 0;
-  return html`<div ...${common} aria-level=${arrayId ? 2 : 1} aria-selected=${isChosen}
+  return html`<div ...${common} aria-level=${arrayId ? 2 : 1} aria-selected=${isSelected}
     aria-expanded=${opens ? isOpen : undefined}>
-    <span role="gridcell" class="choice"><label>
-      <input type="checkbox" tabindex="-1" aria-label=${`Choose ${title}`} checked=${isChosen}
-        disabled=${isImplied} onClick=${({ shiftKey }: MouseEvent) => deeds.current.choose(index, shiftKey)} />
+    <span role="gridcell" class="selection"><label>
+      <input type="checkbox" tabindex="-1" aria-label=${`Select ${title}`} checked=${isSelected}
+        disabled=${isImplied} onClick=${({ shiftKey }: MouseEvent) => handlers.current.select(index, shiftKey)} />
     </label></span>
     <span role="gridcell" class="name">
       ${
         opens
-          ? html`<button type="button" class="fold" tabindex="-1" onClick=${() => deeds.current.fold(index, !isOpen)}
-            aria-label=${`${isOpen ? 'Close' : 'Open'} ${title}`}></button>`
-          : html`<${StateMark} state=${state} />`
+          ? html`<button type="button" class="fold" tabindex="-1" onClick=${() => handlers.current.fold(index, !isOpen)}
+            aria-label=${`${isOpen ? 'Collapse' : 'Expand'} ${title}`}></button>`
+          : html`<${StateIcon} state=${state} />`
       }
-      <a tabindex="-1" href=${hrefOf('task', taskId)} title=${taskId}>${title}</a>
-      ${array && html`<small>× ${count(array.elements)}</small>`}
+      <a tabindex="-1" href=${buildHref('task', taskId)} title=${taskId}><${TaskNumber} task=${row} />${title}</a>
+      ${array && html`<small>× ${formatNumber(array.elements)}</small>`}
     </span>
-    <span role="gridcell" class="what"><${Doing} line=${line} /></span>
-    <span role="gridcell" class="role">${line.role}</span>
-    <span role="gridcell" class="owner">${line.owner}</span>
-    <span role="gridcell" class="asks">${resources({ cpus: 1, ...line.resources })}</span>
+    <span role="gridcell" class="status"><${TaskStatus} row=${row} /></span>
+    <span role="gridcell" class="role">${row.role}</span>
+    <span role="gridcell" class="owner">${row.owner}</span>
+    <span role="gridcell" class="resources">${formatResources({ cpus: 1, ...row.resources })}</span>
     <span role="gridcell" class="ended">${endedAtMs && html`<${Clock} atMs=${endedAtMs} />`}</span>
-    <span role="gridcell" class="age"><${Since} atMs=${line.submittedAtMs} /></span>
+    <span role="gridcell" class="age"><${Since} atMs=${row.submittedAtMs} /></span>
   </div>`;
 });

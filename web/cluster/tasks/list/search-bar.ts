@@ -1,29 +1,29 @@
-/** Above the list: its words, the states as switches, and how much was found. */
+/** The bar above the task list: search box, state filters and match count. */
 import type { VNode } from 'preact';
 import { type StateGroup, stateGroups } from '../../../../protocol/tasks/task-groups.ts';
-import { type Content, html } from '../../../view/html.ts';
-import { hrefOf, setQuery } from '../../frame/address.ts';
-import type { Refusal } from '../../link/refusal.ts';
-import { Command } from '../../parts/command.ts';
-import { Mark } from '../../parts/mark.ts';
-import { count, plural } from '../../parts/words.ts';
-import { markOfGroup } from '../states.ts';
-import { groupsIn, hasWord, withGroupSwitched, withWordSwitched } from './search-text.ts';
-import type { ListPart } from './use-list.ts';
+import { type Content, html } from '../../../ui/html.ts';
+import type { ApiError } from '../../api/api-error.ts';
+import { Command } from '../../components/command.ts';
+import { formatNumber, pluralize } from '../../components/format.ts';
+import { StatusIcon } from '../../components/status-icon.ts';
+import { buildHref, setQuery } from '../../navigation/route.ts';
+import { iconsByGroup } from '../states.ts';
+import { getStateGroups, hasTerm, toggleGroup, toggleTerm } from './search-text.ts';
+import type { ListPage } from './use-list.ts';
 
 const MINE = 'owner:me';
 
 export interface SearchBarProps {
   readonly text: string;
-  readonly part: ListPart | undefined;
-  readonly error: Refusal | undefined;
+  readonly page: ListPage | undefined;
+  readonly error: ApiError | undefined;
   readonly renew: () => void;
   readonly enterList: () => void;
 }
 
-export function SearchBar({ text, part, error, renew, enterList }: SearchBarProps): VNode {
-  const isWrong = error?.code === 'BAD_REQUEST';
-  const groups = groupsIn(text);
+export function SearchBar({ text, page, error, renew, enterList }: SearchBarProps): VNode {
+  const isInvalid = error?.code === 'BAD_REQUEST';
+  const groups = getStateGroups(text);
   const type = ({ currentTarget }: Event) =>
     setQuery({ q: (currentTarget as HTMLInputElement).value }, { replace: true });
   const leave = (event: KeyboardEvent) => {
@@ -31,57 +31,57 @@ export function SearchBar({ text, part, error, renew, enterList }: SearchBarProp
     event.preventDefault();
     enterList();
   };
-  const switchOf = (group: StateGroup) => html`<button type="button"
-    aria-pressed=${groups.includes(group)} onClick=${() => setQuery({ q: withGroupSwitched(text, group) })}>
-    <${Mark} kind=${markOfGroup[group]} />${group} <small>${part && count(part.counts[group])}</small>
+  const renderFilter = (group: StateGroup) => html`<button type="button"
+    aria-pressed=${groups.includes(group)} onClick=${() => setQuery({ q: toggleGroup(text, group) })}>
+    <${StatusIcon} kind=${iconsByGroup[group]} />${group} <small>${page && formatNumber(page.counts[group])}</small>
   </button>`;
-  const { newLines } = part?.changed ?? {};
+  const { newRows } = page?.changed ?? {};
   return html`<div class="task-search">
       <input class="field" type="search" aria-label="Search tasks" value=${text} onInput=${type} onKeyDown=${leave}
-        spellcheck=${false} autocomplete="off" autocapitalize="off" aria-invalid=${isWrong} aria-describedby="found"
+        spellcheck=${false} autocomplete="off" autocapitalize="off" aria-invalid=${isInvalid} aria-describedby="found"
         placeholder="name  state:failed  role:team  owner:me  agent:agent-1  since:1h" />
-      <kbd class="wide" aria-hidden="true">/</kbd>
+      <kbd class="wide-only" aria-hidden="true">/</kbd>
     </div>
     <div class="task-states">
-      <div class="switches" role="group" aria-label="Only these">
-        ${stateGroups.map(switchOf)}
-        <button type="button" aria-pressed=${hasWord(text, MINE)}
-          onClick=${() => setQuery({ q: withWordSwitched(text, MINE) })}>mine</button>
+      <div class="button-group" role="group" aria-label="Filters">
+        ${stateGroups.map(renderFilter)}
+        <button type="button" aria-pressed=${hasTerm(text, MINE)}
+          onClick=${() => setQuery({ q: toggleTerm(text, MINE) })}>mine</button>
       </div>
       <p id="found">
         ${
-          newLines !== undefined &&
+          newRows !== undefined &&
           html`<button type="button" class="link" onClick=${renew}>
-            ${newLines > 0 ? `Show ${count(newLines)} new` : 'Bring up to date'}
+            ${newRows > 0 ? `Show ${formatNumber(newRows)} new` : 'Refresh'}
           </button>`
         }
-        <span role="alert" class="failed">${isWrong && error.message}</span>
-        ${!isWrong && part && html`<span>${plural(part.found, 'task')} on ${plural(part.lineCount, 'line')}</span>`}
+        <span role="alert" class="failed">${isInvalid && error.message}</span>
+        ${!isInvalid && page && html`<span>${pluralize(page.found, 'task')} in ${pluralize(page.rowCount, 'row')}</span>`}
       </p>
     </div>`;
 }
 
-/** In the place of a list without lines. */
-export function Nothing({
+/** Shown instead of an empty list. */
+export function EmptyList({
   text,
-  part,
+  page,
   error,
 }: Omit<SearchBarProps, 'renew' | 'enterList'>): Content {
-  if (part === undefined)
+  if (page === undefined)
     return html`<p class=${error ? 'empty' : 'empty loading'}>
-      ${error ? `The tasks cannot be shown: ${error.message}` : 'Loading …'}
+      ${error ? `Cannot load tasks: ${error.message}` : 'Loading …'}
     </p>`;
-  if (part.search === '')
+  if (page.search === '')
     return html`<div class="empty first-task">
-      <p>There is no task yet. <a href=${hrefOf('submit')}>Submit one</a>, or in a terminal:</p>
+      <p>No tasks yet. <a href=${buildHref('submit')}>Submit one</a>, or in a terminal:</p>
       <${Command} text="mesozoo submit -- echo hi" />
     </div>`;
-  const { without } = part;
+  const { without } = page;
   return html`<p class="empty">No task matches.${' '}
     ${
       without &&
-      html`<a href=${hrefOf('tasks', '', { q: withWordSwitched(text, without.word) })}>
-        Without <code>${without.word}</code> ${count(without.found)} ${without.found === 1 ? 'does' : 'do'}.
+      html`<a href=${buildHref('tasks', '', { q: toggleTerm(text, without.word) })}>
+        ${pluralize(without.found, 'match', 'matches')} without <code>${without.word}</code>.
       </a>`
     }
   </p>`;

@@ -1,50 +1,61 @@
-/** The text of a search, as switches and choices change it. What its words mean, the master says. */
+/**
+ * Edits the search text for the filter buttons and the selection. The master interprets the terms.
+ */
 import {
   groupOfState,
+  resolveStates,
   type StateGroup,
   stateGroups,
-  statesCalled,
 } from '../../../../protocol/tasks/task-groups.ts';
 
-const STATE_WORD = /^state:/i;
+const STATE_TERM = /^state:/i;
 
-const wordsOf = (text: string) => text.split(/\s+/).filter((word) => word !== '');
+const splitTerms = (text: string) => text.split(/\s+/).filter((term) => term !== '');
 
-/** Those that `state:` names, wholly or in part; none where it is not there, and all are shown. */
-export function groupsIn(text: string): readonly StateGroup[] {
-  const named = wordsOf(text)
-    .filter((word) => STATE_WORD.test(word))
-    .flatMap((word) => word.replace(STATE_WORD, '').split(','))
-    .flatMap(statesCalled)
+/**
+ * Returns the state groups that the `state:` terms name, fully or partly. Empty if there is no
+ * state filter.
+ */
+export function getStateGroups(text: string): readonly StateGroup[] {
+  const named = splitTerms(text)
+    .filter((term) => STATE_TERM.test(term))
+    .flatMap((term) => term.replace(STATE_TERM, '').split(','))
+    .flatMap(resolveStates)
     .map((state) => groupOfState[state]);
   return stateGroups.filter((group) => named.includes(group));
 }
 
-export function withGroupSwitched(text: string, group: StateGroup): string {
-  const before = groupsIn(text);
+export function toggleGroup(text: string, group: StateGroup): string {
+  const before = getStateGroups(text);
   const after = stateGroups.filter((one) => before.includes(one) !== (one === group));
-  const others = wordsOf(text).filter((word) => !STATE_WORD.test(word));
+  const others = splitTerms(text).filter((term) => !STATE_TERM.test(term));
   return [...(after.length > 0 ? [`state:${after.join()}`] : []), ...others].join(' ');
 }
 
-export function hasWord(text: string, word: string): boolean {
-  return wordsOf(text).includes(word);
+export function hasTerm(text: string, term: string): boolean {
+  return splitTerms(text).includes(term);
 }
 
-export function withWordSwitched(text: string, word: string): string {
-  const others = wordsOf(text).filter((other) => other !== word);
-  return (hasWord(text, word) ? others : [...others, word]).join(' ');
+export function toggleTerm(text: string, term: string): string {
+  const others = splitTerms(text).filter((other) => other !== term);
+  return (hasTerm(text, term) ? others : [...others, term]).join(' ');
 }
 
-/** While `role:` is being typed, the list stays what it was. */
-export function finishedWords(text: string): string {
-  return wordsOf(text.replace(/(^|\s)(state|role|owner|agent|since|id):$/i, '')).join(' ');
+/**
+ * Drops a trailing key without a value, so that the list does not change while the user types
+ * `role:`.
+ */
+export function dropIncompleteTerm(text: string): string {
+  return splitTerms(text.replace(/(^|\s)(state|role|owner|agent|since|id):$/i, '')).join(' ');
 }
 
-/** All that is found, or these lines of it. */
-export type Choice = 'all' | ReadonlySet<string>;
+/** All matches, or a set of task ids. */
+export type TaskSelection = 'all' | ReadonlySet<string>;
 
-/** Never empty: a command with an empty search is refused. */
-export function wordsFor(text: string, choice: Choice): string {
-  return choice === 'all' ? text || '*' : `${text} id:${[...choice].join()}`.trim();
+/**
+ * Returns the query that matches the selection. It is never empty, because bulk commands reject an
+ * empty search.
+ */
+export function toSelectionQuery(text: string, selection: TaskSelection): string {
+  return selection === 'all' ? text || '*' : `${text} id:${[...selection].join()}`.trim();
 }

@@ -1,67 +1,73 @@
-/** The part of a list that is in sight, from the master, which keeps the list's order until a new one is asked for. */
+/**
+ * Fetches the visible page of the task list. The master keeps the order stable until the list is
+ * renewed.
+ */
 import { useRef } from 'preact/hooks';
 import type { SearchReply, SearchRequest } from '../../../../protocol/tasks/task-search.ts';
-import type { Sight } from '../../../view/virtual-list.ts';
-import { ask } from '../../link/link.ts';
-import { type Asked, useLoaded } from '../../link/use-asked.ts';
+import type { VisibleRange } from '../../../ui/virtual-list.ts';
+import { sendRequest } from '../../api/connection.ts';
+import { type RequestState, usePolling } from '../../api/use-request.ts';
 
-export type Question = Pick<SearchRequest, 'search' | 'sort' | 'reverse' | 'open'>;
-export type Line = SearchReply['lines'][number];
+export type ListQuery = Pick<SearchRequest, 'search' | 'sort' | 'reverse' | 'open'>;
+export type ListRow = SearchReply['rows'][number];
 
-export interface ListPart extends SearchReply {
-  /** Of `lines`. */
+export interface ListPage extends SearchReply {
+  /** The index of the first of `rows`. */
   readonly offset: number;
-  /** Those that the lines are of, while another answer is under way. */
+  /** The query that produced `rows`, which may differ from the pending one. */
   readonly search: string;
   readonly open: readonly string[];
 }
 
-/** Lines are asked for in such steps, so that a little scrolling asks nothing. */
+/** Rows are fetched in multiples of this, so that small scrolls need no request. */
 const STEP = 25;
-/** Of one answer. */
-const LINES_MAX = 500;
+/** Maximum number of rows per reply. */
+const ROWS_MAX = 500;
 
-/** `mayMove`: whether lines may change their places unasked, at this moment. */
+/**
+ * `mayReorder` returns whether the list may be renewed automatically now, which can reorder its rows.
+ */
 export function useList(
-  question: Question,
-  sight: Sight,
-  mayMove: () => boolean,
-): Asked<ListPart> & { renew(): void } {
-  const offset = Math.max(0, Math.floor(sight.first / STEP) - 1) * STEP;
-  const limit = Math.min(LINES_MAX, (Math.ceil(sight.end / STEP) + 1) * STEP - offset);
-  const request = { ...question, offset, limit };
+  listQuery: ListQuery,
+  visible: VisibleRange,
+  mayReorder: () => boolean,
+): RequestState<ListPage> & { renew(): void } {
+  const offset = Math.max(0, Math.floor(visible.first / STEP) - 1) * STEP;
+  const limit = Math.min(ROWS_MAX, (Math.ceil(visible.end / STEP) + 1) * STEP - offset);
+  const request = { ...listQuery, offset, limit };
   const latest = useRef(request);
   latest.current = request;
-  const { current: held } = useRef<{
+  const { current: state } = useRef<{
     listId?: string | undefined;
     renew: boolean;
-    underWay?: Promise<unknown>;
-    next?: Promise<ListPart> | undefined;
+    inFlight?: Promise<unknown>;
+    next?: Promise<ListPage> | undefined;
   }>({ renew: false });
 
-  const fetchPart = async (): Promise<ListPart> => {
-    const { listId, renew } = held;
-    const { current: wanted } = latest;
-    held.renew = false;
-    const reply = await ask<SearchReply>('task.search', { ...wanted, listId, renew });
-    held.listId = reply.listId;
-    held.renew ||= reply.changed !== undefined && (reply.lineCount === 0 || mayMove());
-    return held.renew ? fetchPart() : { ...wanted, ...reply };
+  const fetchPage = async (): Promise<ListPage> => {
+    const { listId, renew } = state;
+    const { current } = latest;
+    state.renew = false;
+    const reply = await sendRequest<SearchReply>('task.search', { ...current, listId, renew });
+    state.listId = reply.listId;
+    state.renew ||= reply.changed !== undefined && (reply.rowCount === 0 || mayReorder());
+    return state.renew ? fetchPage() : { ...current, ...reply };
   };
-  // One question at a time: of all that were typed or scrolled past meanwhile only the last is asked.
+  // One request at a time: of the queries that were typed or scrolled past meanwhile, only the last
+  // is sent.
   const load = () => {
-    held.next ??= Promise.allSettled([held.underWay]).then(() => {
-      held.next = undefined;
-      const part = fetchPart();
-      held.underWay = part;
-      return part;
+    state.next ??= Promise.allSettled([state.inFlight]).then(() => {
+      state.next = undefined;
+      const page = fetchPage();
+      state.inFlight = page;
+      return page;
     });
-    return held.next;
+    return state.next;
   };
-  const asked = useLoaded(JSON.stringify(request), load);
+  const result = usePolling(JSON.stringify(request), load);
   const renew = () => {
-    held.renew = true;
-    asked.refresh();
+    state.renew = true;
+    result.refresh();
   };
-  return { ...asked, renew };
+  return { ...result, renew };
 }

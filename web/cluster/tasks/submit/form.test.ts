@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { problemOf } from '../../../../protocol/core/problem.ts';
+import { toValidationError } from '../../../../protocol/core/validation.ts';
 import { submitRequest } from '../../../../protocol/tasks/task-request.ts';
-import { commandOf, natsRequestOf, shortened } from '../same-as.ts';
-import { furtherFields, mainFields, placeOf, requestOf, textsOf } from './form.ts';
+import { formatNatsRequest, formatSubmitCommand, stripDefaults } from '../copy-as-command.ts';
+import { advancedFields, mainFields, toFieldError, toRequest, toTexts } from './form.ts';
 
 const filled = {
   command: "echo 'a b'",
@@ -24,21 +24,21 @@ const filled = {
   held: 'yes',
 };
 
-test('every field comes to a request that the master takes, and back', () => {
-  const paths = [...mainFields, ...furtherFields].map(({ path }) => path);
+test('every field round-trips through a valid request', () => {
+  const paths = [...mainFields, ...advancedFields].map(({ path }) => path);
   expect(Object.keys(filled).sort()).toEqual(paths.sort());
-  const kept = submitRequest.parse(requestOf(filled).request);
+  const kept = submitRequest.parse(toRequest(filled).request);
   expect(kept).toMatchObject({ resources: { mem: 1536 }, timeoutSeconds: 7200, env: { A: '1=2' } });
-  expect(textsOf(shortened(kept))).toEqual({ texts: filled, leftOut: [] });
+  expect(toTexts(stripDefaults(kept))).toEqual({ texts: filled, omitted: [] });
 });
 
 test('a task is named after its program', () => {
-  expect(requestOf({ command: ' ./bin/train.sh --all' }).request.name).toBe('train.sh');
+  expect(toRequest({ command: ' ./bin/train.sh --all' }).request.name).toBe('train.sh');
 });
 
-test('what cannot be read is told by field', () => {
-  const { problems } = requestOf({ ...filled, 'resources.mem': 'much', env: 'A', priority: '1e3' });
-  expect(Object.keys(problems).sort()).toEqual(['env', 'priority', 'resources.mem']);
+test('reports parse errors by field', () => {
+  const { errors } = toRequest({ ...filled, 'resources.mem': 'much', env: 'A', priority: '1e3' });
+  expect(Object.keys(errors).sort()).toEqual(['env', 'priority', 'resources.mem']);
 });
 
 test.each([
@@ -50,26 +50,26 @@ test.each([
   ['dependsOn', 'a ?'],
   ['constraints', 'host~('],
   ['cwd', 'relative'],
-])("the master's refusal of %s = %s is put at that field", (path, text) => {
-  const { request } = requestOf({ command: 'true', [path]: text });
-  const refusal = problemOf(submitRequest.safeParse(request).error!, request);
-  expect(Object.keys(placeOf(refusal) ?? {})).toEqual([path]);
+])("maps the master's validation error for %s = %s to that field", (path, text) => {
+  const { request } = toRequest({ command: 'true', [path]: text });
+  const apiError = toValidationError(submitRequest.safeParse(request).error!, request);
+  expect(Object.keys(toFieldError(apiError) ?? {})).toEqual([path]);
 });
 
-test('what the form or the command cannot say is named, not dropped in silence', () => {
-  const request = shortened(
+test('lists the settings that the form or the command cannot express', () => {
+  const request = stripDefaults(
     submitRequest.parse({ name: 'n', argv: ['a b'], labels: { x: 'y' }, exclusive: true }),
   );
-  expect(textsOf(request)).toEqual({
+  expect(toTexts(request)).toEqual({
     texts: { name: 'n', command: "'a b'" },
-    leftOut: ['exclusive', 'labels'],
+    omitted: ['exclusive', 'labels'],
   });
-  expect(commandOf(request).leftOut).toEqual(['labels']);
+  expect(formatSubmitCommand(request).omitted).toEqual(['labels']);
 });
 
-test('a user asks on his own subject, with his own inbox', () => {
+test("a NATS request uses the user's own subject and inbox", () => {
   const session = { owner: 'ada', submitSubject: 'subject' };
-  expect(natsRequestOf({ name: 'n', command: "it's" }, session)).toBe(
+  expect(formatNatsRequest({ name: 'n', command: "it's" }, session)).toBe(
     `nats request --inbox-prefix _MZ_INBOX.user.ada \\\n  subject '{\n  "name": "n",\n  "command": "it'\\''s"\n}'`,
   );
 });

@@ -1,32 +1,36 @@
-/** The fields of the form for a task: what their texts come to as a request, and which of them a refusal is about. */
+/**
+ * The fields of the submit form: converts between their texts and a request, and maps API errors to
+ * fields.
+ */
 
+import { quoteShellWordIfNeeded } from '../../../../protocol/core/shell-quote.ts';
+import type { SubmitInput } from '../../../../protocol/tasks/task-request.ts';
 import {
-  constraintIn,
-  mebibytesIn,
-  nameFor,
+  deriveTaskName,
+  parseConstraint,
+  parseMebibytes,
+  parseSeconds,
   RULE_EXPECTED,
   SIZE_EXPECTED,
-  secondsIn,
   TIME_EXPECTED,
-} from '../../../../protocol/core/typed-values.ts';
-import type { SubmitInput } from '../../../../protocol/tasks/task-request.ts';
-import { arrayText, quoted, rulesOf, sizeText, timeText } from '../same-as.ts';
+} from '../../../../protocol/tasks/text/parse-values.ts';
+import { formatArray, formatRules, formatSeconds, formatSize } from '../copy-as-command.ts';
 
 export interface Field {
-  /** In the request, with a dot where it lies deeper. */
+  /** The dotted path in the request. */
   readonly path: string;
   readonly label: string;
-  /** What holds where it is empty, or an example. */
+  /** The default value, or an example. */
   readonly hint: string;
-  readonly kind?: 'lines' | 'tick';
-  /** Undefined for a text that is no value. */
+  readonly kind?: 'lines' | 'checkbox';
+  /** Parses the text. Returns undefined if it is invalid. */
   readonly read: (text: string) => unknown;
   readonly expected?: string;
-  /** Undefined for a value that cannot be typed here. */
+  /** Formats a value. Returns undefined if the field cannot represent it. */
   readonly write: (value: never) => string | undefined;
 }
 
-/** By path. */
+/** Field texts by path. */
 export type Texts = Readonly<Record<string, string>>;
 
 const asText = { read: (text: string) => text, write: (value: string) => value };
@@ -35,33 +39,33 @@ const asNumber = {
   expected: 'Expected a number.',
   write: String,
 };
-const asSize = { read: mebibytesIn, expected: SIZE_EXPECTED, write: sizeText };
+const asSize = { read: parseMebibytes, expected: SIZE_EXPECTED, write: formatSize };
 
-function allOf<Value>(words: readonly string[], read: (word: string) => Value | undefined) {
+function parseAll<Value>(words: readonly string[], read: (word: string) => Value | undefined) {
   const values = words.filter((word) => word.trim() !== '').map(read);
   return values.includes(undefined) ? undefined : (values as Value[]);
 }
 
 export const mainFields: readonly Field[] = [
   { path: 'command', label: 'Command', hint: 'Run by /bin/sh', kind: 'lines', ...asText },
-  { path: 'name', label: 'Name', hint: 'Else its first word', ...asText },
-  { path: 'queue', label: 'Role', hint: 'Else default', ...asText },
-  { path: 'resources.cpus', label: 'Cpus', hint: 'Else 1; 0.5 will do', ...asNumber },
-  { path: 'resources.mem', label: 'Memory', hint: '512m, 4g; else no limit', ...asSize },
-  { path: 'resources.gpus', label: 'GPUs', hint: 'Else none', ...asNumber },
+  { path: 'name', label: 'Name', hint: 'Default: the first word of the command', ...asText },
+  { path: 'queue', label: 'Role', hint: 'Default: default', ...asText },
+  { path: 'resources.cpus', label: 'CPUs', hint: 'Default: 1; fractions are allowed', ...asNumber },
+  { path: 'resources.mem', label: 'Memory', hint: '512m, 4g; default: no limit', ...asSize },
+  { path: 'resources.gpus', label: 'GPUs', hint: 'Default: 0', ...asNumber },
   {
     path: 'timeoutSeconds',
     label: 'Time limit',
-    hint: 'Of one try: 90s, 2h',
-    read: secondsIn,
+    hint: 'Per attempt: 90s, 2h',
+    read: parseSeconds,
     expected: TIME_EXPECTED,
-    write: timeText,
+    write: formatSeconds,
   },
 ];
 
-export const furtherFields: readonly Field[] = [
-  { path: 'image', label: 'Image', hint: 'Of a container: debian:12', ...asText },
-  { path: 'cwd', label: 'Directory', hint: 'On the agent; else an empty one', ...asText },
+export const advancedFields: readonly Field[] = [
+  { path: 'image', label: 'Image', hint: 'Container image: debian:12', ...asText },
+  { path: 'cwd', label: 'Directory', hint: 'On the agent; default: a new sandbox', ...asText },
   { path: 'resources.disk', label: 'Disk', hint: '10g', ...asSize },
   {
     path: 'array',
@@ -73,26 +77,26 @@ export const furtherFields: readonly Field[] = [
     },
     expected: 'Expected for example 1-500, 1-500%20, 1,3,5-9 or 0-100:10.',
     write: (array: NonNullable<SubmitInput['array']>) =>
-      array.values ? undefined : arrayText(array),
+      array.values ? undefined : formatArray(array),
   },
-  { path: 'retry.attempts', label: 'Tries', hint: 'At most; else 1', ...asNumber },
-  { path: 'priority', label: 'Priority', hint: 'Greater goes first in its role', ...asNumber },
+  { path: 'retry.attempts', label: 'Attempts', hint: 'Maximum; default: 1', ...asNumber },
+  { path: 'priority', label: 'Priority', hint: 'Higher runs first within the role', ...asNumber },
   {
     path: 'dependsOn',
     label: 'Depends on',
-    hint: 'Ids of tasks that must have finished',
+    hint: 'IDs of tasks that must finish first',
     read: (text) => text.split(/[\s,]+/).filter((id) => id !== ''),
     write: (all: readonly unknown[]) =>
       all.every((one) => typeof one === 'string') ? all.join(' ') : undefined,
   },
   {
     path: 'constraints',
-    label: 'Where',
-    hint: 'Rules on agents: rack=r1 host~web.* ssd',
-    read: (text) => allOf(text.split(/\s+/), constraintIn),
+    label: 'Constraints',
+    hint: 'On agent attributes: rack=r1 host~web.* ssd',
+    read: (text) => parseAll(text.split(/\s+/), parseConstraint),
     expected: RULE_EXPECTED,
     write: (all: NonNullable<SubmitInput['constraints']>) => {
-      const rules = all.flatMap(rulesOf);
+      const rules = all.flatMap(formatRules);
       return rules.length < all.length || rules.some((rule) => /\s/.test(rule))
         ? undefined
         : rules.join(' ');
@@ -101,11 +105,11 @@ export const furtherFields: readonly Field[] = [
   {
     path: 'env',
     label: 'Environment',
-    hint: 'NAME=VALUE, one a line. Kept in plain: for secrets there is submit --secret',
+    hint: 'NAME=VALUE, one per line. Stored unencrypted: use submit --secret for secrets',
     kind: 'lines',
 
     read: (text) => {
-      const pairs = allOf(text.split('\n'), (line) => /^\s*([^=]+)=(.*)$/.exec(line)?.slice(1));
+      const pairs = parseAll(text.split('\n'), (line) => /^\s*([^=]+)=(.*)$/.exec(line)?.slice(1));
       return pairs && Object.fromEntries(pairs);
     },
     expected: 'Expected NAME=VALUE on each line.',
@@ -116,66 +120,72 @@ export const furtherFields: readonly Field[] = [
   },
   {
     path: 'held',
-    label: 'Hold it',
-    hint: 'It does not start until it is released',
-    kind: 'tick',
+    label: 'Hold',
+    hint: 'The task does not start until it is released',
+    kind: 'checkbox',
     read: () => true,
     write: (isHeld: boolean) => (isHeld ? 'yes' : ''),
   },
 ];
 
-const fields = [...mainFields, ...furtherFields];
+const fields = [...mainFields, ...advancedFields];
 
-/** The request has all fields that are in order; `problems` says by path what is expected of the others. */
-export function requestOf(texts: Texts): { request: SubmitInput; problems: Texts } {
+/** Builds a request from the valid fields. `errors` has a message for each invalid one, by path. */
+export function toRequest(texts: Texts): { request: SubmitInput; errors: Texts } {
   const request: Record<string, unknown> = {
-    name: nameFor([texts.command?.trim() || (texts.image ?? '')]),
+    name: deriveTaskName([texts.command?.trim() || (texts.image ?? '')]),
   };
-  const problems: Record<string, string> = {};
+  const errors: Record<string, string> = {};
   for (const { path, read, expected } of fields) {
     const text = texts[path]?.trim() ?? '';
     if (text === '') continue;
     const value = read(text);
     const [outer, inner] = path.split('.') as [string, string?];
-    if (value === undefined) problems[path] = expected!;
+    if (value === undefined) errors[path] = expected!;
     else
       request[outer] =
         inner === undefined ? value : { ...(request[outer] as object), [inner]: value };
   }
-  return { request: request as SubmitInput, problems };
+  return { request: request as SubmitInput, errors };
 }
 
-/** `leftOut`: what the form has no field for. */
-export function textsOf({ argv, umask, ...rest }: SubmitInput): {
+/** Converts a request to field texts. `omitted` lists what the form cannot represent. */
+export function toTexts({ argv, umask, ...rest }: SubmitInput): {
   texts: Texts;
-  leftOut: readonly string[];
+  omitted: readonly string[];
 } {
-  const request = { ...rest, ...(argv && { command: argv.map(quoted).join(' ') }) };
+  const request = { ...rest, ...(argv && { command: argv.map(quoteShellWordIfNeeded).join(' ') }) };
   const values = Object.entries(request).flatMap(([name, value]) =>
     name === 'resources' || name === 'retry'
       ? Object.entries(value as object).map(([inner, one]) => [`${name}.${inner}`, one] as const)
       : [[name, value] as const],
   );
   const texts: Record<string, string> = {};
-  const leftOut: string[] = [];
+  const omitted: string[] = [];
   for (const [path, value] of values) {
     const text = fields.find((field) => field.path === path)?.write(value as never);
     if (text !== undefined) texts[path] = text;
-    else if (path !== 'retry.delaySeconds' || value !== 1) leftOut.push(path);
+    else if (path !== 'retry.delaySeconds' || value !== 1) omitted.push(path);
   }
-  return { texts, leftOut };
+  return { texts, omitted };
 }
 
-const pathOfCode: Readonly<Record<string, string>> = {
+const pathsByCode: Readonly<Record<string, string>> = {
   NO_DEPENDENCY: 'dependsOn',
   NOT_ALLOWED: 'queue',
 };
 
-/** The field that a refusal is about, and its words for that place; undefined where it is about no field. */
-export function placeOf({ code, message }: { code: string; message: string }): Texts | undefined {
-  const [, named, words = message] =
+/** Maps an API error to the field that it concerns. Returns undefined if it concerns no field. */
+export function toFieldError({
+  code,
+  message,
+}: {
+  code: string;
+  message: string;
+}): Texts | undefined {
+  const [, named, detail = message] =
     /^the (?:field|key) "([^"]+)" is not valid: (.*)$/s.exec(message) ?? [];
-  const path = named ?? pathOfCode[code];
+  const path = named ?? pathsByCode[code];
   const field = fields.find((one) => `${path}.`.startsWith(`${one.path}.`));
-  return field && { [field.path]: words };
+  return field && { [field.path]: detail };
 }

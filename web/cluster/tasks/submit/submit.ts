@@ -1,80 +1,87 @@
-/** The view Submit: a form, and beside it what would become of it, and the same as a command and as a NATS request. */
+/** The Submit view: a form, its dry run, and the equivalent CLI command and NATS request. */
 import { signal } from '@preact/signals';
 import type { VNode } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { PlanReply, TaskReplies, TaskView } from '../../../../protocol/tasks/task-api.ts';
-import { type Content, html } from '../../../view/html.ts';
-import { address, go, hrefOf, setQuery } from '../../frame/address.ts';
-import { ask, session } from '../../link/link.ts';
-import { asRefusal, type Refusal } from '../../link/refusal.ts';
-import { type Asked, useAsked } from '../../link/use-asked.ts';
-import { Action } from '../../parts/action.ts';
-import { Command } from '../../parts/command.ts';
-import { Panel } from '../../parts/panel.ts';
-import { asSentence, Why } from '../explanation.ts';
+import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
+import type { PlanReply, TaskView } from '../../../../protocol/tasks/task-views.ts';
+import { type Content, html } from '../../../ui/html.ts';
+import { type ApiError, asApiError } from '../../api/api-error.ts';
+import { sendRequest, session } from '../../api/connection.ts';
+import { type RequestState, useRequest } from '../../api/use-request.ts';
+import { Action } from '../../components/action.ts';
+import { Command } from '../../components/command.ts';
+import { Panel } from '../../components/panel.ts';
+import { buildHref, navigate, route, setQuery } from '../../navigation/route.ts';
+import { formatNatsRequest, formatSubmitCommand, stripDefaults } from '../copy-as-command.ts';
+import { SchedulingExplanation, toSentence } from '../explanation.ts';
 import { newIdempotencyKey } from '../idempotency.ts';
-import { commandOf, natsRequestOf, shortened } from '../same-as.ts';
 import {
+  advancedFields,
   type Field,
-  furtherFields,
   mainFields,
-  placeOf,
-  requestOf,
   type Texts,
-  textsOf,
+  toFieldError,
+  toRequest,
+  toTexts,
 } from './form.ts';
 import { Inputs } from './inputs.ts';
 
 const TYPING_MS = 250;
 
-/** Outlives the view, and is in no address: a command may hold what no history of a browser should. */
+/**
+ * Survives navigation, but stays out of the URL: a command may contain data that must not enter the
+ * browser history.
+ */
 const draft = signal<Texts>({});
 
 export function Submit(): VNode {
   const texts = draft.value;
-  const copied = useCopiedTask(address.value.query.from);
-  const { request, problems: unread } = requestOf(texts);
+  const copied = useCopiedTask(route.value.query.from);
+  const { request, errors: parseErrors } = toRequest(texts);
   const body = JSON.stringify(request);
   const hasProgram = (request.command ?? request.image) !== undefined;
-  const isRead = hasProgram && Object.keys(unread).length === 0;
-  const settled = useSettled(body);
-  const plan = useAsked<PlanReply>('task.plan', isRead && settled === body ? request : undefined, {
-    everyMs: 3_000,
-  });
-  const [refused, setRefused] = useState<{ body: string; refusal: Refusal }>();
-  const [wasPressed, setPressed] = useState(false);
-  // Pressed again after a lost answer, it finds the same task.
+  const isValid = hasProgram && Object.keys(parseErrors).length === 0;
+  const settled = useDebounced(body);
+  const plan = useRequest<PlanReply>(
+    'task.plan',
+    isValid && settled === body ? request : undefined,
+    { everyMs: 3_000 },
+  );
+  const [rejected, setRejected] = useState<{ body: string; apiError: ApiError }>();
+  const [wasSubmitted, setSubmitted] = useState(false);
+  // Resubmitting after a lost reply returns the same task.
   const idempotencyKey = useMemo(newIdempotencyKey, [body]);
-  const refusal = refused?.body === body ? refused.refusal : plan.error;
-  const problems: Texts = {
-    ...(refusal && placeOf(refusal)),
-    ...unread,
-    ...(wasPressed && !hasProgram && { command: 'Give a command, or an image that has one.' }),
+  const apiError = rejected?.body === body ? rejected.apiError : plan.error;
+  const errors: Texts = {
+    ...(apiError && toFieldError(apiError)),
+    ...parseErrors,
+    ...(wasSubmitted &&
+      !hasProgram && { command: 'Enter a command, or an image that has a default command.' }),
   };
 
   const form = useRef<HTMLFormElement>(null);
-  const [mends, setMends] = useState(0);
+  const [rejections, setRejections] = useState(0);
   useEffect(() => {
     form
-      .current!.querySelector<HTMLElement>(mends === 0 ? 'textarea' : '[aria-invalid=true]')
+      .current!.querySelector<HTMLElement>(rejections === 0 ? 'textarea' : '[aria-invalid=true]')
       ?.focus();
-  }, [mends]);
+  }, [rejections]);
   const submit = async () => {
-    setPressed(true);
+    setSubmitted(true);
     try {
-      if (isRead) {
-        const { taskId } = await ask<TaskReplies['submit']>('task.submit', {
+      if (isValid) {
+        const { taskId } = await sendRequest<TaskReplies['submit']>('task.submit', {
           ...request,
           idempotencyKey,
         });
-        return void go(hrefOf('task', taskId));
+        return void navigate(buildHref('task', taskId));
       }
     } catch (error) {
-      if (placeOf(asRefusal(error)) === undefined) throw error;
-      setRefused({ body, refusal: asRefusal(error) });
+      if (toFieldError(asApiError(error)) === undefined) throw error;
+      setRejected({ body, apiError: asApiError(error) });
     }
-    setMends(mends + 1);
-    return 'Not submitted: a field says why.';
+    setRejections(rejections + 1);
+    return 'Not submitted: correct the marked field.';
   };
   const onKeyDown = (event: KeyboardEvent) => {
     const isInLine = (event.target as HTMLElement).matches('input:not([type=checkbox])');
@@ -86,10 +93,10 @@ export function Submit(): VNode {
     draft.value = { ...draft.value, [path]: text };
   };
   const inputs = (fields: readonly Field[]) =>
-    html`<${Inputs} fields=${fields} texts=${texts} problems=${problems} set=${set} />`;
+    html`<${Inputs} fields=${fields} texts=${texts} errors=${errors} set=${set} />`;
   const [isMoreOpen, setMoreOpen] = useState(false);
-  const hasMore = furtherFields.some(({ path }) => texts[path]);
-  useEffect(() => setMoreOpen((isOpen) => isOpen || hasMore), [hasMore, mends]);
+  const hasMore = advancedFields.some(({ path }) => texts[path]);
+  useEffect(() => setMoreOpen((isOpen) => isOpen || hasMore), [hasMore, rejections]);
   return html`<div class="columns submit">
     <form ref=${form} class="panel" aria-labelledby="submit-title" onKeyDown=${onKeyDown} onSubmit=${(event: Event) => event.preventDefault()}>
       <header><h2 id="submit-title">Submit a task</h2></header>
@@ -98,48 +105,52 @@ export function Submit(): VNode {
         ${inputs(mainFields)}
         <details open=${isMoreOpen} onToggle=${({ newState }: ToggleEvent) => setMoreOpen(newState === 'open')}>
           <summary>Container, array, dependencies, environment</summary>
-          ${inputs(furtherFields)}
+          ${inputs(advancedFields)}
         </details>
         <div class="send">
           <${Action} label="Submit" kind="main" run=${submit} />
-          <small class="wide">or Ctrl+Enter</small>
+          <small class="wide-only">or Ctrl+Enter</small>
           <span class="space"></span>
           <button type="button" class="link" onClick=${() => {
             draft.value = {};
-            setPressed(false);
-          }}>Empty the form</button>
+            setSubmitted(false);
+          }}>Clear the form</button>
         </div>
       </div>
     </form>
     <div class="column">
-      <${Panel} title="If it was submitted now" class="plan">
-        <div role="status"><${Plan} plan=${plan} isRead=${isRead} hasProgram=${hasProgram} /></div>
+      <${Panel} title="Dry run" class="plan">
+        <div role="status"><${Plan} plan=${plan} isValid=${isValid} hasProgram=${hasProgram} /></div>
       <//>
-      <${Panel} title="As a command"><div class="pad"><${Command} text=${commandOf(request).text} /></div><//>
-      <${Panel} title="As a NATS request">
-        <div class="pad">${session.value && html`<${Command} text=${natsRequestOf(request, session.value)} />`}</div>
+      <${Panel} title="CLI command"><div class="pad"><${Command} text=${formatSubmitCommand(request).text} /></div><//>
+      <${Panel} title="NATS request">
+        <div class="pad">${session.value && html`<${Command} text=${formatNatsRequest(request, session.value)} />`}</div>
       <//>
     </div>
   </div>`;
 }
 
-function Plan(props: { plan: Asked<PlanReply>; isRead: boolean; hasProgram: boolean }): Content {
+function Plan(props: {
+  plan: RequestState<PlanReply>;
+  isValid: boolean;
+  hasProgram: boolean;
+}): Content {
   const { value, error } = props.plan;
-  const say = (words: string) => html`<p class="pad small">${words}</p>`;
+  const renderNote = (text: string) => html`<p class="pad small">${text}</p>`;
   if (!props.hasProgram)
-    return say('With a command, this says where it would run, or why it would wait.');
-  if (!props.isRead || (error && placeOf(error)))
-    return say('It would be refused: a field says why.');
+    return renderNote('Enter a command to see where the task would run, or why it would wait.');
+  if (!props.isValid || (error && toFieldError(error)))
+    return renderNote('The request is invalid: correct the marked field.');
   if (error !== undefined)
-    return say(
-      `${error.isPassing ? 'This is not known' : 'It would be refused'}: ${error.message}.`,
+    return renderNote(
+      `${error.isTransient ? 'Dry run unavailable' : 'The request would be rejected'}: ${error.message}.`,
     );
-  if (value === undefined) return say('Asking …');
-  return html`<${Why} reply=${value.runsNow ? { why: value.why } : value} />`;
+  if (value === undefined) return renderNote('Loading …');
+  return html`<${SchedulingExplanation} reply=${value.runsNow ? { why: value.why } : value} />`;
 }
 
-/** What it was when the typing paused. */
-function useSettled(text: string): string {
+/** Returns the text as of the last pause in typing. */
+function useDebounced(text: string): string {
   const [settled, setSettled] = useState(text);
   useEffect(() => {
     const timer = setTimeout(() => setSettled(text), TYPING_MS);
@@ -148,25 +159,25 @@ function useSettled(text: string): string {
   return settled;
 }
 
-/** Fills the form from that task, once; says what came of it. */
+/** Fills the form from an existing task, once. Returns a status message. */
 function useCopiedTask(taskId: string | undefined): string | undefined {
-  const { value: task, error } = useAsked<TaskView>('task.get', taskId ? { taskId } : undefined, {
+  const { value: task, error } = useRequest<TaskView>('task.get', taskId ? { taskId } : undefined, {
     everyMs: 0,
   });
-  const [words, setWords] = useState<string>();
+  const [message, setMessage] = useState<string>();
   useEffect(() => {
     if (task === undefined) return;
-    const { texts, leftOut } = textsOf(shortened(task.request));
+    const { texts, omitted } = toTexts(stripDefaults(task.request));
     const lost = [
-      ...leftOut,
-      ...(task.withheld ? ['its command'] : []),
-      ...(task.brought ? ['the variables and files that it brought'] : []),
+      ...omitted,
+      ...(task.redacted ? ['its command'] : []),
+      ...(task.payload ? ['its submitted variables and files'] : []),
     ];
     draft.value = texts;
-    setWords(
-      `Filled from ${task.name} of ${task.owner}${lost.length > 0 ? `, without ${lost.join(', ')}` : ''}.`,
+    setMessage(
+      `Copied from ${task.name} (owner ${task.owner})${lost.length > 0 ? `, without ${lost.join(', ')}` : ''}.`,
     );
     setQuery({ from: undefined }, { replace: true });
   }, [task]);
-  return error === undefined ? words : asSentence(error.message);
+  return error === undefined ? message : toSentence(error.message);
 }

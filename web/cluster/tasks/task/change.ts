@@ -1,50 +1,57 @@
-/** What most often lets a waiting task start sooner: asking for less, or another role or priority. */
+/**
+ * Edits the settings of a waiting task that most affect its start: resources, role and priority.
+ */
+
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { TaskView } from '../../../../protocol/tasks/task-api.ts';
-import { html } from '../../../view/html.ts';
-import { ask } from '../../link/link.ts';
-import { Action } from '../../parts/action.ts';
-import { Command } from '../../parts/command.ts';
-import { quoted, shortened } from '../same-as.ts';
-import { furtherFields, mainFields, requestOf, type Texts, textsOf } from '../submit/form.ts';
+import { quoteShellWordIfNeeded } from '../../../../protocol/core/shell-quote.ts';
+import type { TaskView } from '../../../../protocol/tasks/task-views.ts';
+import { formatTaskNumber } from '../../../../protocol/tasks/text/task-label.ts';
+import { html } from '../../../ui/html.ts';
+import { sendRequest } from '../../api/connection.ts';
+import { Action } from '../../components/action.ts';
+import { Command } from '../../components/command.ts';
+import { stripDefaults } from '../copy-as-command.ts';
+import { advancedFields, mainFields, type Texts, toRequest, toTexts } from '../submit/form.ts';
 import { Inputs } from '../submit/inputs.ts';
 
-/** By the path of the field: its option of `mesozoo change`. */
-const optionOf: Texts = {
+/** The option of `mesozoo change` for each field path. */
+const optionsByPath: Texts = {
   'resources.cpus': '--cpus',
   'resources.mem': '--mem',
   'resources.gpus': '--gpus',
   queue: '--to-queue',
   priority: '--priority',
 };
-const fields = Object.keys(optionOf).map((path) => ({
-  ...[...mainFields, ...furtherFields].find((field) => field.path === path)!,
+const fields = Object.keys(optionsByPath).map((path) => ({
+  ...[...mainFields, ...advancedFields].find((field) => field.path === path)!,
   hint: '',
 }));
 
 export function Change({ task }: { task: TaskView }): VNode {
   const { taskId } = task;
   const [typed, setTyped] = useState<Texts>({});
-  const { texts: present } = textsOf(shortened(task.request));
+  const { texts: current } = toTexts(stripDefaults(task.request));
   const changed = Object.entries(typed)
     .map(([path, text]) => [path, text.trim()] as const)
-    .filter(([path, text]) => text !== '' && text !== present[path]);
-  const { request, problems } = requestOf(Object.fromEntries(changed));
+    .filter(([path, text]) => text !== '' && text !== current[path]);
+  const { request, errors } = toRequest(Object.fromEntries(changed));
   const { name, ...changes } = request;
-  const options = changed.map(([path, text]) => `${optionOf[path]} ${quoted(text)}`);
+  const options = changed.map(
+    ([path, text]) => `${optionsByPath[path]} ${quoteShellWordIfNeeded(text)}`,
+  );
   const run = async () => {
-    await ask('task.change', { taskId, changes });
+    await sendRequest('task.change', { taskId, changes });
     setTyped({});
     return 'Changed.';
   };
   return html`<details class="change">
-    <summary>Change what it asks for</summary>
+    <summary>Change resources, role or priority</summary>
     <div>
-      <${Inputs} fields=${fields} texts=${{ ...present, ...typed }} problems=${problems}
+      <${Inputs} fields=${fields} texts=${{ ...current, ...typed }} errors=${errors}
         set=${(path: string, text: string) => setTyped({ ...typed, [path]: text })} />
-      <${Action} label="Change" run=${run} isIdle=${changed.length === 0 || Object.keys(problems).length > 0} />
-      ${changed.length > 0 && html`<${Command} text=${`mesozoo change ${taskId} ${options.join(' ')}`} />`}
+      <${Action} label="Change" run=${run} disabled=${changed.length === 0 || Object.keys(errors).length > 0} />
+      ${changed.length > 0 && html`<${Command} text=${`mesozoo change ${formatTaskNumber(task)} ${options.join(' ')}`} />`}
     </div>
   </details>`;
 }

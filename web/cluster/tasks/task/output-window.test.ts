@@ -1,11 +1,17 @@
 import { expect, test } from 'vitest';
-import { asOnTerminal, MATCHES_MAX, type Match, matchesIn, OutputWindow } from './output-window.ts';
-import { byteCount, bytesOf, joined, piecesOf, type Read } from './pieces.ts';
+import { concatBytes, decodeData, formatBytes, type Read, readChunks } from './chunks.ts';
+import {
+  findMatches,
+  MATCHES_MAX,
+  type Match,
+  OutputWindow,
+  renderTerminalText,
+} from './output-window.ts';
 
-/** As an agent tells it: in pieces of a bounded size, and nothing before `keptFrom`. */
-class Written {
+/** Serves output as an agent does: in bounded chunks, and nothing before `retainedFrom`. */
+class FakeOutput {
   bytes = new Uint8Array();
-  keptFrom = 0;
+  retainedFrom = 0;
   pieceBytes = 64 * 1024;
 
   constructor(text: string) {
@@ -13,11 +19,14 @@ class Written {
   }
 
   write(text: string | Uint8Array): void {
-    this.bytes = joined([this.bytes, typeof text === 'string' ? bytesOf({ data: text }) : text]);
+    this.bytes = concatBytes([
+      this.bytes,
+      typeof text === 'string' ? decodeData({ data: text }) : text,
+    ]);
   }
 
   readonly read: Read = async (wanted, length) => {
-    const offset = Math.max(wanted, this.keptFrom);
+    const offset = Math.max(wanted, this.retainedFrom);
     const bytes = this.bytes.slice(offset, offset + Math.min(length, this.pieceBytes));
     return { offset, bytes, size: this.bytes.length };
   };
@@ -25,20 +34,20 @@ class Written {
 
 const lines = (first: number, last: number) =>
   Array.from({ length: last - first + 1 }, (_, at) => `line ${first + at} äöü\n`).join('');
-const textOf = (shown: OutputWindow) =>
+const getText = (shown: OutputWindow) =>
   shown
     .blocks()
     .map(({ text }) => text)
     .join('');
 
-async function opened(written: Written): Promise<OutputWindow> {
+async function opened(written: FakeOutput): Promise<OutputWindow> {
   const shown = new OutputWindow(written.read);
   await shown.update(true);
   return shown;
 }
 
-async function found(written: Written, words: string): Promise<readonly Match[]> {
-  const steps = await Array.fromAsync(matchesIn(written.read, written.bytes.length, words));
+async function found(written: FakeOutput, term: string): Promise<readonly Match[]> {
+  const steps = await Array.fromAsync(findMatches(written.read, written.bytes.length, term));
   return steps.at(-1)?.matches ?? [];
 }
 
@@ -46,59 +55,62 @@ test.each([
   [64 * 1024, 0],
   [50_001, 0],
   [64 * 1024, 100_007],
-])('in pieces of %i bytes, from %i on, each byte comes once', async (pieceBytes, keptFrom) => {
-  const written = Object.assign(new Written(lines(1, 40_000)), { pieceBytes, keptFrom });
-  const pieces = await Array.fromAsync(piecesOf(written.read, 0, Number.POSITIVE_INFINITY));
-  const all = joined(pieces.map(({ bytes }) => bytes));
-  expect(Buffer.compare(all, written.bytes.subarray(keptFrom))).toBe(0);
-});
+])(
+  'with chunks of %i bytes from offset %i, reads each byte once',
+  async (pieceBytes, retainedFrom) => {
+    const written = Object.assign(new FakeOutput(lines(1, 40_000)), { pieceBytes, retainedFrom });
+    const chunks = await Array.fromAsync(readChunks(written.read, 0, Number.POSITIVE_INFINITY));
+    const all = concatBytes(chunks.map(({ bytes }) => bytes));
+    expect(Buffer.compare(all, written.bytes.subarray(retainedFrom))).toBe(0);
+  },
+);
 
-test('what is written is appended, and half a character waits for its rest', async () => {
-  const written = new Written('');
+test('appends new output, and holds back an incomplete character', async () => {
+  const written = new FakeOutput('');
   const shown = await opened(written);
   written.write(Uint8Array.of(0x61, 0xc3));
   await shown.update(true);
-  expect(textOf(shown)).toBe('a');
+  expect(getText(shown)).toBe('a');
   written.write(Uint8Array.of(0xa4));
   await shown.update(true);
-  expect(textOf(shown)).toBe('aä');
+  expect(getText(shown)).toBe('aä');
 });
 
-test('of a long output the end is shown, in whole lines, and all can be walked through', async () => {
+test('shows the end of a long output in whole lines, and can page through all of it', async () => {
   const whole = lines(1, 150_000);
-  const shown = await opened(new Written(whole));
-  expect(textOf(shown)).toMatch(/^line \d+ .*line 150000 äöü\n$/s);
+  const shown = await opened(new FakeOutput(whole));
+  expect(getText(shown)).toMatch(/^line \d+ .*line 150000 äöü\n$/s);
   while (shown.from > 0) {
     await shown.showEarlier();
     expect(shown.end - shown.from).toBeLessThanOrEqual(1024 * 1024);
   }
-  expect(whole.startsWith(textOf(shown))).toBe(true);
+  expect(whole.startsWith(getText(shown))).toBe(true);
   while (shown.end < shown.size) await shown.showLater();
-  expect(whole.endsWith(textOf(shown))).toBe(true);
+  expect(whole.endsWith(getText(shown))).toBe(true);
 });
 
-test('a flood takes nothing from who reads, and who follows is taken to its end', async () => {
-  const [reading, following] = [new Written('first\n'), new Written('first\n')];
+test('a burst of output keeps the position of a reader, and moves a follower to the end', async () => {
+  const [reading, following] = [new FakeOutput('first\n'), new FakeOutput('first\n')];
   const [read, followed] = [await opened(reading), await opened(following)];
   for (const written of [reading, following]) written.write(lines(1, 150_000));
   await read.update(false);
   await followed.update(true);
-  expect([textOf(read), read.size]).toEqual(['first\n', reading.bytes.length]);
-  expect(textOf(followed)).toMatch(/line 150000 äöü\n$/);
+  expect([getText(read), read.size]).toEqual(['first\n', reading.bytes.length]);
+  expect(getText(followed)).toMatch(/line 150000 äöü\n$/);
 });
 
-test('what is dropped meanwhile is not joined to what is shown', async () => {
-  const written = new Written(lines(1, 10));
+test('does not join text across a discarded range', async () => {
+  const written = new FakeOutput(lines(1, 10));
   const shown = await opened(written);
   written.write(lines(11, 20));
-  written.keptFrom = written.bytes.length;
+  written.retainedFrom = written.bytes.length;
   written.write(lines(21, 22));
   await shown.update(true);
-  expect([textOf(shown), shown.from]).toEqual([lines(21, 22), written.keptFrom]);
+  expect([getText(shown), shown.from]).toEqual([lines(21, 22), written.retainedFrom]);
 });
 
-test('a search finds lines across pieces, and each can be shown as a block of its own', async () => {
-  const written = new Written(`${lines(1, 40_000)}the LINE 777 without an end`);
+test('finds lines across chunks, and shows each match as its own block', async () => {
+  const written = new FakeOutput(`${lines(1, 40_000)}the LINE 777 without an end`);
   written.pieceBytes = 1009;
   const matches = await found(written, 'Line 777 ');
   expect(matches.map(({ line, text }) => [line, text])).toEqual([
@@ -112,14 +124,14 @@ test('a search finds lines across pieces, and each can be shown as a block of it
   expect(await found(written, 'ÄÖ')).toHaveLength(MATCHES_MAX);
 });
 
-test('colours go, and of a bar of progress its last state stays', () => {
-  expect(asOnTerminal('\x1b[1;31mred\x1b[0m\r\n10 %\r99 %\r\n\x1b]0;title\x07end')).toBe(
+test('strips colours, and keeps the last state of a progress bar', () => {
+  expect(renderTerminalText('\x1b[1;31mred\x1b[0m\r\n10 %\r99 %\r\n\x1b]0;title\x07end')).toBe(
     'red\n99 %\nend',
   );
 });
 
-test('bytes are told with their unit', () => {
-  expect([0, 1023, 1536, 5 * 1024 ** 3].map(byteCount)).toEqual([
+test('formats byte counts with a unit', () => {
+  expect([0, 1023, 1536, 5 * 1024 ** 3].map(formatBytes)).toEqual([
     '0 B',
     '1023 B',
     '1.5 KiB',

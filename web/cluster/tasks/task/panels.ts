@@ -1,66 +1,81 @@
-/** The smaller panels of a task: its tries, what it asked for and used, what it depends on, its elements, its request. */
+/**
+ * The smaller panels of the task view: attempts, resources, dependencies, array elements and the
+ * equivalent command.
+ */
+
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { agentNameOf } from '../../../../protocol/agents/agent-ids.ts';
-import type { AttemptView, TaskReplies, TaskView } from '../../../../protocol/tasks/task-api.ts';
+import { getAgentName } from '../../../../protocol/agents/agent-ids.ts';
+import { formatDuration } from '../../../../protocol/core/format.ts';
+import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
 import { groupOfState, stateGroups } from '../../../../protocol/tasks/task-groups.ts';
-import type { SearchReply, TaskLine } from '../../../../protocol/tasks/task-search.ts';
+import type { SearchReply, TaskRow } from '../../../../protocol/tasks/task-search.ts';
 import { isFinal, type TaskState } from '../../../../protocol/tasks/task-states.ts';
-import { endInWords } from '../../../../protocol/tasks/text/end-words.ts';
-import { type Content, html } from '../../../view/html.ts';
-import { hrefOf } from '../../frame/address.ts';
-import { session } from '../../link/link.ts';
-import { useAsked } from '../../link/use-asked.ts';
-import { Command } from '../../parts/command.ts';
-import { Mark } from '../../parts/mark.ts';
-import { Panel } from '../../parts/panel.ts';
-import { Clock, nowMs, Since } from '../../parts/time.ts';
-import { amount, count, duration, partOf, plural } from '../../parts/words.ts';
-import { commandOf, natsRequestOf, rulesOf, shortened } from '../same-as.ts';
+import type { AttemptView, TaskView } from '../../../../protocol/tasks/task-views.ts';
+import { formatExit } from '../../../../protocol/tasks/text/format-result.ts';
+import { type Content, html } from '../../../ui/html.ts';
+import { session } from '../../api/connection.ts';
+import { useRequest } from '../../api/use-request.ts';
+import { ButtonGroup } from '../../components/button-group.ts';
+import { Command } from '../../components/command.ts';
+import { formatAmount, formatNumber, formatPart, pluralize } from '../../components/format.ts';
+import { Panel } from '../../components/panel.ts';
+import { StatusIcon } from '../../components/status-icon.ts';
+import { Clock, nowMs, Since } from '../../components/time.ts';
+import { buildHref } from '../../navigation/route.ts';
 import {
-  Doing,
-  markOfGroup,
+  formatNatsRequest,
+  formatRules,
+  formatSubmitCommand,
+  stripDefaults,
+} from '../copy-as-command.ts';
+import {
+  formatTaskName,
+  iconsByGroup,
   ProgressBar,
-  ProgressWords,
-  StateMark,
-  titleOf,
-  Verb,
+  ProgressText,
+  StateIcon,
+  StateLabel,
+  TaskNumber,
+  TaskStatus,
 } from '../states.ts';
-import { Switches } from '../switches.ts';
 
 type Props = { readonly task: TaskView };
 
-const LINES_SHOWN = 12;
-/** Of a shorter try the start of its processes would be told as its use. */
+const ROWS_SHOWN = 12;
+/** In a shorter attempt, process startup would dominate the mean CPU usage. */
 const MEASURED_MS = 1_000;
-/** The first of them; a search names no more. */
+/** A search accepts only a limited number of ids. */
 const DEPENDENCIES_SHOWN = 100;
 
-export function Tries({ task }: Props): VNode {
+export function Attempts({ task }: Props): VNode {
   const { attempts, attempt, earlierAttempts = [], request } = task;
-  const rows = [...earlierAttempts, attempt!].reverse().map((one, back) => {
+  const rows = [...earlierAttempts, attempt!].reverse().map((one, age) => {
     const { agentId, stagedAtMs, startedAtMs = stagedAtMs, endedAtMs } = one;
-    const { state, words } = outcomeOf(task, one);
-    const number = attempts - back;
+    const { state, text } = getOutcome(task, one);
+    const number = attempts - age;
     return html`<tr key=${number}>
-      <th scope="row"><${StateMark} state=${state} />
-        <a class="link" href=${hrefOf('task', task.taskId, { try: String(number) })}>Try ${number}</a></th>
-      <td><a class="link" href=${hrefOf('agents', agentId)}>${agentNameOf(agentId)}</a></td>
+      <th scope="row"><${StateIcon} state=${state} />
+        <a class="link" href=${buildHref('task', task.taskId, { try: String(number) })}>Attempt ${number}</a></th>
+      <td><a class="link" href=${buildHref('agents', agentId)}>${getAgentName(agentId)}</a></td>
       <td class="right"><${Clock} atMs=${startedAtMs} /></td>
-      <td class="right">${endedAtMs === undefined ? html`<${Since} atMs=${startedAtMs} />` : duration(endedAtMs - startedAtMs)}</td>
-      <td class="outcome"><${Verb} state=${state} />${words && `: ${words}`}</td>
+      <td class="right">${endedAtMs === undefined ? html`<${Since} atMs=${startedAtMs} />` : formatDuration(endedAtMs - startedAtMs)}</td>
+      <td class="outcome"><${StateLabel} state=${state} />${text && `: ${text}`}</td>
     </tr>`;
   });
-  return html`<${Panel} title="Tries" note=${request.retry && `${request.retry.attempts} at most`} class="tries">
+  return html`<${Panel} title="Attempts" note=${request.retry && `at most ${request.retry.attempts}`} class="attempts">
     <table>
-      <thead class="unseen"><tr><th>Try</th><th>Agent</th><th>Started</th><th>Took</th><th>Outcome</th></tr></thead>
+      <thead class="visually-hidden"><tr><th>Attempt</th><th>Agent</th><th>Started</th><th>Duration</th><th>Outcome</th></tr></thead>
       <tbody>${rows}</tbody>
     </table>
   <//>`;
 }
 
-/** Of a try that was followed by another, the history tells why, as long as it reaches back. */
-function outcomeOf(task: TaskView, attempt: AttemptView): { state: TaskState; words?: string } {
+/**
+ * The outcome of an earlier attempt comes from the task's status history, as far as that is
+ * retained.
+ */
+function getOutcome(task: TaskView, attempt: AttemptView): { state: TaskState; text?: string } {
   const isLast = attempt === task.attempt && groupOfState[task.state] !== 'waiting';
   if (isLast && (!isFinal(task.state) || task.state === 'TASK_FINISHED'))
     return { state: task.state };
@@ -68,79 +83,81 @@ function outcomeOf(task: TaskView, attempt: AttemptView): { state: TaskState; wo
   const end = isLast ? task : { ...entry, exitCode: attempt.exitCode, signal: attempt.signal };
   const wasEnded = end.reason === 'REASON_REQUEUED' || end.reason === 'REASON_CONTAINER_PREEMPTED';
   const state = isLast ? task.state : wasEnded ? 'TASK_KILLED' : 'TASK_FAILED';
-  return { state, words: (wasEnded ? end.message : undefined) ?? endInWords(end) ?? end.message };
+  return { state, text: (wasEnded ? end.message : undefined) ?? formatExit(end) ?? end.message };
 }
 
-export function Use({ task }: Props): VNode {
+export function ResourceUsage({ task }: Props): VNode {
   const { taskId, request, attempt, array, state } = task;
   const isRunning = state === 'TASK_RUNNING' && array === undefined;
-  const { value: stats } = useAsked<TaskReplies['stats']>(
+  const { value: stats } = useRequest<TaskReplies['stats']>(
     'task.stats',
     isRunning ? { taskId } : undefined,
   );
-  const looks = isRunning ? (stats?.tasks.flatMap(({ used }) => used ?? []) ?? []) : [];
-  const { startedAtMs, endedAtMs, used, resources: booked } = attempt ?? {};
+  const samples = isRunning ? (stats?.tasks.flatMap(({ used }) => used ?? []) ?? []) : [];
+  const { startedAtMs, endedAtMs, used, resources: allocated } = attempt ?? {};
   const wallMs = startedAtMs && (endedAtMs ?? nowMs.value) - startedAtMs;
   const sum = (field: 'cpus' | 'memMiB') =>
-    looks.length === 0 ? undefined : looks.reduce((all, look) => all + (look[field] ?? 0), 0);
+    samples.length === 0
+      ? undefined
+      : samples.reduce((all, sample) => all + (sample[field] ?? 0), 0);
   const { cpus, mem, ...others } = request.resources;
   const meanCpus =
     used && wallMs && wallMs >= MEASURED_MS ? used.cpuSeconds / (wallMs / 1000) : undefined;
-  const row = (
+  const renderResource = (
     title: string,
     name: string,
-    asked: number | undefined,
-    taken: number | undefined,
+    requested: number | undefined,
+    usage: number | undefined,
   ) => {
-    const words =
-      asked && taken !== undefined
-        ? partOf(name, taken, asked)
-        : asked
-          ? amount(name, asked)
-          : 'its part of the machine, and no limit';
-    return html`<dt>${title}</dt><dd>${asked !== undefined && asked > 0 && taken !== undefined && html`<${Meter} ratio=${taken / asked} />`}${words}</dd>`;
+    const text =
+      requested && usage !== undefined
+        ? formatPart(name, usage, requested)
+        : requested
+          ? formatAmount(name, requested)
+          : 'default share of the host, no limit';
+    return html`<dt>${title}</dt><dd>${requested !== undefined && requested > 0 && usage !== undefined && html`<${Meter} ratio=${usage / requested} />`}${text}</dd>`;
   };
   const limitMs = request.timeoutSeconds && request.timeoutSeconds * 1000;
   const rest = Object.entries(others).filter(([, number]) => number > 0);
-  const rules = request.constraints.flatMap(rulesOf);
-  const note = isRunning ? 'now' : used && `mean of cpus and most memory, in try ${task.attempts}`;
-  return html`<${Panel} title=${attempt ? 'Asked for and used' : 'Asks for'} note=${array ? 'each element' : note} class="use">
-    <dl class="facts pad">
-      ${row('Cpus', 'cpus', booked?.cpus ?? cpus ?? 1, sum('cpus') ?? meanCpus)}
-      ${row('Memory', 'mem', booked?.mem || mem, sum('memMiB') ?? (array?.used ?? used)?.memMiB)}
+  const rules = request.constraints.flatMap(formatRules);
+  const note = isRunning ? 'now' : used && `mean CPU and peak memory of attempt ${task.attempts}`;
+  return html`<${Panel} title=${attempt ? 'Resource usage' : 'Requested resources'} note=${array ? 'per element' : note} class="usage">
+    <dl class="properties pad">
+      ${renderResource('CPUs', 'cpus', allocated?.cpus ?? cpus ?? 1, sum('cpus') ?? meanCpus)}
+      ${renderResource('Memory', 'mem', allocated?.mem || mem, sum('memMiB') ?? (array?.used ?? used)?.memMiB)}
       ${
         limitMs !== undefined &&
         html`<dt>Time</dt><dd>${
           wallMs === undefined
-            ? `${duration(limitMs)} at most`
-            : html`<${Meter} ratio=${wallMs / limitMs} />${duration(wallMs)} of ${duration(limitMs)}`
+            ? `${formatDuration(limitMs)} at most`
+            : html`<${Meter} ratio=${wallMs / limitMs} />${formatDuration(wallMs)} of ${formatDuration(limitMs)}`
         }</dd>`
       }
-      ${rest.length > 0 && html`<dt>And</dt><dd>${rest.map(([name, number]) => amount(name, number)).join(', ')}</dd>`}
-      ${request.gang && html`<dt>Parts</dt><dd>${request.gang.parts}, which start together</dd>`}
-      ${rules.length > 0 && html`<dt>Where</dt><dd><code>${rules.join('  ')}</code></dd>`}
+      ${rest.length > 0 && html`<dt>Other</dt><dd>${rest.map(([name, number]) => formatAmount(name, number)).join(', ')}</dd>`}
+      ${request.gang && html`<dt>Ranks</dt><dd>${request.gang.parts}, started together</dd>`}
+      ${rules.length > 0 && html`<dt>Constraints</dt><dd><code>${rules.join('  ')}</code></dd>`}
     </dl>
   <//>`;
 }
 
 function Meter({ ratio }: { ratio: number }): VNode {
-  return html`<span class="share" aria-hidden="true" style=${{ '--has': Math.min(100, ratio * 100) }}></span>`;
+  return html`<span class="share" aria-hidden="true" style=${{ '--share': Math.min(100, ratio * 100) }}></span>`;
 }
 
-function ShortLines({
-  lines,
+function TaskSummaries({
+  rows,
   note,
 }: {
-  lines: SearchReply['lines'];
-  note?: (line: TaskLine) => Content;
+  rows: SearchReply['rows'];
+  note?: (row: TaskRow) => Content;
 }): VNode {
-  return html`<ul class="short-lines">${lines.map(
-    (line) =>
-      !('forgotten' in line) &&
-      html`<li key=${line.taskId}>
-        <span class="name"><${StateMark} state=${line.state} />
-          <a class="link" href=${hrefOf('task', line.taskId)}>${titleOf(line)}</a>${note?.(line)}</span>
-        <span class="what"><${Doing} line=${line} /></span>
+  return html`<ul class="task-summaries">${rows.map(
+    (row) =>
+      !('pruned' in row) &&
+      html`<li key=${row.taskId}>
+        <span class="name"><${StateIcon} state=${row.state} />
+          <a class="link" href=${buildHref('task', row.taskId)}><${TaskNumber} task=${row} />${formatTaskName(row)}</a>${note?.(row)}</span>
+        <span class="status"><${TaskStatus} row=${row} /></span>
       </li>`,
   )}</ul>`;
 }
@@ -151,22 +168,22 @@ export function Dependencies({ task }: Props): VNode {
   );
   const named = all.slice(0, DEPENDENCIES_SHOWN);
   const search = `id:${named.map(({ taskId }) => taskId).join()}`;
-  const asked = useAsked<SearchReply>(
+  const result = useRequest<SearchReply>(
     'task.search',
-    { search, sort: 'state', limit: LINES_SHOWN },
+    { search, sort: 'state', limit: ROWS_SHOWN },
     { everyMs: isFinal(task.state) ? 0 : 3_000 },
   );
-  const { lines = [], lineCount = 0 } = asked.value ?? {};
-  const note = ({ taskId }: TaskLine) => {
+  const { rows = [], rowCount = 0 } = result.value ?? {};
+  const note = ({ taskId }: TaskRow) => {
     const { when, elements } = named.find((one) => one.taskId === taskId) ?? {};
     const end = when === 'failed' ? 'to fail' : when === 'ended' ? 'to end' : '';
     const which = elements === 'same' ? 'element by element' : elements && `elements ${elements}`;
     return (end || which) && html`<small>${[which, end].filter(Boolean).join(', ')}</small>`;
   };
-  const link = html`<a class="link" href=${hrefOf('tasks', '', { q: search })}>As a list</a>`;
-  return html`<${Panel} title="Depends on" note=${plural(all.length, 'task')} asked=${asked} side=${lineCount > LINES_SHOWN && link}>
-    <${ShortLines} lines=${lines} note=${note} />
-    ${asked.value && lineCount === 0 && html`<p class="pad small">They are no longer kept.</p>`}
+  const link = html`<a class="link" href=${buildHref('tasks', '', { q: search })}>View all</a>`;
+  return html`<${Panel} title="Depends on" note=${pluralize(all.length, 'task')} result=${result} side=${rowCount > ROWS_SHOWN && link}>
+    <${TaskSummaries} rows=${rows} note=${note} />
+    ${result.value && rowCount === 0 && html`<p class="pad small">These tasks have been pruned from the history.</p>`}
   <//>`;
 }
 
@@ -174,50 +191,50 @@ export function Elements({ task }: Props): VNode {
   const { taskId, array, request } = task;
   const atOnce = array!.waiting > 0 ? request.array!.atOnce : undefined;
   const search = `id:${taskId}`;
-  const asked = useAsked<SearchReply>(
+  const result = useRequest<SearchReply>(
     'task.search',
-    { search, open: [taskId], offset: 1, limit: LINES_SHOWN },
+    { search, open: [taskId], offset: 1, limit: ROWS_SHOWN },
     { everyMs: 3_000 },
   );
-  const { lines = [], counts } = asked.value ?? {};
-  const hrefFor = (words: string) => hrefOf('tasks', '', { q: words, open: taskId });
-  const side = html`<a class="link" href=${hrefFor(search)}>All as a list</a>`;
-  return html`<${Panel} title="Elements" note=${count(array!.elements)} side=${side} asked=${asked} class="elements">
+  const { rows = [], counts } = result.value ?? {};
+  const buildListHref = (text: string) => buildHref('tasks', '', { q: text, open: taskId });
+  const side = html`<a class="link" href=${buildListHref(search)}>View all</a>`;
+  return html`<${Panel} title="Elements" note=${formatNumber(array!.elements)} side=${side} result=${result} class="elements">
     <div class="pad">
       <${ProgressBar} array=${array} />
-      <p class="cause"><${ProgressWords} array=${array} />.</p>
-      ${atOnce !== undefined && html`<p>It runs ${count(atOnce)} at a time.</p>`}
+      <p class="cause"><${ProgressText} array=${array} />.</p>
+      ${atOnce !== undefined && html`<p>At most ${formatNumber(atOnce)} run at a time.</p>`}
       <p class="by-state">${stateGroups
         .filter((group) => counts?.[group])
         .map(
-          (group) => html`<a href=${hrefFor(`state:${group} ${search}`)}>
-            <${Mark} kind=${markOfGroup[group]} /> ${count(counts![group])} ${group}</a>`,
+          (group) => html`<a href=${buildListHref(`state:${group} ${search}`)}>
+            <${StatusIcon} kind=${iconsByGroup[group]} /> ${formatNumber(counts![group])} ${group}</a>`,
         )}</p>
     </div>
-    <${ShortLines} lines=${lines} />
-    <footer>Each element has its own output, tries and files.</footer>
+    <${TaskSummaries} rows=${rows} />
+    <footer>Each element has its own output, attempts and files.</footer>
   <//>`;
 }
 
-export function SameAs({ task }: Props): VNode {
+export function CopyAsCommand({ task }: Props): VNode {
   const [form, setForm] = useState('command');
-  const request = shortened(task.request);
-  const { text, leftOut } = commandOf(request);
-  const { variables = [], secrets = [], files = [] } = task.brought ?? {};
-  const brought = Object.entries({ variable: variables, secret: secrets, file: files })
+  const request = stripDefaults(task.request);
+  const { text, omitted } = formatSubmitCommand(request);
+  const { variables = [], secrets = [], files = [] } = task.payload ?? {};
+  const payloadCounts = Object.entries({ variable: variables, secret: secrets, file: files })
     .filter(([, all]) => all.length > 0)
-    .map(([noun, all]) => plural(all.length, noun));
+    .map(([noun, all]) => pluralize(all.length, noun));
   const choices = [
     ['command', 'Command'],
     ['nats', 'NATS'],
   ];
-  const side = html`<${Switches} label="Form" choices=${choices} value=${form} choose=${setForm} />`;
-  return html`<${Panel} title="Same as" side=${side} class="same-as">
-    <div class="pad"><${Command} text=${form === 'nats' ? natsRequestOf(request, session.value!) : text} /></div>
+  const side = html`<${ButtonGroup} label="Format" choices=${choices} value=${form} choose=${setForm} />`;
+  return html`<${Panel} title="Copy as command" side=${side} class="copy-as">
+    <div class="pad"><${Command} text=${form === 'nats' ? formatNatsRequest(request, session.value!) : text} /></div>
     <footer>
-      ${form === 'command' && leftOut.length > 0 && html`<span>Only the NATS request has ${leftOut.join(', ')}.</span>`}
-      ${brought.length > 0 && html`<span>It also brought ${brought.join(', ')}, sealed: only Try again has them.</span>`}
-      <a class="link" href=${hrefOf('submit', '', { from: task.taskId })}>Submit one like it</a>
+      ${form === 'command' && omitted.length > 0 && html`<span>Only the NATS request has ${omitted.join(', ')}.</span>`}
+      ${payloadCounts.length > 0 && html`<span>Not included: ${payloadCounts.join(', ')}, stored encrypted. Only Retry reuses them.</span>`}
+      <a class="link" href=${buildHref('submit', '', { from: task.taskId })}>Submit a copy</a>
     </footer>
   <//>`;
 }

@@ -1,0 +1,26 @@
+import type { ErrorBody, ErrorCode } from '../../../protocol/core/errors.ts';
+
+/** The browser's counterpart of the errors in protocol/core/errors.ts. */
+export class ApiError extends Error {
+  override readonly name = 'ApiError';
+  readonly code: ErrorCode;
+  /** True if the request certainly had no effect. */
+  readonly definite: boolean;
+
+  constructor({ code, message, definite }: ErrorBody) {
+    super(message);
+    this.code = code;
+    this.definite = definite;
+  }
+
+  /** True if the same request may succeed when retried. */
+  get isTransient(): boolean {
+    return ['UNAVAILABLE', 'NOT_LEADER', 'TIMEOUT', 'CONNECTION_LOST'].includes(this.code);
+  }
+}
+
+/** Rethrows any other error, since that is a bug in the web UI. */
+export function asApiError(error: unknown): ApiError {
+  if (error instanceof ApiError) return error;
+  throw error;
+}

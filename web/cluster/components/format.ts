@@ -1,0 +1,56 @@
+/** Formats numbers and resource amounts with their units. */
+import { formatMebibytes } from '../../../protocol/core/format.ts';
+
+const numbers = new Intl.NumberFormat('en', { maximumFractionDigits: 2 });
+
+/** `31,540` */
+export function formatNumber(number: number): string {
+  return numbers.format(number);
+}
+
+/** `1 task`, `2 tasks` */
+export function pluralize(number: number, one: string, several = `${one}s`): string {
+  return `${formatNumber(number)} ${number === 1 ? one : several}`;
+}
+
+/**
+ * Formats a ratio as `97 %`, or a dash if it is undefined. Never rounds up to 100 % or down to 0 %.
+ */
+export function formatPercent(ratio: number | null | undefined): string {
+  if (ratio === null || ratio === undefined) return '–';
+  const whole = Math.round(ratio * 100);
+  if (whole === 0 && ratio > 0) return '< 1 %';
+  return whole === 100 && ratio < 1 ? `${Math.floor(ratio * 1000) / 10} %` : `${whole} %`;
+}
+
+const resourceNames: Readonly<Record<string, string>> = {
+  cpus: 'CPUs',
+  mem: 'memory',
+  gpus: 'GPUs',
+};
+export const formatResourceName = (name: string) => resourceNames[name] ?? name;
+
+/** `4 CPUs`, `8 GiB`, `1 GPU`, `10 GiB of disk` */
+export function formatAmount(name: string, number: number): string {
+  if (name === 'mem') return formatMebibytes(number);
+  if (name === 'disk') return `${formatMebibytes(number)} of disk`;
+  const one = { cpus: 'CPU', gpus: 'GPU', ports: 'port' }[name];
+  return one === undefined ? `${formatNumber(number)} ${name}` : pluralize(number, one);
+}
+
+/** `96 of 160 CPUs`, `2 GiB of 8 GiB` */
+export function formatPart(name: string, part: number, whole: number): string {
+  return name === 'mem' || name === 'disk'
+    ? `${formatMebibytes(part)} of ${formatMebibytes(whole)}`
+    : `${formatNumber(part)} of ${formatAmount(name, whole)}`;
+}
+
+/**
+ * Formats the non-zero amounts, such as `4 CPUs, 8 GiB`. Returns an empty string if there are none.
+ */
+export function formatResources(amounts: object): string {
+  return Object.entries(amounts)
+    .filter(([, number]) => typeof number === 'number' && number > 0)
+    .map(([name, number]) => formatAmount(name, number))
+    .join(', ');
+}

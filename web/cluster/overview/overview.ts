@@ -1,0 +1,188 @@
+/** The Overview: summary counters, alerts, the user's tasks, role shares, agents and metrics. */
+import type { VNode } from 'preact';
+import { useRef } from 'preact/hooks';
+import type { Overview } from '../../../protocol/cluster/overview-api.ts';
+import type { Amounts, RoleView } from '../../../protocol/cluster/role-api.ts';
+import type { SearchReply } from '../../../protocol/tasks/task-search.ts';
+import { html } from '../../ui/html.ts';
+import { AllocationColumns, AllocationLegend } from '../agents/allocation.ts';
+import { clusterNowMs, sendRequest } from '../api/connection.ts';
+import { type RequestState, usePolling, useRequest } from '../api/use-request.ts';
+import { Command } from '../components/command.ts';
+import { formatNumber } from '../components/format.ts';
+import { Panel } from '../components/panel.ts';
+import { StatusIcon } from '../components/status-icon.ts';
+import { Clock, Since } from '../components/time.ts';
+import { rowKeys, useKeys } from '../navigation/keys.ts';
+import { buildHref } from '../navigation/route.ts';
+import { useMembers } from '../quorum/members.ts';
+import {
+  Counts,
+  getDominantResource,
+  policyLabels,
+  type RolesState,
+  Share,
+  shareLegend,
+  useRoles,
+} from '../roles/shares.ts';
+import { StateIcon, TaskNumber, TaskStatus } from '../tasks/states.ts';
+import { type Alert, deriveAlerts, getTaskRows, RECENT_FAILURES_QUERY } from './alerts.ts';
+import { MetricsPanel, Summary } from './summary.ts';
+
+const ROLES_SHOWN = 10;
+const MY_TASKS_SHOWN = 6;
+
+export function OverviewPage(): VNode {
+  const overview = useRequest<Overview>('cluster.overview', {});
+  const roles = useRoles();
+  const members = useMembers(5_000);
+  const waiting = useSearch({ search: 'state:waiting', reverse: true, limit: 1 });
+  const failed = useSearch({ search: RECENT_FAILURES_QUERY, sort: 'ended', limit: 50 });
+  // Fetch the tasks that alerts mention: unschedulable tasks, and the last failed element of an
+  // array.
+  const unschedulableIds =
+    overview.value?.unschedulable.flatMap(({ taskId }) => taskId ?? []) ?? [];
+  const unschedulable = useSearch(
+    unschedulableIds.length > 0
+      ? { search: `id:${unschedulableIds.join(',')}`, limit: 10 }
+      : undefined,
+  );
+  const arrayId = failed.value?.rows.find((row) => 'array' in row)?.taskId;
+  const element = useSearch(
+    arrayId === undefined
+      ? undefined
+      : {
+          search: `${RECENT_FAILURES_QUERY} id:${arrayId}`,
+          open: [arrayId],
+          sort: 'ended',
+          limit: 2,
+        },
+  );
+  useKeys(rowKeys);
+  const alerts = deriveAlerts({
+    overview: overview.value,
+    roles: roles.value,
+    members: members.value,
+    failed: failed.value,
+    mentionedTasks: getTaskRows(unschedulable.value).concat(getTaskRows(element.value)),
+    nowMs: clusterNowMs(),
+  });
+  const columns = Object.values(overview.value?.columns ?? {})[0];
+  return html`<${Summary} overview=${overview.value} waiting=${waiting.value} hour=${failed.value} />
+    <div class="columns">
+      <div class="column">
+        <${Alerts} alerts=${alerts} sources=${[overview, roles, members, failed]} />
+        <${MyTasks} />
+        <${Shares} result=${roles} total=${overview.value?.resources.total ?? {}} />
+      </div>
+      <div class="column">
+        <${Panel} title="Agents" result=${overview} side=${html`<a class="link" href="#/agents">All agents</a>`}
+          note=${columns && (columns.some((column) => column?.agentId) ? 'one column per agent' : 'most allocated first')}>
+          ${columns ? html`<${AllocationColumns} overview=${overview.value} /><${AllocationLegend} />` : overview.value && html`<p class="empty">No agents are registered.</p>`}
+        <//>
+        <${MetricsPanel} minutes=${overview.value?.minutes} />
+      </div>
+    </div>`;
+}
+
+/**
+ * Polls a search. Each request replaces the previous list on the master, which caches only a
+ * limited number.
+ */
+function useSearch(body: object | undefined): RequestState<SearchReply> {
+  const listId = useRef<string | undefined>(undefined);
+  const load = async () => {
+    const reply = await sendRequest<SearchReply>('task.search', {
+      ...body,
+      listId: listId.current,
+      renew: true,
+    });
+    listId.current = reply.listId;
+    return reply;
+  };
+  return usePolling(body && JSON.stringify(body), load, { everyMs: 3_000 });
+}
+
+function Alerts({
+  alerts,
+  sources,
+}: {
+  alerts: readonly Alert[];
+  sources: readonly RequestState<unknown>[];
+}): VNode {
+  // Show "No alerts" only after every source has replied.
+  const missing = sources.find(({ value }) => value === undefined);
+  const note = alerts.length > 1 && `${alerts.length}, most severe first`;
+  return html`<${Panel} title="Alerts" note=${note} class="alerts" result=${alerts.length === 0 || missing?.error ? missing : undefined}>
+    ${alerts.length === 0 && !missing && html`<p class="pad status-summary"><${StatusIcon} kind="done" /><span>No alerts.</span></p>`}
+    <ol>
+      ${alerts.map(
+        ({ severity, title, text, sinceMs, action }) => html`<li key=${action?.[1] ?? text}>
+          <${StatusIcon} kind=${severity} label=${severity === 'fail' ? 'Critical' : 'Warning'} />
+          <div><h3>${title}</h3><p>${text}</p></div>
+          <small>${sinceMs && html`<${Since} atMs=${sinceMs} />`}</small>
+          ${action && html`<a class="button" data-row href=${action[1]}>${action[0]}</a>`}
+        </li>`,
+      )}
+    </ol>
+  <//>`;
+}
+
+function MyTasks(): VNode {
+  const result = useSearch({ search: 'owner:me', limit: MY_TASKS_SHOWN });
+  const rows = getTaskRows(result.value);
+  const all =
+    rows.length > 0 &&
+    html`<a class="link" href=${buildHref('tasks', '', { q: 'owner:me' })}>All ${formatNumber(result.value!.found)}</a>`;
+  return html`<${Panel} title="My tasks" note=${rows.length > 1 && 'newest first'} side=${all} class="my-tasks" result=${result}>
+    ${
+      result.value &&
+      rows.length === 0 &&
+      html`<p class="empty">You have no tasks yet. <a href="#/submit">Submit one</a> here, or in a terminal:</p>
+        <div class="pad"><${Command} text="mesozoo submit -- echo hello" /></div>`
+    }
+    <ol>
+      ${rows.map(
+        (row) => html`<li key=${row.taskId}>
+          <${StateIcon} state=${row.state} />
+          <a data-row href=${buildHref('task', row.taskId)}><${TaskNumber} task=${row} />${row.name}</a>
+          <${TaskStatus} row=${row} />
+          ${row.endedAtMs ? html`<${Clock} atMs=${row.endedAtMs} />` : html`<${Since} atMs=${row.startedAtMs ?? row.submittedAtMs} />`}
+        </li>`,
+      )}
+    </ol>
+  <//>`;
+}
+
+function Shares({ result, total }: { result: RequestState<RolesState>; total: Amounts }): VNode {
+  const { roles = [], policy } = result.value ?? {};
+  const getActivity = ({ allocated, waiting }: RoleView) =>
+    getDominantResource(allocated, total).part + Math.sign(waiting);
+  // Select the busiest roles, but show them in tree order so that rows do not move under the
+  // pointer.
+  const busiest = new Set(
+    roles.toSorted((a, b) => getActivity(b) - getActivity(a)).slice(0, ROLES_SHOWN),
+  );
+  const note =
+    roles.length > ROLES_SHOWN && `busiest ${ROLES_SHOWN} of ${formatNumber(roles.length)}`;
+  return html`<${Panel} title="Roles" note=${note} result=${result} side=${html`<a class="link" href="#/roles">Edit</a>`}>
+    ${policy && roles.length === 0 && html`<p class="empty">No roles are configured or in use.</p>`}
+    ${
+      roles.length > 0 &&
+      html`<table>
+        <thead><tr><th>Role</th><th colspan="2">Allocated share</th><th class="right wide-only">Running</th><th class="right">Waiting</th></tr></thead>
+        <tbody>
+          ${roles
+            .filter((role) => busiest.has(role))
+            .map(
+              (role) => html`<tr key=${role.role}>
+              <td class="wraps role"><a href=${buildHref('roles', '', { role: role.role })}>${role.role}</a></td>
+              <${Share} role=${role} total=${total} policy=${policy} /><${Counts} role=${role} />
+            </tr>`,
+            )}
+        </tbody>
+      </table>`
+    }
+    ${policy && html`<footer>${roles.length > 0 && shareLegend}<span>Policy: ${policyLabels[policy.policy][0]} ${policyLabels[policy.policy][1]}</span></footer>`}
+  <//>`;
+}

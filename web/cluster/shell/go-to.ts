@@ -1,0 +1,113 @@
+/** The "Go to" dialog (key `g`): finds a view, task, agent or role by part of its name. */
+
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
+import type { OverviewReplies } from '../../../protocol/cluster/overview-api.ts';
+import type { RoleReplies } from '../../../protocol/cluster/role-api.ts';
+import type { SearchReply } from '../../../protocol/tasks/task-search.ts';
+import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
+import { html } from '../../ui/html.ts';
+import { type RequestState, useRequest } from '../api/use-request.ts';
+import { buildHref, navigate } from '../navigation/route.ts';
+import { Dialog, dialog } from './dialogs.ts';
+import { navigation } from './views.ts';
+
+const RESULTS_PER_KIND_MAX = 4;
+
+interface Destination {
+  readonly kind: string;
+  readonly name: string;
+  readonly href: string;
+}
+
+export function GoTo(): VNode {
+  const [text, setText] = useState('');
+  const [cursor, setCursor] = useState(0);
+  const destinations = useDestinations(text.trim());
+  const at = Math.min(cursor, destinations.length - 1);
+  const open = ({ href }: Destination) => {
+    dialog.show();
+    navigate(href);
+  };
+  const onKeyDown = (event: KeyboardEvent) => {
+    const by = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+    if (by !== undefined) setCursor((at + by + destinations.length) % destinations.length);
+    else if (event.key === 'Enter') open(destinations[at]!);
+    else return;
+    event.preventDefault();
+  };
+  const onInput = ({ target }: Event) => {
+    setText((target as HTMLInputElement).value);
+    setCursor(0);
+  };
+  return html`<${Dialog} label="Go to">
+    <div class="destinations">
+      <input
+        class="field" role="combobox" aria-label="View, task, agent or role" placeholder="View, task, agent or role"
+        aria-expanded="true" aria-controls="destinations" aria-activedescendant=${`destination-${at}`} maxlength="128"
+        autocomplete="off" spellcheck=${false} value=${text} onInput=${onInput} onKeyDown=${onKeyDown}
+      />
+      <ul id="destinations" role="listbox" aria-label="Results">
+        ${destinations.map(
+          (
+            destination,
+            index,
+          ) => html`<li id=${`destination-${index}`} role="option" aria-selected=${index === at} onClick=${() => open(destination)}>
+            <span>${destination.name}</span><small>${destination.kind}</small>
+          </li>`,
+        )}
+      </ul>
+    </div>
+  <//>`;
+}
+
+/** Always returns at least one destination. */
+function useDestinations(text: string): readonly Destination[] {
+  const has = (name: string) => name.toLowerCase().includes(text.toLowerCase());
+  const views = [...navigation, ['submit', 'Submit'] as const]
+    .filter(([, title]) => has(title))
+    .map(([name, title]) => ({ kind: 'view', name: title, href: buildHref(name) }));
+  const unlessEmpty = (body: object) => (text === '' ? undefined : body);
+  const once = { everyMs: 0 };
+  const tasks = useRequest<SearchReply>(
+    'task.search',
+    unlessEmpty({ search: text, limit: RESULTS_PER_KIND_MAX }),
+    once,
+  );
+  const agents = useRequest<OverviewReplies['search']>(
+    'cluster.search',
+    unlessEmpty({ search: text, limit: RESULTS_PER_KIND_MAX }),
+    once,
+  );
+  const roles =
+    useRequest<RoleReplies['list']>('role.list', { limit: 500 }, once).value?.roles.filter(
+      ({ role }) => has(role),
+    ) ?? [];
+  if (text === '') return views;
+  // Enter must not open a result of an earlier, shorter search text.
+  const fresh = <Value>({ value, isStale }: RequestState<Value>) => (isStale ? undefined : value);
+  return [
+    ...views,
+    ...roles
+      .slice(0, RESULTS_PER_KIND_MAX)
+      .map(({ role }) => ({ kind: 'role', name: role, href: buildHref('roles', '', { role }) })),
+    ...(fresh(agents)?.agents ?? []).map(({ agentId, hostname }) => ({
+      kind: `agent on ${hostname}`,
+      name: getAgentName(agentId),
+      href: buildHref('agents', agentId),
+    })),
+    ...(fresh(tasks)?.rows ?? []).flatMap((row) =>
+      'name' in row
+        ? [
+            {
+              kind: `task ${formatTaskNumber(row)}`,
+              name: row.name,
+              href: buildHref('task', row.taskId),
+            },
+          ]
+        : [],
+    ),
+    { kind: 'search', name: `Tasks matching “${text}”`, href: buildHref('tasks', '', { q: text }) },
+  ];
+}

@@ -1,0 +1,45 @@
+/** The table of views, keyed by the first segment of the route. */
+import type { VNode } from 'preact';
+import { Agents } from '../agents/agents.ts';
+import { Charts } from '../charts/charts.ts';
+import { Frameworks } from '../frameworks/frameworks.ts';
+import { OverviewPage } from '../overview/overview.ts';
+import { Quorum } from '../quorum/quorum.ts';
+import { Znodes } from '../quorum/znodes.ts';
+import { Roles } from '../roles/roles.ts';
+import { Tasks } from '../tasks/list/tasks.ts';
+import { Submit } from '../tasks/submit/submit.ts';
+import { Task } from '../tasks/task/task.ts';
+
+export interface ViewRow {
+  readonly name: string;
+  readonly title: string;
+  /** Remounted when the id in the route changes. */
+  readonly View: () => VNode;
+}
+
+export const views: readonly ViewRow[] = [
+  { name: 'tasks', title: 'Tasks', View: Tasks },
+  { name: 'task', title: 'Task', View: Task },
+  { name: 'submit', title: 'Submit', View: Submit },
+  { name: 'overview', title: 'Overview', View: OverviewPage },
+  { name: 'agents', title: 'Agents', View: Agents },
+  { name: 'roles', title: 'Roles', View: Roles },
+  { name: 'frameworks', title: 'Frameworks', View: Frameworks },
+  { name: 'quorum', title: 'Quorum', View: Quorum },
+  { name: 'znodes', title: 'Znodes', View: Znodes },
+  { name: 'charts', title: 'Statecharts', View: Charts },
+];
+
+/** Entries of the top bar: view name, title, and other views that highlight the entry. */
+export const navigation: readonly (readonly [name: string, title: string, ...others: string[]])[] =
+  [
+    ['overview', 'Overview'],
+    ['tasks', 'Tasks', 'task'],
+    ['agents', 'Agents'],
+    ['roles', 'Roles'],
+    ['frameworks', 'Frameworks'],
+    ['quorum', 'Quorum'],
+    ['znodes', 'Znodes'],
+    ['charts', 'Statecharts'],
+  ];

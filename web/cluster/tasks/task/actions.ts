@@ -1,0 +1,73 @@
+/** The actions available for a task in its current state, each with its CLI command. */
+
+import type { VNode } from 'preact';
+import { useRef, useState } from 'preact/hooks';
+import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
+import { groupOfState } from '../../../../protocol/tasks/task-groups.ts';
+import { isFinal } from '../../../../protocol/tasks/task-states.ts';
+import type { TaskView } from '../../../../protocol/tasks/task-views.ts';
+import { formatTaskLabel, formatTaskNumber } from '../../../../protocol/tasks/text/task-label.ts';
+import { html } from '../../../ui/html.ts';
+import { sendRequest } from '../../api/connection.ts';
+import { Action } from '../../components/action.ts';
+import { Command } from '../../components/command.ts';
+import { formatNumber } from '../../components/format.ts';
+import { buildChartsHref, buildHref, navigate } from '../../navigation/route.ts';
+import { newIdempotencyKey } from '../idempotency.ts';
+
+const labels = { retry: 'Retry', hold: 'Hold', release: 'Release', kill: 'Kill' };
+type TaskAction = keyof typeof labels;
+
+export interface TaskActionsProps {
+  readonly task: TaskView;
+  readonly isHeld: boolean;
+  /** If the user lacks permission: who has it. */
+  readonly denied: string | undefined;
+}
+
+export function TaskActions({ task, isHeld, denied }: TaskActionsProps): VNode {
+  const { taskId, array } = task;
+  const [hovered, setHovered] = useState<TaskAction>();
+  const key = useRef(newIdempotencyKey());
+  const actions = getActions(task, isHeld);
+  const run = async (action: TaskAction) => {
+    const more = action === 'retry' && { idempotencyKey: key.current };
+    const reply = await sendRequest<TaskReplies[TaskAction]>(`task.${action}`, { taskId, ...more });
+    if (action === 'retry') navigate(buildHref('task', reply.taskId));
+  };
+  const buttons = actions.map((action) => {
+    const onHover = () => setHovered(action);
+    const affected =
+      array &&
+      (action === 'retry'
+        ? array.unfinished
+        : array.waiting + (action === 'kill' ? array.running : 0));
+    // Hold and Release share one button, so that it keeps the focus.
+    return html`<span key=${action === 'release' ? 'hold' : action} onPointerEnter=${onHover} onFocusIn=${onHover}><${Action}
+      label=${affected === undefined ? labels[action] : `${labels[action]}: ${formatNumber(affected)}`}
+      kind=${action === 'kill' ? 'danger' : undefined}
+      disabled=${denied !== undefined}
+      confirm=${action === 'kill' ? `Kill task ${formatTaskLabel(task)}?` : undefined}
+      run=${() => run(action)}
+    /></span>`;
+  });
+  const commandAction = actions.find((action) => action === hovered) ?? actions[0];
+  return html`<div class="task-actions">
+    <div class="buttons" role="group" aria-label="Task actions">
+      ${buttons}
+      <a class="button" href=${buildChartsHref(`task.${taskId}`)}>Statechart</a>
+    </div>
+    ${
+      commandAction !== undefined &&
+      (denied === undefined
+        ? html`<${Command} text=${`mesozoo ${commandAction} ${formatTaskNumber(task)}`} />`
+        : html`<small>${denied} can do this.</small>`)
+    }
+  </div>`;
+}
+
+function getActions({ state, array }: TaskView, isHeld: boolean): readonly TaskAction[] {
+  if (isFinal(state)) return array?.unfinished === 0 ? [] : ['retry'];
+  const waits = array === undefined ? groupOfState[state] === 'waiting' : array.waiting > 0;
+  return waits ? [isHeld ? 'release' : 'hold', 'kill'] : ['kill'];
+}

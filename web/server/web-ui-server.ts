@@ -1,0 +1,242 @@
+/**
+ * Serves the cluster's web UI from a master, leader or standby. Static files are public and reveal
+ * only the masters' addresses. All data goes over two WebSockets, authenticated by the master's
+ * HTTP API: `/web/link` (relay.ts) and `/web/live` (inspector/event-hub.ts, for statecharts).
+ */
+import { createHmac } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import { type WebSocket, WebSocketServer } from 'ws';
+import type { HttpRequest, HttpResponse, Logger, Timer } from '../../actors/ports/actor.ts';
+import { textResponse } from '../../actors/shared/http/responses.ts';
+import { isLoopback } from '../../actors/shared/http/server.ts';
+import { limits } from '../../protocol/core/limits.ts';
+import { createSubjects } from '../../protocol/nats/subjects.ts';
+import { validateHostAndOrigin } from '../../runtime/net/http/guard.ts';
+import { getTcpEnds } from '../../runtime/net/tcp-ends.ts';
+import { rejectedCode } from '../model/inspector-protocol.ts';
+import { livePath, relayPath, type Session, sandboxPath } from '../model/relay-protocol.ts';
+import { authenticate, type HttpHandler, type Principal } from './authentication.ts';
+import { pageBundles } from './bundles.ts';
+import { buildHeaders, type ServedFile, StaticFiles } from './files.ts';
+import { EventHub, type EventHubOptions } from './inspector/event-hub.ts';
+import { MasterDirectory } from './master-directory.ts';
+import { rejectUpgrade } from './reject-upgrade.ts';
+import { Relay } from './relay.ts';
+import { RequestClient } from './request-client.ts';
+import { sandboxResponse } from './sandbox.ts';
+
+export interface WebUiServerOptions extends EventHubOptions {
+  readonly log: Logger;
+  readonly masterId: string;
+  /** The system secret, which all masters share. */
+  readonly secret: string;
+}
+
+export interface Upgrade {
+  readonly request: IncomingMessage;
+  readonly socket: Socket;
+  readonly head: Buffer;
+  /** The host names that this port accepts. */
+  readonly names: readonly string[];
+  readonly api: HttpHandler;
+}
+
+/** How often the permission of a statechart viewer is checked again. */
+const RECHECK_MS = 5_000;
+const UNAUTHENTICATED_MAX = 32;
+
+/** True for a browser navigation, as opposed to a health check or a subresource request. */
+const isNavigation = ({ headers }: HttpRequest) => headers.get('accept')?.includes('text/html');
+
+export class WebUiServer {
+  private readonly options: WebUiServerOptions;
+  private readonly files = new StaticFiles();
+  private readonly sockets = new WebSocketServer({
+    noServer: true,
+    maxPayload: limits.webUiRequestBytes,
+  });
+  /** Sockets that have not authenticated yet, oldest first. */
+  private readonly unauthenticated = new Set<WebSocket>();
+  private readonly requests: RequestClient;
+  private readonly masters: MasterDirectory;
+  private firstSearch: Promise<unknown> | undefined;
+  /** Exists only while a client views statecharts, because its lease adds load to every process. */
+  private charts: { readonly hub: EventHub; pages: number } | undefined;
+
+  constructor(options: WebUiServerOptions) {
+    this.options = options;
+    this.requests = new RequestClient(options);
+    this.masters = new MasterDirectory({ ...options, requests: this.requests });
+  }
+
+  /**
+   * Handles a GET. URL paths mirror source paths, so that imports resolve for both browser and
+   * compiler.
+   */
+  async handleRequest(request: HttpRequest): Promise<HttpResponse> {
+    const { path, headers } = request;
+    if (path === sandboxPath) return sandboxResponse;
+    const file = await this.readFile(path);
+    if (file === undefined) return textResponse(404, `not found: ${path}`);
+    const head = {
+      contentType: file.type,
+      headers: buildHeaders(file, await this.getAllowedSources(request)),
+    };
+    if (isNavigation(request)) this.warmSearchIndex();
+    return headers.get('if-none-match') === file.tag && path !== '/'
+      ? { ...head, status: 304, body: '' }
+      : { ...head, status: 200, body: file.body };
+  }
+
+  handleUpgrade({ request, socket, head, names, api }: Upgrade): void {
+    const { host, origin } = request.headers;
+    const url = new URL(request.url!, 'http://localhost');
+    const hasToken =
+      origin !== undefined && url.searchParams.get('pass') === this.createOriginToken(origin);
+    const rejection = validateHostAndOrigin({ host, origin: hasToken ? undefined : origin }, names);
+    if (rejection !== undefined) rejectUpgrade(socket, '403 Forbidden', rejection);
+    else if (url.pathname !== relayPath && url.pathname !== livePath)
+      rejectUpgrade(socket, '404 Not Found', `WebSockets are at ${relayPath} and ${livePath}`);
+    else if (this.sockets.clients.size - this.unauthenticated.size >= limits.webUiConnections)
+      rejectUpgrade(socket, '503 Service Unavailable', 'too many web UI connections');
+    else {
+      const connection = getTcpEnds(socket);
+      const peer = { host: host!, origin, isLocal: isLoopback(connection.peerAddress) };
+      this.sockets.handleUpgrade(request, socket, head, (opened) => {
+        this.trackUnauthenticated(opened);
+        authenticate(
+          { socket: opened, connection, api, clock: this.options.clock },
+          (principal) => {
+            this.unauthenticated.delete(opened);
+            if (url.pathname === livePath) this.streamCharts(opened, principal);
+            else this.relay(opened, principal, peer);
+          },
+        );
+      });
+    }
+  }
+
+  close(): void {
+    for (const socket of this.sockets.clients) socket.terminate();
+  }
+
+  /**
+   * Warms the leader's search index, which reads all tasks on first use, while the browser loads
+   * the page.
+   */
+  private warmSearchIndex(): void {
+    const subject = createSubjects(this.options.cluster).task('search');
+    this.firstSearch ??= this.requests.send(subject, { limit: 0 }, RECHECK_MS);
+  }
+
+  /**
+   * Evicts the oldest unauthenticated socket, so that a flood displaces only itself (decision 41).
+   */
+  private trackUnauthenticated(socket: WebSocket): void {
+    const { unauthenticated } = this;
+    unauthenticated.add(socket);
+    socket.once('close', () => unauthenticated.delete(socket));
+    if (unauthenticated.size > UNAUTHENTICATED_MAX) {
+      const [oldest] = unauthenticated;
+      unauthenticated.delete(oldest!);
+      oldest!.terminate();
+    }
+  }
+
+  private readFile(path: string): Promise<ServedFile | undefined> {
+    if (path === '/') return this.index();
+    if (path === '/web/cluster/styles.css') return this.files.styles();
+    return this.files.read(path.replace(/^\/web\//, '/'));
+  }
+
+  /**
+   * Without a bundle, adds preload links for all modules, which the browser would otherwise
+   * discover one import at a time.
+   */
+  private async index(): Promise<ServedFile | undefined> {
+    const file = await this.files.read('/cluster/');
+    if (file === undefined || '/cluster/main.ts' in pageBundles) return file;
+    const links = (await this.files.list('cluster'))
+      .filter((path) => path.endsWith('.ts'))
+      .map((path) => `<link rel="modulepreload" href="/web${path}">`);
+    const html = file.body.toString().replace('<!-- modules -->', links.join('\n'));
+    return { ...file, body: Buffer.from(html) };
+  }
+
+  /**
+   * Allows WebSockets to every host that runs a master, on any port, since another master may start
+   * there.
+   */
+  private async getAllowedSources(request: HttpRequest) {
+    if (!isNavigation(request)) return { frames: true };
+    await this.masters.refresh();
+    const host = request.headers.get('host') ?? 'localhost';
+    const hosts = [host, ...this.masters.listAddresses(host, true).flatMap(({ hosts }) => hosts)];
+    const names = new Set(hosts.map((each) => each.replace(/:\d+$/, '')));
+    // A Content-Security-Policy cannot list IPv6 addresses.
+    const plain = [...names].filter((name) => /^[a-z0-9.-]+$/i.test(name));
+    return { frames: true, sockets: plain.map((name) => `ws://${name}:*`) };
+  }
+
+  private relay(
+    socket: WebSocket,
+    principal: Principal,
+    peer: { readonly host: string; readonly origin?: string; readonly isLocal: boolean },
+  ): void {
+    const { cluster, version, masterId, clock } = this.options;
+    const session = async (): Promise<Session> => {
+      await this.masters.refresh();
+      return {
+        cluster,
+        version,
+        masterId,
+        owner: principal.owner,
+        nowMs: clock.wallMs(),
+        submitSubject: createSubjects(cluster, principal.owner).task('submit'),
+        masters: this.masters.listAddresses(peer.host, peer.isLocal),
+        pass: this.createOriginToken(peer.origin ?? `http://${peer.host}`),
+      };
+    };
+    new Relay({ ...this.options, socket, principal, session, requests: this.requests }).start();
+  }
+
+  /** Streams statecharts to operators only, because they reveal every user's tasks. */
+  private streamCharts(socket: WebSocket, principal: Principal): void {
+    let timer: Timer | undefined;
+    let isStreaming = false;
+    const check = async () => {
+      const isAllowed =
+        (await principal.reauthenticate()) && (await this.requests.mayOperate(principal.owner));
+      if (socket.readyState !== socket.OPEN) return;
+      if (isAllowed === false)
+        return socket.close(rejectedCode, 'only operators may view the statecharts');
+      // Without a leader the permission is unknown. Existing viewers stay connected, since charts
+      // are most useful during a failover.
+      if (isAllowed && !isStreaming) {
+        isStreaming = true;
+        this.charts ??= { hub: new EventHub(this.options), pages: 0 };
+        this.charts.pages += 1;
+        this.charts.hub.addInspector(socket);
+      }
+      timer = this.options.clock.after(RECHECK_MS, () => void check());
+    };
+    socket.once('close', () => {
+      timer?.cancel();
+      if (!isStreaming || --this.charts!.pages > 0) return;
+      const { hub } = this.charts!;
+      this.charts = undefined;
+      // Wait for the hub's own close handler, which renews the lease.
+      queueMicrotask(() => hub.end());
+    });
+    void check();
+  }
+
+  /**
+   * Returns the token that only a page admitted by one of the masters can know. It vouches for the
+   * origin, not for a user.
+   */
+  private createOriginToken(origin: string): string {
+    return createHmac('sha256', this.options.secret).update(`page ${origin}`).digest('base64url');
+  }
+}
