@@ -1,7 +1,7 @@
 /** A container of a local image from its launch to its removal, beside `docker run --rm` with the same settings, in turns. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { RESOURCES, TestAgent, taskOf } from '../../tests/executors/agent.ts';
+import { RESOURCES, TestAgent, createTask } from '../../tests/executors/agent.ts';
 import { IMAGE, TestEngine } from '../../tests/executors/engine.ts';
 import { ensurePrograms } from '../../tests/executors/programs.ts';
 import type { Figure } from '../report.ts';
@@ -20,7 +20,7 @@ export async function measureContainers(rounds: number, tasks: number): Promise<
   for (const round of measured)
     for (let start = 0; start < starts; start++) {
       round.theirsMs += await timeMs(() => engine.docker('run', ...same, IMAGE, 'true'));
-      round.oursMs += await timeMs(() => agent.run(taskOf({ image: IMAGE, argv: ['true'] })));
+      round.oursMs += await timeMs(() => agent.run(createTask({ image: IMAGE, argv: ['true'] })));
     }
   agent.close();
   await engine.close();

@@ -1,7 +1,7 @@
 /** `npm run bench:agent`: what it costs an agent to start tasks, to watch them, and to find them again. */
 
-import { lineOf } from '../../actors/agent/resources/abilities.ts';
-import { Rig } from '../../tests/limits/rig.ts';
+import { formatCapabilities } from '../../actors/agent/model/capabilities.ts';
+import { ProcessFixture } from '../../tests/limits/process-fixture.ts';
 import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
 import { measureContainers } from './containers.ts';
@@ -31,8 +31,8 @@ if (
   process.exit(2);
 }
 
-const rig = new Rig();
-console.error(`An agent here ${lineOf(rig.cgroups.abilities())}`);
+const rig = new ProcessFixture();
+console.error(`An agent here ${formatCapabilities(rig.cgroups.abilities())}`);
 await rig.close();
 const figures: Figure[] = [];
 for (const name of values.only) figures.push(...(await measures[name]!(rounds, tasks)));

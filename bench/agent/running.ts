@@ -1,8 +1,8 @@
 /** A real agent with many tasks that sleep: what it costs to watch them, and how soon it has them again after kill -9. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ProcessTable } from '../../runtime/agent/processes/linux/process-table.ts';
-import { ask, pause, startCluster, type TestCluster } from '../../tests/cluster/harness.ts';
+import { ProcessTable } from '../../runtime/agent/linux/process-table.ts';
+import { pause, requestJson, startCluster, type TestCluster } from '../../tests/cluster/harness.ts';
 import { cpuTimeMs } from '../load/cpu-time.ts';
 import type { Figure } from '../report.ts';
 
@@ -14,14 +14,14 @@ export async function measureRunning(rounds: number, tasks: number): Promise<Fig
   const cluster = await startCluster({ coords: 1, masters: 1, agents: 1 });
   try {
     const client = await cluster.client();
-    const { taskId } = await ask(client, 'mz.task.submit', {
+    const { taskId } = await requestJson(client, 'mz.task.submit', {
       name: 'sleeper',
       argv: ['sleep', '3600'],
       array: { indices: `1-${tasks}` },
       resources: { cpus: 0.001, mem: 1 },
       limits: { mem: 32 },
     });
-    const below = () => new ProcessTable().descendantsOf(cluster.pidOf(AGENT)!);
+    const below = () => new ProcessTable().listDescendants(cluster.pidOf(AGENT)!);
     const sleepers = () => below().filter(({ pid }) => proc(pid, 'comm') === 'sleep\n');
     while (sleepers().length < tasks) await pause(1000);
     const running = sleepers();
@@ -36,7 +36,7 @@ export async function measureRunning(rounds: number, tasks: number): Promise<Fig
       shares.adopted.push(await percentOfCore(cluster));
     }
     if (running.some(({ pid }) => proc(pid, 'comm') === '')) throw new Error('tasks were lost');
-    await ask(client, 'mz.task.kill', { taskId }, 60_000);
+    await requestJson(client, 'mz.task.kill', { taskId }, 60_000);
     while (running.some(({ pid }) => proc(pid, 'comm') !== '')) await pause(200);
     const share = { unit: '% of a core', goal: { atMost: 5 } };
     return [

@@ -4,7 +4,7 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { ProcessTable } from '../../runtime/agent/processes/linux/process-table.ts';
+import { ProcessTable } from '../../runtime/agent/linux/process-table.ts';
 import { collectGarbage, cpuTimeWithChildrenMs } from '../load/cpu-time.ts';
 
 /** `unlike`: each has other limits than the one before, so it needs new cgroups, as one that comes alone does. */
@@ -18,7 +18,10 @@ const [way, heapMiB, starts] = [
 ];
 // Commands keep no process alive.
 const alive = setInterval(() => undefined, 60_000);
-const rig = way === 'plain' ? undefined : new (await import('../../tests/limits/rig.ts')).Rig();
+const rig =
+  way === 'plain'
+    ? undefined
+    : new (await import('../../tests/limits/process-fixture.ts')).ProcessFixture();
 const ballast = Array.from({ length: heapMiB }, () => new Array(128 * 1024).fill(0.5));
 
 await startMany(starts);
@@ -42,7 +45,7 @@ async function startOne(number: number): Promise<unknown> {
   if (rig === undefined) return once(spawn('/bin/true'), 'close');
   const task = await rig.start('', {
     argv: ['/bin/true'],
-    bounds: {
+    cgroupLimits: {
       cpus: 1,
       cpusMax: 1,
       memMiBMax: 64 + (way === 'unlike' ? number : 0),
@@ -55,6 +58,6 @@ async function startOne(number: number): Promise<unknown> {
 }
 
 function usedMs(): number {
-  const below = new ProcessTable().descendantsOf(process.pid);
+  const below = new ProcessTable().listDescendants(process.pid);
   return cpuTimeWithChildrenMs([process.pid, ...below.map(({ pid }) => pid)]);
 }

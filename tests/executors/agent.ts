@@ -1,4 +1,4 @@
-/** As much of an agent as its executors need, over real processes. */
+/** A minimal agent for executor tests, which runs real processes. */
 
 import { join } from 'node:path';
 import type { Launched, ProcessBackedExecutor } from '../../actors/agent/executors/contract.ts';
@@ -13,15 +13,15 @@ import { Seal } from '../../actors/shared/auth/seal.ts';
 import { silentLog } from '../../actors/testing/silent-log.ts';
 import type { AttemptId } from '../../protocol/core/ids.ts';
 import { NOTHING } from '../../protocol/resources/resources.ts';
-import { Cgroups } from '../../runtime/agent/cgroups/cgroups.ts';
+import { CgroupManager } from '../../runtime/agent/cgroups/cgroup-manager.ts';
 import {
-  ContainedProcesses,
   type ContainerOptions,
-} from '../../runtime/agent/containers/contained-processes.ts';
+  ContainerProcesses,
+} from '../../runtime/agent/containers/container-processes.ts';
 
 const seal = new Seal('system:secret');
 export const RESOURCES = { ...NOTHING, cpus: 1, mem: 128 };
-export type Wish = Partial<TaskDescription>;
+export type TaskOverrides = Partial<TaskDescription>;
 
 export interface AgentSettings extends ContainerOptions {
   readonly data: string;
@@ -33,17 +33,17 @@ export interface Running {
   readonly ended: Promise<ProcessEnd>;
 }
 
-export function taskOf(wish: Wish): AssignedTask {
+export function createTask(overrides: TaskOverrides): AssignedTask {
   const attemptId = `${crypto.randomUUID().slice(0, 8)}.1` as AttemptId;
   const on = { agent_id: { value: 'agent' } };
-  const info = parseTask(taskInfo({ id: attemptId, on, resources: RESOURCES, ...wish }), seal);
+  const info = parseTask(taskInfo({ id: attemptId, on, resources: RESOURCES, ...overrides }), seal);
   if ('error' in info) throw new Error(info.error);
   return { attemptId, info, executor: 'process' };
 }
 
 export class TestAgent {
   readonly settings: AgentSettings;
-  processes!: ContainedProcesses;
+  processes!: ContainerProcesses;
   executor!: ProcessBackedExecutor;
 
   constructor(settings: AgentSettings) {
@@ -51,25 +51,24 @@ export class TestAgent {
     this.open();
   }
 
-  /** Again after `processes.close()`: it knows nothing then. */
+  /** Call again after `processes.close()` to simulate an agent restart. */
   open(): void {
     const { settings } = this;
-    this.processes = new ContainedProcesses(
+    this.processes = new ContainerProcesses(
       join(settings.data, 'sandboxes'),
       silentLog,
-      new Cgroups(settings),
+      new CgroupManager(settings),
       settings,
     );
     this.executor = processExecutor(this.processes, 'host-1', seal);
   }
 
-  /** For good. */
   close(): void {
     this.processes.close();
   }
 
   launch(task: AssignedTask): Promise<Launched> {
-    return new Promise((answer) => this.executor.launch(task, answer));
+    return new Promise((done) => this.executor.launch(task, done));
   }
 
   async start(task: AssignedTask): Promise<Running> {
@@ -78,21 +77,21 @@ export class TestAgent {
     return this.adopt({ task, handle });
   }
 
-  adopt({ task, handle: kept }: Omit<Running, 'ended'>): Running {
-    const handle = JSON.parse(JSON.stringify(kept));
+  adopt({ task, handle: saved }: Omit<Running, 'ended'>): Running {
+    const handle = JSON.parse(JSON.stringify(saved));
     const ended = new Promise<ProcessEnd>((end) =>
       this.executor.watch(task.attemptId, handle, end),
     );
     return { task, handle, ended };
   }
 
-  /** To its end. */
+  /** Runs a task to completion. */
   async run(task: AssignedTask) {
     const end = await (await this.start(task)).ended;
     return { ...end, stdout: this.output(task), stderr: this.output(task, 'stderr') };
   }
 
-  inside({ task, handle }: Running, line: string, more: Partial<ExecSpec> = {}) {
+  exec({ task, handle }: Running, line: string, more: Partial<ExecSpec> = {}) {
     const output = { stdout: '', stderr: '' };
     const { promise: ended, resolve } = Promise.withResolvers<ExecExit>();
     const command = this.executor.execInTask!(
@@ -115,13 +114,13 @@ export class TestAgent {
     return Buffer.from(read?.bytes ?? []).toString();
   }
 
-  /** Of a file in its sandbox. */
-  pathOf({ attemptId }: AssignedTask, name: string): string {
+  /** Returns the path of a file in the task's sandbox. */
+  getPath({ attemptId }: AssignedTask, name: string): string {
     return join(this.settings.data, 'sandboxes', attemptId, 'work', name);
   }
 
   async removeOrphans(): Promise<void> {
-    await this.processes.containerAbilities();
+    await this.processes.probeContainerCapabilities();
     await this.processes.removeOrphans();
   }
 }

@@ -1,4 +1,7 @@
-/** What process, sandbox and container do beyond conformance.test.ts, tried on the executor alone. */
+/**
+ * Tests of the process, sandbox and container executors without a cluster, beyond those in
+ * conformance.integration.test.ts.
+ */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -14,13 +17,20 @@ import {
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { RESOURCES, type Running } from './agent.ts';
-import { NOBODY, processesOf, processesWith, type Setting, soon, WAIT } from './setting.ts';
+import {
+  type ExecutorFixture,
+  eventually,
+  findProcessesWith,
+  findTaskProcesses,
+  NOBODY,
+  WAIT,
+} from './fixture.ts';
 
 const nothing = () => undefined;
 const unheard = { data: nothing, ended: nothing, drained: nothing, closed: nothing };
 
-export function runsCommands(at: Setting): void {
-  it('gives the environment, keeps both outputs, and tells the exit code', async () => {
+export function testCommands(at: ExecutorFixture): void {
+  it('passes the environment, keeps both outputs, and reports the exit code', async () => {
     const end = await at.run('echo "$A" $PORT0; ulimit -n >&2; cat; touch "$(mktemp)" && exit 7', {
       env: { A: 'two\nlines' },
       limits: { openFiles: 99 },
@@ -29,7 +39,7 @@ export function runsCommands(at: Setting): void {
     expect(end).toMatchObject({ exitCode: 7, stdout: 'two\nlines 31000\n', stderr: '99\n' });
   });
 
-  it('runs as the account, in its directory, and writes to the files that it names', async () => {
+  it("runs as the task's account, in its directory, and writes to its output files", async () => {
     const end = await at.run('id -u; pwd >&2; touch made "$MESOS_SANDBOX/too"', {
       user: 'nobody',
       cwd: at.directory,
@@ -48,14 +58,14 @@ export function runsCommands(at: Setting): void {
     expect(end).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/with room\n$/) });
   });
 
-  it('tells a program that is missing from one that is not executable', async () => {
+  it('distinguishes a missing program from one that is not executable', async () => {
     writeFileSync(join(at.directory, 'text'), '');
     const run = (program: string) => at.run(undefined, { argv: [program], cwd: at.directory });
     expect(await run('./none')).toMatchObject({ exitCode: 127 });
     expect(await run('./text')).toMatchObject({ exitCode: 126 });
   });
 
-  it('carries a megabyte in and out, and the end of the input', async () => {
+  it('streams a megabyte in and out, and passes on the end of input', async () => {
     const { task, ended } = await at.agent.start(at.task('cat; echo end', { stdin: 'stream' }));
     const lines = Array.from({ length: 150_000 }, (_, line) => `${line}\n`).join('');
     const pipe = at.agent.processes.openInput(task.attemptId, unheard)!;
@@ -65,39 +75,42 @@ export function runsCommands(at: Setting): void {
     expect(at.agent.output(task) === `${lines}end\n`).toBe(true);
   });
 
-  it('gives a terminal that changes its size, where Ctrl-C reaches the command alone', async () => {
+  it('provides a resizable terminal in which Ctrl-C reaches only the command', async () => {
     const { task, handle, ended } = await at.start(
       'trap "exit 4" INT; echo ready; while :; do stty size; sleep 0.05; done',
       { terminal: { columns: 90, rows: 30 } },
     );
-    await soon(() => at.agent.output(task)).toContain('30 90\r\n');
+    await eventually(() => at.agent.output(task)).toContain('30 90\r\n');
     at.agent.executor.resize(handle, { columns: 70, rows: 20 });
-    await soon(() => at.agent.output(task)).toContain('20 70\r\n');
+    await eventually(() => at.agent.output(task)).toContain('20 70\r\n');
     const pipe = at.agent.processes.openInput(task.attemptId, unheard)!;
     pipe.write(Buffer.from('\x03'));
     expect(await ended).toMatchObject({ exitCode: 4 });
     pipe.destroy();
   });
 
-  it('tells the exit code of a shell in a terminal', async () => {
-    const wish = { argv: ['sh', '-ic', 'sleep 0; exit 5'], terminal: { columns: 90, rows: 30 } };
-    expect(await at.run(undefined, wish)).toMatchObject({
+  it('reports the exit code of a shell in a terminal', async () => {
+    const overrides = {
+      argv: ['sh', '-ic', 'sleep 0; exit 5'],
+      terminal: { columns: 90, rows: 30 },
+    };
+    expect(await at.run(undefined, overrides)).toMatchObject({
       exitCode: 5,
       stdout: expect.not.stringContaining('tty'),
     });
   });
 
-  it('passes a signal to the command alone, measures, and kills what ignores SIGTERM', async () => {
+  it('signals only the command, measures usage, and kills a command that ignores SIGTERM', async () => {
     const running = await at.start(`trap "echo told" USR1; trap "" TERM; ${WAIT}`);
     const { executor } = at.agent;
     executor.signal(running.handle, 'SIGTERM');
     executor.signal(running.handle, 'SIGUSR1', 'command');
-    await soon(() => at.agent.output(running.task)).toContain('told');
-    await soon(() => executor.usage(running.handle)?.memBytes).toBeGreaterThan(0);
+    await eventually(() => at.agent.output(running.task)).toContain('told');
+    await eventually(() => executor.usage(running.handle)?.memBytes).toBeGreaterThan(0);
     executor.signal(running.handle, 'SIGKILL');
     expect(await running.ended).toMatchObject({ signal: 'SIGKILL' });
     expect(executor.usage(running.handle)).toBeUndefined();
-    await soon(() => processesOf(running)).toEqual([]);
+    await eventually(() => findTaskProcesses(running)).toEqual([]);
   });
 
   it('lets a server save its work after the shell around it has died of SIGTERM', async () => {
@@ -109,53 +122,53 @@ export function runsCommands(at: Setting): void {
     expect(at.agent.output(task)).toBe('ready\nsaved\n');
   });
 
-  it('runs further commands inside, which see what it sees, and can be killed alone', async () => {
+  it("runs exec commands, which share the task's view and can be killed separately", async () => {
     const look = `id -u; pwd; echo $A; cat "\${TMPDIR:?}/note"
       grep CapEff /proc/self/status; readlink /proc/self/ns/pid; grep -E "memory|^0:" /proc/self/cgroup`;
     const running = await at.start(`echo noted >"\${TMPDIR:?}/note"; ${look}; ${WAIT}`, {
       env: { A: 'a' },
       cwd: at.directory,
     });
-    const seen = at.agent.inside(running, `${look}; cat; echo err >&2; exit 3`);
+    const seen = at.agent.exec(running, `${look}; cat; echo err >&2; exit 3`);
     seen.command.write(Buffer.from('ready\n'));
     seen.command.end();
     expect(await seen.ended).toEqual({ exitCode: 3 });
     expect(seen.output).toEqual({ stdout: at.agent.output(running.task), stderr: 'err\n' });
-    expect(await at.agent.inside(running, 'cat; exit 1', { isSilent: true }).ended).toEqual({
+    expect(await at.agent.exec(running, 'cat; exit 1', { isSilent: true }).ended).toEqual({
       exitCode: 1,
     });
 
-    const signalled = at.agent.inside(
+    const signalled = at.agent.exec(
       running,
       'trap "exit 7" TERM; echo up; while :; do sleep 0.05; done',
     );
-    await soon(() => signalled.output.stdout).toBe('up\n');
+    await eventually(() => signalled.output.stdout).toBe('up\n');
     signalled.command.signal('SIGTERM');
     expect(await signalled.ended).toEqual({ exitCode: 7 });
 
     const env = { MARK: running.task.attemptId };
-    const hanging = at.agent.inside(running, 'while :; do stty size; sleep 0.05; done', {
+    const hanging = at.agent.exec(running, 'while :; do stty size; sleep 0.05; done', {
       env,
       terminal: { columns: 90, rows: 30 },
     });
-    await soon(() => hanging.output.stdout).toContain('30 90');
+    await eventually(() => hanging.output.stdout).toContain('30 90');
     hanging.command.destroy();
     await hanging.ended;
-    await soon(() => processesWith(`MARK=${env.MARK}`)).toEqual([]);
+    await eventually(() => findProcessesWith(`MARK=${env.MARK}`)).toEqual([]);
     at.release(running);
     expect(await running.ended).toMatchObject({ exitCode: 0 });
-    expect(await at.agent.inside(running, 'true').ended).toHaveProperty('failure');
+    expect(await at.agent.exec(running, 'true').ended).toHaveProperty('failure');
   });
 
-  it('leaves nothing that has left the session', async () => {
+  it('kills daemonized processes', async () => {
     const running = await at.start(`setsid sh -c 'echo left; sleep 600' & ${WAIT}`);
-    await soon(() => at.agent.output(running.task)).toContain('left');
+    await eventually(() => at.agent.output(running.task)).toContain('left');
     at.release(running);
     expect(await running.ended).toMatchObject({ exitCode: 0 });
-    await soon(() => processesOf(running)).toEqual([]);
+    await eventually(() => findTaskProcesses(running)).toEqual([]);
   });
 
-  it('ends what takes more memory than it has asked for, and says so', async () => {
+  it('kills a task that exceeds its memory, and reports the limit', async () => {
     const end = await at.run('exec dd if=/dev/zero of=/dev/null bs=300M count=1');
     const message = expect.stringContaining('128 MiB');
     expect(end).toMatchObject({
@@ -164,13 +177,13 @@ export function runsCommands(at: Setting): void {
   });
 }
 
-export function recovers(at: Setting): void {
-  it('finds again what runs and what has ended meanwhile, with output and exit code', async () => {
+export function testRecovery(at: ExecutorFixture): void {
+  it('recovers running and finished tasks, with output and exit code', async () => {
     const start = (code: number) => at.start(`${WAIT}; echo later; exit ${code}`);
     const [early, late] = await Promise.all([start(5), start(6)]);
     at.agent.processes.close();
     at.release(early);
-    await soon(() => processesOf(early)).toEqual([]);
+    await eventually(() => findTaskProcesses(early)).toEqual([]);
     at.agent.open();
     expect(at.agent.executor.find(late.task.attemptId)).toEqual(late.handle);
     const ends = [early, late].map((one) => at.agent.adopt(one).ended);
@@ -178,13 +191,13 @@ export function recovers(at: Setting): void {
     at.release(late);
     expect(await Promise.all(ends)).toMatchObject([{ exitCode: 5 }, { exitCode: 6 }]);
     expect(at.agent.output(early.task)).toBe('ready\nlater\n');
-    // As an agent that is killed before the end is in its journal.
+    // Simulates an agent that is killed before it journals the exit.
     at.agent.processes.close();
     at.agent.open();
     expect(await at.agent.adopt(late).ended).toMatchObject({ exitCode: 6 });
   });
 
-  it('leaves a stranger alone who has the pid of what has ended', async () => {
+  it("does not signal an unrelated process that reuses a finished task's pid", async () => {
     const running: Running = await at.agent.start(at.task('sleep 0.05; exit 2'));
     await running.ended;
     at.agent.processes.close();
@@ -201,20 +214,23 @@ export function recovers(at: Setting): void {
   });
 }
 
-/** The kernel cannot be made to give a pid again while others fork, so all records get the stranger's. */
-function withPid(at: Setting, running: Running, pid: number): Running {
-  const claim = at.agent.pathOf(running.task, '../run.1/started');
+/**
+ * Pid reuse cannot be forced while other processes fork, so all records are rewritten to the
+ * unrelated pid.
+ */
+function withPid(at: ExecutorFixture, running: Running, pid: number): Running {
+  const claim = at.agent.getPath(running.task, '../run.1/started');
   const note = readlinkSync(claim).replace(/^\d+/, String(pid));
   rmSync(claim);
   symlinkSync(note, claim);
-  const ofEngine = at.agent.pathOf(running.task, '../container/started');
+  const ofEngine = at.agent.getPath(running.task, '../container/started');
   if (existsSync(ofEngine)) writeFileSync(ofEngine, JSON.stringify({ pid }));
   return { ...running, handle: { ...running.handle, pid } };
 }
 
-/** For those with a view of the machine of their own. */
-export function contains(at: Setting): void {
-  it('shows mounts of the machine and of the sandbox, and no other files or processes', async () => {
+/** Tests for the executors that isolate the file system. */
+export function testIsolation(at: ExecutorFixture): void {
+  it('shows host and sandbox mounts, and no other files or processes', async () => {
     writeFileSync(join(at.directory, 'file'), 'seen\n', { mode: 0o644 });
     const mounts = [
       { source: at.directory, target: '/in', readOnly: true },
@@ -225,10 +241,10 @@ export function contains(at: Setting): void {
       { container: { mounts, network: 'none' } },
     );
     expect(await at.agent.run(task)).toMatchObject({ stdout: '0\n' });
-    expect(readFileSync(at.agent.pathOf(task, 'kept/here/copy'), 'utf8')).toBe('seen\n');
+    expect(readFileSync(at.agent.getPath(task, 'kept/here/copy'), 'utf8')).toBe('seen\n');
   });
 
-  it('refuses a mount that is not there, or that the account cannot reach, and leaves nothing', async () => {
+  it('rejects a missing or inaccessible mount source, and leaves nothing behind', async () => {
     const hidden = join(at.listed, 'closed/open');
     mkdirSync(hidden, { recursive: true, mode: 0o700 });
     for (const source of [join(at.directory, 'none'), hidden]) {
@@ -247,8 +263,8 @@ export function contains(at: Setting): void {
     const task = at.task('echo ran', {
       container: { mounts: [{ source: 'link', target: '/in' }] },
     });
-    mkdirSync(at.agent.pathOf(task, ''), { recursive: true });
-    symlinkSync(at.listed, at.agent.pathOf(task, 'link'));
+    mkdirSync(at.agent.getPath(task, ''), { recursive: true });
+    symlinkSync(at.listed, at.agent.getPath(task, 'link'));
     expect(await at.agent.run(task)).toMatchObject({
       exitCode: 1,
       stdout: '',
@@ -256,9 +272,9 @@ export function contains(at: Setting): void {
     });
   });
 
-  it('shows the GPUs that it was given, and no others', async () => {
+  it('shows only the assigned GPUs', async () => {
     const [own, other] = ['nvidia0', 'nvidia1'].map((name) => join(at.listed, name));
-    // In truth /dev/zero and /dev/full.
+    // The fake GPUs are /dev/zero and /dev/full.
     execFileSync('sh', ['-c', `mknod -m 666 ${own} c 1 5; mknod -m 666 ${other} c 1 7`]);
     const gpus = {
       assigned: [{ id: 'GPU-0', index: 0, deviceNode: own }],

@@ -1,6 +1,7 @@
 /**
- * What a framework may rely on with every executor, on a real cluster whose agent is killed again and again. Those that
- * run a task's command themselves can do more (input, terminals, mounts): commands.ts.
+ * The guarantees that every executor gives a framework, tested on a real cluster whose agent is
+ * killed repeatedly. commands.ts tests the further features of the built-in executors (input,
+ * terminals, mounts).
  */
 import {
   existsSync,
@@ -16,11 +17,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startCluster, type TestCluster } from '../cluster/harness.ts';
-import { type Launching, subscribed } from '../cluster/launching.ts';
+import { subscribeTestFramework, type TestFramework } from '../cluster/test-framework.ts';
 import { TestEngine } from './engine.ts';
+import { eventually, findProcessesWith } from './fixture.ts';
 import { kinds } from './kinds.ts';
 import { ensurePrograms } from './programs.ts';
-import { processesWith, soon } from './setting.ts';
 
 const WAIT = 'echo ran >>ran; until [ -e go ]; do sleep 0.05; done';
 const DAEMON = `(setsid sh -c 'trap "" TERM; touch left; sleep 600' &); until [ -e left ]; do sleep 0.05; done`;
@@ -29,7 +30,7 @@ describe.skipIf(await ensurePrograms())('every executor', () => {
   let root: string;
   let engine: TestEngine;
   let cluster: TestCluster;
-  let launching: Launching;
+  let launching: TestFramework;
   const haltFile = () => join(root, 'halt');
 
   beforeAll(async () => {
@@ -37,10 +38,10 @@ describe.skipIf(await ensurePrograms())('every executor', () => {
     engine = await TestEngine.open();
     const env = {
       MESOZOO_DOCKER_SOCKET: engine.socket,
-      NODE_OPTIONS: `--import ${import.meta.resolve('./halting.ts')}`,
+      NODE_OPTIONS: `--import ${import.meta.resolve('./crash-points.ts')}`,
       HALT_FILE: haltFile(),
     };
-    cluster = await startCluster({ coords: 1, masters: 1, agents: 1, pages: true, env });
+    cluster = await startCluster({ coords: 1, masters: 1, agents: 1, http: true, env });
   });
   afterAll(async () => {
     await cluster?.stop();
@@ -48,13 +49,13 @@ describe.skipIf(await ensurePrograms())('every executor', () => {
     rmSync(root, { recursive: true, force: true });
   });
   beforeEach(async () => {
-    launching = await subscribed(cluster);
+    launching = await subscribeTestFramework(cluster);
   });
   afterEach(async () => {
-    await soon(() => processesWith(`CONFORMANCE=${root}`)).toEqual([]);
-    await soon(() => processesWith(`BESIDE=${root}`)).toEqual([]);
-    await soon(() => engine.containers()).toEqual([]);
-    expect(cluster.deaths).toEqual([]);
+    await eventually(() => findProcessesWith(`CONFORMANCE=${root}`)).toEqual([]);
+    await eventually(() => findProcessesWith(`BESIDE=${root}`)).toEqual([]);
+    await eventually(() => engine.containers()).toEqual([]);
+    expect(cluster.exits).toEqual([]);
   });
 
   describe.each(kinds)('$name', (kind) => {
@@ -71,38 +72,38 @@ describe.skipIf(await ensurePrograms())('every executor', () => {
         read,
         release: () => writeFileSync(join(cwd, 'go'), ''),
         runs: async () => {
-          await launching.reaches(id, { state: 'TASK_RUNNING' });
-          await soon(() => read('ran')).toBe('ran\n');
+          await launching.expectStatus(id, { state: 'TASK_RUNNING' });
+          await eventually(() => read('ran')).toBe('ran\n');
         },
         exits: (code: number) =>
-          launching.reaches(id, {
+          launching.expectStatus(id, {
             state: 'TASK_FAILED',
             message: expect.stringContaining(`status ${code}`),
           }),
       };
     }
 
-    it('gives the environment, tells the exit code, and ends what has left the session', async () => {
+    it('passes the environment, reports the exit code, and kills daemonized processes', async () => {
       const task = launch(`echo "$LINES_OF_TEXT" >seen; ${DAEMON}; exit 7`);
       await task.exits(7);
       expect(task.read('seen')).toBe('one\ntwo\n');
     });
 
-    it('tells of a program that is not executable', async () => {
+    it('reports a program that is not executable', async () => {
       await launch('touch text; ./text').exits(126);
     });
 
-    it('finds again what has ended without its agent, with the true exit code', async () => {
+    it('recovers the exit code of a task that ended while the agent was down', async () => {
       const task = launch(`${DAEMON}; ${WAIT}; exit 5`);
       await task.runs();
       await cluster.kill('agent-1');
       task.release();
-      await soon(() => processesWith(`CONFORMANCE=${root}`)).toEqual([]);
+      await eventually(() => findProcessesWith(`CONFORMANCE=${root}`)).toEqual([]);
       cluster.start('agent-1');
       await task.exits(5);
     });
 
-    it('still holds what it has found again to its memory, and kills what ignores SIGTERM', async () => {
+    it('enforces the memory limit of a recovered task, and kills one that ignores SIGTERM', async () => {
       const greedy = launch(`${WAIT}; exec dd if=/dev/zero of=/dev/null bs=400M`);
       await greedy.runs();
       const stubborn = launch(`trap "" TERM; ${DAEMON}; ${WAIT}`);
@@ -110,19 +111,19 @@ describe.skipIf(await ensurePrograms())('every executor', () => {
       await cluster.kill('agent-1');
       cluster.start('agent-1');
       await launching.framework.kill(stubborn.id);
-      await launching.reaches(stubborn.id, { state: 'TASK_KILLED' });
+      await launching.expectStatus(stubborn.id, { state: 'TASK_KILLED' });
       greedy.release();
-      await launching.reaches(greedy.id, {
+      await launching.expectStatus(greedy.id, {
         state: 'TASK_FAILED',
         reason: 'REASON_CONTAINER_LIMITATION_MEMORY',
       });
       if (kind.name !== 'custom') return;
-      // It outlives its tasks, and this one does not listen to SHUTDOWN either.
+      // A custom executor outlives its tasks, and this one ignores SHUTDOWN too.
       const { agent_id, executor_id } = launching.statuses.get(stubborn.id)!;
       await launching.framework.shutdown({ agent_id: agent_id!, executor_id: executor_id! });
     });
 
-    it('runs it once, behind whichever step of its start the agent is killed', {
+    it('runs a task once, after whichever launch step the agent is killed', {
       timeout: 600_000,
     }, async () => {
       let step = 0;
@@ -133,8 +134,8 @@ describe.skipIf(await ensurePrograms())('every executor', () => {
         writeFileSync(`${haltFile()}.new`, JSON.stringify({ taskId, step: ++step }));
         renameSync(`${haltFile()}.new`, haltFile());
         const task = launch(`${WAIT}; exit 3`, taskId);
-        await soon(() => hasBegun() || !existsSync(haltFile())).toBe(true);
-        // Either the agent removes it and halts, or we do.
+        await eventually(() => hasBegun() || !existsSync(haltFile())).toBe(true);
+        // Either the agent removes the file and halts, or the test removes it.
         hasHalted = await unlink(haltFile()).then(
           () => false,
           () => true,
@@ -143,18 +144,19 @@ describe.skipIf(await ensurePrograms())('every executor', () => {
           await cluster.kill('agent-1');
           cluster.start('agent-1');
         }
-        await soon(hasBegun).toBe(true);
+        await eventually(hasBegun).toBe(true);
         if (kind.name === 'custom' && status()?.state === 'TASK_LOST') {
-          // Between its note and the event. As in Mesos it is not given again, and its framework is told the truth.
+          // Killed between the checkpoint and the LAUNCH event. As in Mesos, the task is not
+          // delivered again, and is reported as lost.
           expect(status()?.reason).toBe('REASON_AGENT_RESTARTED');
           task.release();
-          await soon(() => processesWith(`CONFORMANCE=${root}`)).toEqual([]);
+          await eventually(() => findProcessesWith(`CONFORMANCE=${root}`)).toEqual([]);
           expect([task.read('ran'), task.read('witness')]).toEqual(['ran\n', '']);
           continue;
         }
         expect(status(), `step ${step}`).toMatchObject({ state: 'TASK_RUNNING' });
         await task.runs();
-        if (kind.witness) await soon(() => task.read('witness')).toBe(kind.witness(taskId));
+        if (kind.witness) await eventually(() => task.read('witness')).toBe(kind.witness(taskId));
         task.release();
         await task.exits(3);
         expect(task.read('ran'), `step ${step}`).toBe('ran\n');

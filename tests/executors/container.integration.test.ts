@@ -2,17 +2,17 @@ import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { ProcessIdentity } from '../../actors/ports/processes.ts';
-import { RESOURCES, TestAgent, type Wish } from './agent.ts';
-import { contains, recovers, runsCommands } from './commands.ts';
+import { RESOURCES, type TaskOverrides, TestAgent } from './agent.ts';
+import { testCommands, testIsolation, testRecovery } from './commands.ts';
 import { IMAGE, TestEngine } from './engine.ts';
-import { runsWhatFrameworksSend } from './of-frameworks.ts';
-import { pinsSources } from './pins.ts';
+import { ExecutorFixture, eventually, findTaskProcesses, WAIT } from './fixture.ts';
+import { testFrameworkContainers } from './framework-containers.ts';
 import { BUSYBOX, ensurePrograms } from './programs.ts';
-import { processesOf, Setting, soon, WAIT } from './setting.ts';
+import { testStagedMounts } from './staged-mounts.ts';
 
 const TOOL = '127.0.0.1:5000/tool';
 
-describe.skipIf(await ensurePrograms())('the executor container', () => {
+describe.skipIf(await ensurePrograms())('the container executor', () => {
   let engine: TestEngine;
   const log = () => readFileSync(join(engine.directory, 'log'), 'utf8');
   beforeAll(async () => {
@@ -25,9 +25,13 @@ describe.skipIf(await ensurePrograms())('the executor container', () => {
     await vi.waitUntil(() => log().includes('the registry listens'), 60_000);
   });
   afterAll(() => engine?.close());
-  const at = new Setting({ image: IMAGE }, () => engine);
-  const fails = async (wish: Wish, words: string, reason = 'REASON_CONTAINER_LAUNCH_FAILED') => {
-    const task = at.task('true', wish);
+  const at = new ExecutorFixture({ image: IMAGE }, () => engine);
+  const fails = async (
+    overrides: TaskOverrides,
+    words: string,
+    reason = 'REASON_CONTAINER_LAUNCH_FAILED',
+  ) => {
+    const task = at.task('true', overrides);
     expect(await at.agent.launch(task)).toEqual({
       reason,
       failure: expect.stringContaining(words),
@@ -35,19 +39,20 @@ describe.skipIf(await ensurePrograms())('the executor container', () => {
     expect(at.agent.processes.listSandboxes()).not.toContain(task.attemptId);
   };
 
-  runsCommands(at);
-  contains(at);
-  recovers(at);
-  runsWhatFrameworksSend(at, () => engine);
-  pinsSources(at, () => engine);
+  testCommands(at);
+  testIsolation(at);
+  testRecovery(at);
+  testFrameworkContainers(at, () => engine);
+  testStagedMounts(at, () => engine);
 
-  it('pulls an image, and keeps to its entry point, command, directory and variables', async () => {
-    const said = async (wish: Wish) => (await at.run(undefined, { image: TOOL, ...wish })).stdout;
+  it('pulls an image, and uses its entry point, command, directory and variables', async () => {
+    const said = async (overrides: TaskOverrides) =>
+      (await at.run(undefined, { image: TOOL, ...overrides })).stdout;
     expect(await said({})).toBe('entry default\n');
     expect(await said({ argv: ['a', 'b'] })).toBe('entry a b\n');
     expect(await said({ container: { entrypoint: 'pwd', pull: 'always' } })).toBe('/app\n');
-    const wish = { command: 'echo $PATH $KEPT $CHANGED', env: { CHANGED: 'task' } };
-    expect(await said(wish)).toBe('/app:/bin image task\n');
+    const overrides = { command: 'echo $PATH $KEPT $CHANGED', env: { CHANGED: 'task' } };
+    expect(await said(overrides)).toBe('/app:/bin image task\n');
   });
 
   it("pulls a private image with the agent's login", async () => {
@@ -62,15 +67,15 @@ describe.skipIf(await ensurePrograms())('the executor container', () => {
     vi.unstubAllEnvs();
   });
 
-  it('gives up a pull when the task is killed', async () => {
+  it('aborts a pull when the task is killed', async () => {
     const task = at.task('true', { image: '127.0.0.1:5000/slow' });
     const launched = at.agent.launch(task);
-    await soon(log).toContain('asked for the slow image');
+    await eventually(log).toContain('asked for the slow image');
     at.agent.executor.abandon!(task.attemptId);
     expect(await launched).toMatchObject({ failure: expect.stringContaining('ABORT') });
   });
 
-  it('says what to do about an image, a network or memory that is missing', async () => {
+  it('suggests a remedy for a missing image, a missing network or too little memory', async () => {
     await fails({ image: '127.0.0.1:5000/none' }, 'check its name');
     await fails({ command: undefined }, 'has no command');
     await fails({ container: { network: 'nowhere' } }, 'nowhere not found');
@@ -81,29 +86,29 @@ describe.skipIf(await ensurePrograms())('the executor container', () => {
     );
   });
 
-  it('publishes a port, tells its address, and has the limits of the task', async () => {
-    const wish: Wish = {
+  it("publishes a port, reports its address, and applies the task's limits", async () => {
+    const overrides: TaskOverrides = {
       container: { publish: [{ port: 80 }] },
       limits: { cpus: 1.5, processes: 50 },
       resources: { ...RESOURCES, ports: [[31_000, 31_000]] },
     };
-    const running = await at.start(`echo served >index.html; httpd -p 80; ${WAIT}`, wish);
+    const running = await at.start(`echo served >index.html; httpd -p 80; ${WAIT}`, overrides);
     const { id, address } = at.agent.executor.getContainerStatus!(running.handle)!;
     for (const place of ['127.0.0.1:31000', address])
       expect(await engine.inNetwork(BUSYBOX, 'wget', '-Y', 'off', '-qO-', `http://${place}/`)).toBe(
         'served\n',
       );
-    expect(await engine.ask(`GET /containers/${id}/json`)).toMatchObject({
+    expect(await engine.request(`GET /containers/${id}/json`)).toMatchObject({
       HostConfig: { CpuShares: 1024, CpuQuota: 150_000, PidsLimit: 50 },
     });
-    await fails(wish, 'already allocated');
+    await fails(overrides, 'already allocated');
     at.release(running);
     await running.ended;
   });
 
-  it('lets another account mount its own and what is listed, and gain nothing', async () => {
+  it('lets another account mount its own and listed paths, without gaining privileges', async () => {
     const user = 'nobody';
-    const mounting = (source: string, readOnly = true): Wish => ({
+    const mounting = (source: string, readOnly = true): TaskOverrides => ({
       user,
       container: { mounts: [{ source, target: '/in', readOnly }] },
     });
@@ -111,7 +116,7 @@ describe.skipIf(await ensurePrograms())('the executor container', () => {
     await fails(mounting('/etc'), '--container-mounts');
     await fails(mounting(join(at.directory, 'link')), '/etc may not');
     await fails({ user, cwd: '/etc' }, '/etc may not');
-    await fails(mounting(at.listed, false), 'for reading only');
+    await fails(mounting(at.listed, false), 'only be mounted read-only');
     await fails({ user, container: { privileged: true } }, 'for operators');
     await fails(
       { user, container: { parameters: [{ key: 'user', value: '0' }] } },
@@ -137,22 +142,22 @@ describe.skipIf(await ensurePrograms())('the executor container', () => {
     await at.agent.adopt(orphan).ended;
   });
 
-  it('tells the exit code of one whose relay was killed', async () => {
+  it('reports the exit code of a container whose relay was killed', async () => {
     const running = await at.start(`${WAIT}; exit 9`);
     process.kill((running.handle as ProcessIdentity).pid, 'SIGKILL');
     at.release(running);
     expect(await running.ended).toMatchObject({ exitCode: 9 });
   });
 
-  describe('when the engine goes', () => {
+  describe('when the engine stops', () => {
     const LOST = { kind: 'vanished', reason: expect.stringContaining('engine was restarted') };
     const POLITE = `trap "exit 0" TERM; ${WAIT}`;
 
-    it('can kill, starts nothing, and calls lost what the next engine ends', async () => {
+    it('can still kill, starts nothing, and reports containers that the next engine stops as lost', async () => {
       const [killed, left] = await Promise.all([at.start(WAIT), at.start(POLITE)]);
       await engine.stop('SIGKILL');
-      await fails({}, 'does not answer');
-      expect(await at.agent.processes.containerAbilities()).toContainEqual({
+      await fails({}, 'is not responding');
+      expect(await at.agent.processes.probeContainerCapabilities()).toContainEqual({
         name: 'docker',
         missing: expect.stringContaining('start it'),
       });
@@ -162,23 +167,23 @@ describe.skipIf(await ensurePrograms())('the executor container', () => {
       expect(await left.ended).toEqual(LOST);
     });
 
-    it('does not call finished what ends with 0 because the engine is stopped', async () => {
+    it('does not report a container as finished if it exits with 0 because the engine stops', async () => {
       const running = await at.start(POLITE);
       await engine.stop('SIGTERM');
       await engine.start();
       expect(await running.ended).toEqual(LOST);
     });
 
-    it('goes on under live-restore, with true exit codes', async () => {
+    it('keeps containers running under live-restore, with their real exit codes', async () => {
       await engine.stop('SIGTERM');
       await engine.start({ 'live-restore': true });
       const start = (code: number) => at.start(`${WAIT}; echo later; exit ${code}`);
       const [early, late] = await Promise.all([start(5), start(6)]);
       await engine.stop('SIGKILL');
       at.release(early);
-      await soon(() => processesOf(early)).toEqual([]);
+      await eventually(() => findTaskProcesses(early)).toEqual([]);
       await engine.start({ 'live-restore': true });
-      await soon(() => at.agent.output(late.task, 'stderr')).toContain('was restarted');
+      await eventually(() => at.agent.output(late.task, 'stderr')).toContain('was restarted');
       at.release(late);
       expect(await Promise.all([early.ended, late.ended])).toMatchObject([
         { exitCode: 5 },

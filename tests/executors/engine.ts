@@ -1,6 +1,7 @@
 /**
- * A Docker engine for one test file or benchmark, with one image, of busybox. It has a network, mounts and a /run of its
- * own, so the machine's engine and its bridge notice nothing, and it ends with the process that has started it.
+ * A private Docker engine with a busybox image, for one test file or benchmark. It has its own
+ * network, mounts and /run, so the host's engine and bridge are unaffected, and it exits with the
+ * process that started it.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -16,8 +17,11 @@ import { BUSYBOX } from './programs.ts';
 export const IMAGE = 'busybox:test';
 const run = promisify(execFile);
 
-/** Holds the namespaces. At the end of its input it ends what is left in them, and in the engine's cgroups. */
-const KEEPER = `
+/**
+ * Keeps the namespaces alive. When its input ends, it kills the processes left in them and in the
+ * engine's cgroups.
+ */
+const NAMESPACE_HOLDER = `
 mount -t tmpfs tmpfs /run && ${BUSYBOX} ip link set lo up && echo ready || exit 1
 read _
 own=$(readlink /proc/$$/ns/mnt)
@@ -41,7 +45,7 @@ export class TestEngine extends Engine {
   private constructor(directory: string) {
     super(join(directory, 'docker.sock'));
     this.directory = directory;
-    this.keeper = spawn('unshare', ['--net', '--mount', 'sh', '-c', KEEPER, directory], {
+    this.keeper = spawn('unshare', ['--net', '--mount', 'sh', '-c', NAMESPACE_HOLDER, directory], {
       stdio: ['pipe', 'pipe', 'ignore'],
       detached: true,
     });
@@ -50,7 +54,7 @@ export class TestEngine extends Engine {
   static async open(): Promise<TestEngine> {
     const engine = new TestEngine(mkdtempSync(join(tmpdir(), 'mesozoo-engine-')));
     await once(engine.keeper.stdout!, 'data');
-    // By itself, as systemd runs it: it outlives dockerd.
+    // Started separately, as under systemd, so that it outlives dockerd.
     const config = join(engine.directory, 'containerd.toml');
     writeFileSync(
       config,
@@ -78,7 +82,7 @@ export class TestEngine extends Engine {
     writeFileSync(file, JSON.stringify({ ...config, ...settings }));
     const daemon = this.spawn(which('dockerd')!, '--config-file', file);
     this.daemon = daemon;
-    while ((await this.ask('HEAD /_ping').catch(() => 'away')) === 'away') {
+    while ((await this.request('HEAD /_ping').catch(() => 'away')) === 'away') {
       if (daemon.exitCode !== null) throw new Error(readFileSync(join(directory, 'log'), 'utf8'));
       await pause(50);
     }
@@ -93,9 +97,9 @@ export class TestEngine extends Engine {
     await once(this.keeper, 'exit');
   }
 
-  /** Names of all that it has, running or not. */
+  /** Lists the names of all containers, running or not. */
   async containers(): Promise<string[]> {
-    const all = await this.ask<{ Names: string[] }[]>('GET /containers/json?all=1');
+    const all = await this.request<{ Names: string[] }[]>('GET /containers/json?all=1');
     return all.flatMap(({ Names }) => Names);
   }
 
@@ -103,12 +107,12 @@ export class TestEngine extends Engine {
     return (await run('docker', ['--host', `unix://${this.socket}`, ...args])).stdout;
   }
 
-  /** The output of a command in its network. */
+  /** Runs a command in the engine's network and returns its output. */
   async inNetwork(...argv: string[]): Promise<string> {
     return (await run('nsenter', [`--target=${this.keeper.pid}`, '--net', ...argv])).stdout;
   }
 
-  /** In its namespaces, until `close`. */
+  /** Runs a process in the engine's namespaces until `close`. */
   spawn(...argv: string[]): ChildProcess {
     const log = openSync(join(this.directory, 'log'), 'a');
     const args = [`--target=${this.keeper.pid}`, '--net', '--mount', ...argv];

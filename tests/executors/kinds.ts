@@ -1,16 +1,21 @@
-/** How a framework has one and the same command run by each of the executors. */
+/** Launches the same command through each kind of executor, as a framework would. */
 import { join } from 'node:path';
 import { NOTHING } from '../../protocol/resources/resources.ts';
 import { type Framework, type Offer, taskInfo } from '../../runtime/framework.ts';
-import type { Wish } from './agent.ts';
+import type { TaskOverrides } from './agent.ts';
 import { IMAGE } from './engine.ts';
 
-type Order = Required<Pick<Wish, 'id' | 'command' | 'cwd' | 'env'>> & { readonly on: Offer };
+type Order = Required<Pick<TaskOverrides, 'id' | 'command' | 'cwd' | 'env'>> & {
+  readonly on: Offer;
+};
 
 export interface Kind {
   readonly name: string;
   launch(framework: Framework, order: Order): Promise<unknown>;
-  /** Where a start is more than the command: what the file `witness` holds when that has happened once. */
+  /**
+   * For a launch that does more than run the command: the content of the file `witness` after
+   * exactly one launch.
+   */
   witness?(taskId: string): string;
 }
 
@@ -18,13 +23,13 @@ const common = { resources: { ...NOTHING, cpus: 0.1, mem: 200 }, killGraceSecond
 const OFFER_AGAIN = { refuse_seconds: 0 };
 const EXAMPLE = join(import.meta.dirname, '../../examples/executor.ts');
 
-const alone = (name: string, wish: Wish): Kind => ({
+const alone = (name: string, overrides: TaskOverrides): Kind => ({
   name,
   launch: (framework, order) =>
-    framework.launch([order.on], [taskInfo({ ...common, ...order, ...wish })], OFFER_AGAIN),
+    framework.launch([order.on], [taskInfo({ ...common, ...order, ...overrides })], OFFER_AGAIN),
 });
 
-/** Beside a second task, which ends only with the group. */
+/** Runs the command beside a second task that ends only with the group. */
 const group: Kind = {
   name: 'group',
   witness: () => 'beside\n',
@@ -49,7 +54,7 @@ const group: Kind = {
   },
 };
 
-/** The agent answers for the executor's program, so the command is a part of that. */
+/** The agent supervises only the executor's process, so the command runs as part of it. */
 const custom: Kind = {
   name: 'custom',
   witness: (taskId) => `launched ${taskId}\n`,

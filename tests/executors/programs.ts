@@ -1,4 +1,4 @@
-/** What the tests of executors need of the machine. */
+/** Installs the system programs that the executor tests need. */
 
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -16,11 +16,16 @@ function missingPackages(): string[] {
   ];
 }
 
-/** Why these tests cannot run here; undefined where they can. In CI there is no excuse: it throws. */
+/**
+ * Resolves with the reason why the tests cannot run here, or undefined. In CI it throws instead.
+ */
 export async function ensurePrograms(): Promise<string | undefined> {
-  const areThere = () => missingPackages().length === 0;
+  const areInstalled = () => missingPackages().length === 0;
   const isRoot = process.getuid?.() === 0;
-  if (isRoot && (areThere() || (await installPackages(missingPackages(), areThere, console.error))))
+  if (
+    isRoot &&
+    (areInstalled() || (await installPackages(missingPackages(), areInstalled, console.error)))
+  )
     return undefined;
   const missing = isRoot ? `not installed: ${missingPackages().join(', ')}` : 'not root';
   if (process.env.CI) throw new Error(`CI is set, so the tests of executors must run: ${missing}`);

@@ -1,6 +1,7 @@
 /**
- * `node registry.ts LAYER.tar`: what a pull needs of a registry, on port 5000 in the network of a test's engine. It has
- * `tool:latest`, and `slow:latest`, for which it is asked in vain. Port 5001 has the same for anna with the password secret.
+ * `node registry.ts LAYER.tar`: a minimal image registry on port 5000 in the test engine's network.
+ * It serves `tool:latest`, and never responds for `slow:latest`. Port 5001 serves the same to the
+ * user `anna` with the password `secret`.
  */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -9,18 +10,19 @@ import { gzipSync } from 'node:zlib';
 
 const TYPE = 'application/vnd.docker';
 const blobs = new Map<string, Buffer>();
-const digestOf = (bytes: Buffer) => `sha256:${createHash('sha256').update(bytes).digest('hex')}`;
+const computeDigest = (bytes: Buffer) =>
+  `sha256:${createHash('sha256').update(bytes).digest('hex')}`;
 const json = (value: object) => Buffer.from(JSON.stringify(value));
 function keep(type: string, bytes: Buffer) {
-  blobs.set(digestOf(bytes), bytes);
-  return { mediaType: `${TYPE}.${type}`, size: bytes.length, digest: digestOf(bytes) };
+  blobs.set(computeDigest(bytes), bytes);
+  return { mediaType: `${TYPE}.${type}`, size: bytes.length, digest: computeDigest(bytes) };
 }
 
 const layer = readFileSync(process.argv[2]!);
 const image = {
   os: 'linux',
   architecture: process.arch === 'x64' ? 'amd64' : process.arch,
-  rootfs: { type: 'layers', diff_ids: [digestOf(layer)] },
+  rootfs: { type: 'layers', diff_ids: [computeDigest(layer)] },
   config: {
     Entrypoint: ['echo', 'entry'],
     Cmd: ['default'],

@@ -1,14 +1,14 @@
-/** What volumes and custom executors need of the executors that run real processes. */
+/** Tests of the executor features that volumes and custom executors depend on. */
 import { chmodSync, existsSync, globSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { withVolumes } from '../../actors/agent/volumes/task-volumes.ts';
 import { openVolumeDirectories } from '../../runtime/agent/host/volume-directories.ts';
+import { ExecutorFixture, eventually, WAIT } from './fixture.ts';
 import { ensurePrograms } from './programs.ts';
-import { Setting, soon, WAIT } from './setting.ts';
 
 describe.skipIf(await ensurePrograms())('a process', () => {
-  const at = new Setting({ user: 'nobody' });
+  const at = new ExecutorFixture({ user: 'nobody' });
 
   it.each(["it's/here", '/data'])(
     'has a volume at %s, which outlives the sandbox',
@@ -24,7 +24,7 @@ describe.skipIf(await ensurePrograms())('a process', () => {
       );
       expect(await at.agent.run(task)).toMatchObject({ exitCode: 0 });
       at.agent.processes.removeSandbox(task.attemptId);
-      await soon(() => globSync(at.agent.pathOf(task, '../../.removed-*'))).toEqual([]);
+      await eventually(() => globSync(at.agent.getPath(task, '../../.removed-*'))).toEqual([]);
       expect(readFileSync(join(directories.getPath('v'), 'file'), 'utf8')).toBe('kept\n');
       await new Promise((done) => directories.remove('v', done));
       expect([directories.list(), existsSync(at.directory)]).toEqual([[], true]);
@@ -32,7 +32,7 @@ describe.skipIf(await ensurePrograms())('a process', () => {
   );
 
   it.each(['here', '/data'])(
-    "says why it has no volume at %s where the agent's data are closed",
+    "explains that it cannot mount a volume at %s if the agent's data directory is inaccessible",
     async (path) => {
       chmodSync(dirname(at.directory), 0o700);
       const task = withVolumes(
@@ -47,7 +47,7 @@ describe.skipIf(await ensurePrograms())('a process', () => {
     },
   );
 
-  it('gets another weight while it runs', async () => {
+  it('changes the CPU weight of a running task', async () => {
     const group = (controller: string) =>
       `$(grep -E '[:,]${controller}[:,]' /proc/self/cgroup | cut -d: -f3)`;
     const running = await at.start(

@@ -1,149 +1,154 @@
-/** What must hold of commands under cgroups of either version, and what without any. */
+/**
+ * Test cases for cleanup, which must work without cgroups too, and for limits under cgroup v1 and
+ * v2.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { isGone, readStat } from '../../runtime/agent/processes/linux/proc.ts';
-import { AWAIT_GO, Rig, until } from './rig.ts';
+import { isGone, readStat } from '../../runtime/agent/linux/proc.ts';
+import { AWAIT_GO, ProcessFixture, until } from './process-fixture.ts';
 
-type Cases = Readonly<Record<string, (rig: Rig) => Promise<void>>>;
+type Cases = Readonly<Record<string, (fixture: ProcessFixture) => Promise<void>>>;
 
 const MIB = 1024 * 1024;
 const take = (mib: number) => `dd if=/dev/zero of=/dev/null bs=${mib}M count=1`;
 const small = { cgroupLimits: { cpus: 1, memMiBMax: 32 } };
-/** Leaves session and parent, heeds no SIGTERM, and tells its pid. */
+/** A daemon that leaves its session and parent, ignores SIGTERM, and prints its pid. */
 const DAEMON = `(setsid sh -c 'trap "" TERM; echo $$; exec sleep 600' &)`;
-/** Not even its environment says whose it is. */
+/** A daemon that not even its environment links to the task. */
 const HIDDEN = DAEMON.replace('setsid', 'env -i setsid');
 const lives = (pid: string | number) => !isGone(readStat(Number(pid)));
 
-export const casesOfEnds: Cases = {
-  async 'directories that it has made read-only go too'(rig) {
+export const cleanupCases: Cases = {
+  async 'read-only directories of a command are removed too'(fixture) {
     const closed = 'for d in . "$TMPDIR"; do mkdir -p "$d/a/b"; chmod 500 "$d/a"; done';
-    const { output } = await rig.run(`${closed}; realpath "$TMPDIR"`, { sandbox: 'closed.1' });
+    const { output } = await fixture.run(`${closed}; realpath "$TMPDIR"`, { sandbox: 'closed.1' });
     assert(!existsSync(output.trim()));
-    rig.processes.removeSandbox('closed.1');
-    await until(() => readdirSync(join(rig.data, 'sandboxes')).length === 0);
+    fixture.processes.removeSandbox('closed.1');
+    await until(() => readdirSync(join(fixture.data, 'sandboxes')).length === 0);
   },
 
-  async 'a wrapper and a launcher that were stopped hold up nothing'(rig) {
-    const task = await rig.start(`${AWAIT_GO}; exit 3`);
+  async 'a stopped wrapper or launcher blocks nothing'(fixture) {
+    const task = await fixture.start(`${AWAIT_GO}; exit 3`);
     const wrapper = readStat(task.identity.pid)!.parent;
     for (const pid of [wrapper, readStat(wrapper)!.parent]) process.kill(pid, 'SIGSTOP');
     await until(() => readStat(wrapper)!.state === 'T');
-    assert.equal((await rig.run('true')).exitCode, 0);
+    assert.equal((await fixture.run('true')).exitCode, 0);
     task.go();
-    await until(() => rig.processes.usage(task.identity) === undefined);
+    await until(() => fixture.processes.usage(task.identity) === undefined);
     assert.partialDeepStrictEqual(await task.end(), { exitCode: 3 });
   },
 
-  async 'what has left its session is gone when the end is told'(rig) {
-    const task = await rig.start(`${HIDDEN}; ${AWAIT_GO}; exit 3`);
+  async 'a daemonized process is killed before the exit is reported'(fixture) {
+    const task = await fixture.start(`${HIDDEN}; ${AWAIT_GO}; exit 3`);
     const daemon = await task.firstLine();
     task.go();
     assert.partialDeepStrictEqual(await task.end(), { exitCode: 3 });
     assert(!lives(daemon));
   },
 
-  async 'what has left its session is counted, has its grace, and is then killed'(rig) {
-    const task = await rig.start(`${HIDDEN}; exec sleep 600`);
+  async 'a daemonized process is counted, gets its grace period, and is then killed'(fixture) {
+    const task = await fixture.start(`${HIDDEN}; exec sleep 600`);
     const daemon = await task.firstLine();
-    await until(() => rig.processes.usage(task.identity)?.processes === 2);
-    rig.processes.signal(task.identity, 'SIGTERM');
+    await until(() => fixture.processes.usage(task.identity)?.processes === 2);
+    fixture.processes.signal(task.identity, 'SIGTERM');
     await until(() => readStat(task.identity.pid) === undefined);
     assert(lives(daemon));
-    rig.processes.signal(task.identity, 'SIGKILL');
+    fixture.processes.signal(task.identity, 'SIGKILL');
     assert.partialDeepStrictEqual(await task.end(), { signal: 'SIGTERM' });
     assert(!lives(daemon));
   },
 
-  async 'what forks on is ended with all its children'(rig) {
+  async 'a command that keeps forking is killed with all its children'(fixture) {
     const forks = 'for n in $(seq 200); do setsid sleep 600 & echo $!; sleep 0.01; done';
-    const task = await rig.start(`setsid sh -c '${forks}' & ${AWAIT_GO}`);
+    const task = await fixture.start(`setsid sh -c '${forks}' & ${AWAIT_GO}`);
     await task.firstLine();
     task.go();
     await task.end();
     assert.deepEqual(task.output().trim().split('\n').filter(lives), []);
   },
 
-  async 'nothing is left of what ends while nobody watches'(rig) {
-    const task = await rig.start(`${HIDDEN}; ${AWAIT_GO}; exit 4`);
+  async 'a command that exits unwatched leaves nothing behind'(fixture) {
+    const task = await fixture.start(`${HIDDEN}; ${AWAIT_GO}; exit 4`);
     const daemon = await task.firstLine();
-    rig.processes.close();
+    fixture.processes.close();
     task.go();
-    await until(() => !lives(daemon) && rig.cgroups.survey().size === 0);
-    rig.restart();
+    await until(() => !lives(daemon) && fixture.cgroups.listAndPrune().size === 0);
+    fixture.restart();
     assert.partialDeepStrictEqual(await task.end(), { exitCode: 4 });
   },
 
-  async 'the next agent ends what a killed wrapper could not, also if it has no cgroups itself'(
-    rig,
-  ) {
-    const task = await rig.start(`${DAEMON}; ${AWAIT_GO}`);
+  async 'the next agent cleans up after a killed wrapper, even without cgroups'(fixture) {
+    const task = await fixture.start(`${DAEMON}; ${AWAIT_GO}`);
     const daemon = await task.firstLine();
-    // In the middle of an execve it has no environment.
+    // A process has no environment in the middle of an execve.
     await until(() => readFileSync(`/proc/${daemon}/stat`, 'utf8').includes('(sleep) S'));
     process.kill(readStat(task.identity.pid)!.parent, 'SIGKILL');
     task.go();
-    rig.restart({ isolation: 'none' });
+    fixture.restart({ isolation: 'none' });
     assert.deepEqual(await task.end(), { kind: 'vanished' });
     assert(!lives(daemon));
-    await until(() => !existsSync(join(rig.data, 'sandboxes', task.sandbox, 'tmp')));
+    await until(() => !existsSync(join(fixture.data, 'sandboxes', task.sandbox, 'tmp')));
   },
 
-  async 'TMPDIR is its own, short enough for sockets, and gone at the end'(rig) {
+  async 'TMPDIR is private, short enough for sockets, and removed at the exit'(fixture) {
     for (const sandbox of ['a.1', `${'long'.repeat(20)}.1`]) {
-      const { output } = await rig.run('mktemp', { sandbox });
+      const { output } = await fixture.run('mktemp', { sandbox });
       const directory = dirname(output.trim());
       assert.match(directory, /^(?=.*mesozoo).{1,60}$/);
       assert.equal(lstatSync(directory, { throwIfNoEntry: false }), undefined);
-      assert(!existsSync(join(rig.data, 'sandboxes', sandbox, 'tmp')));
+      assert(!existsSync(join(fixture.data, 'sandboxes', sandbox, 'tmp')));
     }
   },
 };
 
-export const casesOfLimits: Cases = {
-  async 'above its memory it is killed, and the next agent too knows limit and peak'(rig) {
-    const task = await rig.start(`exec ${take(100)}`, small);
+export const limitCases: Cases = {
+  async 'a command that exceeds its memory limit is killed, and the next agent knows limit and peak'(
+    fixture,
+  ) {
+    const task = await fixture.start(`exec ${take(100)}`, small);
     const end = await task.end();
     assert(end.kind === 'signalled');
     assert.equal(end.limitation?.reason, 'REASON_CONTAINER_LIMITATION_MEMORY');
     assert.match(end.limitation.message, /limit 32 MiB, peak 3\d(\.\d+)? MiB/);
-    rig.restart();
+    fixture.restart();
     assert.partialDeepStrictEqual(await task.end(), end);
   },
 
-  async 'each of a series has groups and counts of its own'(rig) {
+  async 'each command of a series has its own cgroups and counters'(fixture) {
     const seen = new Set<string>();
     for (const mib of [1, 1, 1, 100, 1, 1]) {
-      const end = await rig.run(`cat /proc/self/cgroup; ${take(mib)}; exit 1`, small);
+      const end = await fixture.run(`cat /proc/self/cgroup; ${take(mib)}; exit 1`, small);
       assert.equal(end.limitation !== undefined, mib === 100);
       assert(!seen.has(end.output));
       seen.add(end.output);
     }
-    assert.equal((await rig.run(take(40), { cgroupLimits: { cpus: 1 } })).exitCode, 0);
+    assert.equal((await fixture.run(take(40), { cgroupLimits: { cpus: 1 } })).exitCode, 0);
   },
 
-  async 'with too little memory to start it is told so'(rig) {
-    const { reason } = await rig.run(take(1), { cgroupLimits: { cpus: 1, memMiBMax: 0.001 } }).then(
-      ({ limitation }) => ({ ...limitation }),
-      (failure) => failure,
-    );
+  async 'a launch with too little memory reports the limit'(fixture) {
+    const { reason } = await fixture
+      .run(take(1), { cgroupLimits: { cpus: 1, memMiBMax: 0.001 } })
+      .then(
+        ({ limitation }) => ({ ...limitation }),
+        (failure) => failure,
+      );
     assert.equal(reason, 'REASON_CONTAINER_LIMITATION_MEMORY');
   },
 
-  async 'it has no more processes than it may'(rig) {
+  async 'the process limit is enforced'(fixture) {
     const forks = 'for n in 1 2 3 4 5 6 7 8; do sleep 600 & echo $n; done';
-    const end = await rig.run(forks, { cgroupLimits: { cpus: 1, processesMax: 4 } });
+    const end = await fixture.run(forks, { cgroupLimits: { cpus: 1, processesMax: 4 } });
     assert.equal(end.output, '1\n2\n3\n');
     assert.match(end.limitation?.message ?? '', /Process limit reached: limit 4/);
   },
 
-  async 'it weighs as its cpus, and is held to its quota'(rig) {
-    const task = await rig.start('while [ -e stdout ]; do :; done', {
+  async 'the CPU weight and quota are enforced'(fixture) {
+    const task = await fixture.start('while [ -e stdout ]; do :; done', {
       cgroupLimits: { cpus: 0.02, cpusMax: 0.05 },
     });
     const read = (...files: string[]) =>
-      groupsOf(rig, task.sandbox)
+      listCgroups(fixture, task.sandbox)
         .flatMap((group) => files.map((file) => join(group, file)))
         .filter((path) => existsSync(path))
         .map((path) => readFileSync(path, 'utf8'))
@@ -153,17 +158,17 @@ export const casesOfLimits: Cases = {
     await until(() => /nr_throttled [1-9]/.test(read('cpu.stat')));
   },
 
-  async 'what it uses is read from its groups'(rig) {
-    const { identity } = await rig.start('dd if=/dev/zero bs=20M count=1 | sleep 600');
-    await until(() => rig.processes.usage(identity)!.memBytes > 19 * MIB);
+  async 'usage is read from the cgroups'(fixture) {
+    const { identity } = await fixture.start('dd if=/dev/zero bs=20M count=1 | sleep 600');
+    await until(() => fixture.processes.usage(identity)!.memBytes > 19 * MIB);
   },
 
-  async 'another agent with the same names leaves its groups alone, and their parent goes with them'(
-    rig,
+  async 'agents with equal sandbox names have separate cgroups, and an empty parent is removed'(
+    fixture,
   ) {
-    const task = await rig.start(AWAIT_GO, small);
-    const groups = groupsOf(rig, task.sandbox);
-    const other = new Rig(rig.options);
+    const task = await fixture.start(AWAIT_GO, small);
+    const groups = listCgroups(fixture, task.sandbox);
+    const other = new ProcessFixture(fixture.options);
     await other.run('true', small);
     await other.close();
     assert(groups.every((group) => existsSync(group)));
@@ -172,19 +177,19 @@ export const casesOfLimits: Cases = {
     assert(!groups.some((group) => existsSync(dirname(group))));
   },
 
-  async 'a launch that fails leaves no group'(rig) {
-    await assert.rejects(rig.start('true', { ...small, directory: '/no/such/directory' }));
-    assert.equal(rig.cgroups.survey().size, 0);
+  async 'a failed launch leaves no cgroup'(fixture) {
+    await assert.rejects(fixture.start('true', { ...small, directory: '/no/such/directory' }));
+    assert.equal(fixture.cgroups.listAndPrune().size, 0);
   },
 
-  async 'the next agent ends a command whose sandbox is gone'(rig) {
-    const task = await rig.start('exec sleep 600');
-    rig.processes.removeSandbox(task.sandbox);
-    rig.restart();
+  async 'the next agent kills a command whose sandbox is gone'(fixture) {
+    const task = await fixture.start('exec sleep 600');
+    fixture.processes.removeSandbox(task.sandbox);
+    fixture.restart();
     await until(() => !lives(task.identity.pid));
   },
 };
 
-function groupsOf(rig: Rig, sandbox: string): string[] {
-  return rig.cgroups.find(`task-${sandbox}`)!.entrances().map(dirname);
+function listCgroups(fixture: ProcessFixture, sandbox: string): string[] {
+  return fixture.cgroups.find(`task-${sandbox}`)!.listJoinFiles().map(dirname);
 }

@@ -1,5 +1,5 @@
 #!/bin/sh
-# initramfs.sh INIT: makes `vmlinuz` and `initramfs` in the present directory, for QEMU (kernel.ts). Debian's kernel is only
+# initramfs.sh INIT: builds `vmlinuz` and `initramfs` in the current directory, for QEMU (kernel.ts). Debian's kernel is only
 # unpacked, not installed.
 set -eu
 modules='virtio_ring virtio virtio_pci_modern_dev virtio_pci_legacy_dev virtio_pci netfs fscache 9pnet 9pnet_virtio 9p'

@@ -1,24 +1,24 @@
 /**
- * `node run-cases.ts [PATTERN]`, for another account or another kernel: prints what an agent can do here, and runs the
- * cases that this allows. The first that fails ends it.
+ * `node run-cases.ts [PATTERN]`, for another account or kernel: prints the agent's capabilities and
+ * runs the cases that they allow. Stops at the first failure.
  */
 import { formatCapabilities, toAttributes } from '../../actors/agent/model/capabilities.ts';
-import { casesOfEnds, casesOfLimits } from './cases.ts';
-import { Rig } from './rig.ts';
+import { cleanupCases, limitCases } from './cases.ts';
+import { ProcessFixture } from './process-fixture.ts';
 
-// Commands keep no process alive.
+// Running commands do not keep the event loop alive.
 const alive = setInterval(() => undefined, 1000);
 const chosen = new RegExp(process.argv[2] ?? '');
-const first = new Rig();
-const abilities = first.cgroups.abilities();
+const first = new ProcessFixture();
+const capabilities = first.cgroups.getCapabilities();
 await first.close();
-console.log(formatCapabilities(abilities));
-const cases = { ...casesOfEnds, ...(toAttributes(abilities).cgroups !== 'no' && casesOfLimits) };
+console.log(formatCapabilities(capabilities));
+const cases = { ...cleanupCases, ...(toAttributes(capabilities).cgroups !== 'no' && limitCases) };
 for (const [name, check] of Object.entries(cases)) {
   if (!chosen.test(name)) continue;
   console.log(name);
-  const rig = new Rig();
-  await check(rig).finally(() => rig.close());
+  const fixture = new ProcessFixture();
+  await check(fixture).finally(() => fixture.close());
 }
 console.log(`all cases hold for uid ${process.getuid!()}`);
 clearInterval(alive);

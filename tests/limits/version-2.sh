@@ -1,26 +1,27 @@
 #!/bin/sh
-# The first process of a kernel of our own (elsewhere.test.ts), in a directory that has `node` and run-cases.ts as `cases.mjs`.
+# The init process of the test kernel (rootless-and-cgroup-v2.integration.test.ts). Its directory holds `node`, and
+# run-cases.ts bundled as `cases.mjs`.
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin
 cd "$(dirname "$0")"
 groups=/sys/fs/cgroup
 mount -t proc proc /proc
 mount -t sysfs sysfs /sys
 mount -t cgroup2 cgroup2 $groups
-# The directory lies below /tmp.
+# Move out of /tmp, which is about to be mounted over.
 mount --bind . /mnt
 cd /mnt
 mount -t tmpfs tmpfs /tmp
 
-# Root, in a session that others share.
+# As root, in a cgroup that is shared with other processes.
 mkdir $groups/session
 echo 0 >$groups/session/cgroup.procs
 ./node cases.mjs </dev/null 2>&1 | cat
 
-# A user with a group of his own, as systemd's Delegate=yes gives it.
+# As a user with a delegated cgroup, like systemd's Delegate=yes.
 mkdir $groups/given
 chown 65534 $groups/given $groups/given/cgroup.procs $groups/given/cgroup.subtree_control
 echo 0 >$groups/given/cgroup.procs
-setpriv --reuid=65534 --regid=65534 --clear-groups ./node cases.mjs 'above its memory|when the end is told' </dev/null 2>&1 | cat
+setpriv --reuid=65534 --regid=65534 --clear-groups ./node cases.mjs 'exceeds its memory limit|before the exit is reported' </dev/null 2>&1 | cat
 
 echo "groups left: $(find $groups -name 'mesozoo-*' | wc -l)"
 busybox poweroff -f

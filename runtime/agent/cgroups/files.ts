@@ -1,4 +1,4 @@
-/** The files of cgroups, any of which may be removed at any moment. */
+/** Reads and writes cgroup files, any of which may disappear at any time. */
 import {
   closeSync,
   constants,
@@ -12,7 +12,10 @@ import { join } from 'node:path';
 
 const buffer = Buffer.alloc(16 * 1024);
 
-/** Empty where it is not there. Into one buffer: `readFileSync` takes 64 KiB for each file that tells no size. */
+/**
+ * Returns '' if the file is missing. Uses a shared buffer, because `readFileSync` allocates 64 KiB
+ * for each file of unknown size.
+ */
 export function read(path: string): string {
   let descriptor: number | undefined;
   let text = '';
@@ -28,9 +31,15 @@ export function read(path: string): string {
   }
 }
 
-/** A short file that is read again and again: to open it costs more than to read it, so it stays open until `close`. */
-export class Counter {
-  /** Leaves descriptors for the wrappers, where a process may have only 4,096. */
+/**
+ * A short file that is polled. Opening costs more than reading, so the file stays open until
+ * `close`.
+ */
+export class PolledFile {
+  /**
+   * Caps the open files, to leave descriptors for the wrappers on hosts that allow only 4,096 per
+   * process.
+   */
   private static descriptorsLeft = 1024;
   private readonly path: string;
   private descriptor: number | undefined;
@@ -39,13 +48,13 @@ export class Counter {
     this.path = path;
   }
 
-  /** Empty where it is not there. */
+  /** Returns '' if the file is missing. */
   read(): string {
     try {
       if (this.descriptor === undefined) {
-        if (Counter.descriptorsLeft === 0) return read(this.path);
+        if (PolledFile.descriptorsLeft === 0) return read(this.path);
         this.descriptor = openSync(this.path, 'r');
-        Counter.descriptorsLeft -= 1;
+        PolledFile.descriptorsLeft -= 1;
       }
       return buffer.toString('latin1', 0, readSync(this.descriptor, buffer, 0, buffer.length, 0));
     } catch {
@@ -57,15 +66,15 @@ export class Counter {
     if (this.descriptor === undefined) return;
     closeSync(this.descriptor);
     this.descriptor = undefined;
-    Counter.descriptorsLeft += 1;
+    PolledFile.descriptorsLeft += 1;
   }
 }
 
-export function wordsIn(path: string): string[] {
+export function readWords(path: string): string[] {
   return read(path).split(/\s+/).filter(Boolean);
 }
 
-/** Throws what the kernel says. */
+/** Throws the kernel's error. */
 export function write(path: string, value: string | number): void {
   const descriptor = openSync(path, constants.O_WRONLY);
   try {
@@ -84,7 +93,7 @@ export function tryToWrite(path: string, value: string | number): boolean {
   }
 }
 
-export function groupsIn(directory: string): string[] {
+export function listChildCgroups(directory: string): string[] {
   try {
     return readdirSync(directory, { withFileTypes: true })
       .filter((entry) => entry.isDirectory())
@@ -94,12 +103,18 @@ export function groupsIn(directory: string): string[] {
   }
 }
 
-/** With all groups below it, the lowest first. */
-export function treeOf(directory: string): string[] {
-  return [...groupsIn(directory).flatMap((name) => treeOf(join(directory, name))), directory];
+/** Lists a cgroup and all its descendants, deepest first. */
+export function listCgroupTree(directory: string): string[] {
+  return [
+    ...listChildCgroups(directory).flatMap((name) => listCgroupTree(join(directory, name))),
+    directory,
+  ];
 }
 
-/** Says whether it is gone; the kernel refuses while a process or a group is in it. */
+/**
+ * Returns whether the cgroup is gone. The kernel refuses to remove one that contains a process or a
+ * child cgroup.
+ */
 export function remove(directory: string): boolean {
   try {
     rmdirSync(directory);

@@ -1,33 +1,36 @@
-/** Where the hierarchies of cgroups are mounted, and where in each of them a process is. */
+/** Finds where the cgroup hierarchies are mounted, and a process's cgroup in each. */
 import { join, relative } from 'node:path';
 import type { Version } from './settings.ts';
 
 export interface Hierarchy {
   readonly version: Version;
-  /** Empty for version 2, where each group has its own. */
+  /** Empty for cgroup v2, where controllers are enabled per cgroup. */
   readonly controllers: readonly string[];
-  /** Directories: the highest group that can be seen, and that of the process. */
+  /** The directories of the highest visible cgroup and of the process's own cgroup. */
   readonly top: string;
   readonly own: string;
 }
 
-/** From the texts of /proc/PID/mountinfo and /proc/PID/cgroup. A container sees only a part of each hierarchy. */
-export function hierarchiesOf(mountinfo: string, cgroup: string): Hierarchy[] {
+/**
+ * Parses the contents of /proc/PID/mountinfo and /proc/PID/cgroup. A container sees only a subtree
+ * of each hierarchy.
+ */
+export function parseHierarchies(mountinfo: string, cgroup: string): Hierarchy[] {
   const mounts = [...mountinfo.matchAll(/^\S+ \S+ \S+ (\S+) (\S+) .* - (cgroup2?) \S+ (\S+)$/gm)];
   return [...cgroup.matchAll(/^\d+:([^:]*):(.*)$/gm)].flatMap(([, names, path]) => {
     const controllers = names ? names.split(',') : [];
     const mount = mounts.find(
       ([, root, , type, options]) =>
         (names ? options!.split(',').includes(controllers[0]!) : type === 'cgroup2') &&
-        !relative(unescaped(root!), path!).startsWith('..'),
+        !relative(unescapePath(root!), path!).startsWith('..'),
     );
     if (mount === undefined) return [];
-    const top = unescaped(mount[2]!);
-    const own = join(top, relative(unescaped(mount[1]!), path!));
+    const top = unescapePath(mount[2]!);
+    const own = join(top, relative(unescapePath(mount[1]!), path!));
     return [{ version: names ? 1 : 2, controllers, top, own }];
   });
 }
 
-function unescaped(path: string): string {
+function unescapePath(path: string): string {
   return path.replace(/\\([0-7]{3})/g, (_, code) => String.fromCharCode(Number.parseInt(code, 8)));
 }

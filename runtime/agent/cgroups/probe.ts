@@ -1,34 +1,49 @@
-/** Finds out by trying what this process may do with cgroups: makes a group, writes limits, moves a child in, removes it. */
+/**
+ * Probes which cgroup controllers this process can use: creates a cgroup, writes limits, moves a
+ * child process in, and removes it.
+ */
 import { spawnSync } from 'node:child_process';
 import { accessSync, constants, existsSync, mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { read, remove, tryToWrite, wordsIn, write } from './files.ts';
-import { type Hierarchy, hierarchiesOf } from './mounts.ts';
-import { controllerOf, type Settings, SWAP_FILES, settingsOf, type Version } from './settings.ts';
+import { read, readWords, remove, tryToWrite, write } from './files.ts';
+import { type Hierarchy, parseHierarchies } from './mounts.ts';
+import {
+  buildSettings,
+  getController,
+  type Settings,
+  SWAP_FILES,
+  type Version,
+} from './settings.ts';
 
-/** In version 2 `cgroup` stands for the group as such, which finds and counts processes without any controller. */
+/**
+ * In cgroup v2, `cgroup` means the core interface, which tracks processes and CPU time without any
+ * controller.
+ */
 export type Controller = 'memory' | 'cpu' | 'cpuacct' | 'pids' | 'devices' | 'cgroup';
 export type ByController = Partial<Record<Controller, string>>;
 
-export interface Probed {
+export interface ProbeResult {
   readonly version: Version;
-  /** The directories in which groups can be made. */
+  /** For each usable controller, the directory in which cgroups can be created. */
   readonly bases: ByController;
-  /** Why not, for the other controllers. */
-  readonly refusals: ByController;
-  /** Those that could be written. */
+  /** For each other controller, the reason why it is unusable. */
+  readonly errors: ByController;
+  /** The control files that were writable. */
   readonly files: Set<string>;
 }
 
-const TRIED = {
-  bounds: { cpus: 1, cpusMax: 0.01, memMiBMax: 64, processesMax: 64 },
+const TRIAL_LIMITS = {
+  cgroupLimits: { cpus: 1, cpusMax: 0.01, memMiBMax: 64, processesMax: 64 },
   devices: { closed: ['/dev/zero'], given: [] },
 };
 const V2_CONTROLLERS = ['memory', 'cpu', 'pids'] as const;
 
-/** `name`: of a group that nobody else makes. `root`: the group to use, from the top of each hierarchy on. */
-export function probe(name: string, root?: string): Probed {
-  const all = hierarchiesOf(read('/proc/self/mountinfo'), read('/proc/self/cgroup'));
+/**
+ * `name` is a unique name for the trial cgroup. `root` is the cgroup to create it in, relative to
+ * the root of each hierarchy.
+ */
+export function probe(name: string, root?: string): ProbeResult {
+  const all = parseHierarchies(read('/proc/self/mountinfo'), read('/proc/self/cgroup'));
   const first = probeVersion1(all, name, root);
   const unified = all.find(({ version }) => version === 2);
   if (unified === undefined || Object.keys(first.bases).length > 0) return first;
@@ -36,36 +51,43 @@ export function probe(name: string, root?: string): Probed {
   return second.bases.cgroup !== undefined || all.length === 1 ? second : first;
 }
 
-function probeVersion1(all: readonly Hierarchy[], name: string, root?: string): Probed {
-  const probed: Probed = { version: 1, bases: {}, refusals: {}, files: new Set() };
+function probeVersion1(all: readonly Hierarchy[], name: string, root?: string): ProbeResult {
+  const probed: ProbeResult = { version: 1, bases: {}, errors: {}, files: new Set() };
   for (const controller of ['memory', 'cpu', 'cpuacct', 'pids', 'devices'] as const) {
     const found = all.find(({ controllers }) => controllers.includes(controller));
-    if (found === undefined) probed.refusals[controller] = 'the controller is not mounted';
-    else tryOut(probed, controller, root === undefined ? found.own : join(found.top, root), name);
+    if (found === undefined) probed.errors[controller] = 'the controller is not mounted';
+    else
+      probeController(
+        probed,
+        controller,
+        root === undefined ? found.own : join(found.top, root),
+        name,
+      );
   }
   return probed;
 }
 
-function probeVersion2(hierarchy: Hierarchy, name: string, root?: string): Probed {
-  const refusals: ByController = { devices: 'cgroups of version 2 have no list of devices' };
-  const probed: Probed = { version: 2, bases: {}, refusals, files: new Set() };
-  const base = root === undefined ? baseIn(hierarchy) : join(hierarchy.top, root);
-  tryOut(probed, 'cgroup', base, name);
-  if (refusals.cgroup === undefined && base === hierarchy.own) vacate(base);
+function probeVersion2(hierarchy: Hierarchy, name: string, root?: string): ProbeResult {
+  const errors: ByController = { devices: 'cgroup v2 has no devices controller' };
+  const probed: ProbeResult = { version: 2, bases: {}, errors, files: new Set() };
+  const base = root === undefined ? chooseBase(hierarchy) : join(hierarchy.top, root);
+  probeController(probed, 'cgroup', base, name);
+  if (errors.cgroup === undefined && base === hierarchy.own) vacate(base);
   for (const controller of V2_CONTROLLERS) {
-    if (refusals.cgroup !== undefined) refusals[controller] = refusals.cgroup;
+    if (errors.cgroup !== undefined) errors[controller] = errors.cgroup;
     else if (tryToWrite(join(base, 'cgroup.subtree_control'), `+${controller}`))
-      tryOut(probed, controller, base, name);
-    else refusals[controller] = `the controller is not delegated to ${base}`;
+      probeController(probed, controller, base, name);
+    else errors[controller] = `the controller is not delegated to ${base}`;
   }
   return probed;
 }
 
 /**
- * A group of version 2 cannot have both processes and limited groups, so tasks lie beside the agent. They lie below it
- * where it has been given only its own group, or where that has limits which they would escape.
+ * A v2 cgroup cannot contain both processes and children with limits, so task cgroups are siblings
+ * of the agent's. They are its children if only the agent's own cgroup is delegated, or if it has
+ * limits that siblings would escape.
  */
-function baseIn({ top, own }: Hierarchy): string {
+function chooseBase({ top, own }: Hierarchy): string {
   const isLimited = ['memory.max', 'cpu.max'].some((file) => /^\d/.test(read(join(own, file))));
   if (own === top || isLimited) return own;
   try {
@@ -76,7 +98,10 @@ function baseIn({ top, own }: Hierarchy): string {
   }
 }
 
-/** Its processes move one level down. The machine's highest group, which has no type, need not be empty. */
+/**
+ * Moves the cgroup's processes into a leaf. The host's root cgroup, which has no `cgroup.type`, may
+ * keep its processes.
+ */
 function vacate(base: string): void {
   if (
     !existsSync(join(base, 'cgroup.type')) ||
@@ -85,48 +110,54 @@ function vacate(base: string): void {
     return;
   const leaf = join(base, 'supervisor');
   mkdirSync(leaf, { recursive: true });
-  // They may fork meanwhile.
+  // Repeat, because the processes may fork meanwhile.
   for (let round = 0; round < 10; round++)
-    for (const pid of wordsIn(join(base, 'cgroup.procs')))
+    for (const pid of readWords(join(base, 'cgroup.procs')))
       tryToWrite(join(leaf, 'cgroup.procs'), pid);
 }
 
-function tryOut(probed: Probed, controller: Controller, base: string, name: string): void {
+function probeController(
+  probed: ProbeResult,
+  controller: Controller,
+  base: string,
+  name: string,
+): void {
   const group = join(base, name);
-  const settings = settingsOf(probed.version, TRIED).filter(
-    ([file]) => controllerOf(file) === controller,
+  const settings = buildSettings(probed.version, TRIAL_LIMITS).filter(
+    ([file]) => getController(file) === controller,
   );
   try {
     remove(group);
     mkdirSync(group);
-    // No other controller refuses a process whose owner has made the group.
+    // Only these two can reject a process whose owner created the cgroup.
     if (probed.version === 1 && controller === 'cpu') enterWithChild(join(group, 'tasks'));
     else if (controller === 'cgroup') enterWithChild(join(group, 'cgroup.procs'));
     for (const file of writeAll(group, settings)) probed.files.add(file);
     probed.bases[controller] = base;
   } catch (error) {
-    probed.refusals[controller] = inWords(error as NodeJS.ErrnoException);
+    probed.errors[controller] = describeError(error as NodeJS.ErrnoException);
   }
   remove(group);
 }
 
-function enterWithChild(entrance: string): void {
-  const { status } = spawnSync('/bin/sh', ['-c', 'echo 0 >"$0"', entrance], { stdio: 'ignore' });
-  if (status !== 0) throw new Error('the cgroup may not be entered from that of the agent');
+function enterWithChild(joinFile: string): void {
+  const { status } = spawnSync('/bin/sh', ['-c', 'echo 0 >"$0"', joinFile], { stdio: 'ignore' });
+  if (status !== 0) throw new Error('the agent is not permitted to move a process into the cgroup');
 }
 
 function writeAll(group: string, settings: Settings): string[] {
-  const there = settings.filter(
+  const existing = settings.filter(
     ([file]) => !SWAP_FILES.includes(file) || existsSync(join(group, file)),
   );
-  for (const [file, value] of there) write(join(group, file), value);
-  return there.map(([file]) => file);
+  for (const [file, value] of existing) write(join(group, file), value);
+  return existing.map(([file]) => file);
 }
 
-function inWords({ code, syscall, message }: NodeJS.ErrnoException): string {
+function describeError({ code, syscall, message }: NodeJS.ErrnoException): string {
   if (code === 'EROFS') return 'cgroups are mounted read-only';
   if (code === 'EACCES' || code === 'EPERM')
     return 'cgroups are not writable: run the agent as root, or delegate a cgroup to it';
-  if (code === 'ENOENT' && syscall === 'mkdir') return 'the group of --cgroup-root is not there';
+  if (code === 'ENOENT' && syscall === 'mkdir')
+    return 'the cgroup given by --cgroup-root does not exist';
   return message;
 }

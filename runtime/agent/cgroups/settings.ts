@@ -1,55 +1,60 @@
-/** What is written into the files of a cgroup, in both versions (Documentation/admin-guide/cgroup-v1/, cgroup-v2.rst). */
+/**
+ * Translates limits into cgroup v1 and v2 control files (Linux:
+ * Documentation/admin-guide/cgroup-v1/, cgroup-v2.rst).
+ */
 import { statSync } from 'node:fs';
 import type { LaunchSpec } from '../../../actors/ports/processes.ts';
 
 export type Version = 1 | 2;
-/** In the order in which they are written. The name of a file begins with its controller. */
+/** Control files and their values, in write order. Each file name begins with its controller. */
 export type Settings = readonly (readonly [file: string, value: string | number])[];
 
 const MIB = 1024 * 1024;
-/** A page on every machine: less would be rounded down to nothing. */
-const LEAST_BYTES = 64 * 1024;
+/** At least one page on every architecture: a smaller limit would be rounded down to zero. */
+const MEMORY_BYTES_MIN = 64 * 1024;
 const PERIOD_MICROSECONDS = 100_000;
-/** Missing where the kernel has no swap, or does not count it. */
+/** These files are missing if the kernel has no swap accounting. */
 export const SWAP_FILES = ['memory.memsw.limit_in_bytes', 'memory.swap.max'];
 
-export function settingsOf(
+export function buildSettings(
   version: Version,
-  { bounds, devices }: Pick<LaunchSpec, 'bounds' | 'devices'>,
+  { cgroupLimits, devices }: Pick<LaunchSpec, 'cgroupLimits' | 'devices'>,
 ): Settings {
-  const { cpus, cpusMax, memMiBMax, processesMax } = bounds ?? {};
+  const { cpus, cpusMax, memMiBMax, processesMax } = cgroupLimits ?? {};
   return [
     ...(memMiBMax === undefined
       ? []
-      : memory(version, Math.max(LEAST_BYTES, Math.ceil(memMiBMax * MIB)))),
-    ...(cpus === undefined ? [] : weight(version, cpus)),
-    ...(cpusMax === undefined ? [] : quota(version, Math.round(cpusMax * PERIOD_MICROSECONDS))),
+      : buildMemoryLimit(version, Math.max(MEMORY_BYTES_MIN, Math.ceil(memMiBMax * MIB)))),
+    ...(cpus === undefined ? [] : buildWeight(version, cpus)),
+    ...(cpusMax === undefined
+      ? []
+      : buildQuota(version, Math.round(cpusMax * PERIOD_MICROSECONDS))),
     ...(processesMax === undefined ? [] : [['pids.max', processesMax] as const]),
-    ...(devices === undefined || version === 2 ? [] : denials(devices)),
+    ...(devices === undefined || version === 2 ? [] : buildDeviceDenials(devices)),
   ];
 }
 
-export function controllerOf(file: string): string {
+export function getController(file: string): string {
   return file.slice(0, file.indexOf('.'));
 }
 
-/** One cpu weighs as much as an ordinary process. */
-export function weight(version: Version, cpus: number): Settings {
+/** One CPU has the weight of an ordinary process. */
+export function buildWeight(version: Version, cpus: number): Settings {
   return version === 1
-    ? [['cpu.shares', cpuSharesOf(cpus)]]
-    : [['cpu.weight', within(cpus * 100, 1, 10_000)]];
+    ? [['cpu.shares', toCpuShares(cpus)]]
+    : [['cpu.weight', clamp(cpus * 100, 1, 10_000)]];
 }
 
-/** The weight of version 1, which Docker's engine takes for both. */
-export function cpuSharesOf(cpus: number): number {
-  return within(cpus * 1024, 2, 262_144);
+/** The cgroup v1 weight, which Docker accepts for both versions. */
+export function toCpuShares(cpus: number): number {
+  return clamp(cpus * 1024, 2, 262_144);
 }
 
-function within(value: number, least: number, most: number): number {
-  return Math.min(most, Math.max(least, Math.round(value)));
+function clamp(value: number, min: number, max: number): number {
+  return Math.min(max, Math.max(min, Math.round(value)));
 }
 
-function memory(version: Version, bytes: number): Settings {
+function buildMemoryLimit(version: Version, bytes: number): Settings {
   return Object.entries(
     version === 1
       ? { 'memory.limit_in_bytes': bytes, 'memory.memsw.limit_in_bytes': bytes }
@@ -57,21 +62,24 @@ function memory(version: Version, bytes: number): Settings {
   );
 }
 
-/** The period is the one that a new group has. */
-function quota(version: Version, microseconds: number): Settings {
+/** Assumes the default period of a new cgroup. */
+function buildQuota(version: Version, microseconds: number): Settings {
   return [[version === 1 ? 'cpu.cfs_quota_us' : 'cpu.max', microseconds]];
 }
 
-function denials({ closed, given }: NonNullable<LaunchSpec['devices']>): Settings {
-  const open = new Set(given.flatMap(deviceAt));
+function buildDeviceDenials({ closed, given }: NonNullable<LaunchSpec['devices']>): Settings {
+  const open = new Set(given.flatMap(getDeviceId));
   return closed
-    .flatMap(deviceAt)
+    .flatMap(getDeviceId)
     .filter((device) => !open.has(device))
     .map((device) => ['devices.deny', `${device} rwm`]);
 }
 
-/** `c 195:0`, taken apart as makedev(3) has put it together; nothing where no device is there. */
-function deviceAt(path: string): string[] {
+/**
+ * Returns the device's type and numbers (`c 195:0`), decoded as in makedev(3); empty if the path is
+ * not a device.
+ */
+function getDeviceId(path: string): string[] {
   const node = statSync(path, { throwIfNoEntry: false });
   if (!node?.isCharacterDevice() && !node?.isBlockDevice()) return [];
   const major = (node.rdev >>> 8) & 0xfff;

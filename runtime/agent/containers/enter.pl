@@ -1,18 +1,18 @@
-# Joins the namespaces of a sandbox, with the account that it has itself, and becomes a command there.
+# Joins the namespaces of a bubblewrap sandbox, keeping the current account, and executes a command there.
 #
 #   perl enter.pl PID CAPABILITIES NSENTER SETPRIV SETSID COMMAND...
 #
-# PID is the outer process of bubblewrap; CAPABILITIES are those that root has lost there, as setpriv(1) takes them.
+# PID is bubblewrap's outer process. CAPABILITIES are those dropped in the sandbox, in the syntax of setpriv(1).
 use strict;
 
 my ($outer, $capabilities, $nsenter, $setpriv, $setsid, @command) = @ARGV;
 my ($NS_GET_USERNS, $TIOCNOTTY) = (0xb701, 0x5422);
 
-# Its view is whole when its first process has started the command.
+# The sandbox's mounts are complete once its init process has started the command.
 my $first;
 select undef, undef, undef, 0.01 until $first = child_of($outer) and child_of($first);
 
-# The terminal goes to a session inside: a shell that cannot see its own process group fails at its exit.
+# Hand the terminal to a new session inside: a shell fails on exit if it cannot see its own process group.
 if (-t STDIN) {
   local $SIG{HUP} = 'IGNORE';
   unshift @command, $setsid, '--ctty' if ioctl STDIN, $TIOCNOTTY, 0;
@@ -20,19 +20,20 @@ if (-t STDIN) {
 
 my @enter = ($nsenter, "--target=$first", qw(--mount --pid --ipc --uts --root --wd));
 push @enter, '--net' if readlink "/proc/$first/ns/net" ne readlink '/proc/self/ns/net';
-my @without_gain = ($setpriv, '--no-new-privs');
+my @no_new_privileges = ($setpriv, '--no-new-privs');
 if ($< == 0) {
-  exec @enter, '--', @without_gain, "--bounding-set=$capabilities", "--inh-caps=$capabilities", '--', @command;
+  exec @enter, '--', @no_new_privileges, "--bounding-set=$capabilities", "--inh-caps=$capabilities", '--', @command;
 }
 else {
-  # Without root bubblewrap makes two user namespaces. The outer one owns the others, and has no process to be named by.
+  # Without root, bubblewrap creates two user namespaces. The outer one owns the other namespaces, and has no process to
+  # address it by.
   open my $mounts, '<', "/proc/$first/ns/mnt" or fail("its namespaces: $!");
   my $owner = ioctl $mounts, $NS_GET_USERNS, 0 or fail("their owner: $!");
   my @inner = readlink "/proc/self/fd/$owner" eq readlink "/proc/$first/ns/user" ? ()
     : ($nsenter, qw(--target=1 --user --preserve-credentials --));
   $^F = $owner;
   open my $kept, '<&=', $owner or fail("their owner: $!");
-  exec @enter, "--user=/proc/self/fd/$owner", '--preserve-credentials', '--', @inner, @without_gain, '--', @command;
+  exec @enter, "--user=/proc/self/fd/$owner", '--preserve-credentials', '--', @inner, @no_new_privileges, '--', @command;
 }
 fail("$nsenter: $!");
 

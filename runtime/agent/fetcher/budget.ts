@@ -1,44 +1,47 @@
-/** Counts what a worker writes, before it does: neither a download nor an archive is believed about its size. */
+/**
+ * Limits the bytes that a fetch worker writes. They are counted before each write, because sizes
+ * declared by servers and archives are not trusted.
+ */
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { diskRoom } from '../host/disk-room.ts';
+import { measureDiskSpace } from '../host/disk-space.ts';
 
-/** Others write to the disk too. */
-const LOOK_EACH_BYTES = 256 * 1024;
+/** How often free space is checked again, since other processes write to the disk too. */
+const SPACE_CHECK_INTERVAL_BYTES = 256 * 1024;
 
 export type Bytes = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 /** Each method throws PAYLOAD_TOO_LARGE or DISK_FULL. */
-export class Budget {
+export class WriteBudget {
   private readonly directory: string;
-  private leftBytes: number;
-  private unseenBytes = LOOK_EACH_BYTES;
+  private remainingBytes: number;
+  private uncheckedBytes = SPACE_CHECK_INTERVAL_BYTES;
 
   constructor(directory: string, bytesMax: number) {
     this.directory = directory;
-    this.leftBytes = bytesMax;
+    this.remainingBytes = bytesMax;
   }
 
-  /** So much is announced. */
+  /** Checks that a declared size would fit. */
   expect(bytes: number): void {
-    if (bytes > this.leftBytes) throw new MesozooError('PAYLOAD_TOO_LARGE');
-    if (this.unseenBytes + bytes < LOOK_EACH_BYTES) return;
-    this.unseenBytes = 0;
-    if (bytes > diskRoom(this.directory).spareBytes)
+    if (bytes > this.remainingBytes) throw new MesozooError('PAYLOAD_TOO_LARGE');
+    if (this.uncheckedBytes + bytes < SPACE_CHECK_INTERVAL_BYTES) return;
+    this.uncheckedBytes = 0;
+    if (bytes > measureDiskSpace(this.directory).spareBytes)
       throw new MesozooError(
         'DISK_FULL',
-        "the agent's disk has no room for it; make room there, or ask for the disk that it needs",
+        "the agent's disk has no room for it; free some space there, or request the disk that the task needs",
       );
   }
 
-  take(bytes: number): void {
+  charge(bytes: number): void {
     this.expect(bytes);
-    this.leftBytes -= bytes;
-    this.unseenBytes += bytes;
+    this.remainingBytes -= bytes;
+    this.uncheckedBytes += bytes;
   }
 
-  async *counted(bytes: Bytes): AsyncGenerator<Uint8Array> {
+  async *meter(bytes: Bytes): AsyncGenerator<Uint8Array> {
     for await (const chunk of bytes) {
-      this.take(chunk.length);
+      this.charge(chunk.length);
       yield chunk;
     }
   }

@@ -1,6 +1,7 @@
 /**
- * Downloads that many tasks share: by account, URI and checksum; the one that was used least recently goes first. Users get
- * an open file, so anything may be evicted at any time, and one that is larger than the cache still serves all who wait.
+ * An LRU cache of downloads, keyed by account, URI and checksum. Callers get an open descriptor, so
+ * an entry can be evicted at any time, and a download larger than the cache still serves all its
+ * waiters.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import {
@@ -16,30 +17,30 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { Download, Terms } from './job.ts';
-import type { Workers } from './workers.ts';
+import type { Download, FetchSettings } from './job.ts';
+import type { WorkerPool } from './worker-pool.ts';
 
-const UNFINISHED = '.part';
-/** What the smallest file takes: so their number has a bound too. */
+const PARTIAL_SUFFIX = '.part';
+/** The minimum size charged for a file, which also limits the number of entries. */
 const BLOCK_BYTES = 4096;
 
-interface Filling {
+interface PendingDownload {
   readonly bytesMax: number;
   readonly control: AbortController;
   readonly waiting: Set<PromiseWithResolvers<number>>;
 }
 
-export class Cache {
+export class FetchCache {
   private readonly directory: string;
   private readonly bytesMax: number;
-  private readonly workers: Workers;
-  /** Bytes by key, the least recently used first. */
-  private readonly kept = new Map<string, number>();
-  private readonly fillings = new Map<string, Filling>();
+  private readonly workers: WorkerPool;
+  /** Sizes in bytes by key, least recently used first. */
+  private readonly sizes = new Map<string, number>();
+  private readonly pendingDownloads = new Map<string, PendingDownload>();
   private bytes = 0;
 
-  /** Takes over what is whole in `directory`. */
-  constructor(directory: string, bytesMax: number, workers: Workers) {
+  /** Adopts the complete downloads in `directory` and deletes partial ones. */
+  constructor(directory: string, bytesMax: number, workers: WorkerPool) {
     this.directory = directory;
     this.bytesMax = bytesMax;
     this.workers = workers;
@@ -47,92 +48,93 @@ export class Cache {
       .map((name) => ({ name, found: statSync(join(directory, name)) }))
       .sort((a, b) => a.found.mtimeMs - b.found.mtimeMs);
     for (const { name, found } of files)
-      if (name.endsWith(UNFINISHED)) this.remove(name);
-      else this.keep(name, found.size);
+      if (name.endsWith(PARTIAL_SUFFIX)) this.remove(name);
+      else this.touch(name, found.size);
   }
 
-  /** Resolves with a descriptor, which the caller closes. Rejects as `Workers.run`. */
-  async open(download: Download, terms: Terms, signal: AbortSignal): Promise<number> {
+  /** Resolves with a descriptor, which the caller closes. Rejects like `WorkerPool.run`. */
+  async open(download: Download, settings: FetchSettings, signal: AbortSignal): Promise<number> {
     signal.throwIfAborted();
-    const key = keyOf(download, terms);
+    const key = buildKey(download, settings);
     const path = join(this.directory, key);
-    if (this.kept.has(key) && existsSync(path)) {
-      this.keep(key, this.kept.get(key)!);
+    if (this.sizes.has(key) && existsSync(path)) {
+      this.touch(key, this.sizes.get(key)!);
       utimesSync(path, new Date(), new Date());
       return openSync(path, 'r');
     }
-    const filling = this.fillings.get(key) ?? this.fill(key, download, terms);
+    const pending = this.pendingDownloads.get(key) ?? this.fill(key, download, settings);
     const waiter = Promise.withResolvers<number>();
-    filling.waiting.add(waiter);
+    pending.waiting.add(waiter);
     const leave = () => {
-      filling.waiting.delete(waiter);
+      pending.waiting.delete(waiter);
       waiter.reject(signal.reason);
-      if (filling.waiting.size > 0) return;
-      this.fillings.delete(key);
-      filling.control.abort();
+      if (pending.waiting.size > 0) return;
+      this.pendingDownloads.delete(key);
+      pending.control.abort();
     };
     signal.addEventListener('abort', leave);
     try {
       return await waiter.promise;
     } catch (error) {
-      // Too large for the one who began it need not be too large for this one.
+      // The download exceeded the limit of the task that started it; this task's limit may be
+      // higher.
       const wasTooLarge = error instanceof MesozooError && error.code === 'PAYLOAD_TOO_LARGE';
-      if (wasTooLarge && terms.bytesMax > filling.bytesMax)
-        return this.open(download, terms, signal);
+      if (wasTooLarge && settings.bytesMax > pending.bytesMax)
+        return this.open(download, settings, signal);
       throw error;
     } finally {
       signal.removeEventListener('abort', leave);
     }
   }
 
-  /** It has turned out to be of no use. */
-  drop(download: Download, terms: Terms): void {
-    this.remove(keyOf(download, terms));
+  /** Removes an entry that proved unusable. */
+  drop(download: Download, settings: FetchSettings): void {
+    this.remove(buildKey(download, settings));
   }
 
-  /** At least so many bytes, or all. */
+  /** Evicts at least `bytes`, or everything. */
   evict(bytes: number): void {
-    const wantedBytes = this.bytes - bytes;
-    for (const key of this.kept.keys()) {
-      if (this.bytes <= wantedBytes) return;
+    const targetBytes = this.bytes - bytes;
+    for (const key of this.sizes.keys()) {
+      if (this.bytes <= targetBytes) return;
       this.remove(key);
     }
   }
 
-  private fill(key: string, download: Download, terms: Terms): Filling {
+  private fill(key: string, download: Download, settings: FetchSettings): PendingDownload {
     const { directory } = this;
     const control = new AbortController();
     const { signal } = control;
-    const filling: Filling = { bytesMax: terms.bytesMax, control, waiting: new Set() };
-    const [draft, path] = [join(directory, randomUUID() + UNFINISHED), join(directory, key)];
+    const pending: PendingDownload = { bytesMax: settings.bytesMax, control, waiting: new Set() };
+    const [partial, path] = [join(directory, randomUUID() + PARTIAL_SUFFIX), join(directory, key)];
     mkdirSync(directory, { recursive: true, mode: 0o700 });
-    const descriptor = openSync(draft, 'wx', 0o600);
+    const descriptor = openSync(partial, 'wx', 0o600);
     const run = async () => {
       try {
         await this.workers.run(
-          { ...terms, directory, download },
+          { ...settings, directory, download },
           { descriptors: [descriptor], signal },
         );
-        renameSync(draft, path);
-        for (const waiter of filling.waiting) waiter.resolve(openSync(path, 'r'));
-        this.keep(key, statSync(path).size);
+        renameSync(partial, path);
+        for (const waiter of pending.waiting) waiter.resolve(openSync(path, 'r'));
+        this.touch(key, statSync(path).size);
       } finally {
-        if (this.fillings.get(key) === filling) this.fillings.delete(key);
+        if (this.pendingDownloads.get(key) === pending) this.pendingDownloads.delete(key);
         closeSync(descriptor);
-        rmSync(draft, { force: true });
+        rmSync(partial, { force: true });
       }
     };
-    this.fillings.set(key, filling);
+    this.pendingDownloads.set(key, pending);
     run().catch((error) => {
-      for (const waiter of filling.waiting) waiter.reject(error);
+      for (const waiter of pending.waiting) waiter.reject(error);
     });
-    return filling;
+    return pending;
   }
 
-  private keep(key: string, size: number): void {
+  private touch(key: string, size: number): void {
     const bytes = Math.max(size, BLOCK_BYTES);
     this.forget(key);
-    this.kept.set(key, bytes);
+    this.sizes.set(key, bytes);
     this.bytes += bytes;
     if (bytes > this.bytesMax) this.remove(key);
     else this.evict(this.bytes - this.bytesMax);
@@ -144,12 +146,12 @@ export class Cache {
   }
 
   private forget(key: string): void {
-    this.bytes -= this.kept.get(key) ?? 0;
-    this.kept.delete(key);
+    this.bytes -= this.sizes.get(key) ?? 0;
+    this.sizes.delete(key);
   }
 }
 
-function keyOf({ source, checksum }: Download, { user }: Terms): string {
+function buildKey({ source, checksum }: Download, { user }: FetchSettings): string {
   return createHash('sha256')
     .update(JSON.stringify([user?.uid, source.location, checksum]))
     .digest('hex');

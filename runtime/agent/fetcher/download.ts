@@ -1,25 +1,31 @@
-/** The bytes behind a URI, in a worker. Not by `fetch`, which refuses some ports and unpacks what is sent as gzip. */
+/**
+ * Streams the content of a URI in a fetch worker. Avoids `fetch`, which blocks some ports and
+ * decompresses gzip responses.
+ */
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { Budget } from './budget.ts';
+import type { WriteBudget } from './budget.ts';
 import type { Download } from './job.ts';
 
 const REDIRECTS = [301, 302, 303, 307, 308];
 const REDIRECTS_MAX = 10;
-/** Less is no progress. */
+/** A download must receive this much to reset the stall timer. */
 const PROGRESS_BYTES = 1024;
 
-/** Throws NO_FILE, as the budget does, or what the system says; for a wrong checksum after the last byte. */
+/**
+ * Throws NO_FILE, a budget error or a system error. A checksum mismatch is thrown after the last
+ * chunk.
+ */
 export async function* download(
   { source, checksum, data }: Download,
-  budget: Budget,
+  budget: WriteBudget,
   stallMs: number,
 ): AsyncGenerator<Uint8Array> {
-  const read = source.kind === 'http' ? overHttp : fromFile;
+  const read = source.kind === 'http' ? streamHttp : streamFile;
   const algorithm = checksum?.startsWith('sha512:') ? 'sha512' : 'sha256';
   const hash = checksum === undefined ? undefined : createHash(algorithm);
   for await (const chunk of data === undefined ? read(source.location, budget, stallMs) : [data]) {
@@ -30,21 +36,25 @@ export async function* download(
   if (found !== checksum?.replace(/.*:/, '').toLowerCase())
     throw new MesozooError(
       'NO_FILE',
-      `its checksum is ${algorithm}:${found}, not the one that was given; check both`,
+      `its checksum is ${algorithm}:${found}, which does not match the expected one; check the file and the checksum`,
     );
 }
 
-async function* fromFile(path: string, budget: Budget): AsyncGenerator<Uint8Array> {
-  // O_NONBLOCK: nobody waits for the writer of a named pipe.
+async function* streamFile(path: string, budget: WriteBudget): AsyncGenerator<Uint8Array> {
+  // O_NONBLOCK: do not wait for the writer of a named pipe.
   await using file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   const found = await file.stat();
   if (!found.isFile())
-    throw new MesozooError('NO_FILE', 'it is no regular file; of a directory make an archive');
+    throw new MesozooError('NO_FILE', 'it is not a regular file; pack a directory into an archive');
   budget.expect(found.size);
   yield* file.createReadStream();
 }
 
-async function* overHttp(url: string, budget: Budget, stallMs: number): AsyncGenerator<Uint8Array> {
+async function* streamHttp(
+  url: string,
+  budget: WriteBudget,
+  stallMs: number,
+): AsyncGenerator<Uint8Array> {
   const stalled = new AbortController();
   const timer = setTimeout(() => stalled.abort(), stallMs);
   try {
@@ -58,14 +68,15 @@ async function* overHttp(url: string, budget: Budget, stallMs: number): AsyncGen
       bytes = 0;
       timer.refresh();
     }
-    // An answer that ends with its connection looks whole when we have closed that.
+    // A response without a declared length looks complete after the stall timer has closed its
+    // connection.
     stalled.signal.throwIfAborted();
   } catch (cause) {
     if (cause instanceof MesozooError) throw cause;
     const { code, message } = cause as NodeJS.ErrnoException;
-    const said = code === 'ECONNRESET' ? 'the connection broke off' : message || code;
-    const why = stalled.signal.aborted ? `it has stalled for ${stallMs / 1000} s` : said;
-    throw new MesozooError('NO_FILE', `${why}; check the server, and that agents reach it`, {
+    const detail = code === 'ECONNRESET' ? 'the connection was reset' : message || code;
+    const reason = stalled.signal.aborted ? `the download stalled for ${stallMs / 1000} s` : detail;
+    throw new MesozooError('NO_FILE', `${reason}; check the server, and that agents can reach it`, {
       cause,
     });
   } finally {
@@ -83,9 +94,10 @@ async function get(url: URL, signal: AbortSignal, redirects = 0): Promise<Incomi
   const { statusCode = 0, headers } = response;
   if (statusCode === 200) return response;
   response.destroy();
-  const refusal = (why: string) => new MesozooError('NO_FILE', `the server ${why}; check the URI`);
+  const refusal = (reason: string) =>
+    new MesozooError('NO_FILE', `the server ${reason}; check the URI`);
   if (!REDIRECTS.includes(statusCode) || headers.location === undefined)
-    throw refusal(`answers ${statusCode} ${http.STATUS_CODES[statusCode] ?? ''}`);
+    throw refusal(`responded with ${statusCode} ${http.STATUS_CODES[statusCode] ?? ''}`);
   if (redirects === REDIRECTS_MAX) throw refusal(`redirects more than ${REDIRECTS_MAX} times`);
   const next = new URL(headers.location, url);
   if (next.protocol !== 'https:' && next.protocol !== url.protocol)

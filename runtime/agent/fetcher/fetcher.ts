@@ -1,7 +1,8 @@
 /**
- * Brings an attempt's `uris` into its sandbox. A worker with the task's account fills a draft beside the sandboxes; what is
- * in it is moved over when all is whole. So a failure leaves nothing, and the sandbox itself is not the account's before
- * the launch gives it away.
+ * Fetches an attempt's `uris` into its sandbox, like the Mesos fetcher. A worker with the task's
+ * account fills a staging directory beside the sandboxes, whose contents are moved over once
+ * complete. So a failure leaves nothing behind, and the account has no access to the sandbox before
+ * the launch.
  */
 import { randomUUID } from 'node:crypto';
 import { closeSync } from 'node:fs';
@@ -9,119 +10,119 @@ import { chown, mkdir, readdir, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { LaunchFailure } from '../../../actors/ports/processes.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { fileNameOf, sourceOf, type Uri } from '../../../protocol/tasks/spec/uris.ts';
-import { makePassable } from '../host/passable.ts';
-import type { User } from '../processes/linux/users.ts';
-import { workDirectory } from '../processes/sandbox/runs.ts';
-import { TRASH_PREFIX } from '../processes/sandbox/trash.ts';
-import { fileError } from '../task-files/failures.ts';
-import { Cache } from './cache.ts';
-import { FIRST_DESCRIPTOR, type Item, type Terms } from './job.ts';
-import { Workers } from './workers.ts';
+import { getUriFileName, parseUri, type Uri } from '../../../protocol/tasks/spec/uris.ts';
+import { makeTraversable } from '../../storage/traversable.ts';
+import { toFileError } from '../file-readers/file-errors.ts';
+import type { User } from '../host/users.ts';
+import { getWorkDirectory } from '../sandbox/runs.ts';
+import { TRASH_PREFIX } from '../sandbox/trash.ts';
+import { FetchCache } from './cache.ts';
+import { type FetchSettings, FIRST_DESCRIPTOR, type Item } from './job.ts';
+import { WorkerPool } from './worker-pool.ts';
 
 const MIB = 1024 * 1024;
-const SHOWN_MAX = 300;
+const URI_DISPLAY_LENGTH_MAX = 300;
 
-export interface FetchBounds {
+export interface FetchLimits {
   readonly cacheBytes: number;
-  /** For an attempt that names no disk. */
+  /** The size limit for an attempt that requests no disk. */
   readonly bytesMax: number;
   readonly timeoutMs: number;
   readonly stallMs: number;
 }
 
-export interface FetcherOptions extends FetchBounds {
+export interface FetcherOptions extends FetchLimits {
   readonly sandboxes: string;
   readonly cache: string;
   readonly readZnode: (path: string, signal: AbortSignal) => Promise<Uint8Array>;
-  /** Takes a directory in `sandboxes` away at once, if it is there. */
+  /** Immediately removes a directory under `sandboxes`, if it exists. */
   readonly discard: (directory: string) => void;
 }
 
-export interface Fetch {
+export interface FetchRequest {
   readonly attemptId: string;
   readonly uris: readonly Uri[];
-  /** Undefined: the agent's own. */
+  /** Undefined for the agent's own account. */
   readonly user: User | undefined;
-  /** 0: it names none. */
+  /** 0 if the attempt requests no disk. */
   readonly diskMiB: number;
   readonly timeoutMs?: number | undefined;
-  /** Names in the sandbox that the agent will write to with its own rights. */
+  /** Names in the sandbox that the agent will write with its own privileges. */
   readonly reserved: readonly string[];
 }
 
 export class Fetcher {
-  readonly cache: Cache;
+  readonly cache: FetchCache;
   private readonly options: FetcherOptions;
-  private readonly workers = new Workers();
+  private readonly workers = new WorkerPool();
 
   constructor(options: FetcherOptions) {
     this.options = options;
-    this.cache = new Cache(options.cache, options.cacheBytes, this.workers);
+    this.cache = new FetchCache(options.cache, options.cacheBytes, this.workers);
   }
 
-  /** For an attempt of which nothing has been started. Resolves with undefined when all is there. */
-  async fetch(fetch: Fetch, cancelled: AbortSignal): Promise<LaunchFailure | undefined> {
+  /** Call before the attempt starts any process. Resolves with undefined on success. */
+  async fetch(fetch: FetchRequest, cancelled: AbortSignal): Promise<LaunchFailure | undefined> {
     const { sandboxes, discard, bytesMax, stallMs } = this.options;
-    const terms = { user: fetch.user, stallMs, bytesMax: fetch.diskMiB * MIB || bytesMax };
-    // By this name the next agent removes it, should this one die.
-    const draft = join(sandboxes, TRASH_PREFIX + randomUUID());
-    const work = workDirectory(join(sandboxes, fetch.attemptId));
-    const late = new AbortController();
+    const settings = { user: fetch.user, stallMs, bytesMax: fetch.diskMiB * MIB || bytesMax };
+    // The trash prefix makes the next agent process delete it after a crash.
+    const staging = join(sandboxes, TRASH_PREFIX + randomUUID());
+    const work = getWorkDirectory(join(sandboxes, fetch.attemptId));
+    const deadline = new AbortController();
     const timeoutMs = Math.min(this.options.timeoutMs, fetch.timeoutMs ?? Number.POSITIVE_INFINITY);
-    const timer = setTimeout(() => late.abort(tooLate(timeoutMs)), timeoutMs);
+    const timer = setTimeout(() => deadline.abort(timeoutError(timeoutMs)), timeoutMs);
     let current: Uri | undefined;
     try {
       discard(work);
-      const signal = AbortSignal.any([cancelled, late.signal]);
-      await this.fill(draft, fetch.uris, terms, signal, (index) => {
+      const signal = AbortSignal.any([cancelled, deadline.signal]);
+      await this.fill(staging, fetch.uris, settings, signal, (index) => {
         current = fetch.uris[index];
       });
       current = undefined;
-      await moveOver(draft, work, fetch.reserved);
+      await moveIntoSandbox(staging, work, fetch.reserved);
       return undefined;
     } catch (error) {
       discard(dirname(work));
-      return failureOf(fileError(error), current, fetch.diskMiB, bytesMax);
+      return toLaunchFailure(toFileError(error), current, fetch.diskMiB, bytesMax);
     } finally {
       clearTimeout(timer);
-      discard(draft);
+      discard(staging);
     }
   }
 
   private async fill(
     directory: string,
     uris: readonly Uri[],
-    terms: Terms,
+    settings: FetchSettings,
     signal: AbortSignal,
-    tell: (index: number) => void,
+    onProgress: (index: number) => void,
   ): Promise<void> {
     const descriptors: number[] = [];
     const items: Item[] = [];
     let placing: Item | undefined;
     const began = (index: number) => {
       placing = items[index];
-      tell(index);
+      onProgress(index);
     };
     try {
       for (const [index, uri] of uris.entries()) {
-        tell(index);
-        const item = itemOf(uri);
+        onProgress(index);
+        const item = toItem(uri);
         const { kind, location } = item.source;
         if (kind === 'znode')
           items.push({ ...item, data: await this.options.readZnode(location, signal) });
         else if (uri.cache === true) {
           items.push({ ...item, cached: FIRST_DESCRIPTOR + descriptors.length });
-          descriptors.push(await this.cache.open(item, terms, signal));
+          descriptors.push(await this.cache.open(item, settings, signal));
         } else items.push(item);
       }
       await mkdir(directory, { mode: 0o700 });
-      if (terms.user !== undefined) await chown(directory, terms.user.uid, terms.user.gid);
-      await this.workers.run({ ...terms, directory, items }, { descriptors, signal, began });
+      if (settings.user !== undefined) await chown(directory, settings.user.uid, settings.user.gid);
+      await this.workers.run({ ...settings, directory, items }, { descriptors, signal, began });
     } catch (error) {
-      // A damaged archive is not to be served again when its server has a good one.
+      // Evict a corrupt archive: its server may have a good copy by now.
       if (placing?.cached !== undefined && (error as MesozooError).code === 'NO_FILE')
-        this.cache.drop(placing, terms);
+        this.cache.drop(placing, settings);
       throw error;
     } finally {
       for (const descriptor of descriptors) closeSync(descriptor);
@@ -129,52 +130,59 @@ export class Fetcher {
   }
 }
 
-function itemOf(uri: Uri): Item {
+function toItem(uri: Uri): Item {
   const { value, checksum, executable = false, extract = true } = uri;
-  return { source: sourceOf(value)!, name: fileNameOf(uri), checksum, executable, extract };
+  return { source: parseUri(value)!, name: getUriFileName(uri), checksum, executable, extract };
 }
 
-async function moveOver(draft: string, work: string, reserved: readonly string[]): Promise<void> {
-  const names = await readdir(draft);
+async function moveIntoSandbox(
+  staging: string,
+  work: string,
+  reserved: readonly string[],
+): Promise<void> {
+  const names = await readdir(staging);
   const taken = names.find((name) => ['stdout', 'stderr', ...reserved].includes(name));
   if (taken !== undefined)
     throw new MesozooError(
       'NO_FILE',
-      `they bring "${taken}", a name that its output or its own files have; rename one`,
+      `they contain "${taken}", a name that is reserved for the task's output or its own files; rename one of them`,
     );
-  makePassable(dirname(work));
+  makeTraversable(dirname(work));
   await mkdir(work, { mode: 0o700 });
-  for (const name of names) await rename(join(draft, name), join(work, name));
+  for (const name of names) await rename(join(staging, name), join(work, name));
 }
 
-function tooLate(timeoutMs: number): MesozooError {
+function timeoutError(timeoutMs: number): MesozooError {
   return new MesozooError(
     'TIMEOUT',
-    `it was not there after ${timeoutMs / 1000} s; check its source, or raise the task's timeout or the agent's --fetch-seconds`,
+    `timed out after ${timeoutMs / 1000} s; check its source, or raise the task's timeout or the agent's --fetch-seconds`,
   );
 }
 
-function failureOf(
+function toLaunchFailure(
   { code, message }: MesozooError,
   uri: Uri | undefined,
   diskMiB: number,
   bytesMax: number,
 ): LaunchFailure {
-  const about = `${uri === undefined ? 'its files' : shown(uri.value)} cannot be fetched`;
+  const context = `${uri === undefined ? 'its files' : redactUri(uri.value)} cannot be fetched`;
   if (code !== 'PAYLOAD_TOO_LARGE')
-    return { failure: `${about}: ${message}`, reason: 'REASON_CONTAINER_LAUNCH_FAILED' };
-  const bound =
+    return { failure: `${context}: ${message}`, reason: 'REASON_CONTAINER_LAUNCH_FAILED' };
+  const limit =
     diskMiB > 0
       ? `its ${diskMiB} MiB of disk`
-      : `the ${bytesMax / MIB} MiB of one that names no disk`;
+      : `the ${bytesMax / MIB} MiB allowed for a task that requests no disk`;
   return {
-    failure: `${about}: the task's files are larger than ${bound}; ask for more (--disk)`,
+    failure: `${context}: the task's files are larger than ${limit}; request more with --disk`,
     reason: 'REASON_CONTAINER_LIMITATION_DISK',
   };
 }
 
-/** Everybody sees why a task has failed: so without password and query, which may be a token. */
-function shown(uri: string): string {
-  const url = sourceOf(uri)?.kind === 'http' ? new URL(uri) : undefined;
-  return (url === undefined ? uri : url.origin + url.pathname).slice(0, SHOWN_MAX);
+/**
+ * Strips the password and the query, which may hold a token: a task's failure message is visible to
+ * all users.
+ */
+function redactUri(uri: string): string {
+  const url = parseUri(uri)?.kind === 'http' ? new URL(uri) : undefined;
+  return (url === undefined ? uri : url.origin + url.pathname).slice(0, URI_DISPLAY_LENGTH_MAX);
 }

@@ -1,35 +1,38 @@
-/** What the agent and a worker (worker-main.ts) tell each other. */
+/** The messages between the agent and a fetch worker (worker-main.ts). */
 import type { ErrorBody } from '../../../protocol/core/errors.ts';
 import type { UriSource } from '../../../protocol/tasks/spec/uris.ts';
-import type { User } from '../processes/linux/users.ts';
+import type { User } from '../host/users.ts';
 
 export interface Download {
   readonly source: UriSource;
   readonly checksum: string | undefined;
-  /** Of a znode, which the agent reads. */
+  /** The content of a znode source, which the agent reads for the worker. */
   readonly data?: Uint8Array;
 }
 
 export interface Item extends Download {
-  /** Below the sandbox. */
+  /** The path relative to the sandbox. */
   readonly name: string;
   readonly executable: boolean;
   readonly extract: boolean;
-  /** The worker's descriptor of its copy in the cache. */
+  /** The worker's descriptor for the cached copy. */
   readonly cached?: number;
 }
 
-export interface Terms {
-  /** Undefined: the agent's own. */
+export interface FetchSettings {
+  /** Undefined for the agent's own account. */
   readonly user: User | undefined;
-  /** Of all that is written. */
+  /** The limit on the total bytes written. */
   readonly bytesMax: number;
-  /** A download that brings next to nothing for so long is given up. */
+  /** A download without progress for this long is aborted. */
   readonly stallMs: number;
 }
 
-/** Fills `directory`, or downloads to the first descriptor, whose file lies there. */
-export type Job = Terms & { readonly directory: string } & (
+/**
+ * Either fills `directory` with items, or downloads to the first descriptor, whose file is in
+ * `directory`.
+ */
+export type Job = FetchSettings & { readonly directory: string } & (
     | { readonly items: readonly Item[] }
     | { readonly download: Download }
   );
@@ -39,5 +42,5 @@ export type Report =
   | { readonly type: 'done' }
   | { readonly type: 'failed'; readonly error: ErrorBody };
 
-/** Of those that a worker is given; 3 leads to the agent. */
+/** The first descriptor passed to a worker; 3 is the IPC channel. */
 export const FIRST_DESCRIPTOR = 4;

@@ -1,7 +1,8 @@
 /**
- * The directory that a worker fills, whatever the format. It begins empty, no link that is made leads out of it, and no
- * directory is ever replaced: so no path below it leads out, through however many links. Synchronous, since a worker has
- * nothing else to do, and a trip to another thread for each step costs more than the step.
+ * Writes files into a directory and prevents path traversal. The directory starts empty, no link
+ * created here points outside it, and no directory is ever replaced, so no path can escape through
+ * any number of links. Synchronous, because a worker has nothing else to do and the thread pool
+ * costs more than each call.
  */
 import {
   closeSync,
@@ -18,32 +19,35 @@ import {
 import { basename, dirname, isAbsolute, join, normalize } from 'node:path';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import type { Budget, Bytes } from './budget.ts';
+import type { Bytes, WriteBudget } from './budget.ts';
 
-/** What a name costs at the least, as in a tar archive. */
+/** The minimum size charged for an entry, as in a tar archive. */
 const ENTRY_BYTES = 512;
-/** In one path, as in the kernel. */
+/** The kernel's limit on links in one path. */
 const LINKS_MAX = 40;
 
-/** Each method fails with NO_FILE, as the budget does, or with what the system says. */
-export class Tree {
+/** Each method fails with NO_FILE, a budget error or a system error. */
+export class SafeTree {
   private readonly root: string;
-  private readonly budget: Budget;
+  private readonly budget: WriteBudget;
   private entries = 0;
 
-  constructor(root: string, budget: Budget) {
+  constructor(root: string, budget: WriteBudget) {
     this.root = root;
     this.budget = budget;
   }
 
-  /** Gives its name without links. It is always writable, or an agent without root could not remove it. */
+  /**
+   * Creates a directory and returns its name with links resolved. It is always writable, so that an
+   * agent without root can remove it.
+   */
   directory(name: string): string {
-    if (leadsOut(name)) throw outside(name);
+    if (escapesRoot(name)) throw escapeError(name);
     const parts = name.split('/');
     let real = '.';
     for (let links = 0; parts.length > 0; ) {
       const next = join(real, parts.shift()!);
-      const path = this.pathOf(next);
+      const path = this.resolvePath(next);
       const found = lstatSync(path, { throwIfNoEntry: false });
       if (found?.isSymbolicLink() && ++links <= LINKS_MAX) {
         parts.unshift(...readlinkSync(path).split('/'));
@@ -52,18 +56,18 @@ export class Tree {
       if (found === undefined) {
         this.count();
         mkdirSync(path);
-      } else if (!found.isDirectory()) throw fileAndDirectory(next);
+      } else if (!found.isDirectory()) throw typeConflictError(next);
       real = next;
     }
     return real;
   }
 
-  /** Resolves with its path. Never setuid. */
+  /** Writes a file, without setuid bits, and resolves with its path. */
   async file(name: string, bytes: Bytes, mode = 0o644, modifiedAt?: Date): Promise<string> {
-    const path = this.pathOf(this.freePlace(name));
+    const path = this.resolvePath(this.prepareEntry(name));
     const descriptor = openSync(path, 'wx', mode & 0o777);
     try {
-      for await (const chunk of this.budget.counted(bytes)) writeFileSync(descriptor, chunk);
+      for await (const chunk of this.budget.meter(bytes)) writeFileSync(descriptor, chunk);
       if (modifiedAt !== undefined) futimesSync(descriptor, modifiedAt, modifiedAt);
     } finally {
       closeSync(descriptor);
@@ -72,59 +76,63 @@ export class Tree {
   }
 
   symbolicLink(name: string, target: string): void {
-    const real = this.freePlace(name);
-    // With ".." only at its beginning, where it passes real directories.
+    const real = this.prepareEntry(name);
+    // After normalizing, ".." occurs only at the start, where it traverses real directories.
     const plain = normalize(target);
-    if (isAbsolute(plain) || leadsOut(join(dirname(real), plain)))
-      throw outside(`the link ${name} -> ${target}`);
-    symlinkSync(plain, this.pathOf(real));
+    if (isAbsolute(plain) || escapesRoot(join(dirname(real), plain)))
+      throw escapeError(`the link ${name} -> ${target}`);
+    symlinkSync(plain, this.resolvePath(real));
   }
 
   hardLink(name: string, target: string): void {
-    const existing = this.pathOf(target);
-    // So tar notes a file that it was given twice.
-    if (existing === this.pathOf(name)) return;
-    const path = this.pathOf(this.freePlace(name));
-    // A symbolic link would mean something else in another directory.
-    if (!lstatSync(existing).isFile()) throw notExtracted(`${name} is a hard link to no file`);
+    const existing = this.resolvePath(target);
+    // tar encodes a file that was listed twice as a link to itself.
+    if (existing === this.resolvePath(name)) return;
+    const path = this.resolvePath(this.prepareEntry(name));
+    // A relative symbolic link would point elsewhere from another directory.
+    if (!lstatSync(existing).isFile())
+      throw extractionError(`${name} is a hard link to something other than a regular file`);
     linkSync(existing, path);
   }
 
-  /** Gives its name without links. */
-  private freePlace(name: string): string {
-    if (leadsOut(name)) throw outside(name);
+  /**
+   * Creates the parent directories and removes an existing file. Returns the name with links
+   * resolved.
+   */
+  private prepareEntry(name: string): string {
+    if (escapesRoot(name)) throw escapeError(name);
     this.count();
     const real = join(this.directory(dirname(name)), basename(name));
-    const found = lstatSync(this.pathOf(real), { throwIfNoEntry: false });
-    if (found?.isDirectory()) throw fileAndDirectory(name);
-    if (found !== undefined) unlinkSync(this.pathOf(real));
+    const found = lstatSync(this.resolvePath(real), { throwIfNoEntry: false });
+    if (found?.isDirectory()) throw typeConflictError(name);
+    if (found !== undefined) unlinkSync(this.resolvePath(real));
     return real;
   }
 
-  private pathOf(name: string): string {
-    if (leadsOut(name)) throw outside(name);
+  private resolvePath(name: string): string {
+    if (escapesRoot(name)) throw escapeError(name);
     return join(this.root, name);
   }
 
   private count(): void {
-    this.budget.take(ENTRY_BYTES);
+    this.budget.charge(ENTRY_BYTES);
     if (++this.entries > limits.fetchedFilesPerTask)
-      throw notExtracted(`it has more than ${limits.fetchedFilesPerTask} files`);
+      throw extractionError(`it has more than ${limits.fetchedFilesPerTask} files`);
   }
 }
 
-export function notExtracted(why: string): MesozooError {
-  return new MesozooError('NO_FILE', `${why}; mend the archive, or fetch it without extracting`);
+export function extractionError(reason: string): MesozooError {
+  return new MesozooError('NO_FILE', `${reason}; fix the archive, or fetch it without extracting`);
 }
 
-function leadsOut(name: string): boolean {
+function escapesRoot(name: string): boolean {
   return isAbsolute(name) || name.split('/').includes('..');
 }
 
-function outside(what: string): MesozooError {
-  return notExtracted(`${what} leads out of the sandbox`);
+function escapeError(subject: string): MesozooError {
+  return extractionError(`${subject} leads out of the sandbox`);
 }
 
-function fileAndDirectory(name: string): MesozooError {
-  return notExtracted(`${name} is both a file and a directory`);
+function typeConflictError(name: string): MesozooError {
+  return extractionError(`${name} is both a file and a directory`);
 }

@@ -1,11 +1,14 @@
-/** NVIDIA's GPUs, as `nvidia-smi` tells of them. It may be missing, say anything, or hang: none of that is an error. */
+/**
+ * Discovers NVIDIA GPUs with `nvidia-smi`. It is not an error if the program is missing, prints
+ * garbage or hangs.
+ */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Ability } from '../../../actors/agent/resources/abilities.ts';
-import type { Gpu, MachineGpus } from '../../../actors/agent/resources/gpus.ts';
-import { GPU_LOOK_MS } from '../../../actors/ports/machine-use.ts';
-import { runProgram } from '../processes/wrapper/launcher.ts';
+import type { Capability } from '../../../actors/agent/model/capabilities.ts';
+import type { Gpu, HostGpus } from '../../../actors/agent/model/gpus.ts';
+import { GPU_PROBE_TIMEOUT_MS } from '../../../actors/ports/host-usage.ts';
+import { runProgram } from '../wrapper/launcher.ts';
 
 const DRIVER = '/proc/driver/nvidia/gpus';
 const SHARED_NODES = ['nvidiactl', 'nvidia-uvm', 'nvidia-uvm-tools'];
@@ -17,77 +20,90 @@ export interface NvidiaOptions {
   readonly nvidiaSmi: string;
   /** The directory of the device nodes. */
   readonly gpuDevices: string;
-  /** At most so many; where none is found, so many by their numbers. */
+  /**
+   * The maximum number of GPUs to use. If none is detected, this many are assumed, identified by
+   * index.
+   */
   readonly gpus?: number | undefined;
   readonly agentsOnMachine: number;
-  /** From 1: which part of the GPUs is this agent's. Without it all. */
+  /** Selects this agent's share of the GPUs (from 1). Default: all GPUs. */
   readonly agentNumber?: number | undefined;
 }
 
-interface Answer {
+interface QueryResult {
   readonly output: string;
-  readonly problem?: string;
+  readonly error?: string;
 }
 
 export class Nvidia {
   private readonly options: NvidiaOptions;
-  private readonly patienceMs: number;
-  /** One that waits for the driver cannot be killed: no further one is started beside it. */
+  private readonly timeoutMs: number;
+  /**
+   * The running `nvidia-smi`. One that is blocked in the driver cannot be killed, so no second one
+   * is started.
+   */
   private running: ReturnType<typeof runProgram> | undefined;
 
-  constructor(options: NvidiaOptions, patienceMs = GPU_LOOK_MS - 1000) {
+  constructor(options: NvidiaOptions, timeoutMs = GPU_PROBE_TIMEOUT_MS - 1000) {
     this.options = options;
-    this.patienceMs = patienceMs;
+    this.timeoutMs = timeoutMs;
   }
 
-  /** `visible`: numbers or UUIDs with commas between them, as in CUDA_VISIBLE_DEVICES; others are not given out. */
-  async find(visible?: string): Promise<{ gpus?: MachineGpus; ability: Ability }> {
+  /**
+   * `visible` restricts the GPUs to a comma-separated list of indices or UUIDs, like
+   * CUDA_VISIBLE_DEVICES.
+   */
+  async find(visible?: string): Promise<{ gpus?: HostGpus; capability: Capability }> {
     const { gpus: count, agentsOnMachine, agentNumber } = this.options;
-    const { output, problem } = await this.ask('--query-gpu=index,uuid,name,memory.total');
+    const { output, error } = await this.runQuery('--query-gpu=index,uuid,name,memory.total');
     const rows = [...output.matchAll(/^ *(\d+), *(GPU-[\w-]+) *(?:, *([^,\r\n]*).*)?$/gm)];
-    // Some are made only when CUDA is first used.
+    // Some of these nodes are created only when CUDA is first used.
     const sharedNodes = SHARED_NODES.map((name) => resolve(this.options.gpuDevices, name));
     if (rows.length === 0) {
-      if (!count) return { ability: { name: 'gpu', missing: problem ?? 'nvidia-smi names none' } };
-      // Without a UUID it is not known which node CUDA means by a number: none is closed.
+      if (!count)
+        return { capability: { name: 'gpu', missing: error ?? 'nvidia-smi lists no GPU' } };
+      // Without UUIDs, CUDA's indices cannot be mapped to device nodes, so no node is denied.
       const all = Array.from({ length: count }, (_, index) => ({ id: String(index), index }));
-      return { gpus: { all, own: all, sharedNodes }, ability: { name: 'gpu' } };
+      return { gpus: { all, own: all, sharedNodes }, capability: { name: 'gpu' } };
     }
-    const minors = minorNumbers();
+    const minors = readMinorNumbers();
     const all = Array.from(
       new Map(rows.map(([, index, id]) => [id!, Number(index)])),
       ([id, index]) => ({
         id,
         index,
-        deviceNode: this.nodeOf(`nvidia${minors.get(id) ?? index}`),
+        deviceNode: this.findDeviceNode(`nvidia${minors.get(id) ?? index}`),
       }),
     );
     const own = all
-      .filter((gpu) => visible?.split(',').some((word) => isCalled(gpu, word.trim())) ?? true)
+      .filter((gpu) => visible?.split(',').some((word) => matchesGpu(gpu, word.trim())) ?? true)
       .filter(
-        (_, place) => agentNumber === undefined || place % agentsOnMachine === agentNumber - 1,
+        (_, position) =>
+          agentNumber === undefined || position % agentsOnMachine === agentNumber - 1,
       )
       .slice(0, count);
     const value = rows.find(([, , id]) => id === own[0]?.id)?.[3]?.trim() || undefined;
     const missing =
-      own.length === 0 ? `none of the machine's ${all.length} is this agent's` : undefined;
-    return { gpus: { all, own, sharedNodes }, ability: { name: 'gpu', value, missing } };
+      own.length === 0
+        ? `none of the host's ${all.length} GPUs is assigned to this agent`
+        : undefined;
+    return { gpus: { all, own, sharedNodes }, capability: { name: 'gpu', value, missing } };
   }
 
-  /** For each GPU that is computed on, by its UUID, a pid. */
+  /** Maps the UUID of each busy GPU to the pid of a process that uses it. */
   async busy(): Promise<Map<string, number>> {
-    const { output } = await this.ask('--query-compute-apps=gpu_uuid,pid');
+    const { output } = await this.runQuery('--query-compute-apps=gpu_uuid,pid');
     const rows = output.matchAll(/^ *(GPU-[\w-]+), *(\d+) *$/gm);
     return new Map(Array.from(rows, ([, id, pid]) => [id!, Number(pid)]));
   }
 
-  private async ask(query: string): Promise<Answer> {
+  private async runQuery(query: string): Promise<QueryResult> {
     const { nvidiaSmi } = this.options;
     const directories = nvidiaSmi.includes('/') ? ['.'] : (process.env.PATH ?? '').split(':');
     const path = directories.map((directory) => resolve(directory, nvidiaSmi)).find(existsSync);
-    if (path === undefined) return { output: '', problem: `there is no ${nvidiaSmi}` };
-    const seconds = this.patienceMs / 1000;
-    // timeout(1) also ends what a script in its place has started.
+    if (path === undefined) return { output: '', error: `${nvidiaSmi} was not found` };
+    const seconds = this.timeoutMs / 1000;
+    // timeout(1) also kills the children if nvidia-smi is a script.
     const argv = [
       'timeout',
       '-s',
@@ -102,31 +118,31 @@ export class Nvidia {
     });
     const end = await Promise.race([
       this.running,
-      pause(this.patienceMs + 500, undefined, { ref: false }),
+      pause(this.timeoutMs + 500, undefined, { ref: false }),
     ]);
     if (end === undefined || end.status === KILLED)
-      return { output: '', problem: `nvidia-smi gave no answer in ${seconds} s` };
+      return { output: '', error: `nvidia-smi timed out after ${seconds} s` };
     const { status, output } = end;
-    // With one GPU that has failed it still names the others.
+    // If one GPU has failed, nvidia-smi exits with an error but still lists the others.
     if (status === 0) return { output };
     return {
       output,
-      problem: `nvidia-smi ended with ${status}: ${output.trim().split('\n')[0]!.slice(0, 200)}`,
+      error: `nvidia-smi exited with ${status}: ${output.trim().split('\n')[0]!.slice(0, 200)}`,
     };
   }
 
-  private nodeOf(name: string): string | undefined {
+  private findDeviceNode(name: string): string | undefined {
     const path = resolve(this.options.gpuDevices, name);
     return existsSync(path) ? path : undefined;
   }
 }
 
-function isCalled({ id, index }: Gpu, word: string): boolean {
+function matchesGpu({ id, index }: Gpu, word: string): boolean {
   return word.startsWith('GPU-') ? id.startsWith(word) : word === String(index);
 }
 
-/** By UUID, the N of `/dev/nvidiaN`: it need not be the number that nvidia-smi gives. */
-function minorNumbers(): ReadonlyMap<string, string> {
+/** Maps each UUID to the N of `/dev/nvidiaN`, which may differ from nvidia-smi's index. */
+function readMinorNumbers(): ReadonlyMap<string, string> {
   const minors = new Map<string, string>();
   try {
     for (const bus of readdirSync(DRIVER)) {
@@ -136,7 +152,8 @@ function minorNumbers(): ReadonlyMap<string, string> {
       if (id !== undefined && minor !== undefined) minors.set(id, minor);
     }
   } catch {
-    // The driver's files are not shown here: the two numbers are mostly the same.
+    // The driver's files are not visible. Fall back to the index, which usually equals the minor
+    // number.
   }
   return minors;
 }

@@ -1,10 +1,10 @@
-import { runProgram } from '../processes/wrapper/launcher.ts';
+import { runProgram } from '../wrapper/launcher.ts';
 
 const MESSAGE_MAX = 1024;
 
 /**
- * Removes what tasks have filled, but not what is mounted there. Paths may be relative to `directory`. Resolves with why
- * something is left, else with undefined.
+ * Removes directories that tasks have written, without crossing mount points. Paths may be relative
+ * to `directory`. Resolves with an error message if something remains, otherwise with undefined.
  */
 export async function removeDirectories(
   paths: readonly string[],
@@ -13,7 +13,7 @@ export async function removeDirectories(
   const run = (...command: string[]) => runProgram([...command, '--', ...paths], { directory });
   const remove = () => run('rm', '-rf', '--one-file-system');
   let removed = await remove();
-  // Caches, as that of Go, have directories that only root could empty as they are.
+  // Some caches, such as Go's, have read-only directories that only root can empty without a chmod.
   if (removed.status !== 0 && process.getuid?.() !== 0)
     removed = await run('chmod', '-Rf', 'u+rwX').then(remove);
   return removed.status === 0 ? undefined : removed.output.slice(-MESSAGE_MAX);

@@ -1,19 +1,22 @@
-/** The port VolumeDirectories on a local disk: one directory for each volume, below one that only the agent can write. */
+/**
+ * Implements the VolumeDirectories port on a local disk: one directory per volume, under a root
+ * that only the agent can write.
+ */
 import { chownSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { VolumeDirectories } from '../../../actors/ports/volume-directories.ts';
-import { type User, Users } from '../processes/linux/users.ts';
-import { measureSandboxes } from '../processes/sandbox/kept-sandboxes.ts';
-import { makePassable } from './passable.ts';
+import { makeTraversable } from '../../storage/traversable.ts';
+import { measureSandboxes } from './disk-usage.ts';
 import { removeDirectories } from './remove-directories.ts';
+import { type User, UserResolver } from './users.ts';
 
 export function openVolumeDirectories(directory: string): VolumeDirectories {
   const root = resolve(directory);
-  const users = new Users();
+  const users = new UserResolver();
   return {
-    pathOf: (id) => join(root, id),
+    getPath: (id) => join(root, id),
     list: () => (existsSync(root) ? readdirSync(root) : []),
-    make(ids, account, done) {
+    create(ids, account, done) {
       const makeFor = (user?: User) => {
         try {
           for (const id of ids) if (!existsSync(join(root, id))) makeDirectory(root, id, user);
@@ -33,10 +36,13 @@ export function openVolumeDirectories(directory: string): VolumeDirectories {
   };
 }
 
-/** It gets its name only with its owner: a crash in between must not leave it closed to its task for good. */
+/**
+ * Renames the directory into place after the chown, so that a crash cannot leave it permanently
+ * inaccessible to its task.
+ */
 function makeDirectory(root: string, id: string, user: User | undefined): void {
   const draft = join(root, '.new');
-  makePassable(root);
+  makeTraversable(root);
   rmSync(draft, { recursive: true, force: true });
   mkdirSync(draft, { mode: 0o700 });
   if (user !== undefined && user.uid !== process.getuid?.()) chownSync(draft, user.uid, user.gid);

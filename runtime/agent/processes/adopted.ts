@@ -1,31 +1,38 @@
 /**
- * Commands whose end no wrapper tells this process: a former agent has launched them, or their wrapper was killed, or could
- * not end all that they left. They are looked at until nothing of them is there.
+ * Polls commands whose exit no wrapper will report to this process, until all their processes are
+ * gone. These are commands found during agent recovery, and those whose wrapper was killed or could
+ * not kill everything.
  */
 import type { Logger } from '../../../actors/ports/actor.ts';
 import type { ProcessEnd } from '../../../actors/ports/processes.ts';
-import type { Family } from './linux/family.ts';
-import type { ProcessTable } from './linux/process-table.ts';
-import { sendSignal } from './linux/signals.ts';
-import { type EndNote, hasGrace, readCarrier, readEnd } from './sandbox/runs.ts';
+import type { ProcessTable } from '../linux/process-table.ts';
+import { sendSignal } from '../linux/signals.ts';
+import { type ExitRecord, hasGrace, readEnd, readRelayPid } from '../sandbox/runs.ts';
+import type { ProcessTree } from './process-tree.ts';
 
 const POLL_MS = 200;
-/** Of those that run; more of them take turns. A glance only asks whether somebody has the pid, and costs a tenth. */
-const GLANCES_PER_ROUND = 250;
-const CLOSE_LOOKS_PER_ROUND = 25;
-/** What outlasts SIGKILL so often waits for a device, or has changed its account: its end is not waited for. */
+/**
+ * Per-round limits for running commands; beyond them, commands are checked in rotation. A pid check
+ * (signal 0) costs a tenth of a full check.
+ */
+const PID_CHECKS_PER_ROUND = 250;
+const FULL_CHECKS_PER_ROUND = 25;
+/**
+ * A process that survives this many SIGKILLs is blocked on a device or has changed its user. It is
+ * no longer waited for.
+ */
 const KILLS_MAX = 25;
 
 interface Watched {
-  readonly family: Family;
+  readonly tree: ProcessTree;
   readonly ended: (end: ProcessEnd) => void;
-  note: EndNote | undefined;
-  /** At the last close look. */
+  exitRecord: ExitRecord | undefined;
+  /** The result of the last full check. */
   wasRunning: boolean;
   kills: number;
 }
 
-export class Adopted {
+export class AdoptedProcessPoller {
   private readonly watched = new Set<Watched>();
   private readonly table: ProcessTable;
   private readonly log: Logger;
@@ -38,13 +45,13 @@ export class Adopted {
     this.log = log;
   }
 
-  /** `note`: where the end of the command itself is known already. */
-  add(family: Family, ended: Watched['ended'], note?: EndNote): void {
-    this.watched.add({ family, ended, note, wasRunning: false, kills: 0 });
-    this.timer ??= setInterval(() => this.round(), POLL_MS);
+  /** Pass `exitRecord` if the exit status of the command itself is already known. */
+  add(tree: ProcessTree, ended: Watched['ended'], exitRecord?: ExitRecord): void {
+    this.watched.add({ tree, ended, exitRecord, wasRunning: false, kills: 0 });
+    this.timer ??= setInterval(() => this.poll(), POLL_MS);
     this.soon ??= setImmediate(() => {
       this.soon = undefined;
-      this.round();
+      this.poll();
     });
   }
 
@@ -54,49 +61,49 @@ export class Adopted {
     this.watched.clear();
   }
 
-  private round(): void {
-    const over = [...this.watched].filter(
-      (one, at) => !this.seemsToRun(one, this.rounds + at) && !this.runs(one),
+  private poll(): void {
+    const finished = [...this.watched].filter(
+      (entry, at) => !this.seemsToRun(entry, this.rounds + at) && !this.isRunning(entry),
     );
     this.rounds += 1;
-    if (over.length > 0) this.table.forget();
-    for (const one of over) {
-      if (!one.note!.isClean && !this.isCleared(one)) continue;
-      this.watched.delete(one);
-      one.ended(one.note!.end);
+    if (finished.length > 0) this.table.invalidate();
+    for (const entry of finished) {
+      if (!entry.exitRecord!.isClean && !this.isCleared(entry)) continue;
+      this.watched.delete(entry);
+      entry.ended(entry.exitRecord!.end);
     }
     if (this.watched.size === 0) this.stop();
   }
 
-  private seemsToRun({ wasRunning, family }: Watched, turn: number): boolean {
-    const isDue = (perRound: number) => turn % Math.ceil(this.watched.size / perRound) === 0;
-    if (!wasRunning || isDue(CLOSE_LOOKS_PER_ROUND)) return false;
-    return !isDue(GLANCES_PER_ROUND) || sendSignal(family.started.identity.pid, 0);
+  private seemsToRun({ wasRunning, tree }: Watched, position: number): boolean {
+    const isDue = (perRound: number) => position % Math.ceil(this.watched.size / perRound) === 0;
+    if (!wasRunning || isDue(FULL_CHECKS_PER_ROUND)) return false;
+    return !isDue(PID_CHECKS_PER_ROUND) || sendSignal(tree.started.identity.pid, 0);
   }
 
-  /** Where it does not, it has a note afterwards. */
-  private runs(one: Watched): boolean {
-    if (one.note !== undefined) return false;
-    const { family } = one;
-    const { runDirectory, wrapperPid } = family.started;
-    one.wasRunning = family.leader() !== undefined;
-    if (one.wasRunning || family.elder(readCarrier(runDirectory))) return true;
-    // In this order: a wrapper writes its note before it ends.
-    const hasWrapper = family.elder(wrapperPid) !== undefined;
-    one.note =
+  /** Sets `exitRecord` whenever it returns false. */
+  private isRunning(entry: Watched): boolean {
+    if (entry.exitRecord !== undefined) return false;
+    const { tree } = entry;
+    const { runDirectory, wrapperPid } = tree.started;
+    entry.wasRunning = tree.leader() !== undefined;
+    if (entry.wasRunning || tree.findPredating(readRelayPid(runDirectory))) return true;
+    // The order matters: a wrapper writes its exit record before it exits.
+    const hasWrapper = tree.findPredating(wrapperPid) !== undefined;
+    entry.exitRecord =
       readEnd(runDirectory) ??
       (hasWrapper ? undefined : { end: { kind: 'vanished' }, isClean: false });
-    return one.note === undefined;
+    return entry.exitRecord === undefined;
   }
 
-  private isCleared(one: Watched): boolean {
-    const { family } = one;
-    const run = family.started.runDirectory;
-    if (hasGrace(run) && family.members().length > 0) return false;
-    if (family.endRemains()) return true;
-    if (++one.kills < KILLS_MAX) return false;
-    const pids = family.members().map(({ pid }) => pid);
-    this.log.warn('processes of an ended command cannot be killed', { run, pids });
+  private isCleared(entry: Watched): boolean {
+    const { tree } = entry;
+    const run = tree.started.runDirectory;
+    if (hasGrace(run) && tree.members().length > 0) return false;
+    if (tree.killRemaining()) return true;
+    if (++entry.kills < KILLS_MAX) return false;
+    const pids = tree.members().map(({ pid }) => pid);
+    this.log.warn('failed to kill the remaining processes of a finished command', { run, pids });
     return true;
   }
 }

@@ -1,12 +1,15 @@
-/** TCP and HTTP checks: one connection for each, which is closed as soon as the answer is known. */
+/**
+ * Runs TCP and HTTP health probes. Each uses its own connection, which is closed as soon as the
+ * result is known.
+ */
 import { connect } from 'node:net';
-import type { ProbeResult, ProbeTarget } from '../../../actors/ports/inside.ts';
+import type { ProbeResult, ProbeTarget } from '../../../actors/ports/exec.ts';
 
 const REDIRECTS_MAX = 10;
-/** The agent is short of something: that says nothing of the task. */
-const OWN_FAULTS = ['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS'];
+/** Errors that mean the agent is short of resources; they say nothing about the task's health. */
+const LOCAL_ERRORS = ['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS'];
 
-/** As `Processes.probe`. */
+/** See `Processes.probe`. */
 export function probe(
   target: ProbeTarget,
   done: (result: ProbeResult) => void,
@@ -24,7 +27,7 @@ export function probe(
     done(result);
   };
   const failed = ({ code = 'no answer' }: NodeJS.ErrnoException) =>
-    end(OWN_FAULTS.includes(code) ? { failure: code } : { refused: code });
+    end(LOCAL_ERRORS.includes(code) ? { failure: code } : { refused: code });
   const get = (url: URL, redirects: number) => {
     const client = process.getBuiltinModule(http?.isSecure ? 'node:https' : 'node:http');
     const options = { agent: false, rejectUnauthorized: false };
@@ -32,7 +35,7 @@ export function probe(
       .get(url, options, (response) => {
         const { statusCode = 0, headers } = response;
         response.destroy();
-        const next = redirectOf(url, statusCode, headers.location);
+        const next = resolveRedirect(url, statusCode, headers.location);
         if (next === undefined || isOver) end({ statusCode });
         else if (redirects === REDIRECTS_MAX) end({ refused: 'too many redirects' });
         else get(next, redirects + 1);
@@ -47,8 +50,15 @@ export function probe(
   return { cancel };
 }
 
-/** Only within the same server: a task does not send the agent elsewhere. */
-function redirectOf(from: URL, statusCode: number, location: string | undefined): URL | undefined {
+/**
+ * Follows redirects only within the same server, so that a task cannot direct the agent's requests
+ * elsewhere.
+ */
+function resolveRedirect(
+  from: URL,
+  statusCode: number,
+  location: string | undefined,
+): URL | undefined {
   if (statusCode < 300 || statusCode >= 400 || location === undefined) return undefined;
   const to = URL.parse(location, from.href);
   if (to?.protocol !== from.protocol || to.host !== from.host) return undefined;

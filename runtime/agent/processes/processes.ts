@@ -1,13 +1,14 @@
 /**
- * The port Processes on Linux: commands in sessions of their own, under a wrapper (wrapper.pl) that outlives the
- * agent and keeps the exit status for whoever comes next.
+ * Implements the Processes port on Linux. Each command runs in its own session under a wrapper
+ * (wrapper.pl), which outlives the agent and records the exit status for agent recovery.
  *
- * While the agent that launched a command lives, it is told of the end by the wrapper; adopted.ts looks after the others.
+ * The wrapper reports the exit to the agent process that launched the command; adopted.ts polls all
+ * other commands.
  */
 import { lstatSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import type { Logger, TcpEnds } from '../../../actors/ports/actor.ts';
-import type { InsideCommand, InsideHandlers } from '../../../actors/ports/inside.ts';
+import type { ExecHandlers, ExecProcess } from '../../../actors/ports/exec.ts';
 import type {
   LaunchFailure,
   LaunchSpec,
@@ -22,96 +23,108 @@ import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
 import { assert, MesozooError } from '../../../protocol/core/errors.ts';
 import type { SignalTarget, TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
 import { hasPeerEnd } from '../../net/tcp-ends.ts';
-import type { Cgroups } from '../cgroups/cgroups.ts';
-import { makePassable } from '../host/passable.ts';
-import { Adopted } from './adopted.ts';
-import { connectTo, openInput } from './input.ts';
-import { type InsideOrder, InsideProcess } from './inside.ts';
-import { limitationOf } from './limitation.ts';
-import { Family, type Machine } from './linux/family.ts';
-import { bootId, kernelUnits } from './linux/proc.ts';
-import { ProcessTable } from './linux/process-table.ts';
-import { prepareTerminals, resizeTerminal } from './linux/terminal.ts';
-import { type User, type UserAnswer, Users } from './linux/users.ts';
-import { probe } from './probe.ts';
-import { writeFiles } from './sandbox/brought-files.ts';
-import { DirectoryLooks } from './sandbox/directory-looks.ts';
-import { listSandboxes, measureSandboxes } from './sandbox/kept-sandboxes.ts';
-import { readOutputFile } from './sandbox/output-file.ts';
+import { makeTraversable } from '../../storage/traversable.ts';
+import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
+import { DirectoryProber } from '../file-readers/directory-prober.ts';
+import { listSandboxes, measureSandboxes } from '../host/disk-usage.ts';
+import { type User, type UserLookupResult, UserResolver } from '../host/users.ts';
+import { readBootId, readKernelUnits } from '../linux/proc.ts';
+import { ProcessTable } from '../linux/process-table.ts';
+import { prepareTerminals, resizeTerminal } from '../linux/terminal.ts';
+import { parseLimitation } from '../sandbox/limitation.ts';
+import { readOutputFile } from '../sandbox/output-file.ts';
+import { writeFiles } from '../sandbox/payload-files.ts';
 import {
-  type EndNote,
-  findOrPrevent,
+  createRun,
+  type ExitRecord,
+  findOrFence,
   findStarted,
-  groupNameOf,
-  newRun,
+  getCgroupName,
+  getRunOfCgroup,
+  getWorkDirectory,
   parseEnd,
   parseStarted,
   readStarted,
-  runOfGroup,
-  type Started,
-  workDirectory,
-} from './sandbox/runs.ts';
-import { TemporaryDirectories } from './sandbox/temporary.ts';
-import { Trash } from './sandbox/trash.ts';
-import { isOtherAccount, type Order, orderOf, type Place } from './wrapper/command.ts';
-import { prepareLauncher } from './wrapper/launcher.ts';
-import { type Job, Wrapper } from './wrapper/wrapper.ts';
-import { WrapperPool } from './wrapper/wrapper-pool.ts';
+  type StartRecord,
+} from '../sandbox/runs.ts';
+import { TemporaryDirectories } from '../sandbox/temporary.ts';
+import { Trash } from '../sandbox/trash.ts';
+import { prepareLauncher } from '../wrapper/launcher.ts';
+import type { WrapperRequest } from '../wrapper/request.ts';
+import { type Job, Wrapper } from '../wrapper/wrapper.ts';
+import { WrapperPool } from '../wrapper/wrapper-pool.ts';
+import { AdoptedProcessPoller } from './adopted.ts';
+import { type ExecRequest, WrapperExecProcess } from './exec.ts';
+import { connectTo, openInput } from './input.ts';
+import { buildWrapperRequest, isOtherAccount, type RunContext } from './launch-request.ts';
+import { probe } from './probe.ts';
+import { type HostContext, ProcessTree } from './process-tree.ts';
 
 type Launched = ProcessIdentity | LaunchFailure;
 
-/** A command whose wrapper talks to this process. */
+/** A command whose wrapper is connected to this process. */
 interface Child {
-  readonly family: Family;
-  /** As its wrapper has told it. */
-  note?: EndNote;
-  told?: () => void;
+  readonly tree: ProcessTree;
+  /** The exit status that the wrapper reported. */
+  record?: ExitRecord;
+  onExit?: () => void;
 }
 
 export class LinuxProcesses implements Processes {
   private readonly root: string;
-  private readonly machine: Machine;
+  private readonly hostContext: HostContext;
   readonly trash: Trash;
   private readonly temporary: TemporaryDirectories;
-  private readonly adopted: Adopted;
-  protected readonly users = new Users();
-  private readonly directories = new DirectoryLooks();
+  private readonly adopted: AdoptedProcessPoller;
+  protected readonly users = new UserResolver();
+  private readonly directories = new DirectoryProber();
   private readonly wrappers = new WrapperPool();
-  /** By sandbox. */
+  /** Keyed by sandbox. */
   private readonly children = new Map<string, Child>();
-  /** All that were launched, found or watched, until their end is told; by `keyOf`. */
-  private readonly families = new Map<string, Family>();
-  /** With the sandbox of the command that each runs in. */
-  private readonly insides = new Map<InsideCommand, string>();
+  /**
+   * Every launched, found or watched command until its exit is reported; keyed by `getIdentityKey`.
+   */
+  private readonly trees = new Map<string, ProcessTree>();
+  /** Maps each exec command to the sandbox of the task in which it runs. */
+  private readonly execCommands = new Map<ExecProcess, string>();
 
-  /** Everything is kept under `root`, which is made where it is missing. Without `cgroups` no bounds are enforced. */
-  constructor(root: string, log: Logger, cgroups?: Cgroups) {
+  /**
+   * All sandboxes are stored under `root`, which is created if missing. Without `cgroups`, no
+   * cgroup limits are enforced.
+   */
+  constructor(root: string, log: Logger, cgroups?: CgroupManager) {
     this.root = resolve(root);
-    this.machine = { bootId: bootId(), units: kernelUnits(), table: new ProcessTable(), cgroups };
-    makePassable(this.root);
+    this.hostContext = {
+      bootId: readBootId(),
+      units: readKernelUnits(),
+      table: new ProcessTable(),
+      cgroups,
+    };
+    makeTraversable(this.root);
     prepareLauncher();
     this.trash = new Trash(this.root, log);
     this.temporary = new TemporaryDirectories(this.root);
-    this.adopted = new Adopted(this.machine.table, log);
-    for (const name of cgroups?.survey() ?? []) this.clearIfOver(runOfGroup(this.root, name));
+    this.adopted = new AdoptedProcessPoller(this.hostContext.table, log);
+    for (const name of cgroups?.listAndPrune() ?? [])
+      this.cleanUpIfFinished(getRunOfCgroup(this.root, name));
   }
 
   launch(spec: LaunchSpec, started: (result: Launched) => void): void {
-    if (findOrPrevent(this.directoryOf(spec.sandbox)) !== undefined) {
+    if (findOrFence(this.getSandboxPath(spec.sandbox)) !== undefined) {
       const failure = `the sandbox ${spec.sandbox} has been used already`;
       setImmediate(started, { failure });
       return;
     }
-    const answer = (result: Launched) => {
-      // There is nothing in it that anybody could want, and nobody who would remove it later.
+    const done = (result: Launched) => {
+      // The sandbox holds nothing useful, and nothing would remove it later.
       if ('failure' in result) this.removeSandbox(spec.sandbox);
       started(result);
     };
     const spawnAs = (user: User | undefined) => {
       try {
-        this.spawn(spec, user, answer);
+        this.spawn(spec, user, done);
       } catch (error) {
-        setImmediate(answer, { failure: (error as Error).message });
+        setImmediate(done, { failure: (error as Error).message });
       }
     };
     if (spec.user === undefined) {
@@ -119,90 +132,90 @@ export class LinuxProcesses implements Processes {
       return;
     }
     this.users.find(spec.user, (found) => {
-      if ('failure' in found) setImmediate(answer, found);
+      if ('failure' in found) setImmediate(done, found);
       else spawnAs(found);
     });
   }
 
   watch(sandbox: string, identity: ProcessIdentity, ended: (end: ProcessEnd) => void): void {
     const child = this.children.get(sandbox);
-    const started = child?.family.started ?? findStarted(this.directoryOf(sandbox));
+    const started = child?.tree.started ?? findStarted(this.getSandboxPath(sandbox));
     if (started === undefined || started.identity.startedAt !== identity.startedAt) {
-      // Its directory is gone, or was lost with the machine: nobody will ever know.
+      // The run directory was deleted or lost in a host crash, so the exit status is unknown.
       setImmediate(ended, { kind: 'vanished' } satisfies ProcessEnd);
       return;
     }
-    const family = this.familyOf(started);
+    const tree = this.getProcessTree(started);
     const finish = (end: ProcessEnd) => {
-      family.close();
-      this.families.delete(keyOf(started.identity));
-      for (const [command, host] of this.insides) if (host === sandbox) command.destroy();
+      tree.close();
+      this.trees.delete(getIdentityKey(started.identity));
+      for (const [command, host] of this.execCommands) if (host === sandbox) command.destroy();
       if (end.kind === 'vanished') this.temporary.remove(started.runDirectory);
       ended(end);
     };
     if (child === undefined) {
-      this.adopted.add(family, finish);
+      this.adopted.add(tree, finish);
       return;
     }
-    child.told = () => {
+    child.onExit = () => {
       this.children.delete(sandbox);
-      if (child.note?.isClean) finish(child.note.end);
-      else this.adopted.add(family, finish, child.note);
+      if (child.record?.isClean) finish(child.record.end);
+      else this.adopted.add(tree, finish, child.record);
     };
-    if (family.hasLeftWrapper) setImmediate(child.told);
+    if (tree.hasLeftWrapper) setImmediate(child.onExit);
   }
 
   find(sandbox: string): ProcessIdentity | undefined {
-    const started = findOrPrevent(this.directoryOf(sandbox));
-    return started && this.familyOf(started).started.identity;
+    const started = findOrFence(this.getSandboxPath(sandbox));
+    return started && this.getProcessTree(started).started.identity;
   }
 
   signal(identity: ProcessIdentity, signal: TaskSignal, to?: SignalTarget): void {
-    this.families.get(keyOf(identity))?.signal(signal, to);
+    this.trees.get(getIdentityKey(identity))?.signal(signal, to);
   }
 
   usage(identity: ProcessIdentity): ProcessUsage | undefined {
-    return this.families.get(keyOf(identity))?.usage();
+    return this.trees.get(getIdentityKey(identity))?.usage();
   }
 
   readonly readOutput: Processes['readOutput'] = (sandbox, stream, offset, length) =>
-    readOutputFile(join(workDirectory(this.directoryOf(sandbox)), stream), offset, length);
+    readOutputFile(join(getWorkDirectory(this.getSandboxPath(sandbox)), stream), offset, length);
 
   openInput(sandbox: string, handlers: PipeHandlers): Pipe | undefined {
-    const started = findStarted(this.directoryOf(sandbox));
+    const started = findStarted(this.getSandboxPath(sandbox));
     return started && openInput(started.runDirectory, handlers);
   }
 
   isPeerOf(identity: ProcessIdentity, connection: TcpEnds): boolean {
     return hasPeerEnd(
-      this.membersOf(identity).map(({ pid }) => pid),
+      this.listMembers(identity).map(({ pid }) => pid),
       connection,
     );
   }
 
-  protected membersOf(identity: ProcessIdentity): readonly { readonly pid: number }[] {
-    this.machine.table.forget();
-    return this.families.get(keyOf(identity))?.members() ?? [];
+  protected listMembers(identity: ProcessIdentity): readonly { readonly pid: number }[] {
+    this.hostContext.table.invalidate();
+    return this.trees.get(getIdentityKey(identity))?.members() ?? [];
   }
 
-  weigh(identity: ProcessIdentity, cpus: number): void {
-    this.families.get(keyOf(identity))?.group?.weigh(cpus);
+  setCpuWeight(identity: ProcessIdentity, cpus: number): void {
+    this.trees.get(getIdentityKey(identity))?.group?.setCpuWeight(cpus);
   }
 
   resize(identity: ProcessIdentity, size: TerminalSize): void {
-    const leader = this.families.get(keyOf(identity))?.leader();
+    const leader = this.trees.get(getIdentityKey(identity))?.leader();
     if (leader !== undefined) resizeTerminal(leader.terminal, size);
   }
 
-  runInside(spec: LaunchSpec, handlers: InsideHandlers): InsideCommand {
-    const command: InsideCommand = new InsideProcess(this.orderInside(spec), spec.input, {
+  execInTask(spec: LaunchSpec, handlers: ExecHandlers): ExecProcess {
+    const command: ExecProcess = new WrapperExecProcess(this.buildExecRequest(spec), spec.input, {
       ...handlers,
       ended: (end) => {
-        this.insides.delete(command);
+        this.execCommands.delete(command);
         handlers.ended(end);
       },
     });
-    this.insides.set(command, spec.sandbox);
+    this.execCommands.set(command, spec.sandbox);
     return command;
   }
 
@@ -210,22 +223,22 @@ export class LinuxProcesses implements Processes {
 
   readonly connect = connectTo;
 
-  readonly lookAtDirectory: Processes['lookAtDirectory'] = (...asked) =>
-    this.directories.look(...asked);
+  readonly probeDirectory: Processes['probeDirectory'] = (...args) =>
+    this.directories.request(...args);
 
   readonly listSandboxes = () => listSandboxes(this.root);
 
-  readonly measureSandboxes: Processes['measureSandboxes'] = (...asked) =>
-    measureSandboxes(this.root, ...asked);
+  readonly measureSandboxes: Processes['measureSandboxes'] = (...args) =>
+    measureSandboxes(this.root, ...args);
 
   removeSandbox(sandbox: string): void {
-    this.trash.add(this.directoryOf(sandbox));
+    this.trash.add(this.getSandboxPath(sandbox));
   }
 
-  /** Stops looking; commands go on. */
+  /** Stops watching; the commands keep running. */
   close(): void {
     this.adopted.stop();
-    for (const family of this.families.values()) family.close();
+    for (const tree of this.trees.values()) tree.close();
     this.wrappers.close();
     this.directories.close();
   }
@@ -237,108 +250,132 @@ export class LinuxProcesses implements Processes {
     user: User | undefined,
     started: (result: Launched) => void,
   ): void {
-    const place = this.newPlace(spec, user);
-    const { run } = place;
-    const job = this.jobOf(spec.sandbox, run, orderOf(spec, place, user), started);
-    if (spec.files !== undefined) writeFiles(place.work, spec.files, user);
+    const context = this.prepareRun(spec, user);
+    const { run } = context;
+    const job = this.createJob(
+      spec.sandbox,
+      run,
+      buildWrapperRequest(spec, context, user),
+      started,
+    );
+    if (spec.files !== undefined) writeFiles(context.work, spec.files, user);
     const { input } = spec;
     if (input === undefined) this.wrappers.run(job);
-    else if (input === 'stream') new Wrapper({ around: ['stream.sh', run] }).run(job);
+    else if (input === 'stream') new Wrapper({ shell: ['stream.sh', run] }).run(job);
     else {
       prepareTerminals();
       const terminal = [input.rows, input.columns, user?.uid ?? ''].map(String);
-      new Wrapper({ around: ['terminal.sh', run, ...terminal] }).run(job);
+      new Wrapper({ shell: ['terminal.sh', run, ...terminal] }).run(job);
     }
   }
 
-  private newPlace(spec: LaunchSpec, user: User | undefined): Place {
-    const sandbox = this.directoryOf(spec.sandbox);
-    const work = workDirectory(sandbox);
-    // A launch that was cut short has given it away: its owner may have put links where root is about to write.
+  private prepareRun(spec: LaunchSpec, user: User | undefined): RunContext {
+    const sandbox = this.getSandboxPath(spec.sandbox);
+    const work = getWorkDirectory(sandbox);
+    // An interrupted launch already gave the directory to the user, who may have planted links
+    // where root is about to write.
     if (isOtherAccount(user) && lstatSync(work, { throwIfNoEntry: false })?.uid === user.uid)
       this.trash.add(work);
-    const run = newRun(sandbox);
-    const temporary = this.temporary.of(run, isOtherAccount(user));
-    return { run, work, temporary, groups: this.machine.cgroups?.orderOf(groupNameOf(run), spec) };
+    const run = createRun(sandbox);
+    const temporary = this.temporary.choose(run, isOtherAccount(user));
+    return {
+      run,
+      work,
+      temporary,
+      groups: this.hostContext.cgroups?.buildRequest(getCgroupName(run), spec),
+    };
   }
 
   /** Rejects with LAUNCH_FAILED. */
-  private async orderInside(spec: LaunchSpec): Promise<InsideOrder> {
-    const user = await new Promise<UserAnswer | undefined>((found) =>
+  private async buildExecRequest(spec: LaunchSpec): Promise<ExecRequest> {
+    const user = await new Promise<UserLookupResult | undefined>((found) =>
       spec.user === undefined ? found(undefined) : this.users.find(spec.user, found),
     );
     if (user !== undefined && 'failure' in user)
       throw new MesozooError('LAUNCH_FAILED', user.failure);
-    const { started, group } = this.running(spec.sandbox);
-    const [run, work] = [started.runDirectory, workDirectory(this.directoryOf(spec.sandbox))];
-    const temporary = this.temporary.of(run, isOtherAccount(user));
-    const entrances = group?.entrances() ?? [];
-    return { order: orderOf(spec, { run, work, temporary, entrances }, user), uid: user?.uid };
+    const { started, group } = this.getRunningTree(spec.sandbox);
+    const [run, work] = [started.runDirectory, getWorkDirectory(this.getSandboxPath(spec.sandbox))];
+    const temporary = this.temporary.choose(run, isOtherAccount(user));
+    const entrances = group?.listJoinFiles() ?? [];
+    return {
+      request: buildWrapperRequest(spec, { run, work, temporary, joinFiles: entrances }, user),
+      uid: user?.uid,
+    };
   }
 
   /** Throws LAUNCH_FAILED. */
-  private running(sandbox: string): Family {
-    const started = findStarted(this.directoryOf(sandbox));
-    const family = started && this.families.get(keyOf(started.identity));
-    if (family?.leader() === undefined)
-      throw new MesozooError('LAUNCH_FAILED', 'the task has ended');
-    return family;
+  private getRunningTree(sandbox: string): ProcessTree {
+    const started = findStarted(this.getSandboxPath(sandbox));
+    const tree = started && this.trees.get(getIdentityKey(started.identity));
+    if (tree?.leader() === undefined) throw new MesozooError('LAUNCH_FAILED', 'the task has ended');
+    return tree;
   }
 
-  private jobOf(
+  private createJob(
     sandbox: string,
     run: string,
-    order: Order,
-    answer: (result: Launched) => void,
+    request: WrapperRequest,
+    done: (result: Launched) => void,
   ): Job {
     let child: Child;
     return {
-      order,
-      failed: (failure, note) => {
-        if (note === undefined) this.clearIfOver(run);
-        const met = limitationOf(note ?? '');
-        answer(met === undefined ? { failure } : { failure: met.message, reason: met.reason });
+      request,
+      failed: (failure, record) => {
+        if (record === undefined) this.cleanUpIfFinished(run);
+        const exceeded = parseLimitation(record ?? '');
+        done(
+          exceeded === undefined
+            ? { failure }
+            : { failure: exceeded.message, reason: exceeded.reason },
+        );
       },
-      started: (note) => {
-        const family = this.familyOf(parseStarted(run, note));
-        child = { family };
+      started: (record) => {
+        const tree = this.getProcessTree(parseStarted(run, record));
+        child = { tree };
         this.children.set(sandbox, child);
-        answer(family.started.identity);
+        done(tree.started.identity);
       },
-      ended: (note) => {
-        child.family.hasLeftWrapper = true;
-        if (note !== undefined) child.note = parseEnd(note);
-        child.told?.();
+      ended: (record) => {
+        child.tree.hasLeftWrapper = true;
+        if (record !== undefined) child.record = parseEnd(record);
+        child.onExit?.();
       },
     };
   }
 
-  /** What a wrapper has left that was killed before its command began or after it ended, or whose sandbox is gone. */
-  private clearIfOver(run: string): void {
+  /**
+   * Cleans up after a wrapper that was killed before its command started or after it exited, or
+   * whose sandbox is gone.
+   */
+  private cleanUpIfFinished(run: string): void {
     const started = readStarted(run);
-    const family = new Family(
-      started ?? parseStarted(run, `0 0 0 ${this.machine.bootId}`),
-      this.machine,
+    const tree = new ProcessTree(
+      started ?? parseStarted(run, `0 0 0 ${this.hostContext.bootId}`),
+      this.hostContext,
     );
-    if (family.leader() !== undefined) return;
-    // A wrapper that is on its way must not start in groups that are being removed.
-    if (started === undefined && findOrPrevent(dirname(run))?.runDirectory === run) return;
-    this.adopted.add(family, () => this.temporary.remove(run));
+    if (tree.leader() !== undefined) return;
+    // Fence off a wrapper that is still starting, so that it cannot use cgroups that are being
+    // removed.
+    if (started === undefined && findOrFence(dirname(run))?.runDirectory === run) return;
+    this.adopted.add(tree, () => this.temporary.remove(run));
   }
 
-  private familyOf(started: Started): Family {
-    const key = keyOf(started.identity);
-    const family = this.families.get(key) ?? new Family(started, this.machine);
-    this.families.set(key, family);
-    return family;
+  private getProcessTree(started: StartRecord): ProcessTree {
+    const key = getIdentityKey(started.identity);
+    const tree = this.trees.get(key) ?? new ProcessTree(started, this.hostContext);
+    this.trees.set(key, tree);
+    return tree;
   }
 
-  private directoryOf(sandbox: string): string {
-    assert(/^[A-Za-z0-9][A-Za-z0-9._-]{0,200}$/.test(sandbox), `"${sandbox}" is no sandbox name`);
+  private getSandboxPath(sandbox: string): string {
+    assert(
+      /^[A-Za-z0-9][A-Za-z0-9._-]{0,200}$/.test(sandbox),
+      `"${sandbox}" is not a valid sandbox name`,
+    );
     return `${this.root}/${sandbox}`;
   }
 }
 
-function keyOf({ pid, startedAt }: ProcessIdentity): string {
+function getIdentityKey({ pid, startedAt }: ProcessIdentity): string {
   return `${pid} ${startedAt}`;
 }

@@ -1,14 +1,17 @@
-/** The port OutputRotation: tells rotator.pl which sandboxes are written to, and what readers have yet to get. */
+/**
+ * Implements the OutputRotation port: sends rotator.pl the sandboxes to watch, and the offsets that
+ * readers still need.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants, lstatSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Logger } from '../../../actors/ports/actor.ts';
 import type { OutputRotation } from '../../../actors/ports/task-files.ts';
-import { diskRoom } from '../host/disk-room.ts';
-import { programPath } from '../processes/linux/programs.ts';
-import { workDirectory } from '../processes/sandbox/runs.ts';
-import { Places } from './places.ts';
+import { measureDiskSpace } from '../host/disk-space.ts';
+import { findProgram } from '../linux/programs.ts';
+import { getWorkDirectory } from '../sandbox/runs.ts';
+import { ReaderOffsets } from './reader-offsets.ts';
 
 const FALLOCATE: Partial<Record<NodeJS.Architecture, number>> = {
   x64: 285,
@@ -19,29 +22,32 @@ const FALLOCATE_GENERIC = 47;
 const streams = ['stdout', 'stderr'] as const;
 type Stream = (typeof streams)[number];
 const TICK_MS = 500;
-/** With a reader that falls silent: longer than a change of leader. */
-const PATIENCE_MS = 15_000;
-/** With one that follows: what it prints to may be slow. */
-const FOLLOWER_PATIENCE_MS = 120_000;
-/** For whoever begins to read when he hears of the end. */
-const LATECOMER_MS = 2_000;
-/** Of the disk's spare room, for what one stream's readers have yet to get. It shrinks as that grows, so many never fill it. */
+/** How long output is retained for an inactive reader; longer than a leader election. */
+const READER_TIMEOUT_MS = 15_000;
+/** The same for a reader that follows the output, whose destination may be slow. */
+const FOLLOWER_TIMEOUT_MS = 120_000;
+/** How long output is retained for readers that start when the attempt ends. */
+const LATE_READER_MS = 2_000;
+/**
+ * The share of spare disk space that one stream may retain for its readers. Spare space shrinks as
+ * retention grows, so many streams cannot fill the disk.
+ */
 const HELD_SHARE = 1 / 4;
 
 export interface RotationOptions {
   readonly sandboxes: string;
-  /** Of each stream. */
+  /** The bytes to keep of each stream. */
   readonly keepBytes: number;
   readonly log: Logger;
 }
 
-interface Readers extends Record<Stream, Places> {
-  patienceMs: number;
+interface Readers extends Record<Stream, ReaderOffsets> {
+  timeoutMs: number;
 }
 
-export class Rotation implements OutputRotation {
+export class OutputRotator implements OutputRotation {
   private readonly options: RotationOptions;
-  /** `ended`: and has more than is kept, which somebody reads. */
+  /** `ended` marks a finished attempt whose excess output is retained for a reader. */
   private readonly watched = new Map<string, 'running' | 'ended'>();
   private readonly readers = new Map<string, Readers>();
   private rotator: ChildProcess | undefined;
@@ -52,68 +58,68 @@ export class Rotation implements OutputRotation {
     this.options = options;
   }
 
-  /** Of a former process of the agent: whoever was reading there will be back. */
+  /** Retains the output of recovered attempts, because their readers will reconnect. */
   recover(attemptIds: readonly string[]): void {
     for (const attemptId of attemptIds)
-      if (streams.some((stream) => this.sizeOf(attemptId, stream) > 0))
-        this.expect(attemptId, PATIENCE_MS);
+      if (streams.some((stream) => this.getSize(attemptId, stream) > 0))
+        this.retainForReaders(attemptId, READER_TIMEOUT_MS);
   }
 
   started(attemptId: string): void {
     this.watched.set(attemptId, 'running');
-    this.tell(this.watchOf(attemptId));
+    this.send(this.formatWatch(attemptId));
   }
 
   ended(attemptId: string): ReturnType<OutputRotation['ended']> {
-    const stdoutBytes = this.sizeOf(attemptId, 'stdout');
-    const stderrBytes = this.sizeOf(attemptId, 'stderr');
+    const stdoutBytes = this.getSize(attemptId, 'stdout');
+    const stderrBytes = this.getSize(attemptId, 'stderr');
     if (Math.max(stdoutBytes, stderrBytes) > this.options.keepBytes) {
       this.watched.set(attemptId, 'ended');
-      if (!this.readers.has(attemptId)) this.expect(attemptId, LATECOMER_MS);
+      if (!this.readers.has(attemptId)) this.retainForReaders(attemptId, LATE_READER_MS);
     } else {
       this.watched.delete(attemptId);
       this.readers.delete(attemptId);
-      this.tell(`forget ${attemptId}\n`);
+      this.send(`forget ${attemptId}\n`);
     }
     return { stdoutBytes, stderrBytes };
   }
 
   followed(attemptId: string): void {
-    this.expect(attemptId, FOLLOWER_PATIENCE_MS);
-    if (this.watched.has(attemptId)) this.tell(this.holdsOf(attemptId));
+    this.retainForReaders(attemptId, FOLLOWER_TIMEOUT_MS);
+    if (this.watched.has(attemptId)) this.send(this.formatHolds(attemptId));
   }
 
   read(attemptId: string, stream: Stream, offset: number): void {
     if (!this.watched.has(attemptId)) return;
-    const readers = this.readersOf(attemptId);
-    readers[stream].reached(offset, performance.now() + readers.patienceMs);
+    const readers = this.getReaders(attemptId);
+    readers[stream].advance(offset, performance.now() + readers.timeoutMs);
   }
 
-  /** The rotator goes on for those that run. */
+  /** The rotator keeps running for the attempts that are still alive. */
   close(): void {
     this.isClosed = true;
     clearTimeout(this.timer);
     if (this.watched.size === 0) this.rotator?.kill();
     for (const [attemptId, state] of this.watched)
-      if (state === 'ended') this.tell(`forget ${attemptId}\n`);
+      if (state === 'ended') this.send(`forget ${attemptId}\n`);
     this.rotator?.stdin?.end();
   }
 
-  private expect(attemptId: string, patienceMs: number): void {
-    const readers = this.readersOf(attemptId);
+  private retainForReaders(attemptId: string, timeoutMs: number): void {
+    const readers = this.getReaders(attemptId);
     const nowMs = performance.now();
-    readers.patienceMs = Math.max(readers.patienceMs, patienceMs);
+    readers.timeoutMs = Math.max(readers.timeoutMs, timeoutMs);
     for (const stream of streams)
-      if (readers[stream].slowest(nowMs) === undefined)
-        readers[stream].reached(0, nowMs + patienceMs);
+      if (readers[stream].findSlowest(nowMs) === undefined)
+        readers[stream].advance(0, nowMs + timeoutMs);
   }
 
-  private readersOf(attemptId: string): Readers {
+  private getReaders(attemptId: string): Readers {
     if (!this.readers.has(attemptId))
       this.readers.set(attemptId, {
-        stdout: new Places(),
-        stderr: new Places(),
-        patienceMs: PATIENCE_MS,
+        stdout: new ReaderOffsets(),
+        stderr: new ReaderOffsets(),
+        timeoutMs: READER_TIMEOUT_MS,
       });
     this.arm();
     return this.readers.get(attemptId)!;
@@ -129,62 +135,62 @@ export class Rotation implements OutputRotation {
     let lines = '';
     for (const [attemptId, readers] of this.readers) {
       const state = this.watched.get(attemptId);
-      if (state !== undefined) lines += this.holdsOf(attemptId, heldBytes);
-      if (streams.some((stream) => readers[stream].slowest(nowMs) !== undefined)) continue;
+      if (state !== undefined) lines += this.formatHolds(attemptId, heldBytes);
+      if (streams.some((stream) => readers[stream].findSlowest(nowMs) !== undefined)) continue;
       this.readers.delete(attemptId);
       if (state !== 'ended') continue;
       this.watched.delete(attemptId);
       lines += `finish ${attemptId}\n`;
     }
-    if (lines !== '' || this.watched.size > 0) this.tell(lines);
+    if (lines !== '' || this.watched.size > 0) this.send(lines);
     if (this.readers.size > 0) this.arm();
   }
 
-  private watchOf(attemptId: string): string {
-    return `${this.readers.has(attemptId) ? this.holdsOf(attemptId) : ''}watch ${attemptId} ${this.heldBytesMax()}\n`;
+  private formatWatch(attemptId: string): string {
+    return `${this.readers.has(attemptId) ? this.formatHolds(attemptId) : ''}watch ${attemptId} ${this.heldBytesMax()}\n`;
   }
 
-  private holdsOf(attemptId: string, heldBytes = this.heldBytesMax()): string {
-    const lineOf = (stream: Stream) => {
-      const offset = this.readers.get(attemptId)![stream].slowest(performance.now());
+  private formatHolds(attemptId: string, heldBytes = this.heldBytesMax()): string {
+    const formatLine = (stream: Stream) => {
+      const offset = this.readers.get(attemptId)![stream].findSlowest(performance.now());
       return offset === undefined
         ? `release ${attemptId} ${stream}\n`
         : `hold ${attemptId} ${stream} ${offset} ${heldBytes}\n`;
     };
-    return streams.map(lineOf).join('');
+    return streams.map(formatLine).join('');
   }
 
   private heldBytesMax(): number {
     try {
-      return Math.floor(diskRoom(this.options.sandboxes).spareBytes * HELD_SHARE);
+      return Math.floor(measureDiskSpace(this.options.sandboxes).spareBytes * HELD_SHARE);
     } catch {
-      // The sandboxes are gone, and with them what could be held.
+      // The sandbox directory is gone, so there is nothing to retain.
       return 0;
     }
   }
 
-  private sizeOf(attemptId: string, stream: Stream): number {
-    const path = `${workDirectory(`${this.options.sandboxes}/${attemptId}`)}/${stream}`;
+  private getSize(attemptId: string, stream: Stream): number {
+    const path = `${getWorkDirectory(`${this.options.sandboxes}/${attemptId}`)}/${stream}`;
     try {
       return lstatSync(path, { throwIfNoEntry: false })?.size ?? 0;
     } catch {
-      // The task has closed its directory.
+      // The task has made its directory inaccessible.
       return 0;
     }
   }
 
-  private tell(lines: string): void {
+  private send(lines: string): void {
     try {
       if (!this.isClosed) this.rotator ??= this.start();
       this.rotator?.stdin?.write(lines);
     } catch (error) {
-      this.lose((error as Error).message);
+      this.onRotatorExit((error as Error).message);
     }
   }
 
   private start(): ChildProcess {
     const { sandboxes, keepBytes, log } = this.options;
-    const rotator = spawn(programPath('perl'), [join(import.meta.dirname, 'rotator.pl')], {
+    const rotator = spawn(findProgram('perl'), [join(import.meta.dirname, 'rotator.pl')], {
       cwd: '/',
       detached: true,
       stdio: ['pipe', 'pipe', 'ignore'],
@@ -196,21 +202,23 @@ export class Rotation implements OutputRotation {
         FALLOCATE: String(FALLOCATE[process.arch] ?? FALLOCATE_GENERIC),
       },
     });
-    rotator.on('error', (error) => this.lose(error.message));
-    rotator.on('exit', (status, signal) => this.lose(`it ended with ${signal ?? status}`)).unref();
-    (rotator.stdout as Socket)
-      .unref()
-      .on('data', (why) =>
-        log.warn('output is not bounded: no holes can be cut into files here', { why: `${why}` }),
-      );
+    rotator.on('error', (error) => this.onRotatorExit(error.message));
+    rotator
+      .on('exit', (status, signal) => this.onRotatorExit(`it exited with ${signal ?? status}`))
+      .unref();
+    (rotator.stdout as Socket).unref().on('data', (reason) =>
+      log.warn('task output is not rotated: the file system cannot punch holes', {
+        why: `${reason}`,
+      }),
+    );
     (rotator.stdin as Socket).unref().on('error', () => undefined); // 'exit' follows
-    rotator.stdin!.write([...this.watched.keys()].map((id) => this.watchOf(id)).join(''));
+    rotator.stdin!.write([...this.watched.keys()].map((id) => this.formatWatch(id)).join(''));
     return rotator;
   }
 
-  private lose(why: string): void {
+  private onRotatorExit(reason: string): void {
     this.rotator = undefined;
-    if (!this.isClosed) this.options.log.warn('the rotator of output is started again', { why });
+    if (!this.isClosed) this.options.log.warn('restarting the output rotator', { why: reason });
     this.arm();
   }
 }

@@ -1,4 +1,4 @@
-/** Fetches what the dependencies of one attempt have made, from the agents that keep it. */
+/** Fetches the artifacts of an attempt's dependencies from the agents that store them. */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { lchown, link, mkdir, readdir, rename, rm } from 'node:fs/promises';
@@ -8,133 +8,146 @@ import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { IndexSet } from '../../../protocol/tasks/arrays/index-ranges.ts';
 import {
+  type ArtifactFile,
+  type ArtifactSet,
   type FileAccess,
   type InputSource,
   isBelow,
-  type MadeFile,
-  type MadeSet,
 } from '../../../protocol/tasks/spec/task-files.ts';
-import type { User } from '../processes/linux/users.ts';
-import { type AskFiles, download, forEach } from './client.ts';
-import { fileError } from './failures.ts';
+import { toFileError } from '../file-readers/file-errors.ts';
+import type { User } from '../host/users.ts';
+import { download, type FileRequester, forEachConcurrently } from './client.ts';
 
-const AT_ONCE = 4;
-/** Of the directory while it is filled: until then it is closed to the task's account, which could plant links. */
-export const UNFINISHED = '.part';
+const CONCURRENCY = 4;
+/**
+ * The directory's suffix while it is being filled. Until then it is closed to the task's account,
+ * which could plant links.
+ */
+export const PARTIAL_SUFFIX = '.part';
 
-export interface Fetching {
+export interface InputFetchOptions {
   readonly sources: AsyncIterable<InputSource>;
-  readonly reach: (agent: FileAccess) => AskFiles;
-  /** Whose the files become; undefined: the agent's. */
+  readonly connect: (agent: FileAccess) => FileRequester;
+  /** The owner of the fetched files; undefined for the agent's own account. */
   readonly user: User | undefined;
 }
 
-interface Found extends MadeSet {
-  readonly ask: AskFiles;
+interface RemoteSet extends ArtifactSet {
+  readonly request: FileRequester;
 }
 
-/** By path: where the one file of this path lies, or that there are several. */
+/** For each relative path: the only file with that path, or a conflict, or a directory. */
 type Claims = Map<string, { readonly file: string } | 'several' | 'directory'>;
 
-/** Rejects with MesozooError, whose message names the dependency. */
-export async function fetchInputs(directory: string, fetching: Fetching): Promise<Inputs> {
-  // Left by a crash right before the launch: nothing in it was synced, and it was open to the account.
+/** Rejects with a MesozooError that names the dependency. */
+export async function fetchInputs(directory: string, options: InputFetchOptions): Promise<Inputs> {
+  // Discard what a crash just before the launch left: it was not synced, and the account had access
+  // to it.
   await rm(directory, { recursive: true, force: true });
-  await fill(directory + UNFINISHED, fetching);
-  await rename(directory + UNFINISHED, directory);
-  const { user } = fetching;
+  await fill(directory + PARTIAL_SUFFIX, options);
+  await rename(directory + PARTIAL_SUFFIX, directory);
+  const { user } = options;
   if (user !== undefined) await lchown(directory, user.uid, user.gid);
-  return inputsIn(directory);
+  return getInputPaths(directory);
 }
 
-async function fill(draft: string, { sources, reach, user }: Fetching): Promise<void> {
-  const { byTask, merged } = inputsIn(draft);
+async function fill(staging: string, { sources, connect, user }: InputFetchOptions): Promise<void> {
+  const { byTask, merged } = getInputPaths(staging);
   await mkdir(byTask, { recursive: true, mode: 0o700 });
   const claims: Claims = new Map();
-  let room: number = limits.inputFilesPerTask;
-  const count = ({ files, directories }: MadeSet) => {
-    room -= files.length + directories.length;
-    if (room < 0)
+  let remaining: number = limits.inputFilesPerTask;
+  const count = ({ files, directories }: ArtifactSet) => {
+    remaining -= files.length + directories.length;
+    if (remaining < 0)
       throw new MesozooError(
         'NO_FILE',
-        `a task gets ${limits.inputFilesPerTask} files at most; gather them in several steps`,
+        `a task can receive at most ${limits.inputFilesPerTask} files; gather them in several steps`,
       );
   };
   for await (const source of sources)
     try {
-      await forEach(await findSets(source, reach, count), AT_ONCE, (set) =>
+      await forEachConcurrently(await findSets(source, connect, count), CONCURRENCY, (set) =>
         fetchSet(set, join(byTask, source.name, source.byIndex ? String(set.index) : ''), claims),
       );
     } catch (error) {
-      throw fileError(error, `the files of ${source.name} (${source.taskId}) cannot be fetched`);
+      throw toFileError(error, `the files of ${source.name} (${source.taskId}) cannot be fetched`);
     }
   await merge(claims, merged);
   if (user !== undefined)
-    for (const path of await readdir(draft, { recursive: true }))
-      await lchown(join(draft, path), user.uid, user.gid);
+    for (const path of await readdir(staging, { recursive: true }))
+      await lchown(join(staging, path), user.uid, user.gid);
 }
 
-function inputsIn(directory: string): Inputs {
+function getInputPaths(directory: string): Inputs {
   return { byTask: join(directory, 'by-task'), merged: join(directory, 'merged') };
 }
 
-/** One for each index, or it throws: a reduce over most of its parts would be wrong without a sign. */
+/**
+ * Finds one artifact set per index, or throws: a reduce step over incomplete input would silently
+ * give a wrong result.
+ */
 async function findSets(
   source: InputSource,
-  reach: Fetching['reach'],
-  count: (set: MadeSet) => void,
-): Promise<Found[]> {
-  const wanted = IndexSet.parse(source.indices);
-  const found = new Map<number, Found>();
-  const last = [...wanted.ranges()].at(-1)![1];
-  await forEach(source.agents, AT_ONCE, async (agent) => {
-    const ask = reach(agent);
-    for (let first = [...wanted.ranges()][0]![0]; ; ) {
-      const { sets, more } = await ask({ do: 'listMade', first, last });
+  connect: InputFetchOptions['connect'],
+  count: (set: ArtifactSet) => void,
+): Promise<RemoteSet[]> {
+  const indices = IndexSet.parse(source.indices);
+  const found = new Map<number, RemoteSet>();
+  const last = [...indices.ranges()].at(-1)![1];
+  await forEachConcurrently(source.agents, CONCURRENCY, async (agent) => {
+    const request = connect(agent);
+    for (let first = [...indices.ranges()][0]![0]; ; ) {
+      const { sets, more } = await request({ do: 'listArtifacts', first, last });
       for (const set of sets) {
-        if (!wanted.has(set.index) || (found.get(set.index)?.stagedAtMs ?? -1) > set.stagedAtMs)
+        if (!indices.has(set.index) || (found.get(set.index)?.stagedAtMs ?? -1) > set.stagedAtMs)
           continue;
         count(set);
-        found.set(set.index, { ...set, ask });
+        found.set(set.index, { ...set, request });
       }
       if (!more) return;
       first = sets.at(-1)!.index + 1;
     }
   });
-  for (const index of wanted)
+  for (const index of indices)
     if (!found.has(index))
       throw new MesozooError(
         'NO_FILE',
-        `${source.byIndex ? `those of element ${index}` : 'they'} are not kept any more; run it again`,
+        `${source.byIndex ? `those of element ${index}` : 'they'} are no longer stored; run the dependency again`,
       );
   return [...found.values()];
 }
 
-async function fetchSet(set: Found, directory: string, claims: Claims): Promise<void> {
+async function fetchSet(set: RemoteSet, directory: string, claims: Claims): Promise<void> {
   const below = (path: string) => {
-    if (!isBelow(path))
-      throw new MesozooError('NO_FILE', `${path} is no path that a task can make`);
+    if (!isBelow(path)) throw new MesozooError('NO_FILE', `${path} is not a valid artifact path`);
     return join(directory, path);
   };
   for (const path of set.directories) {
     await mkdir(below(path), { recursive: true });
     claims.set(path, (claims.get(path) ?? 'directory') === 'directory' ? 'directory' : 'several');
   }
-  for (const made of set.files) {
-    const file = below(made.path);
+  for (const artifact of set.files) {
+    const file = below(artifact.path);
     await mkdir(dirname(file), { recursive: true });
-    // What was there before may have been torn by a crash: then once more, from its beginning.
-    if (!(await fetchFile(set, made, file)) && !(await fetchFile(set, made, file)))
-      throw new MesozooError('NO_FILE', `${made.path} is damaged (wrong checksum); run it again`);
-    claims.set(made.path, claims.has(made.path) ? 'several' : { file });
+    // A resumed file may have been torn by a crash, so retry once from the start.
+    if (!(await fetchFile(set, artifact, file)) && !(await fetchFile(set, artifact, file)))
+      throw new MesozooError(
+        'NO_FILE',
+        `${artifact.path} is damaged (wrong checksum); run it again`,
+      );
+    claims.set(artifact.path, claims.has(artifact.path) ? 'several' : { file });
   }
 }
 
-/** Says whether it has its checksum; else it is removed. */
-async function fetchFile({ ask, index }: Found, made: MadeFile, file: string): Promise<boolean> {
-  const { sha256 } = made;
-  await download(file, made, (offset, length) =>
-    ask({ do: 'readMade', index, sha256, offset, length }),
+/** Returns whether the checksum matches; otherwise the file is removed. */
+async function fetchFile(
+  { request, index }: RemoteSet,
+  artifact: ArtifactFile,
+  file: string,
+): Promise<boolean> {
+  const { sha256 } = artifact;
+  await download(file, artifact, (offset, length) =>
+    request({ do: 'readArtifact', index, sha256, offset, length }),
   );
   const hash = createHash('sha256');
   for await (const chunk of createReadStream(file)) hash.update(chunk as Buffer);
@@ -147,14 +160,14 @@ async function merge(claims: Claims, merged: string): Promise<void> {
   await rm(merged, { recursive: true, force: true });
   await mkdir(merged);
   for (const [path, claim] of claims) {
-    // A sandbox has these two already.
+    // Every sandbox already has stdout and stderr.
     if (claim === 'several' || /^std(out|err)(\/|$)/.test(path)) continue;
-    const place = join(merged, path);
+    const target = join(merged, path);
     try {
-      await mkdir(claim === 'directory' ? place : dirname(place), { recursive: true });
-      if (claim !== 'directory') await link(claim.file, place);
+      await mkdir(claim === 'directory' ? target : dirname(target), { recursive: true });
+      if (claim !== 'directory') await link(claim.file, target);
     } catch (error) {
-      // The file of one has the name of another's directory.
+      // One dependency's file has the name of another's directory.
       if (!['EEXIST', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
     }
   }

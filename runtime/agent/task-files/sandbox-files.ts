@@ -1,36 +1,42 @@
-/** The port SandboxFiles over the readers of the accounts. */
+/** Implements the SandboxFiles port with the per-account reader processes. */
 import { join } from 'node:path';
 import type { Logger } from '../../../actors/ports/actor.ts';
-import type { FileRefusal, SandboxFiles } from '../../../actors/ports/sandbox-files.ts';
+import type { FileAccessError, SandboxFiles } from '../../../actors/ports/sandbox-files.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import { workDirectory } from '../processes/sandbox/runs.ts';
-import type { Readers } from './readers.ts';
+import type { ReaderPool } from '../file-readers/reader-pool.ts';
+import { getWorkDirectory } from '../sandbox/runs.ts';
 
-/** `sandboxes`: their directory, from "/" on. */
-export function sandboxFiles(sandboxes: string, readers: Readers, log: Logger): SandboxFiles {
-  const directoryOf = (attemptId: string) => workDirectory(join(sandboxes, attemptId));
-  let underWay = 0;
+/** `sandboxes` is the absolute path of the directory of all sandboxes. */
+export function createSandboxFiles(
+  sandboxes: string,
+  readers: ReaderPool,
+  log: Logger,
+): SandboxFiles {
+  const getSandboxPath = (attemptId: string) => getWorkDirectory(join(sandboxes, attemptId));
+  let inFlight = 0;
 
-  async function bounded<Result>(work: () => Promise<Result>): Promise<Result | FileRefusal> {
-    if (underWay >= limits.sandboxReadsAtOnce) return { refused: 'busy' };
-    underWay += 1;
+  async function withLimit<Result>(work: () => Promise<Result>): Promise<Result | FileAccessError> {
+    if (inFlight >= limits.concurrentSandboxReads) return { refused: 'busy' };
+    inFlight += 1;
     try {
       return await work();
     } catch (error) {
-      log.warn('a sandbox could not be read', { message: (error as Error).message });
+      log.warn('failed to read a sandbox', { message: (error as Error).message });
       return { refused: 'busy' };
     } finally {
-      underWay -= 1;
+      inFlight -= 1;
     }
   }
 
   return {
-    directoryOf,
+    getDirectory: getSandboxPath,
     list: ({ attemptId, user, path }, done) =>
-      void bounded(() => readers.as(user)('listSandbox', directoryOf(attemptId), path)).then(done),
+      void withLimit(() =>
+        readers.forAccount(user)('listSandbox', getSandboxPath(attemptId), path),
+      ).then(done),
     read: ({ attemptId, user, path }, offset, length, done) =>
-      void bounded(() =>
-        readers.as(user)('readSandbox', directoryOf(attemptId), path, offset, length),
+      void withLimit(() =>
+        readers.forAccount(user)('readSandbox', getSandboxPath(attemptId), path, offset, length),
       ).then(done),
   };
 }

@@ -1,19 +1,22 @@
-/** The port TaskFiles over this machine's disk, HTTP and NATS. Its directories in the agent's data: `made`, `inputs` and `cache`. */
+/**
+ * Implements the TaskFiles port with the local disk, HTTP and NATS. Uses `artifacts`, `inputs` and
+ * `cache` in the agent's data directory.
+ */
 import { readdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { LOGIN_ANSWER_MS } from '../../../actors/agent/exec/visits.ts';
-import { type RequestClient, createRequestClient } from '../../../actors/client/request-client.ts';
-import type { HttpAnswer, Ports, Subscription } from '../../../actors/ports/actor.ts';
-import type { Ending, TaskFiles, Transfer } from '../../../actors/ports/task-files.ts';
+import { LOGIN_QUERY_TIMEOUT_MS } from '../../../actors/agent/exec/exec-sessions.ts';
+import { createRequestClient, type RequestClient } from '../../../actors/client/request-client.ts';
+import type { HttpResponse, Ports, Subscription } from '../../../actors/ports/actor.ts';
+import type { AttemptExit, TaskFiles, Transfer } from '../../../actors/ports/task-files.ts';
 import type { Seal } from '../../../actors/shared/auth/seal.ts';
-import { machineOf } from '../../../protocol/agents/agent-ids.ts';
-import { formOf } from '../../../protocol/core/codec.ts';
+import { parseJoinedHost } from '../../../protocol/agents/agent-ids.ts';
+import { detectFormat } from '../../../protocol/core/codec.ts';
 import { type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
 import { isInbox, type Subjects } from '../../../protocol/nats/subjects.ts';
 import { finishPattern } from '../../../protocol/tasks/spec/file-patterns.ts';
 import {
-  type AttemptPlace,
+  type AttemptLocation,
   FILES_PATH,
   type FileAccess,
   type FileReplies,
@@ -21,25 +24,25 @@ import {
 } from '../../../protocol/tasks/spec/task-files.ts';
 import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
 import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
-import { ownAccount } from '../../auth/own-account.ts';
+import { getCurrentAccount } from '../../auth/current-account.ts';
 import type { ProcessConfig } from '../../process/config.ts';
+import { makeTraversable } from '../../storage/traversable.ts';
 import { Fetcher } from '../fetcher/fetcher.ts';
-import { adjustReserve } from '../host/disk-reserve.ts';
-import { diskRoom } from '../host/disk-room.ts';
-import { makePassable } from '../host/passable.ts';
-import { workDirectory } from '../processes/sandbox/runs.ts';
-import { Rotation } from '../rotation/rotation.ts';
-import { type AskFiles, mayPass, PATIENCE_MS, patiently, post } from './client.ts';
-import { fileError, isFull } from './failures.ts';
-import { fetchInputs, UNFINISHED } from './inputs.ts';
-import { MadeStore } from './made-store.ts';
-import { Readers } from './readers.ts';
-import { sandboxFiles } from './sandbox-files.ts';
+import { isFull, toFileError } from '../file-readers/file-errors.ts';
+import { ReaderPool } from '../file-readers/reader-pool.ts';
+import { measureDiskSpace } from '../host/disk-space.ts';
+import { OutputRotator } from '../rotation/rotation.ts';
+import { adjustReserve } from '../sandbox/disk-reserve.ts';
+import { getWorkDirectory } from '../sandbox/runs.ts';
+import { ArtifactStore } from './artifact-store.ts';
+import { type FileRequester, isTransient, post, RETRY_TIMEOUT_MS, withRetries } from './client.ts';
+import { fetchInputs, PARTIAL_SUFFIX } from './inputs.ts';
+import { RevocationChecker } from './revocation-checker.ts';
+import { createSandboxFiles } from './sandbox-files.ts';
 import { FileServer } from './server.ts';
-import { Visitors } from './visitors.ts';
 
 const MIB = 1024 * 1024;
-const TIDY_MS = 600_000;
+const PRUNE_INTERVAL_MS = 600_000;
 const statuses: Partial<Record<ErrorCode, number>> = {
   AUTH_FAILED: 403,
   NOT_ALLOWED: 403,
@@ -51,66 +54,79 @@ export interface TaskFilesOptions {
   readonly data: string;
   readonly subjects: Subjects;
   readonly seal: Seal;
-  /** Of the agent's HTTP port, as others reach it; undefined where it has none. */
+  /** The advertised URL of the agent's HTTP port; undefined if it has none. */
   readonly url: string | undefined;
-  /** Their directory, from "/" on. */
+  /** The absolute path of the directory of all sandboxes. */
   readonly sandboxes: string;
-  /** Takes a directory in there away at once. */
+  /** Immediately removes a directory under `sandboxes`. */
   readonly discard: (directory: string) => void;
-  readonly bounds: Pick<
+  readonly limits: Pick<
     ProcessConfig<'agent'>,
     'streamMib' | 'fetchMib' | 'fetchSeconds' | 'fetchStallSeconds' | 'fetchCacheMib'
   >;
-  /** With an agent that does not answer. */
-  readonly patienceMs?: number;
+  /** How long requests to an unresponsive agent are retried. */
+  readonly timeoutMs?: number;
 }
 
 export class LocalTaskFiles implements TaskFiles {
-  readonly rotation: Rotation;
+  readonly rotation: OutputRotator;
   readonly sandboxes: TaskFiles['sandboxes'];
   private readonly fetcher: Fetcher;
   private readonly ports: Ports;
   private readonly options: TaskFilesOptions;
   private readonly inputs: string;
-  private readonly store: MadeStore;
-  private readonly caller: RequestClient;
-  private readonly readers = new Readers();
-  private readonly account = ownAccount();
+  private readonly store: ArtifactStore;
+  private readonly requests: RequestClient;
+  private readonly readers = new ReaderPool();
+  private readonly account = getCurrentAccount();
   private readonly transfers = new Set<AbortController>();
   private opened:
-    | { agentId: string; server: FileServer; subscription: Subscription; tidying: NodeJS.Timeout }
+    | {
+        agentId: string;
+        server: FileServer;
+        subscription: Subscription;
+        pruneTimer: NodeJS.Timeout;
+      }
     | undefined;
 
   constructor(ports: Ports, options: TaskFilesOptions) {
     this.ports = ports;
     this.options = options;
     this.inputs = resolve(options.data, 'inputs');
-    makePassable(this.inputs);
-    this.store = new MadeStore(resolve(options.data, 'made'));
-    this.caller = createRequestClient(ports);
-    const { sandboxes, discard, bounds } = options;
-    this.sandboxes = sandboxFiles(sandboxes, this.readers, ports.log);
-    this.rotation = new Rotation({ sandboxes, keepBytes: bounds.streamMib * MIB, log: ports.log });
+    makeTraversable(this.inputs);
+    this.store = new ArtifactStore(resolve(options.data, 'artifacts'));
+    this.requests = createRequestClient(ports);
+    const { sandboxes, discard, limits } = options;
+    this.sandboxes = createSandboxFiles(sandboxes, this.readers, ports.log);
+    this.rotation = new OutputRotator({
+      sandboxes,
+      keepBytes: limits.streamMib * MIB,
+      log: ports.log,
+    });
     this.fetcher = new Fetcher({
       sandboxes,
       discard,
       cache: resolve(options.data, 'cache'),
-      cacheBytes: bounds.fetchCacheMib * MIB,
-      bytesMax: bounds.fetchMib * MIB,
-      timeoutMs: bounds.fetchSeconds * 1000,
-      stallMs: bounds.fetchStallSeconds * 1000,
+      cacheBytes: limits.fetchCacheMib * MIB,
+      bytesMax: limits.fetchMib * MIB,
+      timeoutMs: limits.fetchSeconds * 1000,
+      stallMs: limits.fetchStallSeconds * 1000,
       readZnode: (path, signal) => this.readZnode(path, signal),
     });
   }
 
   open(agentId: string, attemptIds: readonly string[]): void {
-    const { store, readers, rootsOf, nameOf } = this;
+    const { store, readers, getRoots, expandPattern } = this;
     const { seal, subjects } = this.options;
     const { transport } = this.ports;
     const url = this.options.url?.replace(/\/?$/, FILES_PATH);
-    const visitors = new Visitors(
+    const revocations = new RevocationChecker(
       (name) =>
-        this.caller.ask(subjects.agentAsks('login'), { name }, { deadlineMs: LOGIN_ANSWER_MS }),
+        this.requests.request(
+          subjects.agentRequest('login'),
+          { name },
+          { deadlineMs: LOGIN_QUERY_TIMEOUT_MS },
+        ),
       this.ports.log,
     );
     const server = new FileServer({
@@ -118,29 +134,32 @@ export class LocalTaskFiles implements TaskFiles {
       seal,
       store,
       readers,
-      visitors,
+      revocations,
       url,
-      rootsOf,
-      nameOf,
+      getRoots,
+      expandPattern,
     });
     const subscription = transport.subscribe(subjects.filesAt(agentId), ({ payload, reply }) => {
       if (reply === undefined || !isInbox(reply)) return;
       server
-        .answerBytes(payload, 'nats')
+        .handleBytes(payload, 'nats')
         .then(({ body, error }) => transport.publish(reply, body, { error }))
         .catch(this.warn);
     });
-    const tidying = setInterval(() => store.tidy(Date.now()).catch(this.warn), TIDY_MS).unref();
-    this.opened = { agentId, server, subscription, tidying };
+    const pruneTimer = setInterval(
+      () => store.prune(Date.now()).catch(this.warn),
+      PRUNE_INTERVAL_MS,
+    ).unref();
+    this.opened = { agentId, server, subscription, pruneTimer };
     this.rotation.recover(attemptIds);
-    const kept = new Set(attemptIds.flatMap((id) => [id, id + UNFINISHED]));
+    const kept = new Set(attemptIds.flatMap((id) => [id, id + PARTIAL_SUFFIX]));
     for (const name of readdirSync(this.inputs)) if (!kept.has(name)) this.dropInputs(name);
   }
 
-  answer(request: Uint8Array, done: (answer: HttpAnswer) => void): void {
-    void this.opened!.server.answerBytes(request, 'direct').then(({ body, error }) => {
+  answer(request: Uint8Array, done: (answer: HttpResponse) => void): void {
+    void this.opened!.server.handleBytes(request, 'direct').then(({ body, error }) => {
       const status = error === undefined ? 200 : (statuses[error.code] ?? 400);
-      done({ status, contentType: `application/${formOf(request)}`, body });
+      done({ status, contentType: `application/${detectFormat(request)}`, body });
     });
   }
 
@@ -148,9 +167,9 @@ export class LocalTaskFiles implements TaskFiles {
     this.transfer(
       async (signal) =>
         fetchInputs(join(this.inputs, attemptId), {
-          user: await this.readers.otherUser(user),
-          sources: this.sourcesOf(attemptId.slice(0, attemptId.indexOf('.')), signal),
-          reach: (agent) => this.reach(agent, signal),
+          user: await this.readers.resolveOtherUser(user),
+          sources: this.fetchSources(attemptId.slice(0, attemptId.indexOf('.')), signal),
+          connect: (agent) => this.createRequester(agent, signal),
         }),
       done,
       (failure) => done({ failure }),
@@ -160,15 +179,18 @@ export class LocalTaskFiles implements TaskFiles {
     this.transfer(
       async (signal) => {
         const { uris = [], user: account } = info.command!;
-        const user = await this.readers.otherUser(account);
-        return this.fetcher.fetch({ ...fetch, uris, user, reserved: this.namesIn(info) }, signal);
+        const user = await this.readers.resolveOtherUser(account);
+        return this.fetcher.fetch(
+          { ...fetch, uris, user, reserved: this.listPayloadNames(info) },
+          signal,
+        );
       },
       done,
       (failure) => done({ failure }),
     );
 
-  makeRoom(): number {
-    const missingBytes = () => diskRoom(this.options.sandboxes).missingBytes;
+  reclaimDisk(): number {
+    const missingBytes = () => measureDiskSpace(this.options.sandboxes).missingBytes;
     try {
       adjustReserve(this.options.data);
       if (missingBytes() === 0) return 0;
@@ -180,30 +202,30 @@ export class LocalTaskFiles implements TaskFiles {
     }
   }
 
-  conclude(ending: Ending, done: (failure: string | undefined) => void): Transfer {
-    const { makes, exitCode, user } = ending;
+  finalize(exit: AttemptExit, done: (failure: string | undefined) => void): Transfer {
+    const { makes, exitCode, user } = exit;
     const work = async (signal: AbortSignal) => {
-      await this.checkOutput(ending);
+      await this.checkOutput(exit);
       if (makes === undefined || exitCode !== 0) return;
-      const paths = makes.paths.map((path) => this.nameOf(ending, path));
-      await this.store.keep(
+      const paths = makes.paths.map((path) => this.expandPattern(exit, path));
+      await this.store.store(
         { ...makes, paths },
-        { read: this.readers.as(user), roots: this.rootsOf(ending), signal },
+        { read: this.readers.forAccount(user), roots: this.getRoots(exit), signal },
       );
     };
     return this.transfer(work, () => done(undefined), done);
   }
 
   dropInputs(attemptId: string): void {
-    for (const name of [attemptId, attemptId + UNFINISHED])
+    for (const name of [attemptId, attemptId + PARTIAL_SUFFIX])
       rm(join(this.inputs, name), { recursive: true, force: true }).catch(this.warn);
   }
 
   close(): void {
     for (const transfer of this.transfers) transfer.abort();
-    clearInterval(this.opened?.tidying);
+    clearInterval(this.opened?.pruneTimer);
     this.opened?.subscription.unsubscribe();
-    this.caller.close();
+    this.requests.close();
     this.readers.close();
     this.rotation.close();
   }
@@ -217,48 +239,52 @@ export class LocalTaskFiles implements TaskFiles {
     this.transfers.add(control);
     work(control.signal)
       .finally(() => this.transfers.delete(control))
-      .then(done, (error) => failed(fileError(error).message));
+      .then(done, (error) => failed(toFileError(error).message));
     return { cancel: () => control.abort() };
   }
 
-  /** What the launch puts at the top of the sandbox. */
-  private namesIn({ command }: TaskInfo): string[] {
-    const brought =
-      command?.sealed === undefined ? undefined : this.options.seal.open(command.sealed);
-    return (brought?.files ?? []).map(({ path }) => path.split('/')[0]!);
+  /** Returns the top-level names that the task's payload will occupy in the sandbox. */
+  private listPayloadNames({ command }: TaskInfo): string[] {
+    const payload =
+      command?.sealed === undefined ? undefined : this.options.seal.unseal(command.sealed);
+    return (payload?.files ?? []).map(({ path }) => path.split('/')[0]!);
   }
 
-  /** Without the agent's session and credentials: as any client could. */
+  /** Reads anonymously, without the agent's session and credentials. */
   private async readZnode(path: string, signal: AbortSignal): Promise<Uint8Array> {
-    const ask = async () => ({
-      znode: await this.caller.ask(this.options.subjects.znode('get'), { path }),
+    const send = async () => ({
+      znode: await this.requests.request(this.options.subjects.znode('get'), { path }),
     });
-    const { znode } = await patiently<{ znode: { data?: Uint8Array } }>(
-      ask,
-      PATIENCE_MS,
+    const { znode } = await withRetries<{ znode: { data?: Uint8Array } }>(
+      send,
+      RETRY_TIMEOUT_MS,
       signal,
     ).catch((error) => {
       if (error.code !== 'NO_AUTH') throw error;
-      throw new MesozooError('NO_AUTH', 'only what everybody may read is fetched; change its ACL');
+      throw new MesozooError(
+        'NO_AUTH',
+        'only world-readable znodes can be fetched; change its ACL',
+      );
     });
     return znode.data ?? new Uint8Array(0);
   }
 
-  private async checkOutput(ending: Ending): Promise<void> {
-    const { output, user, exitCode } = ending;
+  private async checkOutput(exit: AttemptExit): Promise<void> {
+    const { output, user, exitCode } = exit;
     for (const pattern of new Set([output?.stdout?.path, output?.stderr?.path])) {
       if (pattern === undefined) continue;
-      const path = resolve(this.rootsOf(ending)[0]!, this.nameOf(ending, pattern));
+      const path = resolve(this.getRoots(exit)[0]!, this.expandPattern(exit, pattern));
       try {
-        await this.readers.as(user)('probe', path, exitCode !== 0);
+        await this.readers.forAccount(user)('probe', path, exitCode !== 0);
       } catch (error) {
         if (isFull(error))
           throw new MesozooError(
             'DISK_FULL',
             `the disk of ${path} is full, so output may be missing: free some space, or name another file, and run it again`,
           );
-        // So ends one whose file could not be opened (actors/agent/launch/prelude.ts). Others may do with theirs as they like.
-        const { code } = fileError(error);
+        // The prelude exits with 1 if it cannot open the file (actors/agent/launch/prelude.ts).
+        // Other tasks are free to delete or change their output files.
+        const { code } = toFileError(error);
         if (exitCode === 1 && code === 'NO_FILE')
           throw new MesozooError(
             code,
@@ -268,64 +294,68 @@ export class LocalTaskFiles implements TaskFiles {
     }
   }
 
-  /** Without a leader it waits, as everything does that is to start. */
-  private async *sourcesOf(taskId: string, signal: AbortSignal): AsyncGenerator<InputSource> {
+  /** Retries indefinitely while there is no leading master. */
+  private async *fetchSources(taskId: string, signal: AbortSignal): AsyncGenerator<InputSource> {
     const { subjects } = this.options;
-    const isJoined = machineOf(this.opened!.agentId) !== undefined;
-    const subject = isJoined ? subjects.agentAsks('inputs') : subjects.task('inputs');
+    const isJoined = parseJoinedHost(this.opened!.agentId) !== undefined;
+    const subject = isJoined ? subjects.agentRequest('inputs') : subjects.task('inputs');
     for (let from: number | undefined = 0; from !== undefined; ) {
-      const ask = () => this.caller.ask(subject, { taskId, from });
-      const page: TaskReplies['inputs'] = await patiently(ask, Number.POSITIVE_INFINITY, signal);
+      const send = () => this.requests.request(subject, { taskId, from });
+      const page: TaskReplies['inputs'] = await withRetries(send, Number.POSITIVE_INFINITY, signal);
       yield* page.sources;
       from = page.next;
     }
   }
 
-  private reach({ agentId, hostname, subject, grant }: FileAccess, signal: AbortSignal): AskFiles {
-    const who = `agent ${agentId} on ${hostname}, which has them,`;
+  private createRequester(
+    { agentId, hostname, subject, grant }: FileAccess,
+    signal: AbortSignal,
+  ): FileRequester {
+    const source = `agent ${agentId} on ${hostname}, which stores them,`;
     let url: string | undefined;
     const once = async (request: object) => {
-      if (agentId === this.opened!.agentId) return this.opened!.server.answer(request, 'direct');
-      url ??= ((await this.caller.ask(subject, { do: 'locate', grant })) as FileReplies['locate'])
-        .url;
+      if (agentId === this.opened!.agentId) return this.opened!.server.handle(request, 'direct');
+      url ??= (
+        (await this.requests.request(subject, { do: 'locate', grant })) as FileReplies['locate']
+      ).url;
       if (url === undefined)
-        throw new MesozooError('NO_FILE', `${who} has no HTTP port; start it with --http on`);
+        throw new MesozooError('NO_FILE', `${source} has no HTTP port; start it with --http on`);
       return post(url, request, signal).catch((error) => {
-        // It may come back at another address.
+        // The agent may restart at another address.
         url = undefined;
         throw error;
       });
     };
-    return (question) =>
-      patiently<never>(
-        () => once({ ...question, grant }),
-        this.options.patienceMs ?? PATIENCE_MS,
+    return (body) =>
+      withRetries<never>(
+        () => once({ ...body, grant }),
+        this.options.timeoutMs ?? RETRY_TIMEOUT_MS,
         signal,
       ).catch((error) => {
-        if (!mayPass(error)) throw error;
+        if (!isTransient(error)) throw error;
         throw new MesozooError(
           'NO_AGENT',
           error.code === 'CONNECTION_LOST'
-            ? `${who} cannot be reached (${error.message}); start it with an --http-host or --url that other agents reach`
-            : `${who} is gone; start it and retry this task, or run both tasks again`,
+            ? `${source} cannot be reached (${error.message}); start it with an --http-host or --url that other agents reach`
+            : `${source} is gone; start it and retry this task, or run both tasks again`,
         );
       });
   }
 
-  private readonly rootsOf = ({ attemptId, directory }: AttemptPlace): readonly string[] => [
+  private readonly getRoots = ({ attemptId, directory }: AttemptLocation): readonly string[] => [
     ...(directory === undefined ? [] : [directory]),
-    workDirectory(join(this.options.sandboxes, attemptId)),
+    getWorkDirectory(join(this.options.sandboxes, attemptId)),
   ];
 
-  private readonly nameOf = ({ user }: AttemptPlace, pattern: string): string =>
+  private readonly expandPattern = ({ user }: AttemptLocation, pattern: string): string =>
     finishPattern(pattern, user ?? this.account);
 
   private readonly warn = ({ message }: Error): void =>
-    this.ports.log.warn('files of tasks could not be served or removed', { message });
+    this.ports.log.warn('failed to serve or remove task files', { message });
 }
 
-/** Of a port that is bound to `host`: one on all addresses is found by the machine's name. */
-export function urlOf(host: string, port: number, hostname: string): string {
+/** Builds the URL of a port bound to `host`. A wildcard address is replaced by the host name. */
+export function buildAgentUrl(host: string, port: number, hostname: string): string {
   const name = host === '0.0.0.0' || host === '::' ? hostname : host;
   return `http://${name.includes(':') ? `[${name}]` : name}:${port}`;
 }

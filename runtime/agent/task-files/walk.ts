@@ -3,7 +3,10 @@ import type { FileEntry, FileReplies } from '../../../protocol/tasks/spec/task-f
 
 export type ListPage = (path: string, after?: string) => Promise<FileReplies['list']>;
 
-/** What is at `path`, and then what is in it, down to `depth`; a directory comes before its content. */
+/**
+ * Yields the entry at `path`, then its contents down to `depth`, each directory before its
+ * contents.
+ */
 export async function* walk(
   list: ListPage,
   path: string,
@@ -13,7 +16,7 @@ export async function* walk(
   yield { ...page.entry, path };
   for (;;) {
     for (const entry of page.entries) {
-      // Another machine says these names, and files are made by them.
+      // These names come from another host and are used to create files, so skip unsafe ones.
       if (/^\.{0,2}$|\//.test(entry.name)) continue;
       const below = join(path, entry.name);
       if (entry.kind === 'directory' && depth > 1) yield* walk(list, below, depth - 1);

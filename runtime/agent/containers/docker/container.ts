@@ -1,4 +1,7 @@
-/** One container of the engine whose relay has been launched, by this agent or a former one: until it is removed. */
+/**
+ * Tracks one Docker container from the launch of its relay, by this or an earlier agent process,
+ * until its removal.
+ */
 
 import { text } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -10,38 +13,34 @@ import {
   STEP_VARIABLE,
   type TaskSignal,
 } from '../../../../protocol/tasks/spec/signals.ts';
-import { cpuSharesOf } from '../../cgroups/settings.ts';
-import { ofMemory } from '../../processes/limitation.ts';
-import {
-  kernelUnits,
-  type ProcessStat,
-  readEnvironment,
-  usageOf,
-} from '../../processes/linux/proc.ts';
-import { sendSignal, signalName } from '../../processes/linux/signals.ts';
-import { releasePins } from '../pins.ts';
-import { type Engine, filters, type Inspected } from './engine.ts';
-import type { Inventory } from './inventory.ts';
-import { listOfMembers, membersIn } from './members.ts';
-import type { Made, Notes } from './notes.ts';
+import { toCpuShares } from '../../cgroups/settings.ts';
+import { type ProcessStat, readEnvironment, readKernelUnits, sumUsage } from '../../linux/proc.ts';
+import { getSignalName, sendSignal } from '../../linux/signals.ts';
+import { formatMemoryLimit } from '../../sandbox/limitation.ts';
+import type { CreatedContainer } from '../launch/prepared.ts';
+import type { ContainerCheckpoint } from './checkpoint.ts';
+import { type Engine, encodeFilters, type Inspected } from './engine.ts';
+import type { ContainerInventory } from './inventory.ts';
+import { findProcsFile, readMembers } from './members.ts';
+import { releaseStagedMounts } from './staged-mounts.ts';
 
-const START_LOOK_MS = 10;
-const GRACE_LOOK_MS = 50;
-const ENGINE_LOOK_MS = 250;
-/** The engine may hear that memory ran out after it has heard of the end. */
+const START_POLL_MS = 10;
+const GRACE_POLL_MS = 50;
+const ENGINE_POLL_MS = 250;
+/** The engine may emit the OOM event after the exit event. */
 const LATE_EVENT_MS = 1000;
 const KILLED = 137;
-/** What an engine says of a container whose end nobody has seen. */
-const UNSEEN = 255;
-const units = kernelUnits();
+/** The exit code that the engine reports when it did not observe the container's exit. */
+const UNKNOWN_EXIT_CODE = 255;
+const units = readKernelUnits();
 
 export interface ContainerDeps {
   readonly engine: Engine;
-  readonly inventory: Inventory;
+  readonly inventory: ContainerInventory;
   readonly log: Logger;
-  /** How long the exit code of one that has ended is waited for while the engine is away. */
-  readonly engineAwayMs: number;
-  /** The agent stops: nothing more is done, and nothing told. */
+  /** How long to wait for the exit code of a finished container while the engine is unavailable. */
+  readonly engineOutageMs: number;
+  /** Aborted when the agent stops; no further actions or callbacks follow. */
   readonly closed: AbortSignal;
 }
 
@@ -51,209 +50,246 @@ export interface Relay {
 }
 
 export class Container {
-  /** When it has been removed, or the engine is away. */
+  /**
+   * Resolves when the container has been removed, or the engine has been unavailable for too long.
+   */
   readonly ended: Promise<ProcessEnd>;
-  /** When the engine has started it, or never will. */
-  readonly begun: Promise<void>;
+  /** Resolves when the container has started, or never will. */
+  readonly started: Promise<void>;
   readonly id: string;
   private readonly deps: ContainerDeps;
   private readonly relay: Relay;
-  private weighing = Promise.resolve();
-  private readonly notes: Notes;
-  private readonly made: Made | undefined;
+  private weightUpdate = Promise.resolve();
+  private readonly checkpoint: ContainerCheckpoint;
+  private readonly created: CreatedContainer | undefined;
   private firstPid = 0;
-  /** Undefined where its processes cannot be seen from here, as by an agent that runs in a container itself. */
-  private list: string | undefined;
+  /**
+   * The container's `cgroup.procs` file. Undefined if its processes are not visible, as when the
+   * agent itself runs in a container.
+   */
+  private procsFile: string | undefined;
   private hasRelay = true;
-  private isOver = false;
+  private hasEnded = false;
   private endingSignal: TaskSignal | undefined;
   private readonly used = { cpuSeconds: 0, memBytesMax: 0 };
 
-  constructor(deps: ContainerDeps, id: string, notes: Notes, relay: Relay) {
+  constructor(deps: ContainerDeps, id: string, checkpoint: ContainerCheckpoint, relay: Relay) {
     this.relay = relay;
     this.deps = deps;
     this.id = id;
-    this.notes = notes;
-    this.made = notes.read('made');
+    this.checkpoint = checkpoint;
+    this.created = checkpoint.read('created');
     deps.inventory.keep(id);
-    this.begun = this.awaitStart();
-    this.ended = relay.ended.then((end) => this.conclude(end));
+    this.started = this.awaitStart();
+    this.ended = relay.ended.then((end) => this.finalize(end));
   }
 
-  /** As `Processes.signal`. */
+  /** See `Processes.signal`. */
   async signal(signal: TaskSignal, to?: SignalTarget): Promise<void> {
     const isEnding = signal === 'SIGKILL' || (signal === 'SIGTERM' && to === undefined);
     if (isEnding) this.endingSignal = signal;
-    // A prelude may hang on its file system. A container that starts all the same is removed by force.
-    if (isEnding && !this.notes.has('started')) this.relay.kill();
-    await this.begun;
-    while (!this.isOver && !(await this.deliver(signal, to))) await this.wait(GRACE_LOOK_MS);
+    // A prelude may hang on its file system. If the container starts anyway, it is removed by
+    // force.
+    if (isEnding && !this.checkpoint.has('started')) this.relay.kill();
+    await this.started;
+    while (!this.hasEnded && !(await this.deliver(signal, to))) await this.wait(GRACE_POLL_MS);
   }
 
-  weigh(cpus: number): void {
-    const body = { CpuShares: cpuSharesOf(cpus) };
-    const update = () => this.deps.engine.ask(`POST /containers/${this.id}/update`, { body });
-    // In order, and only the last of those that have waited.
-    const weighing: Promise<void> = this.weighing
-      .then(() => (this.weighing === weighing ? update() : undefined))
-      .catch(({ message: why }: Error) => {
+  setCpuWeight(cpus: number): void {
+    const body = { CpuShares: toCpuShares(cpus) };
+    const update = () => this.deps.engine.request(`POST /containers/${this.id}/update`, { body });
+    // Serialize updates, and skip those that a later one supersedes.
+    const weightUpdate: Promise<void> = this.weightUpdate
+      .then(() => (this.weightUpdate === weightUpdate ? update() : undefined))
+      .catch(({ message: reason }: Error) => {
         if (this.hasRelay)
-          this.deps.log.warn('a container keeps its former cpu shares', { id: this.id, why });
+          this.deps.log.warn('failed to update the CPU shares of a container', {
+            id: this.id,
+            why: reason,
+          });
       });
-    this.weighing = weighing;
+    this.weightUpdate = weightUpdate;
   }
 
   resize({ rows, columns }: TerminalSize): void {
     const route = `POST /containers/${this.id}/resize?h=${rows}&w=${columns}`;
-    this.deps.engine.ask(route).catch(() => undefined); // it has ended
+    this.deps.engine.request(route).catch(() => undefined); // the container has exited
   }
 
   members(): readonly ProcessStat[] {
-    return membersIn(this.list);
+    return readMembers(this.procsFile);
   }
 
   usage(): ProcessUsage | undefined {
-    const members = membersIn(this.list);
-    if (this.isOver || (this.list !== undefined && members.length === 0)) return undefined;
-    const usage = usageOf(members, units);
+    const members = readMembers(this.procsFile);
+    if (this.hasEnded || (this.procsFile !== undefined && members.length === 0)) return undefined;
+    const usage = sumUsage(members, units);
     this.used.cpuSeconds = Math.max(this.used.cpuSeconds, usage.cpuSeconds);
     this.used.memBytesMax = Math.max(this.used.memBytesMax, usage.memBytes);
     return usage;
   }
 
   private async awaitStart(): Promise<void> {
-    while (this.hasRelay && !this.notes.has('started')) await this.wait(START_LOOK_MS);
-    this.firstPid = this.notes.read('started')?.pid ?? 0;
-    this.list = listOfMembers(this.id, this.firstPid);
-    const directory = this.made?.pins;
-    const why = directory && (await releasePins(this.deps.engine.socket, directory).catch(String));
-    if (why) this.deps.log.warn('sources of a container stay mounted', { directory, why });
+    while (this.hasRelay && !this.checkpoint.has('started')) await this.wait(START_POLL_MS);
+    this.firstPid = this.checkpoint.read('started')?.pid ?? 0;
+    this.procsFile = findProcsFile(this.id, this.firstPid);
+    const directory = this.created?.stagedMounts;
+    const reason =
+      directory && (await releaseStagedMounts(this.deps.engine.socket, directory).catch(String));
+    if (reason)
+      this.deps.log.warn('failed to unmount the staged mounts of a container', {
+        directory,
+        why: reason,
+      });
   }
 
   // ── Signals ───────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** False: to be tried again. The engine reaches the command alone, and may be away, so it is the second choice. */
+  /**
+   * Returns false if the caller should retry. The engine is only the fallback: it signals just the
+   * main process, and may be unavailable.
+   */
   private async deliver(signal: TaskSignal, to: SignalTarget | undefined): Promise<boolean> {
-    const members = membersIn(this.list);
-    if (this.list === undefined || !members.every(maySignal))
-      return this.deps.engine.ask(`POST /containers/${this.id}/kill?signal=${signal}`).then(
+    const members = readMembers(this.procsFile);
+    if (this.procsFile === undefined || !members.every(maySignal))
+      return this.deps.engine.request(`POST /containers/${this.id}/kill?signal=${signal}`).then(
         () => true,
         ({ status }) => status !== undefined,
       );
-    const own = this.ownOf(members);
-    if (own.length === 0) {
-      // Its command is yet to be forked, or a former agent has held it for a grace.
+    const processes = this.excludeInit(members);
+    if (processes.length === 0) {
+      // The command is not forked yet, or an earlier agent process stopped init for a grace period.
       for (const { pid } of members) sendSignal(pid, 'SIGCONT');
       return members.length === 0;
     }
-    if (signal === 'SIGTERM' && to === undefined && own.length < members.length) void this.hold();
+    if (signal === 'SIGTERM' && to === undefined && processes.length < members.length)
+      void this.pauseInit();
     const isKill = signal === 'SIGKILL' && (to ?? 'all') === 'all';
-    for (const { pid } of isKill ? members : chosen(own, to)) sendSignal(pid, signal);
+    for (const { pid } of isKill ? members : selectTargets(processes, to)) sendSignal(pid, signal);
     return true;
   }
 
   /**
-   * A shell dies of SIGTERM at once, and init would end the container with it, while the server that the shell has started
-   * may still be saving. So init stands still until all are gone.
+   * Stops init until all other processes have exited. Otherwise a shell would die of SIGTERM at
+   * once and init would end the container, while a server started by that shell may still be saving
+   * its state.
    */
-  private async hold(): Promise<void> {
+  private async pauseInit(): Promise<void> {
     sendSignal(this.firstPid, 'SIGSTOP');
-    while (this.ownOf(membersIn(this.list)).length > 0) await this.wait(GRACE_LOOK_MS);
-    for (const { pid } of membersIn(this.list)) sendSignal(pid, 'SIGCONT');
+    while (this.excludeInit(readMembers(this.procsFile)).length > 0) await this.wait(GRACE_POLL_MS);
+    for (const { pid } of readMembers(this.procsFile)) sendSignal(pid, 'SIGCONT');
   }
 
-  private ownOf(members: readonly ProcessStat[]): readonly ProcessStat[] {
-    return this.made?.hasInit ? members.filter(({ pid }) => pid !== this.firstPid) : members;
+  private excludeInit(members: readonly ProcessStat[]): readonly ProcessStat[] {
+    return this.created?.hasInit ? members.filter(({ pid }) => pid !== this.firstPid) : members;
   }
 
   // ── The end ───────────────────────────────────────────────────────────────────────────────────────────────
 
-  private async conclude(ofRelay: ProcessEnd): Promise<ProcessEnd> {
+  private async finalize(relayEnd: ProcessEnd): Promise<ProcessEnd> {
     this.hasRelay = false;
-    await this.begun;
-    const end = this.notes.read('end') ?? this.refusal() ?? (await this.awaitEnd(ofRelay));
-    this.isOver = true;
+    await this.started;
+    const end =
+      this.checkpoint.read('end') ?? this.readStartFailure() ?? (await this.awaitEnd(relayEnd));
+    this.hasEnded = true;
     await this.wait(0);
     try {
-      this.notes.write('end', end);
+      this.checkpoint.write('end', end);
     } catch (error) {
-      this.deps.log.warn('the end of a container could not be noted', { why: String(error) });
+      this.deps.log.warn('failed to checkpoint the exit status of a container', {
+        why: String(error),
+      });
     }
     await this.deps.inventory.remove(this.id);
     return end;
   }
 
-  private refusal(): ProcessEnd | undefined {
-    const message = this.notes.refusal();
+  private readStartFailure(): ProcessEnd | undefined {
+    const message = this.checkpoint.readStartError();
     if (message === undefined) return undefined;
     const limitation = { reason: 'REASON_CONTAINER_LAUNCH_FAILED', message } as const;
     return { kind: 'exited', exitCode: 125, limitation };
   }
 
-  private async awaitEnd(ofRelay: ProcessEnd): Promise<ProcessEnd> {
+  private async awaitEnd(relayEnd: ProcessEnd): Promise<ProcessEnd> {
     let logged: string | undefined;
-    const failed = ({ message: why }: Error): undefined => {
-      if (why !== logged && !this.deps.closed.aborted)
-        this.deps.log.warn('the end of a container is not known yet', { id: this.id, why });
-      logged = why;
+    const failed = ({ message: reason }: Error): undefined => {
+      if (reason !== logged && !this.deps.closed.aborted)
+        this.deps.log.warn('the exit status of a container is not known yet', {
+          id: this.id,
+          why: reason,
+        });
+      logged = reason;
     };
-    for (let seenAtMs = performance.now(); ; await this.wait(ENGINE_LOOK_MS)) {
-      const end = await this.askForEnd(ofRelay).catch(failed);
+    for (let seenAtMs = performance.now(); ; await this.wait(ENGINE_POLL_MS)) {
+      const end = await this.queryEnd(relayEnd).catch(failed);
       if (end !== undefined) return end;
-      if (membersIn(this.list).length > 0) seenAtMs = performance.now();
-      else if (this.endingSignal !== undefined && this.list !== undefined)
+      if (readMembers(this.procsFile).length > 0) seenAtMs = performance.now();
+      else if (this.endingSignal !== undefined && this.procsFile !== undefined)
         return { kind: 'signalled', signal: this.endingSignal, ...this.used };
-      else if (performance.now() - seenAtMs > this.deps.engineAwayMs)
-        return lost("Docker's engine is away, and with it the exit status: start the engine");
+      else if (performance.now() - seenAtMs > this.deps.engineOutageMs)
+        return lost(
+          'the exit status is unknown because the Docker engine is unavailable: start the engine',
+        );
     }
   }
 
-  /** Undefined: to be asked again. Rejects where the engine is away. */
-  private async askForEnd(ofRelay: ProcessEnd): Promise<ProcessEnd | undefined> {
+  /**
+   * Resolves with undefined if the caller should ask again. Rejects if the engine is unavailable.
+   */
+  private async queryEnd(relayEnd: ProcessEnd): Promise<ProcessEnd | undefined> {
     const { engine, log, closed } = this.deps;
     const state = (await engine.find<Inspected>(`GET /containers/${this.id}/json`))?.State;
-    if (state === undefined) return lost('somebody else has removed its container');
+    if (state === undefined) return lost('the container was removed outside of mesozoo');
     if (state.Running) {
-      log.warn('a container runs without its relay: its output is lost', { id: this.id });
-      await engine.ask(`POST /containers/${this.id}/wait`, { silenceMs: 0, signal: closed });
+      log.warn('a container is running without its relay; its output is lost', { id: this.id });
+      await engine.request(`POST /containers/${this.id}/wait`, {
+        idleTimeoutMs: 0,
+        signal: closed,
+      });
       return undefined;
     }
-    // The prelude has failed, or the relay was killed.
+    // The prelude failed, or the relay was killed.
     if (state.Status === 'created')
-      return ofRelay.kind === 'exited' ? ofRelay : { kind: 'vanished' };
-    const isUnseen = state.ExitCode === UNSEEN;
-    if (isUnseen && ofRelay.kind !== 'exited')
-      return ofRelay.kind === 'vanished' ? ofRelay : { kind: 'vanished' };
-    if (this.notes.has('interrupted')) {
-      const info = await engine.ask<{ LiveRestoreEnabled: boolean }>('GET /info');
-      if (isUnseen || !info.LiveRestoreEnabled)
-        return lost("Docker's engine was restarted and has ended it; live-restore prevents that");
+      return relayEnd.kind === 'exited' ? relayEnd : { kind: 'vanished' };
+    const isUnknown = state.ExitCode === UNKNOWN_EXIT_CODE;
+    if (isUnknown && relayEnd.kind !== 'exited')
+      return relayEnd.kind === 'vanished' ? relayEnd : { kind: 'vanished' };
+    if (this.checkpoint.has('interrupted')) {
+      const info = await engine.request<{ LiveRestoreEnabled: boolean }>('GET /info');
+      if (isUnknown || !info.LiveRestoreEnabled)
+        return lost(
+          'the Docker engine was restarted and stopped the container; enable live-restore to prevent this',
+        );
     }
-    const signal = signalName(state.ExitCode - 128);
-    const facts = { ...this.used, ...((await this.ranOutOfMemory(state)) && this.memoryFacts()) };
+    const signal = getSignalName(state.ExitCode - 128);
+    const details = {
+      ...this.used,
+      ...((await this.ranOutOfMemory(state)) && this.buildOomDetails()),
+    };
     return signal === undefined
-      ? { kind: 'exited', exitCode: state.ExitCode, ...facts }
-      : { kind: 'signalled', signal, ...facts };
+      ? { kind: 'exited', exitCode: state.ExitCode, ...details }
+      : { kind: 'signalled', signal, ...details };
   }
 
   private async ranOutOfMemory({ OOMKilled, ExitCode }: Inspected['State']): Promise<boolean> {
-    if (this.made?.memBytes === undefined) return false;
+    if (this.created?.memBytes === undefined) return false;
     if (OOMKilled || ExitCode !== KILLED || this.endingSignal !== undefined) return OOMKilled;
     const until = (Date.now() + LATE_EVENT_MS) / 1000;
-    const wanted = filters({ container: [this.id], event: ['oom'] });
-    const events = await this.deps.engine.stream(`GET /events?since=1&until=${until}&${wanted}`);
+    const query = encodeFilters({ container: [this.id], event: ['oom'] });
+    const events = await this.deps.engine.stream(`GET /events?since=1&until=${until}&${query}`);
     return (await text(events)) !== '';
   }
 
-  /** Its cgroup is gone with it; the kernel kills when the peak is the limit. */
-  private memoryFacts() {
-    const memBytesMax = this.made!.memBytes!;
-    const message = ofMemory(memBytesMax, memBytesMax);
+  /** The container's cgroup is already gone, but at an OOM kill the peak equals the limit. */
+  private buildOomDetails() {
+    const memBytesMax = this.created!.memBytes!;
+    const message = formatMemoryLimit(memBytesMax, memBytesMax);
     const limitation = { reason: 'REASON_CONTAINER_LIMITATION_MEMORY', message } as const;
     return { memBytesMax, limitation };
   }
 
-  /** For ever once the agent has stopped: the next one goes on. */
+  /** Never resolves once the agent has stopped; the next agent process takes over. */
   private wait(delayMs: number): Promise<void> {
     return pause(delayMs).then(() =>
       this.deps.closed.aborted ? new Promise(() => undefined) : undefined,
@@ -261,14 +297,17 @@ export class Container {
   }
 }
 
-function lost(why: string): ProcessEnd {
-  return { kind: 'vanished', why };
+function lost(reason: string): ProcessEnd {
+  return { kind: 'vanished', reason: reason };
 }
 
-function chosen(own: readonly ProcessStat[], to: SignalTarget = 'all'): readonly ProcessStat[] {
-  if (to === 'all') return own;
-  if (to === 'command') return own.slice(0, 1);
-  return own.filter(({ pid }) => readEnvironment(pid)?.includes(`${STEP_VARIABLE}=`));
+function selectTargets(
+  processes: readonly ProcessStat[],
+  to: SignalTarget = 'all',
+): readonly ProcessStat[] {
+  if (to === 'all') return processes;
+  if (to === 'command') return processes.slice(0, 1);
+  return processes.filter(({ pid }) => readEnvironment(pid)?.includes(`${STEP_VARIABLE}=`));
 }
 
 function maySignal({ pid }: ProcessStat): boolean {

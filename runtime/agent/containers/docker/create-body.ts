@@ -1,48 +1,51 @@
-/** A launch in the words of the engine's `POST /containers/create`. */
+/** Translates a launch into the body of Docker's `POST /containers/create`. */
 import { existsSync } from 'node:fs';
 import { basename, isAbsolute, resolve } from 'node:path';
 import type { EngineVolume, ImageSpec, Mount } from '../../../../actors/ports/containers.ts';
 import type { LaunchSpec } from '../../../../actors/ports/processes.ts';
-import { cpuSharesOf } from '../../cgroups/settings.ts';
-import type { User } from '../../processes/linux/users.ts';
+import { toCpuShares } from '../../cgroups/settings.ts';
+import type { User } from '../../host/users.ts';
 import type { Image } from './images.ts';
-import { Parameters, pairsOf } from './parameters.ts';
+import { parsePairs, RunParameters } from './parameters.ts';
 
-/** Where Mesos has it. */
+/** The same path as in Mesos. */
 const SANDBOX = '/mnt/mesos/sandbox';
 const MIB = 1024 * 1024;
 const CPU_PERIOD_US = 100_000;
-/** Of NVIDIA's container toolkit: with it the engine brings the driver's libraries into a container. */
+/**
+ * Part of NVIDIA's container toolkit; lets the engine inject the driver's libraries into a
+ * container.
+ */
 const NVIDIA_HOOK = '/usr/bin/nvidia-container-runtime-hook';
 
-export interface Found {
+export interface ResolvedLaunch {
   readonly image: Image;
   readonly account: User;
   readonly mounts: readonly Mount[];
-  /** Further ones, whose sources are pins (pins.ts). */
-  readonly pinned: readonly Mount[];
-  /** The sandbox's own directory, on the machine. */
+  /** Additional mounts whose sources are staged (staged-mounts.ts). */
+  readonly staged: readonly Mount[];
+  /** The host path of the sandbox's working directory. */
   readonly work: string;
   readonly labels: Readonly<Record<string, string>>;
 }
 
-export function createBody(spec: LaunchSpec, container: ImageSpec, found: Found) {
-  const { image, account } = found;
-  const parameters = new Parameters(container.parameters);
-  const user = container.prefersImagesUser && account.uid === 0 ? undefined : account;
+export function createBody(spec: LaunchSpec, container: ImageSpec, resolved: ResolvedLaunch) {
+  const { image, account } = resolved;
+  const parameters = new RunParameters(container.parameters);
+  const user = container.prefersImageUser && account.uid === 0 ? undefined : account;
   const { entrypoint, privileged } = container;
-  const ofImage = container.startsInSandbox ? undefined : image.Config?.WorkingDir;
+  const imageDirectory = container.startsInSandbox ? undefined : image.Config?.WorkingDir;
   const hasInput = spec.input !== undefined;
-  const ports = portsOf(container);
+  const ports = buildPortBindings(container);
   return {
     Image: container.image,
     ...(spec.argv.length > 0 && { Cmd: spec.argv }),
     ...(entrypoint !== undefined && { Entrypoint: [entrypoint] }),
-    Env: environmentOf({ ...parameters.pairs('env'), ...spec.env }, found),
+    Env: buildEnvironment({ ...parameters.pairs('env'), ...spec.env }, resolved),
     User: parameters.last('user') ?? (user && `${user.uid}:${user.gid}`),
-    WorkingDir: parameters.last('workdir') ?? spec.directory ?? (ofImage || SANDBOX),
+    WorkingDir: parameters.last('workdir') ?? spec.directory ?? (imageDirectory || SANDBOX),
     Hostname: parameters.last('hostname') ?? container.hostname,
-    Labels: { ...parameters.pairs('label'), ...found.labels, 'mesozoo.attempt': spec.sandbox },
+    Labels: { ...parameters.pairs('label'), ...resolved.labels, 'mesozoo.attempt': spec.sandbox },
     Tty: typeof spec.input === 'object',
     OpenStdin: hasInput,
     StdinOnce: spec.input === 'stream',
@@ -54,24 +57,25 @@ export function createBody(spec: LaunchSpec, container: ImageSpec, found: Found)
       PortBindings: ports,
       Privileged: privileged,
       GroupAdd: [...(user?.groups.map(String) ?? []), ...parameters.all('group-add')],
-      // Else a setuid program in the image would make its account root, over all that is mounted.
+      // Otherwise a setuid program in the image would give the task root access to everything that
+      // is mounted.
       SecurityOpt: [
         ...(privileged ? [] : ['no-new-privileges']),
         ...parameters.all('security-opt'),
       ],
-      ...mountsOf(found, container, parameters),
-      ...devicesOf(spec, parameters),
-      ...limitsOf(spec, parameters),
+      ...buildMounts(resolved, container, parameters),
+      ...buildDevices(spec, parameters),
+      ...buildLimits(spec, parameters),
     },
   };
 }
 
-function environmentOf(env: LaunchSpec['env'], { image, account }: Found): string[] {
-  // The image does not know the account, so it has no home for it.
+function buildEnvironment(env: LaunchSpec['env'], { image, account }: ResolvedLaunch): string[] {
+  // The image does not know the account, so it has no home directory for it.
   const defaults = { LANG: 'C.UTF-8', TMPDIR: '/tmp', ...(account.uid !== 0 && { HOME: SANDBOX }) };
   return Object.entries({
     ...defaults,
-    ...pairsOf(image.Config?.Env ?? []),
+    ...parsePairs(image.Config?.Env ?? []),
     ...env,
     MESOZOO_SANDBOX: SANDBOX,
     MESOS_SANDBOX: SANDBOX,
@@ -79,24 +83,27 @@ function environmentOf(env: LaunchSpec['env'], { image, account }: Found): strin
   }).map((pair) => pair.join('='));
 }
 
-function portsOf({ published }: ImageSpec) {
+function buildPortBindings({ published }: ImageSpec) {
   const groups = Map.groupBy(published, ({ port, protocol }) => `${port}/${protocol}`);
   return Object.fromEntries(
-    Array.from(groups, ([port, ofPort]) => [
+    Array.from(groups, ([port, bindings]) => [
       port,
-      ofPort.map(({ hostPort }) => ({ HostPort: String(hostPort) })),
+      bindings.map(({ hostPort }) => ({ HostPort: String(hostPort) })),
     ]),
   );
 }
 
-/** `Binds` need not be there until the start, as pins and what is made in the sandbox; `Mounts` are never made by the engine. */
-function mountsOf(
-  { mounts, pinned, work }: Found,
+/**
+ * Uses `Binds` for sources that may not exist until the start (staged mounts, paths in the
+ * sandbox), and `Mounts` for those that the engine must never create.
+ */
+function buildMounts(
+  { mounts, staged, work }: ResolvedLaunch,
   { engineVolumes }: ImageSpec,
-  parameters: Parameters,
+  parameters: RunParameters,
 ) {
   const inSandbox = mounts.filter(({ source }) => !isAbsolute(source));
-  const place = ({ target, readOnly }: Mount | EngineVolume) => ({
+  const toTarget = ({ target, readOnly }: Mount | EngineVolume) => ({
     Target: resolve(SANDBOX, target),
     ReadOnly: readOnly,
   });
@@ -105,14 +112,14 @@ function mountsOf(
     .map((mount) => ({
       Type: 'bind',
       Source: mount.source,
-      ...place(mount),
+      ...toTarget(mount),
       // Engines before 25 leave what is mounted below it writable.
       BindOptions: { NonRecursive: mount.readOnly },
     }));
   const volumes = engineVolumes.map((volume) => ({
     Type: 'volume',
     Source: volume.name,
-    ...place(volume),
+    ...toTarget(volume),
     VolumeOptions: {
       DriverConfig: {
         Name: volume.driver ?? parameters.last('volume-driver'),
@@ -121,24 +128,28 @@ function mountsOf(
     },
   }));
   return {
-    Binds: [{ source: '.', target: '.', readOnly: false }, ...inSandbox, ...pinned].map(
-      (one) => `${resolve(work, one.source)}:${place(one).Target}:${one.readOnly ? 'ro' : 'rw'}`,
+    Binds: [{ source: '.', target: '.', readOnly: false }, ...inSandbox, ...staged].map(
+      (one) => `${resolve(work, one.source)}:${toTarget(one).Target}:${one.readOnly ? 'ro' : 'rw'}`,
     ),
     Mounts: [...directories, ...volumes],
   };
 }
 
-/** A container has no device but those it is given. GPUs that are booked for it win over those that it names. */
-function devicesOf({ devices, env }: LaunchSpec, parameters: Parameters) {
-  const given = devices?.given ?? [];
-  const booked = existsSync(NVIDIA_HOOK) && env.NVIDIA_VISIBLE_DEVICES;
-  const gpus = given.length === 0 ? parameters.gpus() : booked && { DeviceIDs: booked.split(',') };
+/**
+ * A container sees only the devices assigned to it. Allocated GPUs take precedence over a `gpus`
+ * parameter.
+ */
+function buildDevices({ devices, env }: LaunchSpec, parameters: RunParameters) {
+  const assigned = devices?.given ?? [];
+  const allocated = existsSync(NVIDIA_HOOK) && env.NVIDIA_VISIBLE_DEVICES;
+  const gpus =
+    assigned.length === 0 ? parameters.gpus() : allocated && { DeviceIDs: allocated.split(',') };
   const named = parameters.all('device').map((text) => text.split(':'));
   return {
-    Devices: [...given.filter(existsSync).map((path) => [path]), ...named].map(
+    Devices: [...assigned.filter(existsSync).map((path) => [path]), ...named].map(
       ([path, ...more]) => ({
         PathOnHost: path,
-        PathInContainer: more.find(isAbsolute) ?? devicePath(path!),
+        PathInContainer: more.find(isAbsolute) ?? toDevicePath(path!),
         CgroupPermissions: more.find((part) => !isAbsolute(part)) ?? 'rw',
       }),
     ),
@@ -146,15 +157,15 @@ function devicesOf({ devices, env }: LaunchSpec, parameters: Parameters) {
   };
 }
 
-/** Where programs look for it. */
-export function devicePath(path: string): string {
+/** Returns the path under /dev at which programs expect the device. */
+export function toDevicePath(path: string): string {
   return path.startsWith('/dev/') ? path : `/dev/${basename(path)}`;
 }
 
-function limitsOf({ bounds, limits = {} }: LaunchSpec, parameters: Parameters) {
+function buildLimits({ cgroupLimits, limits = {} }: LaunchSpec, parameters: RunParameters) {
   const named = parameters.ulimits();
-  const cpusMax = bounds?.cpusMax ?? Number(parameters.last('cpus') ?? 0);
-  const { cpus, memMiBMax, processesMax } = bounds ?? {};
+  const cpusMax = cgroupLimits?.cpusMax ?? Number(parameters.last('cpus') ?? 0);
+  const { cpus, memMiBMax, processesMax } = cgroupLimits ?? {};
   const memBytes = memMiBMax && Math.ceil(memMiBMax * MIB);
   const ulimits = {
     nofile: limits.openFiles,
@@ -165,13 +176,13 @@ function limitsOf({ bounds, limits = {} }: LaunchSpec, parameters: Parameters) {
     Memory: memBytes,
     PidsLimit: processesMax,
     MemorySwap: memBytes && (parameters.bytes('memory-swap') ?? memBytes),
-    // The kernel takes no less of either, and no more shares.
-    CpuShares: cpus && cpuSharesOf(cpus),
+    // The kernel has a minimum for shares and quota, and a maximum for shares.
+    CpuShares: cpus && toCpuShares(cpus),
     CpuQuota: cpusMax && Math.max(1000, Math.round(cpusMax * CPU_PERIOD_US)),
     CpuPeriod: cpusMax && CPU_PERIOD_US,
     Ulimits: named.concat(
-      Object.entries(ulimits).flatMap(([Name, most]) =>
-        most === undefined ? [] : [{ Name, Soft: most, Hard: most }],
+      Object.entries(ulimits).flatMap(([Name, limit]) =>
+        limit === undefined ? [] : [{ Name, Soft: limit, Hard: limit }],
       ),
     ),
   };

@@ -1,22 +1,25 @@
-/** Docker's engine, by its HTTP API on a unix socket. Paths have no version: each engine takes them as its own. */
+/**
+ * A client for the Docker engine's HTTP API on a Unix socket. Paths are unversioned, so each engine
+ * uses its own API version.
+ */
 import { type ClientRequest, type IncomingMessage, request } from 'node:http';
 import type { Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 
-/** An engine that makes fifty containers at once lets each wait for half a minute. */
-const SILENCE_MS = 120_000;
+/** An engine that creates fifty containers at once can take half a minute to respond. */
+const IDLE_TIMEOUT_MS = 120_000;
 
-export interface Call {
+export interface RequestOptions {
   readonly body?: object;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
-  /** How long the engine may say nothing; 0: for ever. */
-  readonly silenceMs?: number;
+  /** The socket's idle timeout; 0 disables it. */
+  readonly idleTimeoutMs?: number;
 }
 
 export class EngineError extends MesozooError {
-  /** Of HTTP; undefined where the engine did not answer. */
+  /** The HTTP status; undefined if the engine did not respond. */
   readonly status: number | undefined;
 
   constructor(message: string, status?: number) {
@@ -25,7 +28,7 @@ export class EngineError extends MesozooError {
   }
 }
 
-/** What the engine tells of a container, as far as it is read. */
+/** The fields of `docker inspect` that the agent uses. */
 export interface Inspected {
   readonly State: {
     readonly Status: string;
@@ -35,7 +38,7 @@ export interface Inspected {
   };
 }
 
-/** A `route` is method and path: `GET /info`. All calls reject with EngineError. */
+/** A `route` is a method and a path, such as `GET /info`. All calls reject with EngineError. */
 export class Engine {
   readonly socket: string;
 
@@ -43,37 +46,37 @@ export class Engine {
     this.socket = socket;
   }
 
-  async ask<Answer = void>(route: string, call: Call = {}): Promise<Answer> {
-    const response = await this.stream(route, call);
+  async request<Reply = void>(route: string, options: RequestOptions = {}): Promise<Reply> {
+    const response = await this.stream(route, options);
     try {
       return JSON.parse((await text(response)) || 'null');
     } catch (error) {
-      throw this.away(error);
+      throw this.toUnavailableError(error);
     }
   }
 
-  /** Undefined where the engine has no such thing. */
-  find<Answer>(route: string, call: Call = {}): Promise<Answer | undefined> {
-    return this.ask<Answer>(route, call).catch((error: EngineError) =>
+  /** Resolves with undefined on 404. */
+  find<Reply>(route: string, options: RequestOptions = {}): Promise<Reply | undefined> {
+    return this.request<Reply>(route, options).catch((error: EngineError) =>
       error.status === 404 ? undefined : Promise.reject(error),
     );
   }
 
-  stream(route: string, call: Call = {}): Promise<IncomingMessage> {
+  stream(route: string, options: RequestOptions = {}): Promise<IncomingMessage> {
     return new Promise((resolve, reject) =>
-      this.send(route, call, reject).on('response', (response) => {
+      this.send(route, options, reject).on('response', (response) => {
         if (response.statusCode! < 400) resolve(response);
-        else void refusalOf(response).then(reject);
+        else void readError(response).then(reject);
       }),
     );
   }
 
-  /** The connection itself, for the streams of a process. */
-  takeOver(route: string, body: object): Promise<Socket> {
+  /** Upgrades the connection to a raw socket that carries the streams of a process. */
+  upgrade(route: string, body: object): Promise<Socket> {
     const headers = { Connection: 'Upgrade', Upgrade: 'tcp' };
     return new Promise((resolve, reject) =>
       this.send(route, { body, headers }, reject)
-        .on('response', (response) => void refusalOf(response).then(reject))
+        .on('response', (response) => void readError(response).then(reject))
         .on('upgrade', (_, socket, head) => {
           if (head.length > 0) socket.unshift(head);
           resolve(socket.setTimeout(0));
@@ -81,39 +84,46 @@ export class Engine {
     );
   }
 
-  private send(route: string, call: Call, failed: (error: EngineError) => void): ClientRequest {
+  private send(
+    route: string,
+    options: RequestOptions,
+    failed: (error: EngineError) => void,
+  ): ClientRequest {
     const [method, path] = route.split(' ');
-    const { body, signal, silenceMs = SILENCE_MS } = call;
-    const headers = { 'Content-Type': 'application/json', ...call.headers };
+    const { body, signal, idleTimeoutMs = IDLE_TIMEOUT_MS } = options;
+    const headers = { 'Content-Type': 'application/json', ...options.headers };
     const sent = request({
       socketPath: this.socket,
       agent: false,
-      timeout: silenceMs,
+      timeout: idleTimeoutMs,
       method,
       path,
       headers,
       signal,
     });
-    sent.on('timeout', () => sent.destroy(new Error(`silent for ${silenceMs / 1000} s`)));
-    sent.on('error', (error) => failed(this.away(error)));
+    sent.on('timeout', () => sent.destroy(new Error(`no response for ${idleTimeoutMs / 1000} s`)));
+    sent.on('error', (error) => failed(this.toUnavailableError(error)));
     return sent.end(body && JSON.stringify(body));
   }
 
-  private away(error: unknown): EngineError {
+  private toUnavailableError(error: unknown): EngineError {
     const { code, message } = error as NodeJS.ErrnoException;
     const advice = code === 'EACCES' ? "add the agent's account to the group docker" : 'start it';
     return new EngineError(
-      `Docker's engine does not answer at ${this.socket} (${code ?? message}): ${advice}`,
+      `the Docker engine is not responding at ${this.socket} (${code ?? message}): ${advice}`,
     );
   }
 }
 
-async function refusalOf(response: IncomingMessage): Promise<EngineError> {
-  return new EngineError(messageIn(await text(response).catch(String)), response.statusCode);
+async function readError(response: IncomingMessage): Promise<EngineError> {
+  return new EngineError(
+    parseErrorMessage(await text(response).catch(String)),
+    response.statusCode,
+  );
 }
 
-/** Of the body of an answer that says no. */
-export function messageIn(body: string): string {
+/** Extracts the message from the body of an error response. */
+export function parseErrorMessage(body: string): string {
   try {
     return String(JSON.parse(body).message);
   } catch {
@@ -121,7 +131,7 @@ export function messageIn(body: string): string {
   }
 }
 
-/** As the query of a list takes them. */
-export function filters(wanted: Readonly<Record<string, readonly string[]>>): string {
-  return `filters=${encodeURIComponent(JSON.stringify(wanted))}`;
+/** Encodes the `filters` query parameter. */
+export function encodeFilters(filters: Readonly<Record<string, readonly string[]>>): string {
+  return `filters=${encodeURIComponent(JSON.stringify(filters))}`;
 }

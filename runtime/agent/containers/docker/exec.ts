@@ -1,42 +1,45 @@
-/** A further command in a running container, as `docker exec` starts one. */
+/** Runs an additional command in a running container, like `docker exec`. */
 
 import type { Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { InsideCommand, InsideEnd, InsideHandlers } from '../../../../actors/ports/inside.ts';
+import type { ExecExit, ExecHandlers, ExecProcess } from '../../../../actors/ports/exec.ts';
 import type { LaunchSpec } from '../../../../actors/ports/processes.ts';
 import type { TerminalSize } from '../../../../protocol/agents/attachment.ts';
 import type { TaskSignal } from '../../../../protocol/tasks/spec/signals.ts';
-import { sendSignal } from '../../processes/linux/signals.ts';
+import { sendSignal } from '../../linux/signals.ts';
 import type { Engine } from './engine.ts';
-import { listOfMembers, membersIn } from './members.ts';
+import { findProcsFile, readMembers } from './members.ts';
 
-const HEAD_BYTES = 8;
-const LOOK_MS = 20;
-/** Looks at one that is to be gone: what runs as another account cannot be killed by an agent without root. */
-const LOOKS_MAX = 500;
-/** As in relay.pl. */
+const HEADER_BYTES = 8;
+const POLL_MS = 20;
+/**
+ * Limits the polling for a process to exit: an agent without root cannot kill the processes of
+ * another account.
+ */
+const POLLS_MAX = 500;
+/** The same keys as in relay.pl. */
 const DETACH_KEYS = 'ctrl-^,ctrl-@,ctrl-_,ctrl-@';
 const KILLED = 137;
 
-export class Exec implements InsideCommand {
+export class DockerExec implements ExecProcess {
   private readonly engine: Engine;
   private readonly container: string | undefined;
-  private readonly handlers: InsideHandlers;
+  private readonly handlers: ExecHandlers;
   private readonly input = new PassThrough();
   private size: TerminalSize | undefined;
   private id: string | undefined;
   private socket: Socket | undefined;
-  private heard: Buffer = Buffer.alloc(0);
+  private buffered: Buffer = Buffer.alloc(0);
   private isPaused = false;
   private isDestroyed = false;
 
-  /** `container`: its id; undefined where it has ended. */
+  /** `container` is the container's id; undefined if it has exited. */
   constructor(
     engine: Engine,
     container: string | undefined,
     spec: LaunchSpec,
-    handlers: InsideHandlers,
+    handlers: ExecHandlers,
   ) {
     this.engine = engine;
     this.container = container;
@@ -61,7 +64,9 @@ export class Exec implements InsideCommand {
     });
   }
 
-  /** The engine would take the end of a terminal's input for the end of its output too: Ctrl-D is typed instead. */
+  /**
+   * For a terminal, sends Ctrl-D: the engine would treat the end of input as the end of output too.
+   */
   end(): void {
     if (this.size === undefined) this.input.end();
     else this.write(Buffer.from('\u0004\u0004'));
@@ -73,7 +78,7 @@ export class Exec implements InsideCommand {
   }
 
   signal(signal: TaskSignal): void {
-    this.signalOnceStarted(signal).catch(() => undefined); // without the engine, `run` fails too
+    this.signalOnceStarted(signal).catch(() => undefined); // if the engine is down, `run` reports it
   }
 
   pause(): void {
@@ -89,10 +94,10 @@ export class Exec implements InsideCommand {
   resize(size: TerminalSize): void {
     if (this.size === undefined) return;
     this.size = size;
-    if (this.socket !== undefined) void this.tellSize(size);
+    if (this.socket !== undefined) void this.sendSize(size);
   }
 
-  private async run({ argv, env, input }: LaunchSpec): Promise<InsideEnd> {
+  private async run({ argv, env, input }: LaunchSpec): Promise<ExecExit> {
     if (this.container === undefined) return { failure: 'the task has ended' };
     const Tty = typeof input === 'object';
     const body = {
@@ -105,41 +110,44 @@ export class Exec implements InsideCommand {
       DetachKeys: DETACH_KEYS,
     };
     const route = `POST /containers/${this.container}/exec`;
-    this.id = (await this.engine.ask<{ Id: string }>(route, { body })).Id;
+    this.id = (await this.engine.request<{ Id: string }>(route, { body })).Id;
     if (this.isDestroyed) return { exitCode: KILLED };
-    const socket = await this.engine.takeOver(`POST /exec/${this.id}/start`, { Tty });
+    const socket = await this.engine.upgrade(`POST /exec/${this.id}/start`, { Tty });
     const closed = new Promise((resolve) => socket.on('close', resolve));
     this.socket = socket.on('error', () => undefined); // 'close' follows
     if (input === undefined) socket.resume();
     else
       socket.on('data', (bytes: Buffer) =>
-        Tty ? this.handlers.output('stdout', bytes) : this.hear(bytes),
+        Tty ? this.handlers.output('stdout', bytes) : this.demultiplex(bytes),
       );
     if (this.isPaused) socket.pause();
     if (this.isDestroyed) socket.destroy();
-    if (this.size !== undefined) await this.tellSize(this.size);
+    if (this.size !== undefined) await this.sendSize(this.size);
     this.input.pipe(socket);
     await closed;
     return this.awaitEnd();
   }
 
-  /** The engine has no call that kills it, and tells the end a moment after the streams have closed. */
-  private async awaitEnd(): Promise<InsideEnd> {
-    for (let looks = 0; looks < LOOKS_MAX; looks++) {
+  /**
+   * The engine has no API to kill an exec process, and reports the exit code shortly after the
+   * streams close.
+   */
+  private async awaitEnd(): Promise<ExecExit> {
+    for (let polls = 0; polls < POLLS_MAX; polls++) {
       const state = await this.state();
       if (state === undefined) return { exitCode: KILLED };
       if (state.ExitCode !== null) return { exitCode: state.ExitCode };
       this.signalSession(state.Pid, 'SIGKILL');
-      await pause(LOOK_MS);
+      await pause(POLL_MS);
     }
-    return { failure: 'the command could not be ended: it ends with its container' };
+    return { failure: 'the command could not be killed; it will end with its container' };
   }
 
   private async signalOnceStarted(signal: TaskSignal): Promise<void> {
-    for (let looks = 0; looks < LOOKS_MAX && !this.socket?.destroyed; looks++) {
+    for (let polls = 0; polls < POLLS_MAX && !this.socket?.destroyed; polls++) {
       const state = this.socket && (await this.state());
       if (state?.Pid && state.ExitCode === null) return this.signalSession(state.Pid, signal);
-      await pause(LOOK_MS);
+      await pause(POLL_MS);
     }
   }
 
@@ -148,23 +156,26 @@ export class Exec implements InsideCommand {
   }
 
   private signalSession(leader: number, signal: TaskSignal): void {
-    for (const { pid, session } of membersIn(listOfMembers(this.container!, leader)))
+    for (const { pid, session } of readMembers(findProcsFile(this.container!, leader)))
       if (session === leader || pid === leader) sendSignal(pid, signal);
   }
 
-  private hear(bytes: Buffer): void {
-    this.heard = Buffer.concat([this.heard, bytes]);
-    while (this.heard.length >= HEAD_BYTES) {
-      const { heard } = this;
-      const end = HEAD_BYTES + heard.readUInt32BE(4);
-      if (heard.length < end) return;
-      this.heard = heard.subarray(end);
-      this.handlers.output(heard[0] === 1 ? 'stdout' : 'stderr', heard.subarray(HEAD_BYTES, end));
+  private demultiplex(bytes: Buffer): void {
+    this.buffered = Buffer.concat([this.buffered, bytes]);
+    while (this.buffered.length >= HEADER_BYTES) {
+      const { buffered } = this;
+      const end = HEADER_BYTES + buffered.readUInt32BE(4);
+      if (buffered.length < end) return;
+      this.buffered = buffered.subarray(end);
+      this.handlers.output(
+        buffered[0] === 1 ? 'stdout' : 'stderr',
+        buffered.subarray(HEADER_BYTES, end),
+      );
     }
   }
 
-  private async tellSize({ rows, columns }: TerminalSize): Promise<void> {
+  private async sendSize({ rows, columns }: TerminalSize): Promise<void> {
     const route = `POST /exec/${this.id}/resize?h=${rows}&w=${columns}`;
-    await this.engine.ask(route).catch(() => undefined); // it has ended
+    await this.engine.request(route).catch(() => undefined); // the process has exited
   }
 }

@@ -1,23 +1,29 @@
-/** The processes of a container, as the machine sees them: so they are measured and signalled without the engine. */
+/**
+ * Lists a container's processes from the host's cgroup files, so that they can be measured and
+ * signalled without the engine.
+ */
 import { read } from '../../cgroups/files.ts';
-import { isGone, type ProcessStat, readStat } from '../../processes/linux/proc.ts';
+import { isGone, type ProcessStat, readStat } from '../../linux/proc.ts';
 
-/** The file that lists them; undefined where `pid` is not, or no longer, a process of the container `id`. */
-export function listOfMembers(id: string, pid: number): string | undefined {
+/**
+ * Returns the container's `cgroup.procs` file; undefined if `pid` is not, or no longer, a process
+ * of container `id`.
+ */
+export function findProcsFile(id: string, pid: number): string | undefined {
   const groups = read(`/proc/${pid}/cgroup`);
   const [, controller, path] =
     /^\d+:(pids):(.*)$/m.exec(groups) ?? /^0:():(.*)$/m.exec(groups) ?? [];
   return path?.includes(id) ? `/sys/fs/cgroup/${controller}${path}/cgroup.procs` : undefined;
 }
 
-/** The oldest first. */
-export function membersIn(list: string | undefined): ProcessStat[] {
+/** Returns the live processes, oldest first. */
+export function readMembers(list: string | undefined): ProcessStat[] {
   return (list === undefined ? [] : (read(list).match(/\d+/g) ?? []))
     .flatMap((pid) => readStat(Number(pid)) ?? [])
     .filter((member) => !isGone(member))
-    .sort(byAge);
+    .sort(compareByAge);
 }
 
-export function byAge(a: ProcessStat, b: ProcessStat): number {
+export function compareByAge(a: ProcessStat, b: ProcessStat): number {
   return a.startTime - b.startTime || a.pid - b.pid;
 }

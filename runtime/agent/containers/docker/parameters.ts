@@ -1,34 +1,37 @@
-/** Options of `docker run` in the words of the engine's API. create-body.ts joins them with the rest of a launch. */
+/**
+ * Translates `docker run` options into fields of the engine's API. create-body.ts merges them with
+ * the rest of the launch.
+ */
 import {
   type DockerParameters,
+  getParameterValues,
   type ParameterKey,
-  valuesOf,
 } from '../../../../protocol/tasks/spec/docker-parameters.ts';
 
-/** In these the engine knows no names, and gives no chosen address. */
+/** These networks support neither aliases nor static addresses. */
 const BUILT_IN_NETWORKS = ['host', 'none', 'bridge', 'default'];
 
-export class Parameters {
-  private readonly given: DockerParameters;
+export class RunParameters {
+  private readonly parameters: DockerParameters;
 
-  constructor(given: DockerParameters) {
-    this.given = given;
+  constructor(parameters: DockerParameters) {
+    this.parameters = parameters;
   }
 
   all(key: ParameterKey): string[] {
-    return valuesOf(this.given, key);
+    return getParameterValues(this.parameters, key);
   }
 
   last(key: ParameterKey): string | undefined {
     return this.all(key).at(-1);
   }
 
-  /** Of those written `NAME=VALUE`. */
+  /** Parses values of the form `NAME=VALUE`. */
   pairs(key: ParameterKey): Record<string, string> {
-    return pairsOf(this.all(key));
+    return parsePairs(this.all(key));
   }
 
-  /** Of a size such as `1.5g`. */
+  /** Parses a size such as `1.5g`. */
   bytes(key: ParameterKey): number | undefined {
     const size = this.last(key)?.toLowerCase();
     if (size === undefined) return undefined;
@@ -36,12 +39,12 @@ export class Parameters {
     return Math.round(Number.parseFloat(size) * 1024 ** ' kmgt'.indexOf(unit));
   }
 
-  /** The fields of `HostConfig` that nothing else of a launch has a say in. */
+  /** Returns the fields of `HostConfig` that depend only on the parameters. */
   hostConfig() {
     return {
-      // As the first process a command would not die of SIGTERM, and nobody would wait for orphans.
+      // As PID 1 a command would ignore SIGTERM, and orphaned processes would not be reaped.
       Init: this.last('init') !== 'false',
-      // The relay writes the output to the sandbox: a second copy would have no bound.
+      // The relay writes the output to the sandbox; the engine's copy would grow without limit.
       LogConfig: { Type: this.last('log-driver') ?? 'none', Config: this.pairs('log-opt') },
       ExtraHosts: this.all('add-host'),
       Dns: this.all('dns'),
@@ -57,7 +60,7 @@ export class Parameters {
       CpusetCpus: this.last('cpuset-cpus'),
       ShmSize: this.bytes('shm-size'),
       ReadonlyRootfs: this.last('read-only') === 'true',
-      Tmpfs: pairsOf(this.all('tmpfs'), ':'),
+      Tmpfs: parsePairs(this.all('tmpfs'), ':'),
       StorageOpt: this.pairs('storage-opt'),
       VolumeDriver: this.last('volume-driver'),
     };
@@ -77,16 +80,16 @@ export class Parameters {
     });
   }
 
-  /** Which GPUs a `DeviceRequest` asks for. */
+  /** Returns the GPU selection for a `DeviceRequest`. */
   gpus() {
-    const said = this.last('gpus')?.replaceAll('"', '');
-    if (said === undefined) return undefined;
-    const ids = /^device=(.+)/.exec(said)?.[1]?.split(',');
-    return ids === undefined ? { Count: said === 'all' ? -1 : Number(said) } : { DeviceIDs: ids };
+    const text = this.last('gpus')?.replaceAll('"', '');
+    if (text === undefined) return undefined;
+    const ids = /^device=(.+)/.exec(text)?.[1]?.split(',');
+    return ids === undefined ? { Count: text === 'all' ? -1 : Number(text) } : { DeviceIDs: ids };
   }
 }
 
-export function pairsOf(texts: readonly string[], sign = '='): Record<string, string> {
+export function parsePairs(texts: readonly string[], sign = '='): Record<string, string> {
   const parts = texts.map((text) => text.split(sign));
   return Object.fromEntries(parts.map(([name, ...value]) => [name, value.join(sign)]));
 }

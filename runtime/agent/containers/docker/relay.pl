@@ -1,77 +1,79 @@
-# Stands for a container among the agent's processes: starts it, carries its input and output, and ends when it has ended.
-# It runs under a wrapper like any command, so none of this needs the agent.
+# The relay represents a container among the agent's processes: it starts the container, copies its input and output, and
+# exits when the container does. It runs under a wrapper like any command, so it works while the agent is down.
 #
-#   perl relay.pl SOCKET ID NOTES INPUT COUNT [PINNING...] [PRELUDE...]
+#   perl relay.pl SOCKET ID CHECKPOINT INPUT COUNT [STAGING...] [PRELUDE...]
 #
-# INPUT is "none", "stream", or the size of a terminal as "h=24&w=80". PRELUDE is a program that says a line on descriptor 5
-# when the container may start, and then takes its stdout on 0 and its stderr on 4. What is written to NOTES: notes.ts.
-# PINNING is a command of COUNT words that runs between the prelude and the start: pins.ts.
+# CHECKPOINT is the directory for the files that checkpoint.ts describes. INPUT is "none", "stream", or a terminal size
+# such as "h=24&w=80". PRELUDE is a program that writes a line to descriptor 5 when the container may start, and then
+# reads the container's stdout on 0 and stderr on 4. STAGING is a command of COUNT words that runs between the prelude
+# and the start (staged-mounts.ts).
 use strict;
 
-my ($socket, $id, $notes, $input, $count, @prelude) = @ARGV;
-my @pinning = splice @prelude, 0, $count;
+my ($socket, $id, $checkpoint, $input, $count, @prelude) = @ARGV;
+my @staging = splice @prelude, 0, $count;
 my $has_terminal = $input =~ /=/;
 my @outputs = (undef, \*STDOUT, \*STDERR);
-# The engine's own, Ctrl-P Ctrl-Q, would hold back a key that shells use.
+# Docker's default, Ctrl-P Ctrl-Q, would hold back a key that shells use.
 my $DETACH_KEYS = 'ctrl-%5E,ctrl-%40,ctrl-_,ctrl-%40';
-my $AWAY = "Docker's engine does not answer at $socket: start it";
+my $UNAVAILABLE = "the Docker engine is not responding at $socket: start it";
 
 $0 = 'mesozoo-relay';
 $SIG{$_} = 'IGNORE' for qw(HUP INT TERM QUIT PIPE);
-# The container has a terminal of its own, which echoes and knows Ctrl-C.
+# The container has its own terminal, which echoes and handles Ctrl-C.
 system qw(stty raw -echo) if $has_terminal;
 my $prelude = @prelude && run_prelude();
-my $witness = open_witness();
-my $stream = attach() or refuse($AWAY);
-pin() if @pinning;
+my $sentinel = open_sentinel();
+my $stream = attach() or fail_launch($UNAVAILABLE);
+stage_mounts() if @staging;
 my $pid = start();
 while (1) {
-  carry();
-  last if is_same_engine() && (ask('POST', 'wait'))[0];
-  last unless rejoin();
+  copy_streams();
+  last if is_same_engine() && (request('POST', 'wait'))[0];
+  last unless reattach();
 }
 close $_ for @outputs[1, 2];
 waitpid $prelude, 0 if $prelude;
 
 sub start {
-  my ($status, $why) = ask('POST', 'start');
-  refuse($why // $AWAY) unless $status == 204;
-  ask('POST', "resize?$input") if $has_terminal;
-  my (undef, $inspected) = ask('GET', 'json');
-  # No more than this is kept: the rest has the task's variables.
+  my ($status, $reason) = request('POST', 'start');
+  fail_launch($reason // $UNAVAILABLE) unless $status == 204;
+  request('POST', "resize?$input") if $has_terminal;
+  my (undef, $inspected) = request('GET', 'json');
+  # Store only these fields: the rest includes the task's environment.
   my $pid = $inspected =~ /"Pid":(\d+)/ ? $1 : 0;
   my ($address) = $inspected =~ /"NetworkSettings":\{.*?"IPAddress":"([\d.]+)"/;
-  note('started', qq({"pid":$pid,"address":"$address"}));
+  write_checkpoint('started', qq({"pid":$pid,"address":"$address"}));
   return $pid;
 }
 
-sub pin {
-  open my $said, '-|', @pinning or refuse("no process could be made: $!");
-  my $why = join '', readline $said;
-  close $said or refuse($why);
+sub stage_mounts {
+  open my $output, '-|', @staging or fail_launch("failed to fork a process: $!");
+  my $reason = join '', readline $output;
+  close $output or fail_launch($reason);
 }
 
 sub run_prelude {
   pipe my $stdout, $outputs[1] = \*TO_STDOUT;
   pipe my $stderr, $outputs[2] = \*TO_STDERR;
-  pipe my $heard, my $said;
-  my $child = fork // refuse("no process could be made: $!");
+  pipe my $ready_reader, my $ready_writer;
+  my $child = fork // fail_launch("failed to fork a process: $!");
   if ($child == 0) {
     require POSIX;
-    # Out of the way first: the pipes may have just these numbers.
-    my @copies = map { fcntl $_, 0, 20 } $stdout, $stderr, $said;
+    # Duplicate to high numbers first: the pipes may occupy the target descriptors.
+    my @copies = map { fcntl $_, 0, 20 } $stdout, $stderr, $ready_writer;
     POSIX::dup2(shift @copies, $_) for 0, 4, 5;
     exec @prelude or exit 126;
   }
-  close $_ for $stdout, $stderr, $said;
-  readline $heard or exit 1;
+  close $_ for $stdout, $stderr, $ready_writer;
+  readline $ready_reader or exit 1;
   return $child;
 }
 
-# Until the container or the engine ends. Without a terminal each piece follows 8 bytes: stream, and length.
-sub carry {
-  my $typist = $input eq 'none' ? undef : fork;
-  if (defined $typist && $typist == 0) {
+# Copies until the container or the engine exits. Without a terminal, each frame has an 8-byte header with stream and
+# length.
+sub copy_streams {
+  my $input_pid = $input eq 'none' ? undef : fork;
+  if (defined $input_pid && $input_pid == 0) {
     copy(\*STDIN, $stream);
     shutdown $stream, 1;
     exit;
@@ -80,33 +82,33 @@ sub carry {
   else {
     while (read($stream, my $head, 8) == 8) {
       my ($number, $length) = unpack 'C x3 N', $head;
-      read $stream, my $piece, $length;
-      write_all($outputs[$number == 1 ? 1 : 2], $piece);
+      read $stream, my $chunk, $length;
+      write_all($outputs[$number == 1 ? 1 : 2], $chunk);
     }
   }
-  kill 'KILL', $typist and waitpid $typist, 0 if $typist;
+  kill 'KILL', $input_pid and waitpid $input_pid, 0 if $input_pid;
 }
 
-# Waits for the next engine. True where the container has outlived the last one.
-sub rejoin {
-  note('interrupted');
+# Waits for the engine to restart. Returns true if the container survived.
+sub reattach {
+  write_checkpoint('interrupted');
   for (my $has_outlived = 0; ; $has_outlived = 1) {
-    # In this order: an engine that starts listens before it kills what the last one has left.
-    my $lives = is_alive();
-    $witness = open_witness();
-    my ($status, $inspected) = ask('GET', 'json');
+    # The order matters: a starting engine listens before it kills the containers that its predecessor left.
+    my $was_alive = is_alive();
+    $sentinel = open_sentinel();
+    my ($status, $inspected) = request('GET', 'json');
     return 0 if $status && $inspected !~ /"Running":true/;
     last if $status and $stream = attach();
-    if (!$lives) {
-      unlink "$notes/interrupted" if $has_outlived;
+    if (!$was_alive) {
+      unlink "$checkpoint/interrupted" if $has_outlived;
       return 0;
     }
     select undef, undef, undef, 0.2;
   }
-  unlink "$notes/interrupted";
-  write_all($outputs[2], "mesozoo: Docker's engine was restarted: output of that time may be missing\n");
-  # To a container that has ended just now one would stay attached for ever.
-  return (ask('GET', 'json'))[1] !~ /"Running":false/;
+  unlink "$checkpoint/interrupted";
+  write_all($outputs[2], "mesozoo: the Docker engine was restarted; some output may be missing\n");
+  # An attach to a container that has just exited would never end.
+  return (request('GET', 'json'))[1] !~ /"Running":false/;
 }
 
 sub is_alive {
@@ -114,32 +116,33 @@ sub is_alive {
   return scalar grep { index($_, $id) >= 0 } readline $groups;
 }
 
-# One that is being stopped takes no more calls, and then ends its containers.
+# An engine that is shutting down stops accepting calls, and then stops its containers.
 sub is_same_engine {
-  $witness && (ask('GET', 'json'))[0] or return 0;
-  vec(my $descriptors, fileno $witness, 1) = 1;
+  $sentinel && (request('GET', 'json'))[0] or return 0;
+  vec(my $descriptors, fileno $sentinel, 1) = 1;
   return !select $descriptors, undef, undef, 0;
 }
 
-# Silent until this run of the engine is over. An idle connection would not do: the engine closes it after five minutes.
-sub open_witness { (call("POST /containers/$id/wait?condition=removed HTTP/1.0"))[1] }
+# Opens a request that stays silent until this engine process exits. An idle connection would be closed after five
+# minutes.
+sub open_sentinel { (send_request("POST /containers/$id/wait?condition=removed HTTP/1.0"))[1] }
 
 sub attach {
   my $query = "stream=1&stdout=1&stderr=1&detachKeys=$DETACH_KEYS" . ($input eq 'none' ? '' : '&stdin=1');
-  my ($status, $connection) = call("POST /containers/$id/attach?$query HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: tcp");
+  my ($status, $connection) = send_request("POST /containers/$id/attach?$query HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: tcp");
   return $status == 101 ? $connection : undef;
 }
 
-# Status and body; nothing where the engine is away.
-sub ask {
-  my ($method, $what) = @_;
-  my ($status, $connection) = call("$method /containers/$id/$what HTTP/1.0") or return;
+# Returns status and body, or nothing if the engine is unavailable.
+sub request {
+  my ($method, $action) = @_;
+  my ($status, $connection) = send_request("$method /containers/$id/$action HTTP/1.0") or return;
   local $/;
   return ($status, scalar readline $connection);
 }
 
-# Status, and the connection behind the head of the answer.
-sub call {
+# Returns the status, and the connection positioned after the response headers.
+sub send_request {
   my ($AF_UNIX, $SOCK_STREAM, $head) = (1, 1, '');
   socket my $connection, $AF_UNIX, $SOCK_STREAM, 0 or return;
   connect $connection, pack 'S Z108', $AF_UNIX, $socket or return;
@@ -150,24 +153,24 @@ sub call {
 
 sub copy {
   my ($from, $to) = @_;
-  while (sysread $from, my $piece, 65536) { write_all($to, $piece) }
+  while (sysread $from, my $chunk, 65536) { write_all($to, $chunk) }
 }
 
-# What a full disk does not take is dropped: the container is not held up by it.
+# Drops output that a full disk rejects, so that the container is not blocked.
 sub write_all {
   my ($to, $bytes) = @_;
   while (length $bytes) { substr $bytes, 0, syswrite($to, $bytes) || return, '' }
 }
 
-sub note {
+sub write_checkpoint {
   my ($name, $content) = @_;
-  open my $file, '>', "$notes/$name.new" or return;
+  open my $file, '>', "$checkpoint/$name.new" or return;
   print $file $content;
   close $file;
-  rename "$notes/$name.new", "$notes/$name";
+  rename "$checkpoint/$name.new", "$checkpoint/$name";
 }
 
-sub refuse {
-  note('refused', shift);
+sub fail_launch {
+  write_checkpoint('refused', shift);
   exit 125;
 }

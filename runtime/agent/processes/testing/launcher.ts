@@ -1,14 +1,17 @@
-/** Stands for an agent's process in tests: launches one command, says so, and waits to be killed. */
+/**
+ * Simulates an agent process in tests: launches one command, prints the result, and waits to be
+ * killed.
+ */
 
 import type { ProcessIdentity } from '../../../../actors/ports/processes.ts';
 import { silentLog } from '../../../../actors/testing/silent-log.ts';
-import { Cgroups } from '../../cgroups/cgroups.ts';
+import { CgroupManager } from '../../cgroups/cgroup-manager.ts';
 import { LinuxProcesses } from '../processes.ts';
 
 const [root, sandbox, dieAfterMs, ...argv] = process.argv.slice(2) as [string, string, string];
 setInterval(() => undefined, 60_000);
-const processes = new LinuxProcesses(root, silentLog, new Cgroups({ data: root }));
-// So that a wrapper waits for the order, which is then sent within the call.
+const processes = new LinuxProcesses(root, silentLog, new CgroupManager({ data: root }));
+// Warm up a wrapper, so that the next launch sends its request synchronously.
 await new Promise((done) =>
   processes.launch({ sandbox: 'before.1', argv: ['/bin/true'], env: {} }, (result) =>
     processes.watch('before.1', result as ProcessIdentity, done),

@@ -1,0 +1,163 @@
+/**
+ * Manages the cgroups of one agent. Task cgroups share a parent that is named after the agent's
+ * data directory, so agents on one host never collide. The parent exists only while a task runs.
+ * See docs/decisions/0034-wrapper-managed-cgroups.md.
+ */
+import { createHash } from 'node:crypto';
+import {
+  existsSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
+import type { Capability } from '../../../actors/agent/model/capabilities.ts';
+import type { LaunchSpec } from '../../../actors/ports/processes.ts';
+import { Cgroup } from './cgroup.ts';
+import { listChildCgroups, remove } from './files.ts';
+import { type ByController, type Controller, type ProbeResult, probe } from './probe.ts';
+import { buildSettings, buildWeight, type Settings } from './settings.ts';
+
+export interface CgroupOptions {
+  readonly data: string;
+  /** With `none`, no cgroup is created; cgroups from earlier runs of the agent are still found. */
+  readonly isolation?: 'auto' | 'required' | 'none';
+  /**
+   * The cgroup under which task cgroups are created, relative to the root of each hierarchy.
+   * Default: derived from the agent's own cgroup.
+   */
+  readonly cgroupRoot?: string | undefined;
+}
+
+/** The fields `parents`, `parent_settings`, `group` and `settings` that cgroups.pl reads. */
+export type CgroupRequest = readonly [string, string, string, string];
+
+export class CgroupManager {
+  private readonly probed: ProbeResult;
+  private readonly parents: ByController;
+  /** Includes the parents of earlier agent runs, which may have been started in other cgroups. */
+  private readonly allParents: readonly ByController[];
+  private readonly fields: Record<'parents' | 'withDevices' | 'parentSettings', string>;
+
+  /**
+   * Probes the host's cgroup support, which spawns a few processes: call it only at startup. `data`
+   * must exist.
+   */
+  constructor({ data, isolation, cgroupRoot }: CgroupOptions) {
+    const name = deriveParentName(data);
+    this.probed =
+      isolation === 'none'
+        ? { version: 1, bases: {}, errors: {}, files: new Set() }
+        : probe(`${name}-probe`, cgroupRoot);
+    this.parents = Object.fromEntries(
+      Object.entries(this.probed.bases).map(([controller, base]) => [controller, join(base, name)]),
+    );
+    this.allParents = recordParents(this.parents, join(data, 'cgroups.json'), name);
+    const parents = Object.entries(this.parents);
+    this.fields = {
+      parents: joinWithTabs(parents.filter(([controller]) => controller !== 'devices')),
+      withDevices: joinWithTabs(parents),
+      parentSettings: joinWithTabs(this.parentSettings()),
+    };
+  }
+
+  getCapabilities(): Capability[] {
+    const { version, bases, errors } = this.probed;
+    const missing = (controller: Controller) =>
+      controller in bases ? undefined : (errors[controller] ?? '--isolation none');
+    return [
+      {
+        name: 'cgroups',
+        value: `v${version}`,
+        missing: this.fields.parents ? undefined : missing('memory'),
+      },
+      { name: 'limits.mem', missing: missing('memory'), isRequired: true },
+      { name: 'limits.cpus', missing: missing('cpu'), isRequired: true },
+      { name: 'limits.processes', missing: missing('pids'), isRequired: true },
+      { name: 'limits.devices', missing: missing('devices') },
+    ];
+  }
+
+  /** Builds the wrapper's cgroup request, omitting limits that the host cannot enforce. */
+  buildRequest(name: string, spec: Pick<LaunchSpec, 'cgroupLimits' | 'devices'>): CgroupRequest {
+    const { version, files } = this.probed;
+    const settings = buildSettings(version, spec).filter(([file]) => files.has(file));
+    const { parents, withDevices, parentSettings } = this.fields;
+    const closesDevices = settings.at(-1)?.[0] === 'devices.deny';
+    return [closesDevices ? withDevices : parents, parentSettings, name, joinWithTabs(settings)];
+  }
+
+  find(name: string): Cgroup | undefined {
+    const existing = this.allParents
+      .flatMap((parents) => Object.entries(parents))
+      .filter(([, parent]) => existsSync(`${parent}/${name}`));
+    return existing.length === 0 ? undefined : new Cgroup(Object.fromEntries(existing), name);
+  }
+
+  /** Returns the names of all cgroups of this agent, and removes empty parents. */
+  listAndPrune(): Set<string> {
+    const parents = this.allParents.flatMap((each) => Object.values(each));
+    return new Set(parents.filter((parent) => !remove(parent)).flatMap(listChildCgroups));
+  }
+
+  /**
+   * Relative to the host's other processes, all tasks together have the CPU weight of one process
+   * per CPU.
+   */
+  private parentSettings(): Settings {
+    const { version, bases } = this.probed;
+    const enabled = Object.keys(bases).filter((name) => version === 2 && name !== 'cgroup');
+    return [
+      ...enabled.map((name) => ['cgroup.subtree_control', `+${name}`] as const),
+      ...(bases.cpu === undefined ? [] : buildWeight(version, availableParallelism())),
+    ];
+  }
+}
+
+/**
+ * Hashes both path and inode: agents in two containers may have the same path, and the inode of a
+ * deleted directory is reused.
+ */
+function deriveParentName(data: string): string {
+  const { dev, ino } = statSync(data);
+  const hash = createHash('sha256').update(`${dev} ${ino} ${realpathSync(data)}`);
+  return `mesozoo-${hash.digest('hex').slice(0, 12)}`;
+}
+
+/**
+ * Returns the current parents and those of earlier runs, and saves the list in `file`. Entries with
+ * another name than `name` belong to an agent whose data directory was copied, and are ignored.
+ */
+function recordParents(parents: ByController, file: string, name: string): ByController[] {
+  const saved = readSavedParents(file);
+  const former = saved.filter(
+    (other) =>
+      JSON.stringify(other) !== JSON.stringify(parents) &&
+      Object.values(other).some((parent) => parent.endsWith(`/${name}`) && existsSync(parent)),
+  );
+  const all = Object.keys(parents).length > 0 ? [...former, parents] : former;
+  if (JSON.stringify(all) !== JSON.stringify(saved)) {
+    writeFileSync(`${file}.new`, JSON.stringify(all), { mode: 0o600 });
+    renameSync(`${file}.new`, file);
+  }
+  return all;
+}
+
+/**
+ * An unreadable file counts as empty: only a host crash can corrupt it, and no cgroup survives
+ * that.
+ */
+function readSavedParents(file: string): ByController[] {
+  try {
+    return JSON.parse(readFileSync(file, 'utf8'));
+  } catch {
+    return [];
+  }
+}
+
+function joinWithTabs(pairs: Settings): string {
+  return pairs.flat().join('\t');
+}

@@ -1,0 +1,293 @@
+/**
+ * Extends the Processes port to Docker containers and bubblewrap sandboxes. Each is represented by
+ * an ordinary process, so output, input, terminals and at-most-once launch work the same for all.
+ * See docs/decisions/0035-relay-process-per-container.md.
+ */
+
+import { hostname } from 'node:os';
+import { join, resolve } from 'node:path';
+import type { Capability } from '../../../actors/agent/model/capabilities.ts';
+import type { Logger } from '../../../actors/ports/actor.ts';
+import type { ContainerSpec } from '../../../actors/ports/containers.ts';
+import type { ExecHandlers, ExecProcess } from '../../../actors/ports/exec.ts';
+import type {
+  LaunchFailure,
+  LaunchSpec,
+  ProcessEnd,
+  ProcessIdentity,
+  ProcessUsage,
+} from '../../../actors/ports/processes.ts';
+import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { SignalTarget, TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
+import type { User, UserLookupResult } from '../host/users.ts';
+import { sendSignal } from '../linux/signals.ts';
+import { LinuxProcesses } from '../processes/processes.ts';
+import { findStarted, getWorkDirectory } from '../sandbox/runs.ts';
+import { buildExecSpec, findSandboxCommand, prepareSandbox, probeSandbox } from './bubblewrap.ts';
+import { ContainerCheckpoint } from './docker/checkpoint.ts';
+import { Container, type ContainerDeps } from './docker/container.ts';
+import { Engine } from './docker/engine.ts';
+import { DockerExec } from './docker/exec.ts';
+import { ContainerInventory } from './docker/inventory.ts';
+import type { ListedMount } from './docker/permissions.ts';
+import { prepareContainer } from './docker/prepare.ts';
+import { addWorkingDirectory, buildSourceCreationLines, findMounts } from './launch/mounts.ts';
+import type { PreparedLaunch } from './launch/prepared.ts';
+
+const PING_MS = 5_000;
+const ENGINE_OUTAGE_MS = 120_000;
+/** Docker's minimum memory limit. */
+const MEM_MIB_MIN = 6;
+
+type Launched = ProcessIdentity | LaunchFailure;
+
+export interface ContainerOptions {
+  /** The path of the Docker engine's socket, or `off`. */
+  readonly dockerSocket: string;
+  readonly containerMounts?: readonly ListedMount[];
+  /** See `ContainerDeps`. */
+  readonly engineOutageMs?: number;
+}
+
+export class ContainerProcesses extends LinuxProcesses {
+  private readonly sandboxesRoot: string;
+  private readonly docker: ContainerDeps & { readonly listed: readonly ListedMount[] };
+  private readonly closing = new AbortController();
+  /** Both maps are keyed by sandbox. */
+  private readonly preparing = new Map<string, AbortController>();
+  private readonly containers = new Map<string, Container>();
+  private hasEngine = false;
+
+  constructor(
+    root: string,
+    log: Logger,
+    cgroups: CgroupManager | undefined,
+    options: ContainerOptions,
+  ) {
+    super(root, log, cgroups);
+    const {
+      dockerSocket,
+      containerMounts: listed = [],
+      engineOutageMs = ENGINE_OUTAGE_MS,
+    } = options;
+    this.sandboxesRoot = resolve(root);
+    const engine = new Engine(dockerSocket);
+    const inventory = new ContainerInventory(engine, `${hostname()}:${this.sandboxesRoot}`, log);
+    this.docker = { engine, inventory, log, listed, engineOutageMs, closed: this.closing.signal };
+  }
+
+  /** Probes Docker and bubblewrap. */
+  async probeContainerCapabilities(): Promise<Capability[]> {
+    const [noEngine, noSandbox] = await Promise.all([this.probeEngine(), probeSandbox()]);
+    this.hasEngine = noEngine === undefined;
+    return [
+      { name: 'docker', missing: noEngine },
+      { name: 'sandbox', missing: noSandbox },
+    ];
+  }
+
+  /**
+   * Removes this agent's containers that are not watched by the time the engine lists them. Call
+   * after `probeContainerCapabilities`.
+   */
+  async removeOrphans(): Promise<void> {
+    if (!this.hasEngine) return;
+    await this.docker.inventory.sweep();
+    // The engine may still be creating a container for an agent process that was killed.
+    this.docker.inventory.sweepLater();
+  }
+
+  override launch(spec: LaunchSpec, started: (result: Launched) => void): void {
+    const { container } = spec;
+    if (container === undefined) super.launch(spec, started);
+    else if (super.find(spec.sandbox) !== undefined)
+      setImmediate(started, { failure: `the sandbox ${spec.sandbox} has been used already` });
+    else
+      void this.launchIn(container, { ...spec, container: undefined }).then(
+        this.guardUntilClosed(started),
+      );
+  }
+
+  abandon(sandbox: string): void {
+    this.preparing.get(sandbox)?.abort();
+  }
+
+  override find(sandbox: string): ProcessIdentity | undefined {
+    const identity = super.find(sandbox);
+    if (identity === undefined) return undefined;
+    const container = this.getCheckpoint(sandbox).identity();
+    return container === undefined ? identity : { ...identity, container };
+  }
+
+  override watch(
+    sandbox: string,
+    identity: ProcessIdentity,
+    ended: (end: ProcessEnd) => void,
+  ): void {
+    const id = identity.container?.id;
+    if (id === undefined) super.watch(sandbox, identity, ended);
+    else
+      void (this.containers.get(sandbox) ?? this.track(sandbox, id, identity)).ended
+        .finally(() => this.containers.delete(sandbox))
+        .then(this.guardUntilClosed(ended));
+  }
+
+  override signal(identity: ProcessIdentity, signal: TaskSignal, to?: SignalTarget): void {
+    const kind = identity.container?.kind;
+    // An unwatched container is an orphan, and is removed by the sweep.
+    if (kind === 'image') void this.findContainer(identity)?.signal(signal, to);
+    else if (kind === undefined || to !== 'command') super.signal(identity, signal, to);
+    else if (super.usage(identity) !== undefined)
+      sendSignal(findSandboxCommand(identity.pid) ?? 0, signal);
+  }
+
+  override usage(identity: ProcessIdentity): ProcessUsage | undefined {
+    return identity.container?.kind === 'image'
+      ? this.findContainer(identity)?.usage()
+      : super.usage(identity);
+  }
+
+  protected override listMembers(identity: ProcessIdentity) {
+    return this.findContainer(identity)?.members() ?? super.listMembers(identity);
+  }
+
+  override setCpuWeight(identity: ProcessIdentity, cpus: number): void {
+    if (identity.container?.kind === 'image') this.findContainer(identity)?.setCpuWeight(cpus);
+    else super.setCpuWeight(identity, cpus);
+  }
+
+  override resize(identity: ProcessIdentity, size: TerminalSize): void {
+    if (identity.container?.kind === 'image') this.findContainer(identity)?.resize(size);
+    else super.resize(identity, size);
+  }
+
+  override execInTask(spec: LaunchSpec, handlers: ExecHandlers): ExecProcess {
+    const { container, sandbox } = spec;
+    if (container === undefined) return super.execInTask(spec, handlers);
+    if (container.kind === 'sandbox') {
+      const pid = findStarted(join(this.sandboxesRoot, sandbox))?.identity.pid ?? 0;
+      return super.execInTask(buildExecSpec(pid, spec), handlers);
+    }
+    const id = this.containers.get(sandbox)?.id;
+    return new DockerExec(this.docker.engine, id, spec, handlers);
+  }
+
+  override close(): void {
+    this.closing.abort();
+    for (const controller of this.preparing.values()) controller.abort();
+    this.docker.inventory.close();
+    super.close();
+  }
+
+  private async launchIn(container: ContainerSpec, spec: LaunchSpec): Promise<Launched> {
+    const { sandbox } = spec;
+    const controller = new AbortController();
+    this.preparing.set(sandbox, controller);
+    const result = await this.prepare(container, spec, controller.signal)
+      .then((prepared) => this.start(prepared, controller.signal))
+      .catch(({ message }: Error) => toLaunchFailure(message, container, spec));
+    this.preparing.delete(sandbox);
+    if ('failure' in result && !this.closing.signal.aborted) this.removeSandbox(sandbox);
+    return result;
+  }
+
+  private async prepare(
+    container: ContainerSpec,
+    spec: LaunchSpec,
+    signal: AbortSignal,
+  ): Promise<PreparedLaunch> {
+    const user = await this.resolveOtherUser(spec.user);
+    const work = getWorkDirectory(join(this.sandboxesRoot, spec.sandbox));
+    const mounts = await findMounts(addWorkingDirectory(container.mounts, spec.directory), user);
+    const prelude = [...container.prelude, ...buildSourceCreationLines(mounts, work)];
+    const checkpointDirectory = this.getCheckpoint(spec.sandbox).directory;
+    const context = { user, work, mounts, prelude, signal, checkpointDirectory };
+    if (container.kind === 'sandbox') return prepareSandbox(spec, container, context);
+    if (this.docker.engine.socket === 'off') throw new MesozooError('LAUNCH_FAILED', OFF);
+    return prepareContainer(this.docker, spec, container, context);
+  }
+
+  private async start({ created, spec }: PreparedLaunch, signal: AbortSignal): Promise<Launched> {
+    const { sandbox, id } = created.identity;
+    const checkpoint = this.getCheckpoint(sandbox);
+    const launched = await new Promise<Launched>((done) => {
+      signal.throwIfAborted();
+      checkpoint.write('created', created);
+      super.launch(spec, done);
+    }).catch(({ message }: Error) => ({ failure: message }));
+    if ('failure' in launched) {
+      if (id !== undefined) await this.docker.inventory.remove(id);
+      return launched;
+    }
+    if (id === undefined) return { ...launched, container: created.identity };
+    const container = this.track(sandbox, id, launched);
+    signal.addEventListener('abort', () => {
+      if (!this.closing.signal.aborted) void container.signal('SIGTERM');
+    });
+    await container.started;
+    const refusal = checkpoint.readStartError();
+    if (refusal === undefined)
+      return { ...launched, container: checkpoint.identity() ?? created.identity };
+    await container.ended;
+    this.containers.delete(sandbox);
+    throw new MesozooError('LAUNCH_FAILED', refusal);
+  }
+
+  private track(sandbox: string, id: string, identity: ProcessIdentity): Container {
+    const container = new Container(this.docker, id, this.getCheckpoint(sandbox), {
+      ended: new Promise((ended) => super.watch(sandbox, identity, ended)),
+      kill: () => super.signal(identity, 'SIGKILL'),
+    });
+    this.containers.set(sandbox, container);
+    return container;
+  }
+
+  /** Resolves with undefined for the agent's own account. Rejects with LAUNCH_FAILED. */
+  private async resolveOtherUser(name: string | undefined): Promise<User | undefined> {
+    if (name === undefined) return undefined;
+    const found = await new Promise<UserLookupResult>((done) => this.users.find(name, done));
+    if ('failure' in found) throw new MesozooError('LAUNCH_FAILED', found.failure);
+    if (found.uid === process.getuid!()) return undefined;
+    if (process.getuid!() === 0) return found;
+    throw new MesozooError('LAUNCH_FAILED', 'only an agent that runs as root can change the user');
+  }
+
+  private async probeEngine(): Promise<string | undefined> {
+    const { engine } = this.docker;
+    if (engine.socket === 'off') return OFF;
+    return engine.request('HEAD /_ping', { idleTimeoutMs: PING_MS }).then(
+      () => undefined,
+      ({ message }: Error) => message,
+    );
+  }
+
+  private findContainer({ container }: ProcessIdentity): Container | undefined {
+    return container && this.containers.get(container.sandbox);
+  }
+
+  private getCheckpoint(sandbox: string): ContainerCheckpoint {
+    return new ContainerCheckpoint(join(this.sandboxesRoot, sandbox));
+  }
+
+  private guardUntilClosed<Result>(handler: (result: Result) => void): (result: Result) => void {
+    return (result) => void (this.closing.signal.aborted || handler(result));
+  }
+}
+
+const OFF = 'this agent cannot run images: it was started with --docker-socket off';
+
+function toLaunchFailure(
+  failure: string,
+  { kind }: ContainerSpec,
+  { cgroupLimits }: LaunchSpec,
+): LaunchFailure {
+  const memMiB = cgroupLimits?.memMiBMax ?? MEM_MIB_MIN;
+  return kind === 'image' && memMiB < MEM_MIB_MIN
+    ? {
+        failure: `a container cannot start with ${memMiB} MiB of memory, the minimum is ${MEM_MIB_MIN} MiB: request more with --mem`,
+        reason: 'REASON_CONTAINER_LIMITATION_MEMORY',
+      }
+    : { failure, reason: 'REASON_CONTAINER_LAUNCH_FAILED' };
+}

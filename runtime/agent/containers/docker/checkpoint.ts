@@ -1,0 +1,73 @@
+/**
+ * Checkpoints the state of a container in small files beside the attempt's run directories, where
+ * the task cannot reach them. Each file is written atomically.
+ *
+ * The agent writes `created` before it launches the relay or bubblewrap, and `end` before it
+ * removes the container. relay.pl writes `started`, or `refused` with the engine's response, and
+ * `interrupted` if the engine went down and may have stopped the container.
+ */
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import type { ContainerIdentity } from '../../../../actors/ports/containers.ts';
+import type { ProcessEnd } from '../../../../actors/ports/processes.ts';
+import { makeTraversable } from '../../../storage/traversable.ts';
+import type { CreatedContainer } from '../launch/prepared.ts';
+import { parseErrorMessage } from './engine.ts';
+
+interface Contents {
+  created: CreatedContainer;
+  /**
+   * `pid` is the container's first process, or 0 if that has already exited. `address` is empty if
+   * the container has no IP address of its own.
+   */
+  started: { readonly pid: number; readonly address: string };
+  end: ProcessEnd;
+}
+
+export class ContainerCheckpoint {
+  readonly directory: string;
+
+  constructor(sandboxDirectory: string) {
+    this.directory = join(sandboxDirectory, 'container');
+  }
+
+  has(name: keyof Contents | 'interrupted' | 'refused'): boolean {
+    return existsSync(join(this.directory, name));
+  }
+
+  /** Also returns undefined for a file that a full disk or a power loss left empty. */
+  read<Name extends keyof Contents>(name: Name): Contents[Name] | undefined {
+    try {
+      return this.has(name) ? JSON.parse(this.readText(name)) : undefined;
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** Returns undefined for a command without a container. */
+  identity(): ContainerIdentity | undefined {
+    const identity = this.read('created')?.identity;
+    if (identity === undefined) return undefined;
+    const address = this.read('started')?.address;
+    return address ? { ...identity, address } : identity;
+  }
+
+  readStartError(): string | undefined {
+    return this.has('refused')
+      ? `the container could not be started: ${parseErrorMessage(this.readText('refused'))}`
+      : undefined;
+  }
+
+  /** Throws file system errors. */
+  write<Name extends keyof Contents>(name: Name, content: Contents[Name]): void {
+    const path = join(this.directory, name);
+    makeTraversable(dirname(this.directory));
+    mkdirSync(this.directory, { recursive: true, mode: 0o700 });
+    writeFileSync(`${path}.new`, JSON.stringify(content));
+    renameSync(`${path}.new`, path);
+  }
+
+  private readText(name: string): string {
+    return readFileSync(join(this.directory, name), 'utf8');
+  }
+}

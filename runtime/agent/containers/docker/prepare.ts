@@ -1,0 +1,105 @@
+/**
+ * Creates a Docker container without starting it, and builds the launch of the relay that will
+ * start it.
+ */
+
+import { join } from 'node:path';
+import type { ImageSpec } from '../../../../actors/ports/containers.ts';
+import type { LaunchSpec } from '../../../../actors/ports/processes.ts';
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import { quoteShellWord } from '../../../../protocol/core/shell-quote.ts';
+import { findProgram } from '../../linux/programs.ts';
+import { wrapWithUser } from '../launch/mounts.ts';
+import type { LaunchContext, PreparedLaunch } from '../launch/prepared.ts';
+import type { ContainerDeps } from './container.ts';
+import { createBody } from './create-body.ts';
+import { ensureImage } from './images.ts';
+import { checkContainerPermissions, isOperator, type ListedMount } from './permissions.ts';
+import { planStagedMounts } from './staged-mounts.ts';
+
+/** Rejects with LAUNCH_FAILED. */
+export async function prepareContainer(
+  { engine, inventory, listed }: ContainerDeps & { readonly listed: readonly ListedMount[] },
+  spec: LaunchSpec,
+  container: ImageSpec,
+  context: LaunchContext,
+): Promise<PreparedLaunch> {
+  const { user, mounts, work, signal } = context;
+  const account = user ?? {
+    uid: process.getuid!(),
+    gid: process.getgid!(),
+    groups: process.getgroups!(),
+  };
+  const refusal = checkContainerPermissions(container, mounts, account.uid, listed);
+  if (refusal !== undefined) throw new MesozooError('LAUNCH_FAILED', refusal);
+  const relay = [findProgram('perl'), join(import.meta.dirname, 'relay.pl'), engine.socket];
+  const stagedMounts = isOperator(account.uid)
+    ? undefined
+    : planStagedMounts(engine.socket, mounts, work);
+  const stagingArgs = [String(stagedMounts?.argv.length ?? 0), ...(stagedMounts?.argv ?? [])];
+  const rest = [
+    context.checkpointDirectory,
+    formatInputMode(spec),
+    ...stagingArgs,
+    ...buildPreludeArgs(spec, context),
+  ];
+  const image = await ensureImage(engine, container, signal);
+  const { Cmd, Entrypoint } = image.Config ?? {};
+  if (![spec.argv, container.entrypoint, Cmd, Entrypoint].some((words) => words?.length))
+    throw new MesozooError(
+      'LAUNCH_FAILED',
+      `the image ${container.image} has no command: specify one`,
+    );
+  const { labels } = inventory;
+  const body = createBody(spec, container, {
+    image,
+    account,
+    work,
+    labels,
+    staged: stagedMounts?.mounts ?? [],
+    mounts:
+      stagedMounts === undefined ? mounts : mounts.filter(({ isAgentManaged }) => isAgentManaged),
+  });
+  const id = await inventory.create(spec.sandbox, body);
+  const { network, published } = container;
+  return {
+    created: {
+      identity: { kind: 'image', sandbox: spec.sandbox, id, network, published },
+      hasInit: body.HostConfig.Init,
+      memBytes: body.HostConfig.Memory,
+      stagedMounts: stagedMounts?.directory,
+    },
+    spec: {
+      ...spec,
+      // These settings apply to the container, not to the relay.
+      cgroupLimits: undefined,
+      devices: undefined,
+      limits: undefined,
+      directory: undefined,
+      argv: [...relay, id, ...rest],
+      env: { PATH: '/usr/bin:/bin' },
+      runsAsAgent: true,
+    },
+  };
+}
+
+function formatInputMode({ input }: LaunchSpec): string {
+  return typeof input === 'object' ? `h=${input.rows}&w=${input.columns}` : (input ?? 'none');
+}
+
+/**
+ * Builds relay.pl's PRELUDE argument. The container's output passes through the prelude, and so
+ * reaches the files that it opened.
+ */
+function buildPreludeArgs(
+  { directory }: LaunchSpec,
+  { prelude, user }: LaunchContext,
+): readonly string[] {
+  if (prelude.length === 0) return [];
+  const script = [
+    ...(directory === undefined ? [] : [`cd -- ${quoteShellWord(directory)} || exit 1`]),
+    ...prelude,
+    'echo >&5; cat <&4 >&2 & exec 4<&-; cat; exec <&-; wait',
+  ];
+  return wrapWithUser(['/bin/sh', '-c', script.join('\n'), 'mesozoo'], user);
+}

@@ -1,0 +1,37 @@
+/**
+ * The input and output of docker/prepare.ts and bubblewrap.ts, which each turn a container launch
+ * into the launch of an ordinary process.
+ */
+import type { ContainerIdentity } from '../../../../actors/ports/containers.ts';
+import type { LaunchSpec } from '../../../../actors/ports/processes.ts';
+import type { User } from '../../host/users.ts';
+import type { FoundMount } from './mounts.ts';
+
+export interface LaunchContext {
+  /** Undefined for the agent's own account. */
+  readonly user: User | undefined;
+  /** The sandbox's working directory, which may not exist yet. */
+  readonly work: string;
+  readonly checkpointDirectory: string;
+  /** Includes the task's working directory. */
+  readonly mounts: readonly FoundMount[];
+  /** Includes the lines that create mount sources. */
+  readonly prelude: readonly string[];
+  /** Aborted when the launch is abandoned. */
+  readonly signal: AbortSignal;
+}
+
+/** The facts about a created container that are checkpointed before its launch. */
+export interface CreatedContainer {
+  readonly identity: ContainerIdentity;
+  /** Docker's init process is the command's parent. */
+  readonly hasInit?: boolean;
+  /** The directory of the container's staged mounts (staged-mounts.ts). */
+  readonly stagedMounts?: string | undefined;
+  readonly memBytes?: number | undefined;
+}
+
+export interface PreparedLaunch {
+  readonly created: CreatedContainer;
+  readonly spec: LaunchSpec;
+}

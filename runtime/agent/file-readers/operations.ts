@@ -1,0 +1,157 @@
+/**
+ * The file operations that a reader process (reader-main.ts) runs with the permissions of a task's
+ * account.
+ */
+import { randomUUID } from 'node:crypto';
+import { constants, type Stats } from 'node:fs';
+import {
+  access,
+  glob,
+  lstat,
+  open,
+  readdir,
+  realpath,
+  rm,
+  stat,
+  statfs,
+  writeFile,
+} from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { FileChunk, FileEntry, FileReplies } from '../../../protocol/tasks/spec/task-files.ts';
+import { getDroppedBytes } from '../sandbox/output-file.ts';
+import { fingerprintDirectory, removeMarker } from './directory-fingerprint.ts';
+import { isFull } from './file-errors.ts';
+import { listSandbox, readSandbox } from './sandbox-operations.ts';
+
+/** The search path for a relative name: the task's directory, if it has one, then its sandbox. */
+type Roots = readonly string[];
+
+/** File systems reject writes before the last block is used. */
+const LOW_SPACE_BYTES = 64 * 1024 * 1024;
+const PROBE_BYTES = 4096;
+
+/** Each operation rejects with NO_FILE or a system error. */
+export const operations = {
+  fingerprintDirectory,
+  removeMarker,
+
+  async list(roots: Roots, path: string, after = ''): Promise<FileReplies['list']> {
+    const found = await find(roots, path);
+    const entry = toFileEntry(basename(path), await stat(found));
+    if (entry.kind !== 'directory') return { entry, entries: [], more: false };
+    const names = (await readdir(found)).filter((name) => name > after).sort();
+    const page = names.slice(0, limits.listPage);
+    const entries = await Promise.all(page.map((name) => statEntry(roots, found, name)));
+    return { entry, entries, more: page.length < names.length };
+  },
+
+  async read(roots: Roots, path: string, offset: number, length: number): Promise<FileChunk> {
+    const found = await find(roots, path);
+    const piece = await readChunk(found, offset, length);
+    const dropped = /\/work\/std(out|err)$/.test(found) ? getDroppedBytes(found, piece.data) : 0;
+    if (dropped <= offset) return piece;
+    throw new MesozooError(
+      'NO_FILE',
+      `the first ${dropped} bytes of ${basename(found)} were dropped; mesozoo logs prints the rest`,
+    );
+  },
+
+  readAnywhere: readChunk,
+  listSandbox,
+  readSandbox,
+
+  /** Returns the path itself if it exists; otherwise expands it as a glob. */
+  async match(directory: string, path: string): Promise<string[]> {
+    if (await lstat(join(directory, path)).catch(() => false)) return [path];
+    const found: string[] = [];
+    for await (const each of glob(path, { cwd: directory }))
+      if (found.push(each) > limits.artifactFilesPerTask) break;
+    return found;
+  },
+
+  /**
+   * Rejects if a write to this file would fail. The kernel reports write errors only to the writer,
+   * so a trial write is made.
+   */
+  async probe(path: string, hasFailed: boolean): Promise<void> {
+    await access(path, constants.W_OK);
+    const found = await stat(path);
+    if (found.isDirectory()) throw new MesozooError('NO_FILE', 'it is a directory');
+    const real = await realpath(path);
+    if (real === '/dev/full') await writeFile(real, '\n');
+    if (!found.isFile()) return;
+    const { bavail, bsize } = await statfs(real);
+    // statfs does not show quotas, so always try after a failed task.
+    if (!hasFailed && bavail * bsize > LOW_SPACE_BYTES) return;
+    const beside = join(dirname(real), `.mesozoo-probe-${randomUUID()}`);
+    try {
+      await writeFile(beside, new Uint8Array(PROBE_BYTES), { flag: 'wx' });
+    } catch (error) {
+      if (isFull(error)) throw error;
+    } finally {
+      await rm(beside, { force: true });
+    }
+  },
+};
+
+export async function readChunk(path: string, offset: number, length: number): Promise<FileChunk> {
+  // O_NONBLOCK: do not wait for the writer of a named pipe.
+  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  try {
+    const found = await file.stat();
+    if (!found.isFile()) throw new MesozooError('NO_FILE', 'it is not a regular file');
+    const buffer = Buffer.alloc(Math.max(0, Math.min(length, found.size - offset)));
+    const { bytesRead } = await file.read(buffer, 0, buffer.length, offset);
+    const data = buffer.subarray(0, bytesRead);
+    return { data, crc32: crc32(data), size: found.size, modifiedAtMs: found.mtimeMs };
+  } finally {
+    await file.close();
+  }
+}
+
+async function find(roots: Roots, path: string): Promise<string> {
+  for (const root of roots) {
+    const real = await realpath(resolve(root, path)).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOENT') throw error;
+    });
+    if (real === undefined) continue;
+    if (await isInside(roots, real)) return real;
+    throw new MesozooError('NO_FILE', "it is outside the task's directory and sandbox");
+  }
+  const rootExists = await stat(roots[0]!).catch(() => false);
+  throw new MesozooError(
+    'NO_FILE',
+    rootExists ? 'there is no such file' : `${roots[0]} does not exist`,
+  );
+}
+
+async function isInside(roots: Roots, real: string): Promise<boolean> {
+  const reals = await Promise.all(roots.map((root) => realpath(root).catch(() => root)));
+  return reals.some((root) => join(real, '/').startsWith(join(root, '/')));
+}
+
+async function statEntry(roots: Roots, directory: string, name: string): Promise<FileEntry> {
+  const path = join(directory, name);
+  try {
+    const linkStats = await lstat(path);
+    if (!linkStats.isSymbolicLink()) return toFileEntry(name, linkStats);
+    // Follow only links to files; links to directories may form cycles.
+    const target = await find(roots, path).then(
+      (real) => stat(real),
+      () => linkStats,
+    );
+    return toFileEntry(name, target.isFile() ? target : linkStats);
+  } catch {
+    return { name, kind: 'other', bytes: 0, modifiedAtMs: 0, inode: 0, createdAtMs: 0, mode: 0 };
+  }
+}
+
+function toFileEntry(name: string, found: Stats): FileEntry {
+  const { mtimeMs: modifiedAtMs, birthtimeMs: createdAtMs, ino: inode } = found;
+  const fields = { name, bytes: 0, modifiedAtMs, inode, createdAtMs, mode: found.mode & 0o777 };
+  if (found.isFile()) return { ...fields, kind: 'file', bytes: found.size };
+  return { ...fields, kind: found.isDirectory() ? 'directory' : 'other' };
+}

@@ -1,0 +1,27 @@
+/**
+ * Measures an agent's free disk space against two thresholds. Both are capped, because a fixed
+ * share of a large disk would waste space.
+ */
+import { statfsSync } from 'node:fs';
+
+const GIB = 1024 ** 3;
+
+export interface DiskSpace {
+  /**
+   * The bytes that may still be used for tasks; the rest is headroom for the journal and for
+   * running tasks.
+   */
+  readonly spareBytes: number;
+  /** The bytes to reclaim; 0 unless the disk is low on space. */
+  readonly missingBytes: number;
+}
+
+/** Throws system errors. */
+export function measureDiskSpace(path: string): DiskSpace {
+  const { blocks, bavail, bsize } = statfsSync(path);
+  const [totalBytes, freeBytes] = [blocks * bsize, bavail * bsize];
+  return {
+    spareBytes: Math.max(0, freeBytes - Math.min(totalBytes / 20, GIB)),
+    missingBytes: Math.max(0, Math.min(totalBytes / 10, 5 * GIB) - freeBytes),
+  };
+}

@@ -1,0 +1,55 @@
+/** Detects an agent's default resources: what the host has, minus a reserve for the system. */
+import { statfsSync } from 'node:fs';
+import { availableParallelism, totalmem } from 'node:os';
+import type { PortRange, Resources } from '../../../protocol/resources/resources.ts';
+
+const MIB = 1024 * 1024;
+/**
+ * As in Mesos, 1 GiB of memory and 5 GiB of disk are reserved, or half of the total if that is
+ * less.
+ */
+const MEM_RESERVED_MIB = 1024;
+const DISK_RESERVED_MIB = 5 * 1024;
+const PORTS: readonly PortRange[] = [[31_000, 32_000]];
+
+export interface ResourceOverrides {
+  readonly cpus?: number;
+  readonly mem?: number;
+  readonly disk?: number;
+  readonly gpus?: number;
+  readonly ports?: readonly PortRange[];
+  /** Custom resources. */
+  readonly resources?: Readonly<Record<string, number>>;
+}
+
+/**
+ * `directory` holds the sandboxes and must exist. Detected resources are divided among the host's
+ * `agents`.
+ */
+export function detectHostResources(
+  directory: string,
+  overrides: ResourceOverrides = {},
+  agents = 1,
+): Resources {
+  const disk = statfsSync(directory);
+  return {
+    ...overrides.resources,
+    cpus: overrides.cpus ?? Math.max(1, Math.floor(availableParallelism() / agents)),
+    mem: overrides.mem ?? divide(totalmem() / MIB, MEM_RESERVED_MIB, agents),
+    disk: overrides.disk ?? divide((disk.bavail * disk.bsize) / MIB, DISK_RESERVED_MIB, agents),
+    gpus: overrides.gpus ?? 0,
+    ports: overrides.ports ?? PORTS,
+  };
+}
+
+/** Returns the slice of the default port range for agent `number` (from 1). */
+export function getPortShare(number: number, agents: number): PortRange {
+  const [first, last] = PORTS[0] as PortRange;
+  const each = Math.floor((last - first + 1) / agents);
+  return [first + (number - 1) * each, first + number * each - 1];
+}
+
+function divide(totalMib: number, reservedMib: number, agents: number): number {
+  const offered = totalMib >= 2 * reservedMib ? totalMib - reservedMib : totalMib / 2;
+  return Math.floor(offered / agents);
+}

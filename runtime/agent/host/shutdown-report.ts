@@ -1,0 +1,42 @@
+/**
+ * The report that an agent writes to its data directory after a clean shutdown, for `mesozoo down`.
+ */
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ShutdownReport } from '../../../actors/agent/master/shutdown.ts';
+
+/**
+ * Makes the agent end its tasks and stop. Mesos uses SIGUSR1, which Node reserves for its debugger.
+ */
+export const END_TASKS_SIGNAL = 'SIGUSR2';
+/** Announces a host shutdown: the agent requeues its tasks and stops. */
+export const REQUEUE_TASKS_SIGNAL = 'SIGPWR';
+
+const FILE = 'stopped.json';
+
+export interface StoredShutdownReport extends ShutdownReport {
+  /** Wall-clock time. */
+  readonly atMs: number;
+}
+
+/** Returns undefined while the agent runs, and after a crash. */
+export function readShutdownReport(data: string): StoredShutdownReport | undefined {
+  try {
+    return JSON.parse(readFileSync(join(data, FILE), 'utf8'));
+  } catch {
+    return undefined;
+  }
+}
+
+export function writeShutdownReport(data: string, report: ShutdownReport): void {
+  try {
+    writeFileSync(join(data, FILE), JSON.stringify({ ...report, atMs: Date.now() }));
+  } catch {
+    // The disk is full. The shutdown will be treated as a crash, which triggers a search for
+    // leftover tasks.
+  }
+}
+
+export function removeShutdownReport(data: string): void {
+  rmSync(join(data, FILE), { force: true });
+}

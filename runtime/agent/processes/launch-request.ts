@@ -1,0 +1,99 @@
+/**
+ * Translates a LaunchSpec into the request that the wrapper executes: command, directory, umask,
+ * user, limits and environment.
+ */
+import type { LaunchSpec } from '../../../actors/ports/processes.ts';
+import { assert, MesozooError } from '../../../protocol/core/errors.ts';
+import type { CgroupRequest } from '../cgroups/cgroup-manager.ts';
+import type { User } from '../host/users.ts';
+import type { TemporaryDirectory } from '../sandbox/temporary.ts';
+import type { WrapperRequest } from '../wrapper/request.ts';
+
+const MIB = 1024 * 1024;
+/** The limit for one argument or variable, including its NUL: MAX_ARG_STRLEN in execve(2). */
+const STRING_BYTES_MAX = 128 * 1024;
+/** The resource numbers are those of asm-generic/resource.h. */
+const LIMITS = [
+  { field: 'openFiles', name: 'ulimit -n', resource: 7, unit: 1 },
+  { field: 'fileSizeMiB', name: 'ulimit -f', resource: 1, unit: MIB },
+  { field: 'addressSpaceMiB', name: 'ulimit -v', resource: 9, unit: MIB },
+] as const;
+
+export interface RunContext {
+  readonly run: string;
+  readonly work: string;
+  readonly temporary?: TemporaryDirectory;
+  readonly groups?: CgroupRequest | undefined;
+  /**
+   * Set for an exec command, which uses the task's existing cgroups and `temporary`. See
+   * `Cgroup.listJoinFiles`.
+   */
+  readonly joinFiles?: readonly string[];
+}
+
+/** Throws LAUNCH_FAILED. */
+export function buildWrapperRequest(
+  spec: LaunchSpec,
+  context: RunContext,
+  user: User | undefined,
+): WrapperRequest {
+  assert(
+    spec.container === undefined,
+    'a command that requires a container must not run without one',
+  );
+  const { run, work, temporary, groups = ['', '', '', ''], joinFiles } = context;
+  if (isOtherAccount(user) && process.getuid?.() !== 0)
+    throw new MesozooError('LAUNCH_FAILED', 'only an agent that runs as root can change the user');
+  const environment = buildEnvironment(spec, context);
+  const toCreate = joinFiles === undefined ? temporary : undefined;
+  const fields = [
+    ...[run, work, spec.directory ?? work, spec.umask ?? ''],
+    isOtherAccount(user) ? [user.uid, user.gid, ...user.groups].join(' ') : '',
+    spec.runsAsAgent ? 'keeps' : '',
+    typeof spec.input === 'object' ? 'terminal' : '',
+    buildLimits(spec),
+    ...[toCreate?.directory ?? '', toCreate?.link ?? ''],
+    ...groups,
+    joinFiles?.join('\t') ?? '',
+    String(spec.argv.length),
+    ...spec.argv,
+  ];
+  fields.forEach(validateField);
+  environment.forEach((value, name) => {
+    validateField(name);
+    validateField(value);
+  });
+  return { fields, environment };
+}
+
+export function isOtherAccount(user: User | undefined): user is User {
+  return user !== undefined && user.uid !== process.getuid?.();
+}
+
+/** Adds the sandbox and directory variables. HOME defaults to the sandbox. */
+function buildEnvironment({ env, directory }: LaunchSpec, { work, temporary }: RunContext) {
+  const environment = new Map([['HOME', work]]);
+  if (temporary !== undefined) environment.set('TMPDIR', temporary.link ?? temporary.directory);
+  for (const name of Object.keys(env)) environment.set(name, env[name]!);
+  return environment
+    .set('MESOZOO_SANDBOX', work)
+    .set('MESOS_SANDBOX', work)
+    .set('PWD', directory ?? work);
+}
+
+function buildLimits({ limits }: LaunchSpec): string {
+  return LIMITS.flatMap(({ field, name, resource, unit }) =>
+    limits?.[field] === undefined ? [] : [`${name}:${resource}:${limits[field] * unit}`],
+  ).join();
+}
+
+/** UTF-8 needs at most three bytes per UTF-16 code unit, so short strings skip the byte count. */
+function validateField(field: string): void {
+  if (field.includes('\0'))
+    throw new MesozooError('LAUNCH_FAILED', 'arguments and variables must not contain null bytes');
+  if (field.length >= STRING_BYTES_MAX / 3 && Buffer.byteLength(field) >= STRING_BYTES_MAX)
+    throw new MesozooError(
+      'LAUNCH_FAILED',
+      'an argument or a variable is longer than 128 KiB (E2BIG): pass it in a file',
+    );
+}

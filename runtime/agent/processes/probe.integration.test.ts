@@ -1,0 +1,44 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { probe } from './probe.ts';
+
+const redirects: Record<string, string> = {
+  '/moved': '/503',
+  '/away': 'http://127.0.0.2:1/',
+  '/loop': '/loop',
+};
+const server = createServer(({ url = '' }, response) => {
+  const location = redirects[url];
+  if (location !== undefined) response.writeHead(302, { location }).end();
+  // Its body never ends.
+  else if (url !== '/hangs') response.writeHead(Number(url.slice(1))).write('more');
+});
+const createTarget = (path?: string) => ({
+  host: '127.0.0.1',
+  port: (server.address() as AddressInfo).port,
+  ...(path !== undefined && { http: { path, isSecure: false } }),
+});
+
+beforeAll(() => once(server.listen(0, '127.0.0.1'), 'listening'));
+afterAll(() => server.close());
+
+it.each([
+  [undefined, {}],
+  ['/200', { statusCode: 200 }],
+  ['/moved', { statusCode: 503 }],
+  ['/away', { statusCode: 302 }],
+  ['/loop', { refused: 'too many redirects' }],
+])('a probe of %s finds %j', async (path, result) => {
+  expect(await new Promise((done) => probe(createTarget(path), done))).toEqual(result);
+});
+
+it('a cancelled probe closes its connection and reports nothing', async () => {
+  const results: unknown[] = [];
+  const running = probe(createTarget('/hangs'), (result) => results.push(result));
+  const [, response] = await once(server, 'request');
+  running.cancel();
+  await once(response, 'close');
+  expect(results).toEqual([]);
+});

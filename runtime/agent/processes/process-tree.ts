@@ -1,0 +1,186 @@
+/**
+ * A command and all its descendants. Membership comes from the command's cgroup. Without a cgroup,
+ * the members are the wrapper's descendants; if the wrapper was killed too, they are the processes
+ * in the command's session or with its sandbox in their environment.
+ */
+import { dirname } from 'node:path';
+import type { ProcessUsage } from '../../../actors/ports/processes.ts';
+import {
+  type SignalTarget,
+  STEP_VARIABLE,
+  type TaskSignal,
+} from '../../../protocol/tasks/spec/signals.ts';
+import type { Cgroup } from '../cgroups/cgroup.ts';
+import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
+import {
+  isGone,
+  type ProcessStat,
+  readEnvironment,
+  type readKernelUnits,
+  readStat,
+  sumUsage,
+} from '../linux/proc.ts';
+import type { ProcessTable } from '../linux/process-table.ts';
+import { sendSignal } from '../linux/signals.ts';
+import {
+  getCgroupName,
+  getWorkDirectory,
+  readEnd,
+  type StartRecord,
+  setGrace,
+} from '../sandbox/runs.ts';
+
+/**
+ * How often the usage of an apparently idle command is reused: a coarse CPU clock can miss a short
+ * burst.
+ */
+const REPEATS_MAX = 60;
+
+export interface HostContext {
+  readonly bootId: string;
+  readonly units: ReturnType<typeof readKernelUnits>;
+  readonly table: ProcessTable;
+  readonly cgroups: CgroupManager | undefined;
+}
+
+export class ProcessTree {
+  readonly started: StartRecord;
+  /** The wrapper has reported the exit, and may be running another command by now. */
+  hasLeftWrapper = false;
+  private readonly hostContext: HostContext;
+  private found: { readonly group: Cgroup | undefined } | undefined;
+  private lastUsage: ProcessUsage | undefined;
+  private repeats = 0;
+
+  constructor(started: StartRecord, hostContext: HostContext) {
+    this.started = started;
+    this.hostContext = hostContext;
+  }
+
+  get group(): Cgroup | undefined {
+    this.found ??= {
+      group: this.hostContext.cgroups?.find(getCgroupName(this.started.runDirectory)),
+    };
+    return this.found.group;
+  }
+
+  /** Returns the command's main process while it is alive. */
+  leader(): ProcessStat | undefined {
+    const stat = this.findPredating(this.started.identity.pid);
+    return stat?.startTime === this.started.startTime ? stat : undefined;
+  }
+
+  /**
+   * Returns the live process `pid` if it is no younger than the command. A younger process has
+   * merely reused the pid.
+   */
+  findPredating(pid: number | undefined): ProcessStat | undefined {
+    const stat = this.isOfThisBoot() && pid !== undefined ? readStat(pid) : undefined;
+    return isGone(stat) || stat!.startTime > this.started.startTime ? undefined : stat;
+  }
+
+  /** Without a cgroup, the result is as of the process table's last scan. */
+  members(): ProcessStat[] {
+    if (!this.isOfThisBoot()) return [];
+    const leader = this.leader();
+    const others = this.group?.pids().map(readStat) ?? this.findMembersWithoutCgroup(leader);
+    const living = [leader, ...others].filter((stat): stat is ProcessStat => !isGone(stat));
+    return [...new Map(living.map((stat) => [stat.pid, stat])).values()];
+  }
+
+  /** See `Processes.signal`. */
+  signal(signal: TaskSignal, to?: SignalTarget): void {
+    if (to === 'command') {
+      if (this.leader() !== undefined) sendSignal(this.started.identity.pid, signal);
+      return;
+    }
+    if (to === undefined && (signal === 'SIGTERM' || signal === 'SIGKILL'))
+      setGrace(this.started.runDirectory, signal === 'SIGTERM');
+    this.hostContext.table.invalidate();
+    const members = this.members();
+    const isStep = ({ pid }: ProcessStat) => readEnvironment(pid)?.includes(`${STEP_VARIABLE}=`);
+    const targets =
+      (to ?? 'all') === 'all'
+        ? selectSignalTargets(members, this.started.identity.pid)
+        : members.filter(isStep).map(({ pid }) => pid);
+    for (const target of targets) sendSignal(target, signal);
+    if (signal === 'SIGKILL') this.wakeWrapper();
+  }
+
+  /** Kills the remaining processes. Returns true if there were none and the cgroups are removed. */
+  killRemaining(): boolean {
+    this.group?.forbidForks();
+    const members = this.members();
+    for (const target of selectSignalTargets(members, this.started.identity.pid))
+      sendSignal(target, 'SIGKILL');
+    return members.length === 0 && (this.group?.remove() ?? true);
+  }
+
+  /** Returns undefined once the main process has exited. */
+  usage(): ProcessUsage | undefined {
+    const cpuSeconds = this.group?.cpuSeconds();
+    // A command that used no CPU time has neither grown nor exited.
+    const wasIdle = cpuSeconds && cpuSeconds === this.lastUsage?.cpuSeconds;
+    if (wasIdle && ++this.repeats % REPEATS_MAX > 0) return this.lastUsage;
+    const leader = this.leader();
+    if (leader === undefined) {
+      this.wakeWrapper();
+      return undefined;
+    }
+    const size = this.group?.readMemoryUsage();
+    if (cpuSeconds !== undefined && size !== undefined) {
+      this.lastUsage = { cpuSeconds, ...size };
+      return this.lastUsage;
+    }
+    const members = this.group ? this.members() : this.findMembersWithoutCgroup(leader);
+    // The main process may be newer than the last scan.
+    return sumUsage(
+      [leader, ...members.filter(({ pid }) => pid !== leader.pid)],
+      this.hostContext.units,
+    );
+  }
+
+  /** Call after the last `usage`. */
+  close(): void {
+    this.found?.group?.close();
+  }
+
+  /** A stopped wrapper would never report the exit. */
+  private wakeWrapper(): void {
+    const wrapper = this.findPredating(this.started.wrapperPid);
+    if (wrapper?.state === 'T') sendSignal(wrapper.pid, 'SIGCONT');
+  }
+
+  private findMembersWithoutCgroup(leader: ProcessStat | undefined): ProcessStat[] {
+    const { table } = this.hostContext;
+    // This run started nothing, so any process with its sandbox belongs to a later run.
+    if (this.started.identity.pid === 0) return [];
+    const { wrapperPid, runDirectory, startTime } = this.started;
+    const hasWrapper =
+      leader === undefined
+        ? !this.hasLeftWrapper &&
+          this.findPredating(wrapperPid) &&
+          readEnd(runDirectory) === undefined
+        : leader.parent === wrapperPid;
+    const found = new Set([
+      ...(hasWrapper
+        ? table.listDescendants(wrapperPid)
+        : table.listBySandbox(getWorkDirectory(dirname(runDirectory)), startTime)),
+      ...(leader === undefined ? [] : table.listSession(leader.pid)),
+    ]);
+    return [...found].filter((stat) => stat.startTime >= startTime);
+  }
+
+  private isOfThisBoot(): boolean {
+    return this.started.bootId === this.hostContext.bootId;
+  }
+}
+
+/**
+ * Targets process groups, so that a concurrent fork cannot escape, except groups that may contain
+ * unrelated processes.
+ */
+function selectSignalTargets(members: readonly ProcessStat[], command: number): Set<number> {
+  const own = new Set([command, ...members.map(({ pid }) => pid)]);
+  return new Set(members.map(({ pid, group, session }) => (own.has(session) ? -group : pid)));
+}

@@ -1,0 +1,54 @@
+/** Uses a 16 MiB file system in a private mount namespace. */
+import { execFile } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, it, onTestFinished } from 'vitest';
+
+const script = `
+  import { appendFileSync, globSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+  import { adjustReserve, freeDiskForStartup } from ${JSON.stringify(join(import.meta.dirname, 'disk-reserve.ts'))};
+  const data = process.cwd();
+  const show = () => console.log(globSync(['reserve', 'sandboxes/*/work']).sort().join(' '));
+  const start = () => freeDiskForStartup(data, data + '/sandboxes', { warn() {} }).then(show);
+  const end = (name) => symlinkSync('1 0 0 clean', 'sandboxes/' + name + '/run.1/exit');
+  const fill = () => { try { appendFileSync('sandboxes/large/work/x', Buffer.alloc(2 ** 24)); } catch {} };
+  await start();
+  for (const name of ['large', 'small']) {
+    for (const part of ['/work', '/run.1']) mkdirSync('sandboxes/' + name + part, { recursive: true });
+    symlinkSync('0 0 0', 'sandboxes/' + name + '/run.1/started');
+  }
+  end('small');
+  fill();
+  await start();
+  writeFileSync('journal', 'fits');
+  fill();
+  await start();
+  end('large');
+  await start();
+  adjustReserve(data);
+  show();`;
+
+it('a full disk frees the reserve, and then the files of the finished task that filled it', async () => {
+  const disk = mkdtempSync(join(tmpdir(), 'mesozoo-reserve-'));
+  onTestFinished(() => rmSync(disk, { recursive: true }));
+  const line =
+    'mount -t tmpfs -o size=16m tmpfs "$2" && cd "$2" && exec "$0" --input-type=module -e "$1"';
+  const ownMounts = process.getuid?.() === 0 ? '-m' : '-rm';
+  const { stdout } = await promisify(execFile)('unshare', [
+    ownMounts,
+    'sh',
+    '-c',
+    line,
+    process.execPath,
+    script,
+    disk,
+  ]);
+  expect(
+    stdout
+      .replace(/sandboxes\/|\/work/g, '')
+      .trim()
+      .split('\n'),
+  ).toEqual(['reserve', 'large small', 'large small', 'small', 'reserve small']);
+}, 120_000);

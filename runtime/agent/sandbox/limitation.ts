@@ -1,0 +1,36 @@
+/** Describes, for a task's owner, the limit that its command exceeded. */
+import type { Limitation } from '../../../actors/ports/processes.ts';
+
+const MIB = 1024 * 1024;
+/** cgroup v1 reports "no limit" as a number near 2^63. */
+const NO_LIMIT_BYTES = 2 ** 60;
+
+/**
+ * Parses the part of an exit record that `exceeded_limits` in cgroups.pl wrote. A value that the
+ * kernel does not provide is 0.
+ */
+export function parseLimitation(record: string): Limitation | undefined {
+  const [, name, limit, peak] = / (memory|processes)=(\d+)(?:,(\d+))?/.exec(record) ?? [];
+  if (name === undefined) return undefined;
+  if (name === 'memory')
+    return {
+      reason: 'REASON_CONTAINER_LIMITATION_MEMORY',
+      message: formatMemoryLimit(Number(limit), Number(peak)),
+    };
+  return {
+    reason: 'REASON_CONTAINER_LIMITATION',
+    message:
+      limit === '0'
+        ? 'The agent has reached its own limit on processes and threads'
+        : `Process limit reached: limit ${limit}, with threads. Allow more with --limit-processes`,
+  };
+}
+
+export function formatMemoryLimit(limitBytes: number, peakBytes: number): string {
+  const text = (bytes: number) => `${Math.round((bytes / MIB) * 100) / 100} MiB`;
+  const peak = peakBytes > 0 ? `, peak ${text(peakBytes)}` : '';
+  const wasFarBelow = peakBytes > 0 && peakBytes + MIB < limitBytes * 0.9;
+  return limitBytes === 0 || limitBytes > NO_LIMIT_BYTES || wasFarBelow
+    ? `The host ran out of memory${peak}. Have each task on it request its memory with --mem`
+    : `Memory limit exceeded: limit ${text(limitBytes)}${peak}. Ask for more with --mem`;
+}

@@ -1,0 +1,55 @@
+/**
+ * Deletes directories in the background: each is renamed at once, and batches are removed by one
+ * rm(1). Node's `rm` uses the thread pool for each step, which for an empty sandbox costs more than
+ * running its task.
+ */
+import { readdirSync, renameSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Logger } from '../../../actors/ports/actor.ts';
+import { removeDirectories } from '../host/remove-directories.ts';
+
+export const TRASH_PREFIX = '.removed-';
+/** Limits the length of rm's command line. */
+const BATCH_SIZE_MAX = 1000;
+
+export class Trash {
+  private readonly root: string;
+  private readonly log: Logger;
+  private readonly waiting: string[] = [];
+  private isEmptying = false;
+
+  /** Removes the trash that an earlier process left in `root`. */
+  constructor(root: string, log: Logger) {
+    this.root = root;
+    this.log = log;
+    for (const name of readdirSync(root)) if (name.startsWith(TRASH_PREFIX)) this.removeSoon(name);
+  }
+
+  /** A missing directory is ignored. */
+  add(directory: string): void {
+    const name = `${TRASH_PREFIX}${crypto.randomUUID()}`;
+    try {
+      renameSync(directory, join(this.root, name));
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
+      throw error;
+    }
+    this.removeSoon(name);
+  }
+
+  private removeSoon(name: string): void {
+    this.waiting.push(name);
+    if (!this.isEmptying) setImmediate(() => this.empty());
+    this.isEmptying = true;
+  }
+
+  private empty(): void {
+    const names = this.waiting.splice(0, BATCH_SIZE_MAX);
+    this.isEmptying = names.length > 0;
+    if (!this.isEmptying) return;
+    void removeDirectories(names, this.root).then((reason) => {
+      if (reason !== undefined) this.log.warn('failed to remove a sandbox', { why: reason });
+      this.empty();
+    });
+  }
+}

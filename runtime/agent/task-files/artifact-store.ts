@@ -1,0 +1,210 @@
+/**
+ * Stores copies of task artifacts, taken when the task ends. `<submission>/<index>/` holds
+ * `set.json` and each file under its SHA-256. Artifacts outlive sandboxes, because an array soon
+ * has more sandboxes than an agent retains.
+ */
+import { createHash, randomUUID } from 'node:crypto';
+import { mkdirSync, rmSync } from 'node:fs';
+import {
+  mkdir,
+  open,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  stat,
+  statfs,
+  writeFile,
+} from 'node:fs/promises';
+import { dirname, join, normalize } from 'node:path';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import {
+  type ArtifactFile,
+  type ArtifactSet,
+  type FileChunk,
+  type FileReplies,
+  isBelow,
+} from '../../../protocol/tasks/spec/task-files.ts';
+import type { DeclaredArtifacts } from '../../../protocol/tasks/spec/task-info.ts';
+import { toFileError } from '../file-readers/file-errors.ts';
+import { readChunk } from '../file-readers/operations.ts';
+import type { Read } from '../file-readers/reader-pool.ts';
+import { walk } from './walk.ts';
+
+const DAY_MS = 86_400_000;
+const RETENTION_MS = 7 * DAY_MS;
+/**
+ * With less than this share of the disk free, artifacts older than a day are deleted, oldest first.
+ */
+const FREE_SHARE_MIN = 0.1;
+const DRAFTS = 'drafts';
+const SET = 'set.json';
+const everything = { recursive: true, force: true };
+
+/** Where a task's files are, and how to read them. */
+export interface ArtifactOrigin {
+  readonly read: Read;
+  /** The first root is the task's working directory. */
+  readonly roots: readonly string[];
+  readonly signal: AbortSignal;
+}
+
+export class ArtifactStore {
+  private readonly root: string;
+
+  constructor(root: string) {
+    this.root = root;
+    mkdirSync(root, { recursive: true, mode: 0o700 });
+    rmSync(join(root, DRAFTS), everything);
+  }
+
+  /** Stores an artifact set atomically and durably. Rejects with NO_FILE or DISK_FULL. */
+  async store(
+    { submission, index, stagedAtMs, paths }: DeclaredArtifacts,
+    origin: ArtifactOrigin,
+  ): Promise<void> {
+    const before = await this.readSet(submission, index);
+    if (before !== undefined && before.stagedAtMs >= stagedAtMs) return;
+    const found = await findAll(paths, origin);
+    const staging = join(this.root, DRAFTS, randomUUID());
+    const target = join(this.root, submission, String(index));
+    try {
+      await mkdir(staging, { recursive: true });
+      const files: ArtifactFile[] = [];
+      for (const [path, mode] of found.files)
+        files.push({ path, mode, ...(await copy(path, staging, origin)) });
+      const set: ArtifactSet = { index, stagedAtMs, directories: [...found.directories], files };
+      await writeFile(join(staging, SET), JSON.stringify(set), { flush: true });
+      await mkdir(dirname(target), { recursive: true });
+      await rm(target, everything);
+      await rename(staging, target);
+      for (const directory of [target, dirname(target), this.root]) await sync(directory);
+    } catch (error) {
+      await rm(staging, everything);
+      throw toFileError(error, "the agent cannot store the task's artifacts");
+    }
+  }
+
+  /** Returns a page of the sets with indices from `first` to `last`. */
+  async list(
+    submission: string,
+    first: number,
+    last: number,
+  ): Promise<FileReplies['listArtifacts']> {
+    const names =
+      first === last
+        ? [first]
+        : ((await readdir(join(this.root, submission)).catch(ignoreMissing)) ?? []);
+    const indices = names.map(Number).filter((index) => index >= first && index <= last);
+    const sets: ArtifactSet[] = [];
+    let count = 0;
+    for (const index of indices.sort((a, b) => a - b)) {
+      if (count >= limits.listPage) return { sets, more: true };
+      const set = await this.readSet(submission, index);
+      if (set === undefined) continue;
+      sets.push(set);
+      count += set.files.length + set.directories.length;
+    }
+    return { sets, more: false };
+  }
+
+  read(
+    submission: string,
+    chunk: { index: number; sha256: string; offset: number; length: number },
+  ): Promise<FileChunk> {
+    const { index, sha256, offset, length } = chunk;
+    return readChunk(join(this.root, submission, String(index), sha256), offset, length);
+  }
+
+  /**
+   * Deletes expired artifacts; call periodically. A submission's age is that of its newest element
+   * on this agent.
+   */
+  async prune(nowMs: number): Promise<void> {
+    const submissions: { path: string; ageMs: number }[] = [];
+    for (const name of await readdir(this.root)) {
+      const path = join(this.root, name);
+      if (name !== DRAFTS) submissions.push({ path, ageMs: nowMs - (await stat(path)).mtimeMs });
+    }
+    for (const { path, ageMs } of submissions.sort((a, b) => b.ageMs - a.ageMs)) {
+      const { bavail, blocks } = await statfs(this.root);
+      if (ageMs < (bavail < blocks * FREE_SHARE_MIN ? DAY_MS : RETENTION_MS)) return;
+      await rm(path, everything);
+    }
+  }
+
+  private async readSet(submission: string, index: number): Promise<ArtifactSet | undefined> {
+    const text = await readFile(join(this.root, submission, String(index), SET), 'utf8').catch(
+      ignoreMissing,
+    );
+    return text === undefined ? undefined : (JSON.parse(text) as ArtifactSet);
+  }
+}
+
+/** Expands the declared patterns into directories, and files with their modes. */
+async function findAll(patterns: readonly string[], { read, roots }: ArtifactOrigin) {
+  const files = new Map<string, number>();
+  const directories = new Set<string>();
+  const noFile = (message: string) => new MesozooError('NO_FILE', message);
+  const collect = async (match: string) => {
+    if (!isBelow(match)) throw noFile("it is outside the task's directory");
+    for await (const { path, kind, mode } of walk(
+      (...page) => read('list', roots, ...page),
+      match,
+    )) {
+      if (kind === 'other')
+        throw noFile(`${path} is not a regular file of the task; pack it with tar`);
+      if (kind === 'file') files.set(path, mode);
+      else directories.add(path);
+      if (files.size + directories.size > limits.artifactFilesPerTask)
+        throw noFile(
+          `there are more than ${limits.artifactFilesPerTask} files; pack them with tar`,
+        );
+    }
+  };
+  for (const pattern of patterns)
+    try {
+      const matches = await read('match', roots[0]!, normalize(pattern).replace(/\/$/, ''));
+      if (matches.length === 0)
+        throw noFile(
+          "there is no such file in the task's working directory; write it there, or correct --makes",
+        );
+      for (const match of matches) await collect(match);
+    } catch (error) {
+      throw toFileError(error, `cannot collect the artifact ${pattern}`);
+    }
+  return { files, directories };
+}
+
+async function copy(path: string, staging: string, { read, roots, signal }: ArtifactOrigin) {
+  const hash = createHash('sha256');
+  let bytes = 0;
+  async function* pieces() {
+    for (let size = Number.POSITIVE_INFINITY; bytes < size; ) {
+      const chunk = await read('read', roots, path, bytes, limits.fileChunkBytes).catch((error) => {
+        throw toFileError(error, path);
+      });
+      if (chunk.data.length === 0) return;
+      // Another process may keep appending; copy only the initial size.
+      size = Math.min(size, chunk.size);
+      bytes += chunk.data.length;
+      hash.update(chunk.data);
+      yield chunk.data;
+    }
+  }
+  const part = join(staging, 'part');
+  await writeFile(part, pieces(), { flush: true, signal });
+  const sha256 = hash.digest('hex');
+  await rename(part, join(staging, sha256));
+  return { bytes, sha256 };
+}
+
+async function sync(path: string): Promise<void> {
+  const directory = await open(path);
+  await directory.sync().finally(() => directory.close());
+}
+
+function ignoreMissing(error: NodeJS.ErrnoException): undefined {
+  if (error.code !== 'ENOENT') throw error;
+}

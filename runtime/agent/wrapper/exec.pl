@@ -1,0 +1,120 @@
+# Part of wrapper.pl: runs an exec command inside a running task. Unlike a task, it leaves nothing on disk, and is killed
+# with all its descendants as soon as the agent closes the socket or dies. ../processes/exec.ts is the client.
+#
+# After the request, the agent sends `input HEX` (the next only after `t`), `end`, `size ROWS COLUMNS` and
+# `signal NAME`. Each reply is a letter, a 32-bit length, and that many bytes:
+#   o, e   output on stdout, on stderr
+#   t      the input was consumed
+#   x, f   the final reply: the exit status, or why the command could not be started
+use strict;
+our (%NUMBER, $agent);
+
+my ($EAGAIN, $F_SETFL, $O_NONBLOCK, $MSG_DONTWAIT, $WNOHANG) = (11, 4, 04000, 0x40, 1);
+my ($CHUNK_BYTES, $FINAL_CHUNKS_MAX) = (65536, 64);
+# SIGCHLD interrupts select, unless it arrives just before the call; this timeout covers that race.
+my $POLL_SECONDS = 0.2;
+my $START_SECONDS = 5;
+my ($stdin, $pty_master, %outputs, $input, $replies);
+
+# `$streams` is `none`, `pipes` or `terminal`.
+sub run_exec {
+  my ($streams, @terminal) = @_;
+  my $request = read_request() or exit;
+  $SIG{$_} = sub { } for qw(CHLD PIPE);
+  my ($pid, $error_reader) = eval { start_exec($request, $streams, @terminal) };
+  my $reason = $@;
+  my $status = $pid && relay_until_exit($pid, $error_reader);
+  kill_remaining();
+  for my $letter (keys %outputs) { read_output($letter) or last for 1 .. $FINAL_CHUNKS_MAX }
+  sysread $error_reader, $reason, 1024 if $pid;
+  queue_reply(length $reason ? (f => $reason) : (x => $status));
+  $SIG{CHLD} = 'DEFAULT';
+  send $agent, $replies, 0;
+  # Let the agent close first: writing input to a closed socket would discard the replies that it has not read yet.
+  1 while sysread $agent, $input, $CHUNK_BYTES;
+  exit;
+}
+
+sub start_exec {
+  my ($request, $streams, @terminal) = @_;
+  my @child_ends;
+  create_cgroups($request);
+  if ($streams eq 'terminal') {
+    ($pty_master, $child_ends[0]) = open_terminal(@terminal);
+    $stdin = $outputs{o} = $pty_master;
+  } elsif ($streams eq 'pipes') {
+    pipe $child_ends[0], $stdin and pipe $outputs{o}, $child_ends[1] and pipe $outputs{e}, $child_ends[2] or die "failed to create a pipe: $!\n";
+    # Otherwise another account could not open /dev/stdout.
+    chown +(split ' ', $request->{owner})[0, 1], @child_ends if $request->{owner};
+  }
+  pipe my $error_reader, my $error_writer or die "failed to create a pipe: $!\n";
+  fcntl $_, $F_SETFL, $O_NONBLOCK for $error_reader, $stdin // (), values %outputs;
+  my $pid = fork // die "failed to fork a process: $!\n";
+  return ($pid, $error_reader) if $pid;
+  open STDIN, '<&', $child_ends[0] if $child_ends[0];
+  open STDOUT, '>&', $child_ends[1] and open STDERR, '>&', $child_ends[2] if $child_ends[1];
+  eval { become_command($request) };
+  syswrite $error_writer, $@;
+  exit 125;
+}
+
+# Returns the exit status. Never blocks on one side alone, and reads no output until the previous chunk is sent.
+sub relay_until_exit {
+  my ($command, $error_reader) = @_;
+  while (1) {
+    my ($pid, $status) = reap($WNOHANG);
+    return shell_status($status) if $pid == $command;
+    next if $pid > 0;
+    my $readable = fd_set($agent, length $replies ? () : values %outputs);
+    my $writable = fd_set(length $replies ? $agent : (), length $input ? $stdin : ());
+    select($readable, $writable, undef, $POLL_SECONDS) > 0 or next;
+    handle_message($command, $error_reader) or return 128 + 9 if vec $readable, fileno $agent, 1;
+    pass_input() if length $input;
+    read_output($_) for length $replies ? () : keys %outputs;
+    substr $replies, 0, send($agent, $replies, $MSG_DONTWAIT) // 0, '' if length $replies;
+  }
+}
+
+sub handle_message {
+  my ($command, $error_reader) = @_;
+  local $SIG{CHLD} = 'DEFAULT';    # a handler would interrupt the read
+  my ($kind, @details) = read_message() or return 0;
+  if ($kind eq 'input') { $input = pack 'H*', $details[0] }
+  elsif ($kind eq 'size') { ioctl $pty_master, $NUMBER{TIOCSWINSZ}, my $size = pack 'S4', @details if $pty_master }
+  elsif ($kind eq 'signal') {
+    # Wait for the pipe to close on exec: before that, the command has no process group and would ignore the signal.
+    select my $started = fd_set($error_reader), undef, undef, $START_SECONDS;
+    kill $details[0], -$command;
+  }
+  # A terminal has no end of file: one Ctrl-D flushes the line, and a second ends the read.
+  elsif ($pty_master) { $input = "\cD\cD" }
+  else { undef $stdin }
+  return 1;
+}
+
+# Drops the input if the command has closed its side.
+sub pass_input {
+  my $written = syswrite $stdin, $input;
+  substr $input, 0, $written // ($! == $EAGAIN ? 0 : length $input), '';
+  queue_reply(t => '') unless length $input;
+}
+
+sub read_output {
+  my ($letter) = @_;
+  my $count = sysread $outputs{$letter}, my $bytes, $CHUNK_BYTES;
+  if ($count) { queue_reply($letter, $bytes) }
+  elsif (defined $count or $! != $EAGAIN) { delete $outputs{$letter} }
+  return $count;
+}
+
+sub queue_reply {
+  $replies .= pack 'a N/a*', @_;
+}
+
+sub fd_set {
+  my $bits = '';
+  vec($bits, fileno $_, 1) = 1 for @_;
+  return $bits;
+}
+
+1;

@@ -1,0 +1,298 @@
+# The wrapper: a small supervisor process between the agent and a command. It runs outside the agent's session, so it
+# survives the agent, and records the command's exit status on disk. Then it accepts the next command.
+# Why it is written in Perl without modules: docs/decisions/0033-reusable-perl-wrappers.md.
+#
+#   perl wrapper.pl launcher|wrapper BOOT NAME=NUMBER...
+#
+# BOOT is the host's boot id; the numbers are architecture-specific constants (kernel-numbers.ts). Descriptor 3 is a
+# socket to the agent (wrapper.ts). A request is its length in ten bytes, then NUL-terminated fields. Replies are lines:
+#   ready                            once, at startup
+#   started PID TIME PARENT BOOT     TIME is the start time from /proc/PID/stat
+#   failed REASON                    instead of `started`; NUL encodes a line break
+#   ended STATUS MICROSECONDS KIB    after either: CPU time and peak resident memory from wait4(2); then `clean` if no
+#                                    process remains, and the limit that the command exceeded (cgroups.pl)
+#
+# The same records are stored in the run directory as the symbolic links `started` and `exit`, because creating a link is
+# atomic and fails if the name exists. The agent creates a *directory* `started` to fence off a run that has not started
+# yet (runs.ts). The process that writes `started` is the one that executes the command, so no command runs unrecorded.
+use strict;
+
+my $role = shift;
+my ($boot, @numbers) = @ARGV;
+our %NUMBER = map { /(.*)=(.*)/ ? ($1, $2 + 0) : () } @numbers;
+our $HERE = __FILE__ =~ s{/[^/]*$}{}r;
+require "$HERE/$_" for qw(launcher.pl cgroups.pl exec.pl);
+
+my ($ENOENT, $TIOCSCTTY, $PR_SET_CHILD_SUBREAPER, $WNOHANG) = (2, 0x540E, 36, 1);
+my @IGNORED = qw(HUP INT TERM QUIT USR1 USR2);
+# Commands that follow each other within this time form a series, and may reuse the cgroups.
+my $SERIES_SECONDS = 0.5;
+# A process that survives SIGKILL this long is blocked on a device or has changed its user.
+my $KILL_SECONDS = 5;
+my ($is_in_series, $microseconds, $kib_max, @temporary);
+
+$SIG{$_} = 'IGNORE' for @IGNORED;
+open our $agent, '+<&=', 3 or die "descriptor 3: $!\n";
+my @exec_args = $role eq 'launcher' ? serve_agent() : ();
+
+# Rename the process, so that a user who kills Perl scripts by name does not hit it.
+$0 = 'mesozoo-wrapper';
+my $wrapper = $$;
+# An enclosing shell may have set its own variables.
+%ENV = ();
+# As a subreaper, the wrapper inherits orphans from any session, so having no children means that nothing remains.
+syscall $NUMBER{prctl}, $PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0;
+run_exec(@exec_args) if @exec_args;
+reply('ready');
+while (my $request = read_request()) {
+  my $end = run($request);
+  close STDOUT;
+  close STDERR;
+  reply("ended $end");
+  last if $end !~ / clean/;
+  $is_in_series = select(my $descriptor_3 = "\x08", undef, undef, $SERIES_SECONDS) > 0;
+  remove_cgroups() and remove_parents() unless $is_in_series;
+}
+remove_cgroups() and remove_parents();
+
+# Returns nothing if the agent disconnects, even in mid-message. Never reads ahead: the next message may be for
+# another process.
+sub read_message {
+  sysread($agent, my $length, 10) == 10 or return;
+  my $fields = '';
+  sysread $agent, $fields, $length - length $fields, length $fields or return while length $fields < $length;
+  return unpack '(Z*)*', $fields;
+}
+
+sub read_request {
+  my %request;
+  ( @request{qw(run work directory umask owner keeps_account terminal limits tmp tmp_link)},
+    @request{qw(parents parent_settings group settings join_files)},
+    my $count, my @rest
+  ) = read_message() or return;
+  $request{argv} = [splice @rest, 0, $count];
+  # The environment is a delta from the previous command: first the names to remove, then the changed pairs.
+  my $gone = shift @rest;
+  delete @ENV{ splice @rest, 0, $gone };
+  while (my ($name, $value) = splice @rest, 0, 2) { $ENV{$name} = $value }
+  return \%request;
+}
+
+sub run {
+  my ($request) = @_;
+  my $started_at = time;
+  ($microseconds, $kib_max) = (0, 0);
+  my $pid = eval { start($request) } or report_failure($@);
+  my $status = $pid ? await_exit($pid) : 125;
+  # Honor the grace period: a shell dies of SIGTERM at once, while a server that it started may still be saving.
+  my $has_leftovers;
+  pause(0.02) while $has_leftovers = has_children() and -l "$request->{run}/grace";
+  my @exceeded = exceeded_limits();
+  my $is_brief = $is_in_series && time - $started_at <= 1;
+  my $is_clean = $is_brief && $pid && !$has_leftovers && !@exceeded && can_reuse_cgroups() || kill_remaining();
+  remove_parents() unless $is_brief;
+  remove_temporary();
+  my $end = join ' ', $status, $microseconds, $kib_max, $is_clean ? 'clean' : (), @exceeded;
+  symlink $end, "$request->{run}/exit";
+  return $end;
+}
+
+sub start {
+  my ($request) = @_;
+  open_outputs($request);
+  create_temporary($request);
+  create_cgroups($request);
+  my $pid = fork // die "failed to fork a process: $!\n";
+  return $pid if $pid;
+  eval { become_command($request) };
+  report_failure($@);
+  exit 125;
+}
+
+# Changes the owner of the directory last, because the owner could replace these files with links.
+sub open_outputs {
+  my ($request) = @_;
+  my $work = $request->{work};
+  open STDOUT, '>>', "$work/stdout" or die "$work/stdout: $!\n";
+  open STDERR, '>>', "$work/stderr" or die "$work/stderr: $!\n";
+  my @owner = split ' ', $request->{owner} or return;
+  chown(@owner[0, 1], \*STDOUT, \*STDERR, $work) == 3 or die "$work could not be given to its user: $!\n";
+}
+
+sub create_temporary {
+  my ($directory, $link, $owner) = @{ $_[0] }{qw(tmp tmp_link owner)};
+  return unless length $directory;
+  mkdir $directory, 0700 or die "$directory: $!\n";
+  @temporary = $directory;
+  my @owner = (split ' ', $owner)[0, 1];
+  chown @owner, $directory if $owner;
+  return unless length $link;
+  symlink $directory, $link or die "$link: $!\n";
+  push @temporary, $link;
+}
+
+sub remove_temporary {
+  my ($directory, @link) = splice @temporary or return;
+  unlink @link;
+  return if rmdir $directory;
+  # The command's variables must not affect a program that runs as the agent.
+  local %ENV = (PATH => '/usr/bin:/bin');
+  open STDERR, '>', '/dev/null';
+  # The same steps as in ../host/remove-directories.ts.
+  my @remove = (qw(rm -rf --one-file-system --), $directory);
+  return if system(@remove) == 0 or $> == 0;
+  system qw(chmod -Rf u+rwX --), $directory;
+  system @remove;
+}
+
+# Runs in the child, where every written page is copied, so it does only what cannot be done before the fork.
+sub become_command {
+  my ($request) = @_;
+  syscall $NUMBER{setsid};
+  attach_terminal() if $request->{terminal};
+  my $uid = $request->{owner} && !$request->{keeps_account} ? set_user_groups(split ' ', $request->{owner}) : undef;
+  enter_directory($request, $uid);
+  umask oct $request->{umask} if length $request->{umask};
+  my $started = join ' ', $$, start_time(), $wrapper, $boot;
+  set_limit(split /:/) for split /,/, $request->{limits};
+  restore_signals();
+  join_cgroups();
+  symlink $started, "$request->{run}/started" or die "$request->{run}/started: $!\n" unless @exec_args;
+  set_uids($uid, $uid, $uid) if defined $uid;
+  reply("started $started") unless @exec_args;
+  execute($request->{argv});
+}
+
+sub restore_signals {
+  $SIG{$_} = 'DEFAULT' for @IGNORED;
+}
+
+sub execute {
+  my ($argv) = @_;
+  exec { $argv->[0] } @$argv;
+  my $status = $! == $ENOENT ? 127 : 126;
+  print STDERR "mesozoo: failed to execute $argv->[0]: $!\n";
+  exit $status;
+}
+
+# Sets the account's groups and returns its uid.
+sub set_user_groups {
+  my ($uid, $gid, @groups) = map { $_ + 0 } @_;
+  my $list = pack 'I*', @groups;
+  syscall($NUMBER{setgroups}, scalar @groups, $list) == 0 and syscall($NUMBER{setresgid}, $gid, $gid, $gid) == 0
+    or die "the groups of its account could not be set: $!\n";
+  return $uid;
+}
+
+sub set_uids {
+  syscall($NUMBER{setresuid}, @_) == 0 or die "failed to switch to its account: $!\n";
+}
+
+# Changes directory with the account's permissions, except into the sandbox, whose parents may be inaccessible to it.
+sub enter_directory {
+  my ($request, $uid) = @_;
+  my $as_owner = defined $uid && $request->{directory} ne $request->{work};
+  set_uids(-1, $uid, -1) if $as_owner;
+  chdir $request->{directory} or die "the directory $request->{directory} does not exist or is not accessible\n";
+  set_uids(-1, 0, -1) if $as_owner;
+}
+
+# Makes standard input the controlling terminal, so that Ctrl-C reaches the command, and sends both outputs there.
+sub attach_terminal {
+  ioctl STDIN, $TIOCSCTTY, 0 and open STDOUT, '>&', 0 and open STDERR, '>&', 0 or die "the terminal: $!\n";
+}
+
+sub start_time {
+  open my $file, '<:unix', '/proc/self/stat' or die "/proc/self/stat: $!\n";
+  sysread $file, my $stat, 1024;
+  return $stat =~ /\)(?: \S+){19} (\d+)/ ? $1 : die "failed to parse /proc/self/stat\n";
+}
+
+sub set_limit {
+  my ($name, $resource, $value) = @_;
+  my $soft_and_hard = pack 'QQ', $value, $value;
+  syscall($NUMBER{prlimit}, 0, $resource + 0, $soft_and_hard, 0) == 0 or die "$name could not be set to $value: $!\n";
+}
+
+sub await_exit {
+  my ($command) = @_;
+  while (1) {
+    my ($pid, $status) = reap(0);
+    exit 1 if $pid < 0;
+    return shell_status($status) if $pid == $command;
+  }
+}
+
+sub has_children {
+  my $pid;
+  do { ($pid) = reap($WNOHANG) } while $pid > 0;
+  return $pid == 0;
+}
+
+# Reaps any child and adds its resource usage to the command's.
+sub reap {
+  my ($status, $usage) = (pack('i'), pack('l!18'));
+  my $pid = syscall $NUMBER{wait4}, -1, $status, $_[0], $usage;
+  my ($user_s, $user_us, $system_s, $system_us, $kib) = unpack 'l!5', $usage;
+  $microseconds += ($user_s + $system_s) * 1_000_000 + $user_us + $system_us;
+  $kib_max = $kib if $kib > $kib_max;
+  return ($pid, unpack 'i', $status);
+}
+
+# As in the shell, a status of 128 + n means signal n.
+sub shell_status {
+  my $signal = $_[0] & 127;
+  return $signal ? 128 + $signal : $_[0] >> 8;
+}
+
+# Returns whether all processes and the cgroups are gone.
+sub kill_remaining {
+  my ($waited, $seconds) = (0, 0.001);
+  until (!has_children() and remove_cgroups()) {
+    return 0 if $waited > $KILL_SECONDS;
+    kill_descendants() unless kill_cgroups() and $waited == 0;
+    pause($seconds);
+    $waited += $seconds;
+    $seconds *= 1.2;
+  }
+  return 1;
+}
+
+# Kills by process group, so that a concurrent fork cannot escape. The group of a child that has just exited still
+# identifies its orphans.
+sub kill_descendants {
+  opendir my $processes, '/proc' or return;
+  my (%children, %group_of);
+  # Kill during the scan, youngest first: a process that keeps forking and exiting would be gone before the scan ends.
+  for my $pid (reverse grep {/^\d/} readdir $processes) {
+    my ($parent, $group) = read_file("/proc/$pid/stat") =~ /.*\) \S (\d+) (\d+)/s or next;
+    kill 'KILL', -$group if $parent == $wrapper and $group > 1;
+    push @{ $children{$parent} }, $pid;
+    $group_of{$pid} = $group;
+  }
+  my @found = $wrapper;
+  while (@found = map { @{ delete $children{$_} // [] } } @found) {
+    kill 'KILL', @found, map { -$_ } grep { $_ > 1 } @group_of{@found};
+  }
+}
+
+sub read_file {
+  open my $file, '<', $_[0] or return '';
+  local $/;
+  return scalar readline $file;
+}
+
+sub pause {
+  select undef, undef, undef, $_[0];
+}
+
+sub report_failure {
+  chomp(my $reason = shift);
+  reply('failed ' . $reason =~ tr/\n/\0/r);
+}
+
+# Ignores errors: the command starts even if the agent is gone.
+sub reply {
+  my $MSG_NOSIGNAL = 0x4000;
+  send $agent, "$_[0]\n", $MSG_NOSIGNAL;
+}
