@@ -57,14 +57,14 @@ async function installTestPrograms() {
   await install('a kernel with cgroups v2', 'tests/limits/kernel.ts');
   await install('Slurm clients', 'tests/cluster/slurm/ensure-python-tools.ts');
   await install('Mesos clients', 'tests/mesos/clients/ensure-clients.ts');
-  await install('network tools and the latest nats-server', 'tests/machines/programs.ts');
+  await install('network tools and the latest nats-server', 'tests/hosts/programs.ts');
   await install('npm pack', 'tests/support/ensure-package.ts');
 }
 
 /** `background` is other work that must have ended before the containers start. */
 async function runIntegration(background) {
   const project = '--project=integration';
-  const suites = ['limits', 'executors', 'cluster', 'mesos', 'zookeeper', 'chaos', 'machines'];
+  const suites = ['limits', 'executors', 'cluster', 'mesos', 'zookeeper', 'chaos', 'hosts'];
   const runSuite = (name) => run.vitest(`tests/${name}`, [project, `tests/${name}/`, SERIAL]);
   const withoutSuites = suites.map((name) => `--exclude=tests/${name}/**`);
   await run.vitest('components', [project, ALL_CORES, ...withoutSuites]);
@@ -77,7 +77,7 @@ async function runIntegration(background) {
       .then(() => runSuite('mesos'))
       .then(() => runSuite('zookeeper')),
   ]);
-  await runSuite('machines');
+  await runSuite('hosts');
   await background;
   await runSuite('chaos');
 }

@@ -1,4 +1,7 @@
-/** The command line's credentials on real nats-servers: a token, and a file with a seed. */
+/**
+ * The command line's credentials against real nats-servers: a token, and a credentials file with an
+ * nkey seed.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -8,7 +11,7 @@ import { nkeys } from 'nats';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { type ClusterAddress, connectCluster } from '../runtime/nats/client-connection.ts';
 import { ensureNatsServer } from '../supervisor/nats/nats-server.ts';
-import { accepts, freePort } from './support/nats-server.ts';
+import { isListening, reservePort } from './support/nats-server.ts';
 
 let directory: string;
 let server: ChildProcess | undefined;
@@ -24,17 +27,17 @@ afterEach(async () => {
 });
 
 async function start(authorization: string): Promise<string> {
-  const port = await freePort();
+  const port = await reservePort();
   const config = join(directory, 'nats.conf');
   writeFileSync(config, `host: 127.0.0.1\nport: ${port}\n${authorization}\n`);
   const { path } = await ensureNatsServer(() => undefined);
   server = spawn(path, ['-c', config], { stdio: 'ignore' });
-  await expect.poll(() => accepts(port)).toBe(true);
+  await expect.poll(() => isListening(port)).toBe(true);
   return `nats://127.0.0.1:${port}`;
 }
 
-/** Connects, and hears itself. */
-async function isHeard(address: ClusterAddress): Promise<boolean> {
+/** Connects, and checks that the connection receives its own message. */
+async function canRoundTrip(address: ClusterAddress): Promise<boolean> {
   const connection = await connectCluster(address, undefined, { timeoutMs: 5_000 });
   try {
     const { transport } = connection.ports;
@@ -48,22 +51,26 @@ async function isHeard(address: ClusterAddress): Promise<boolean> {
 }
 
 describe('credentials', () => {
-  test('a token is taken, a wrong one refused', async () => {
+  test('a valid token is accepted, and a wrong one is rejected', async () => {
     const url = await start('authorization { token: "s_right" }');
     expect(
-      await isHeard({ url, cluster: 'mz', credentials: { kind: 'token', token: 's_right' } }),
+      await canRoundTrip({ url, cluster: 'mz', credentials: { kind: 'token', token: 's_right' } }),
     ).toBe(true);
-    const wrong = isHeard({ url, cluster: 'mz', credentials: { kind: 'token', token: 's_wrong' } });
+    const wrong = canRoundTrip({
+      url,
+      cluster: 'mz',
+      credentials: { kind: 'token', token: 's_wrong' },
+    });
     await expect(wrong).rejects.toMatchObject({
       code: 'AUTH_FAILED',
       message: `${url} refuses the token`,
     });
-    await expect(isHeard({ url, cluster: 'mz' })).rejects.toThrow(
+    await expect(canRoundTrip({ url, cluster: 'mz' })).rejects.toThrow(
       'refuses a connection without credentials',
     );
   });
 
-  test('the seed of a credentials file signs in', async () => {
+  test('the seed in a credentials file authenticates', async () => {
     const user = nkeys.createUser();
     const url = await start(`authorization { users: [ { nkey: ${user.getPublicKey()} } ] }`);
     const file = join(directory, 'me.creds');
@@ -71,10 +78,12 @@ describe('credentials', () => {
     const block = (name: string, text: string) =>
       `-----BEGIN ${name}-----\n${text}\n------END ${name}------\n\n`;
     writeFileSync(file, block('NATS USER JWT', 'e30') + block('USER NKEY SEED', seed));
-    expect(await isHeard({ url, cluster: 'mz', credentials: { kind: 'creds', file } })).toBe(true);
+    expect(await canRoundTrip({ url, cluster: 'mz', credentials: { kind: 'creds', file } })).toBe(
+      true,
+    );
   });
 
-  test('a server that speaks no TLS is told as such', async () => {
+  test('a server without TLS is reported as such', async () => {
     const url = await start('');
     const connecting = connectCluster({ url, cluster: 'mz', tls: {} });
     await expect(connecting).rejects.toThrow(/over TLS, which it does not speak/);

@@ -1,4 +1,7 @@
-/** infra/nats.conf against the table of subjects, on a real server: every row, every role, both directions. */
+/**
+ * Checks infra/nats.conf against the subject table on a real server: every row and role, for
+ * publishing and subscribing.
+ */
 import { connect, type NatsConnection } from 'nats';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { subjectTable } from '../protocol/nats/subject-table.ts';
@@ -9,8 +12,8 @@ const roles: readonly Role[] = ['coord', 'master', 'agent', 'client'];
 
 let server: TestNatsServer;
 const connections = new Map<Role, NatsConnection>();
-/** What the server refused, by role: `publish mz.quorum.all`. */
-const refused = new Map<Role, Set<string>>();
+/** The operations that the server has denied, by role, such as `publish mz.quorum.all`. */
+const deniedByRole = new Map<Role, Set<string>>();
 
 beforeAll(async () => {
   server = await startNatsServer();
@@ -21,13 +24,13 @@ beforeAll(async () => {
       pass: testSecrets[role],
       inboxPrefix: inboxPrefixes[role],
     });
-    const refusals = new Set<string>();
+    const denied = new Set<string>();
     connections.set(role, connection);
-    refused.set(role, refusals);
+    deniedByRole.set(role, denied);
     void (async () => {
       for await (const { permissionContext } of connection.status())
         if (permissionContext !== undefined)
-          refusals.add(`${permissionContext.operation} ${permissionContext.subject}`);
+          denied.add(`${permissionContext.operation} ${permissionContext.subject}`);
     })();
   }
 });
@@ -36,71 +39,81 @@ afterAll(async () => {
   await server.stop();
 });
 
-/** The server answers a flush after everything that came before it, refusals included. */
-async function may(role: Role, direction: 'publish' | 'listen', subject: string): Promise<boolean> {
+/** The server answers a flush only after it has reported all earlier denials. */
+async function isAllowed(
+  role: Role,
+  direction: 'publish' | 'listen',
+  subject: string,
+): Promise<boolean> {
   const connection = connections.get(role) as NatsConnection;
-  const refusals = refused.get(role) as Set<string>;
+  const denied = deniedByRole.get(role) as Set<string>;
   if (direction === 'publish') connection.publish(subject, '{}');
   else connection.subscribe(subject, { callback: () => undefined });
   await connection.flush();
-  // The status is an asynchronous iterator: it gets its turn.
+  // Let the asynchronous status iterator run.
   await new Promise((resolve) => setImmediate(resolve));
-  return !refusals.has(`${direction === 'publish' ? 'publish' : 'subscription'} ${subject}`);
+  return !denied.has(`${direction === 'publish' ? 'publish' : 'subscription'} ${subject}`);
 }
 
-const concrete = (pattern: string) => `mz.${pattern.replaceAll('*', 'x1').replace('>', 'get')}`;
+const toConcreteSubject = (pattern: string) =>
+  `mz.${pattern.replaceAll('*', 'x1').replace('>', 'get')}`;
 
 describe('infra/nats.conf', () => {
   it.each(subjectTable.flatMap((row) => roles.map((role) => [row.pattern, role, row] as const)))(
-    'on %s gives a %s what the table says',
+    'on %s grants a %s the permissions in the table',
     async (pattern, role, row) => {
-      const subject = concrete(pattern);
+      const subject = toConcreteSubject(pattern);
       expect({
-        publishes: await may(role, 'publish', subject),
-        listens: await may(role, 'listen', subject),
+        publishes: await isAllowed(role, 'publish', subject),
+        listens: await isAllowed(role, 'listen', subject),
       }).toEqual({ publishes: row.publishes.includes(role), listens: row.listens.includes(role) });
     },
   );
 
   it.each(roles.flatMap((role) => roles.map((owner) => [role, owner] as const)))(
-    'lets a %s listen to inboxes of a %s only when they are its own',
+    'lets a %s subscribe to the inboxes of a %s only if they are its own',
     async (role, owner) => {
-      expect(await may(role, 'listen', `${inboxPrefixes[owner]}.abc.>`)).toBe(role === owner);
+      expect(await isAllowed(role, 'listen', `${inboxPrefixes[owner]}.abc.>`)).toBe(role === owner);
     },
   );
 
-  it.each(roles)('lets a %s answer into inboxes only when it is an actor', async (role) => {
+  it.each(roles)('lets a %s publish to inboxes only if it is a server role', async (role) => {
     for (const owner of roles)
-      expect(await may(role, 'publish', `${inboxPrefixes[owner]}.abc.1`)).toBe(role !== 'client');
+      expect(await isAllowed(role, 'publish', `${inboxPrefixes[owner]}.abc.1`)).toBe(
+        role !== 'client',
+      );
   });
 
-  it.each(roles)('lets a %s ask for services, and actors alone be one', async (role) => {
-    expect(await may(role, 'publish', '$SRV.PING')).toBe(true);
-    expect(await may(role, 'listen', '$SRV.PING')).toBe(role !== 'client');
-  });
+  it.each(roles)(
+    'lets a %s discover services, and offer one only if it is a server role',
+    async (role) => {
+      expect(await isAllowed(role, 'publish', '$SRV.PING')).toBe(true);
+      expect(await isAllowed(role, 'listen', '$SRV.PING')).toBe(role !== 'client');
+    },
+  );
 
   it.each(['>', 'mz.>', '_MZ_INBOX.>', 'mz.task.>', '*.quorum.all', '$SYS.>', 'other'])(
-    'does not let a client listen to %s',
+    'does not let a client subscribe to %s',
     async (subject) => {
-      expect(await may('client', 'listen', subject)).toBe(false);
+      expect(await isAllowed('client', 'listen', subject)).toBe(false);
     },
   );
 
   it.each(['mz.task.events.>', 'mz.task.logs.x1.*', 'mz.task.logs.x1.>', 'mz.task.logs.>'])(
-    'lets everybody listen to %s',
+    'lets every role subscribe to %s',
     async (subject) => {
-      for (const role of roles) expect(await may(role, 'listen', subject)).toBe(true);
+      for (const role of roles) expect(await isAllowed(role, 'listen', subject)).toBe(true);
     },
   );
 
   it.each(['other', '$SYS.REQ.SERVER.PING', '_INBOX.somebody.1', 'mz.task.events.x1'])(
     'does not let a client publish on %s',
     async (subject) => {
-      expect(await may('client', 'publish', subject)).toBe(false);
+      expect(await isAllowed('client', 'publish', subject)).toBe(false);
     },
   );
 
-  it('takes a connection without credentials for a client', async () => {
+  it('treats a connection without credentials as a client', async () => {
     const anonymous = await connect({ servers: server.url });
     await expect(
       anonymous.request('mz.znode.nothing', '{}', { timeout: 30_000 }),
@@ -116,7 +129,7 @@ describe('infra/nats.conf', () => {
     await anonymous.close();
   });
 
-  it('refuses a connection without credentials where that is switched off', async () => {
+  it('rejects a connection without credentials when anonymous access is off', async () => {
     const closed = await startNatsServer({ anonymous: false });
     await expect(connect({ servers: closed.url })).rejects.toMatchObject({
       code: 'AUTHORIZATION_VIOLATION',
@@ -124,7 +137,7 @@ describe('infra/nats.conf', () => {
     await closed.stop();
   });
 
-  it('refuses a wrong secret', async () => {
+  it('rejects a wrong secret', async () => {
     await expect(
       connect({ servers: server.url, user: 'coord', pass: testSecrets.client }),
     ).rejects.toMatchObject({ code: 'AUTHORIZATION_VIOLATION' });

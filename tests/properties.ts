@@ -1,4 +1,7 @@
-/** `npm run properties [-- ROUNDS]`: every test file that draws its cases, again and again with new seeds. */
+/**
+ * `npm run properties [-- ROUNDS]`: runs all property tests repeatedly, with a new seed in each
+ * round.
+ */
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { globSync, readFileSync } from 'node:fs';
@@ -10,7 +13,7 @@ if (!Number.isInteger(rounds) || rounds < 1) {
 }
 const files = globSync('**/*.test.ts', { exclude: ['node_modules'] }).filter(
   (path) =>
-    // The policies draw theirs in the suite that they share.
+    // The policies' property tests are in a suite that they share.
     path.includes('/policies/') || readFileSync(path, 'utf8').includes("'fast-check'"),
 );
 let failed = 0;
@@ -22,7 +25,7 @@ for (let round = 0; round < rounds; round++) {
   });
   if (status === 0) continue;
   failed += 1;
-  console.log(`Once more: PROPERTY_SEED=${seed} npx vitest run FILE`);
+  console.log(`To reproduce: PROPERTY_SEED=${seed} npx vitest run FILE`);
 }
 console.log(`${rounds - failed} passed, ${failed} failed`);
 process.exitCode = failed === 0 ? 0 : 1;

@@ -1,20 +1,22 @@
-/** Each fault once, on a cluster of containers under load. The times without service are printed, not judged. */
+/**
+ * Injects each fault once into a container cluster under load. Downtimes are printed, not asserted.
+ */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { SeededRandom } from '../../simulation/random.ts';
-import { ensureContainers } from './availability.ts';
-import { ContainerCluster, chaosDirectory } from './cluster.ts';
+import { SeededRandom } from '../../simulation/core/random.ts';
+import { ensureContainers } from './compose/availability.ts';
+import { ContainerCluster, chaosDirectory } from './compose/cluster.ts';
 import { faults } from './faults/table.ts';
-import { Series } from './load/series.ts';
-import { playRound } from './round.ts';
-import { roundLine } from './summary.ts';
+import { TimeSeries } from './load/series.ts';
+import { formatRound } from './report/summary.ts';
+import { runRound } from './runner/round.ts';
 
 const { missing } = ensureContainers();
-if (missing !== undefined) console.log(`skipped: faults of containers (${missing})`);
+if (missing !== undefined) console.log(`skipped: container faults (${missing})`);
 
 describe.skipIf(missing !== undefined)('a cluster of containers', () => {
   const random = new SeededRandom('short form');
-  const series = new Series(performance.now());
+  const series = new TimeSeries(performance.now());
   const lines: string[] = [];
   let cluster: ContainerCluster;
   let broken: Error | undefined;
@@ -27,23 +29,23 @@ describe.skipIf(missing !== undefined)('a cluster of containers', () => {
     await cluster?.stop();
   }, 60_000);
 
-  it.each(faults.map((fault) => [fault.what, fault] as const))(
+  it.each(faults.map((fault) => [fault.description, fault] as const))(
     'loses nothing and runs nothing twice when %s',
     async (_what, fault) => {
       if (broken !== undefined) throw broken;
       const { name } = fault;
-      const result = await playRound({
+      const result = await runRound({
         cluster,
         fault,
         name,
         random: random.fork(name),
         series,
       }).catch(async (error: Error) => {
-        broken = new Error(`the cluster has not outlived ${name}`, { cause: error });
+        broken = new Error(`the cluster did not recover from ${name}`, { cause: error });
         await cluster.saveLogs(join(chaosDirectory, `logs-${name}`));
         throw error;
       });
-      lines.push(roundLine(result));
+      lines.push(formatRound(result));
       expect(result.violations).toEqual([]);
       expect(result.acknowledgedWrites).toBeGreaterThan(100);
       expect(result.acknowledgedTasks).toBeGreaterThan(10);

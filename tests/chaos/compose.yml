@@ -1,5 +1,5 @@
-# What the chaos tests change in docker-compose.yml: a third coord with a small disk, a place where tasks note their
-# runs, and a container that reaches the disks from outside. The volumes are in memory, and live while one has them.
+# Overrides docker-compose.yml for the chaos tests: a small disk for coord-3, a volume in which tasks record their
+# runs, and a helper container that mounts the coords' disks. A tmpfs volume keeps its data only while it is mounted.
 services:
   agent-1: { volumes: ["runs:/runs"] }
   agent-2: { volumes: ["runs:/runs"] }

@@ -1,17 +1,20 @@
-/** docker-compose.yml as a user has it: what it asks for, what it lets in, what its health checks say, what it keeps. */
+/**
+ * Tests docker-compose.yml as shipped: required secrets, authentication, health checks and
+ * persistence.
+ */
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { connect } from 'nats';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ask, pause } from '../cluster/harness.ts';
+import { pause, requestJson } from '../cluster/harness.ts';
 import { openSession } from '../zookeeper/session.ts';
 import { create, getData, sync } from '../zookeeper/wire/requests.ts';
-import { ensureContainers } from './availability.ts';
-import { agents, ContainerCluster, coords, masters } from './cluster.ts';
+import { ensureContainers } from './compose/availability.ts';
+import { agents, ContainerCluster, coords, masters } from './compose/cluster.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
-/** Until a health check has seen a change, and has seen it as often as it wants to. */
-const HEALTH_MS = 30_000;
+/** Long enough for a health check to run all its retries after a change. */
+const HEALTH_TIMEOUT_MS = 30_000;
 
 const { missing } = ensureContainers();
 if (missing !== undefined) console.log(`skipped: docker compose (${missing})`);
@@ -23,13 +26,14 @@ describe.skipIf(missing !== undefined)('docker compose', () => {
   }, 300_000);
   afterAll(() => cluster?.stop(), 60_000);
 
-  const untilHealth = async (services: readonly string[], expected: string) => {
-    const endMs = performance.now() + HEALTH_MS;
+  const waitForHealth = async (services: readonly string[], expected: string) => {
+    const endMs = performance.now() + HEALTH_TIMEOUT_MS;
     for (;;) {
-      const seen = await Promise.all(
+      const statuses = await Promise.all(
         services.map(async (name) => (await cluster.service(name).inspect()).health),
       );
-      if (seen.every((health) => health === expected) || performance.now() > endMs) return seen;
+      if (statuses.every((health) => health === expected) || performance.now() > endMs)
+        return statuses;
       await pause(200);
     }
   };
@@ -38,7 +42,7 @@ describe.skipIf(missing !== undefined)('docker compose', () => {
   const startAll = (services: readonly string[]) =>
     Promise.all(services.map((name) => cluster.service(name).start()));
 
-  it('starts nothing without secrets, and says how to make them', () => {
+  it('refuses to start without secrets, and explains how to generate them', () => {
     const { MESOZOO_NATS: _, ...environment } = process.env;
     const done = spawnSync('docker', ['compose', '--env-file', '/dev/null', 'config'], {
       cwd: root,
@@ -46,23 +50,23 @@ describe.skipIf(missing !== undefined)('docker compose', () => {
       encoding: 'utf8',
     });
     expect(done.status).not.toBe(0);
-    expect(done.stderr).toContain('make the secrets first with "npm run secrets"');
+    expect(done.stderr).toContain('generate the secrets first with "npm run secrets"');
   });
 
-  it('gives a cluster whose every part is healthy', async () => {
+  it('starts a cluster in which every container is healthy', async () => {
     const names = cluster.all().map(({ name }) => name);
     expect(names).toHaveLength(11);
-    expect(await untilHealth(names, 'healthy')).toEqual(names.map(() => 'healthy'));
+    expect(await waitForHealth(names, 'healthy')).toEqual(names.map(() => 'healthy'));
   });
 
-  it('lets nobody in without credentials', async () => {
+  it('rejects NATS clients without credentials', async () => {
     for (const server of cluster.natsUrl.split(','))
       await expect(connect({ servers: server })).rejects.toMatchObject({
         code: 'AUTHORIZATION_VIOLATION',
       });
   });
 
-  it('is reached by the command line on the machine, through any of the servers', () => {
+  it('serves the command line on the host, given all NATS servers', () => {
     const servers = cluster.natsUrl.replaceAll('nats://', `nats://client:${cluster.clientSecret}@`);
     const run = (...command: string[]) =>
       spawnSync(process.execPath, [`${root}cli/main.ts`, '--nats', servers, ...command], {
@@ -74,7 +78,7 @@ describe.skipIf(missing !== undefined)('docker compose', () => {
     expect(submitted).toMatchObject({ status: 0, stdout: 'hi\n' });
   }, 30_000);
 
-  it('serves the clients of ZooKeeper at each coord', async () => {
+  it('serves ZooKeeper clients on each coord', async () => {
     const sessions = await Promise.all(
       cluster.zookeeperPorts.map((port) => openSession({ host: '127.0.0.1', port })),
     );
@@ -86,7 +90,7 @@ describe.skipIf(missing !== undefined)('docker compose', () => {
     for (const session of sessions) session.drop();
   });
 
-  it('leads the clients of Mesos on the machine from each master to the leader, with a password', async () => {
+  it('requires a password from Mesos clients, and redirects them from each master to the leader', async () => {
     const headers = { Authorization: `Basic ${btoa(`client:${cluster.clientSecret}`)}` };
     for (const port of cluster.masterPorts) {
       const url = `http://127.0.0.1:${port}/state`;
@@ -99,30 +103,30 @@ describe.skipIf(missing !== undefined)('docker compose', () => {
     }
   });
 
-  it('calls nobody healthy who does not do its work', async () => {
+  it('reports coords and masters as unhealthy while there is no quorum', async () => {
     const [first, second, third] = coords;
     const leader = await cluster.leadingMaster();
     await stopAll([first, second]);
-    expect(await untilHealth([third], 'unhealthy')).toEqual(['unhealthy']);
-    expect(await untilHealth([leader], 'unhealthy')).toEqual(['unhealthy']);
+    expect(await waitForHealth([third], 'unhealthy')).toEqual(['unhealthy']);
+    expect(await waitForHealth([leader], 'unhealthy')).toEqual(['unhealthy']);
     await startAll([first, second]);
     const all = [...coords, ...masters, ...agents];
-    expect(await untilHealth(all, 'healthy')).toEqual(all.map(() => 'healthy'));
-    await cluster.untilWell();
+    expect(await waitForHealth(all, 'healthy')).toEqual(all.map(() => 'healthy'));
+    await cluster.waitUntilHealthy();
   }, 120_000);
 
-  it('keeps the cluster when everything is stopped and started, and founds no second one', async () => {
+  it('keeps its data across a restart of all containers, and does not bootstrap again', async () => {
     const client = await cluster.client('kept');
-    await ask(client, 'mz.znode.create', { path: '/kept', data: 'as it was' });
+    await requestJson(client, 'mz.znode.create', { path: '/kept', data: 'as it was' });
     const all = cluster.all().map(({ name }) => name);
     await stopAll(all);
     await cluster.service('bootstrap').start();
     await startAll(all);
-    await cluster.untilWell();
+    await cluster.waitUntilHealthy();
     expect(await cluster.service('bootstrap').log(1)).toContain('the cluster exists');
-    // The first client may still be dialling, and drops what it is given meanwhile.
+    // The first client may still be reconnecting, and would drop the request.
     const later = await cluster.client('later');
-    expect(await ask(later, 'mz.znode.get', { path: '/kept' })).toMatchObject({
+    expect(await requestJson(later, 'mz.znode.get', { path: '/kept' })).toMatchObject({
       data: 'as it was',
     });
   }, 120_000);

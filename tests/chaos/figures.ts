@@ -1,58 +1,66 @@
-/** `npm run chaos -- --figures`: the times that are promised, as medians of several rounds, against their bounds. */
+/**
+ * `npm run chaos -- --figures`: measures the documented start and failover times, and compares
+ * their medians with the targets.
+ */
 import { median } from '../../bench/load/histogram.ts';
-import { ContainerCluster } from './cluster.ts';
+import { ContainerCluster } from './compose/cluster.ts';
+import { measureUp } from './compose/up.ts';
 import { readFaults } from './faults/table.ts';
-import { runFaults } from './run.ts';
-import { roundLine } from './summary.ts';
-import { measureUp } from './up.ts';
+import { formatRound } from './report/summary.ts';
+import { runFaults } from './runner/run.ts';
 
 interface Figure {
-  readonly what: string;
+  readonly description: string;
   readonly seconds: readonly number[];
-  readonly atMostSeconds: number;
+  readonly targetSeconds: number;
 }
 
-/** Prints them; gives the exit code: 1 when one is missed, or something was lost on the way. */
+/** Prints the figures. Returns exit code 1 if a target is missed or a round has a violation. */
 export async function measureFigures(rounds: number): Promise<number> {
-  const ups: number[] = [];
+  const upSeconds: number[] = [];
   for (let round = 1; round <= rounds; round += 1) {
-    ups.push(await measureUp());
-    console.log(`docker compose up: ${ups.at(-1)?.toFixed(1)} s`);
+    upSeconds.push(await measureUp());
+    console.log(`docker compose up: ${upSeconds.at(-1)?.toFixed(1)} s`);
   }
   const cluster = await ContainerCluster.start();
-  const { rounds: played, broken } = await runFaults({
+  const { rounds: results, abortReason } = await runFaults({
     cluster,
     seed: 'figures',
-    hurry: new AbortController().signal,
+    signal: new AbortController().signal,
     faults: Array.from({ length: rounds }, () => readFaults('coord-killed,master-killed')).flat(),
-    began: () => undefined,
-    ended: (result) => console.log(roundLine(result)),
+    onRoundStart: () => undefined,
+    onRoundEnd: (result) => console.log(formatRound(result)),
   });
   await cluster.stop();
-  const of = (fault: string) => played.filter((round) => round.fault === fault);
+  const selectRounds = (fault: string) => results.filter((round) => round.fault === fault);
   const figures: Figure[] = [
-    { what: 'docker compose up to ready, images present', seconds: ups, atMostSeconds: 15 },
     {
-      what: 'leading coord killed: longest time without a successful write',
-      seconds: of('coord-killed').map(({ withoutWriteMs }) => withoutWriteMs / 1000),
-      atMostSeconds: 1,
+      description: 'docker compose up to ready, images present',
+      seconds: upSeconds,
+      targetSeconds: 15,
     },
     {
-      what: 'leading master killed: longest time without a launch',
-      seconds: of('master-killed').map(({ withoutStartMs }) => withoutStartMs / 1000),
-      atMostSeconds: 3,
+      description: 'leading coord killed: longest time without a successful write',
+      seconds: selectRounds('coord-killed').map(({ withoutWriteMs }) => withoutWriteMs / 1000),
+      targetSeconds: 1,
+    },
+    {
+      description: 'leading master killed: longest time without a launch',
+      seconds: selectRounds('master-killed').map(({ withoutStartMs }) => withoutStartMs / 1000),
+      targetSeconds: 3,
     },
   ];
   console.log();
-  for (const { what, seconds, atMostSeconds } of figures) {
+  for (const { description, seconds, targetSeconds } of figures) {
     const all = seconds.map((each) => each.toFixed(1)).join(' ');
     console.log(
-      `${what}: median ${median(seconds).toFixed(2)} s, at most ${atMostSeconds} s (${all})`,
+      `${description}: median ${median(seconds).toFixed(2)} s, at most ${targetSeconds} s (${all})`,
     );
   }
-  const isWrong = broken !== undefined || played.some(({ violations }) => violations.length > 0);
+  const hasFailed =
+    abortReason !== undefined || results.some(({ violations }) => violations.length > 0);
   const isMissed = figures.some(
-    ({ seconds, atMostSeconds }) => !(median(seconds) <= atMostSeconds),
+    ({ seconds, targetSeconds }) => !(median(seconds) <= targetSeconds),
   );
-  return isWrong || isMissed ? 1 : 0;
+  return hasFailed || isMissed ? 1 : 0;
 }

@@ -1,41 +1,42 @@
 /**
- * `npm run chaos`: faults of a cluster in containers under load, with a report. Ctrl-C cuts the present fault short, and
- * everything is checked, reported and cleared away as at a run's own end; a second one clears away at once.
+ * `npm run chaos`: injects faults into a container cluster under load, and writes a report. Ctrl-C
+ * heals the current fault early, and then checks, reports and cleans up as usual. A second Ctrl-C
+ * cleans up immediately.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { ensureContainers } from './availability.ts';
-import { ContainerCluster, chaosDirectory } from './cluster.ts';
+import { ensureContainers } from './compose/availability.ts';
+import { ContainerCluster, chaosDirectory } from './compose/cluster.ts';
 import { faults, readFaults } from './faults/table.ts';
 import { measureFigures } from './figures.ts';
-import { reportOf } from './report/html.ts';
-import { runFaults } from './run.ts';
-import { findingsOf, roundLine, summaryLines } from './summary.ts';
-import { clearLine, clock, progress } from './terminal.ts';
+import { renderReport } from './report/html.ts';
+import { formatRound, formatSummary, listViolations } from './report/summary.ts';
+import { runFaults } from './runner/run.ts';
+import { clearLine, formatElapsed, showProgress } from './terminal.ts';
 
 const usage = `usage: npm run chaos -- [--minutes N] [--seed S] [--faults LIST] [--report FILE]
        npm run chaos -- --figures [--rounds N]
 
-Without --minutes each fault comes once. The faults:
-${faults.map(({ name, what }) => `  ${name.padEnd(24)}${what}`).join('\n')}`;
+Without --minutes each fault runs once. The faults:
+${faults.map(({ name, description }) => `  ${name.padEnd(24)}${description}`).join('\n')}`;
 
 const options = readOptions();
 const { missing } = ensureContainers();
 if (missing !== undefined) {
-  console.error(`There are no containers to be had here: ${missing}.`);
+  console.error(`Cannot run containers on this host: ${missing}.`);
   process.exit(69);
 }
 if (options.figures) process.exit(await measureFigures(options.rounds));
 
 console.log(`seed ${options.seed}`);
-const hurry = new AbortController();
+const interrupt = new AbortController();
 let cluster: ContainerCluster | undefined;
-let isLeaving = false;
-/** One Ctrl-C may arrive twice: from the terminal, and passed on by mesozoo.mjs. */
+let isExiting = false;
+/** One Ctrl-C may arrive twice: from the terminal, and forwarded by mesozoo.mjs. */
 const SAME_SIGNAL_MS = 300;
 let interruptedMs = Number.NEGATIVE_INFINITY;
-for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, interrupted);
+for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, onSignal);
 const startedMs = performance.now();
 cluster = await ContainerCluster.start();
 console.log(`the cluster is ready after ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
@@ -43,19 +44,19 @@ const result = await runFaults({
   cluster,
   faults: options.faults,
   seed: options.seed,
-  hurry: hurry.signal,
+  signal: interrupt.signal,
   ...(options.minutes !== undefined && { minutes: options.minutes }),
-  began: (fault, number) => progress(`${String(number).padStart(4)} ${fault.name} …`),
-  ended: (round) => console.log(`${clearLine}${clock()} ${roundLine(round)}`),
+  onRoundStart: (fault, number) => showProgress(`${String(number).padStart(4)} ${fault.name} …`),
+  onRoundEnd: (round) => console.log(`${clearLine}${formatElapsed()} ${formatRound(round)}`),
 });
-console.log(`${clearLine}\n${summaryLines(result).join('\n')}`);
-if (result.broken !== undefined) {
+console.log(`${clearLine}\n${formatSummary(result).join('\n')}`);
+if (result.abortReason !== undefined) {
   const logs = join(chaosDirectory, `logs-${options.seed}`);
   await cluster.saveLogs(logs);
   console.log(`logs: ${logs}`);
 }
 writeReport();
-await leave(findingsOf(result).length === 0 ? 0 : 1);
+await cleanUpAndExit(listViolations(result).length === 0 ? 0 : 1);
 
 function readOptions() {
   try {
@@ -76,9 +77,9 @@ function readOptions() {
     }
     const minutes = values.minutes === undefined ? undefined : Number(values.minutes);
     const rounds = Number(values.rounds);
-    if (!((minutes ?? 1) > 0)) throw new RangeError('--minutes wants a number above 0');
+    if (!((minutes ?? 1) > 0)) throw new RangeError('--minutes must be a positive number');
     if (!(Number.isInteger(rounds) && rounds > 0))
-      throw new RangeError('--rounds wants a whole number above 0');
+      throw new RangeError('--rounds must be a positive integer');
     return {
       minutes,
       rounds,
@@ -93,31 +94,31 @@ function readOptions() {
   }
 }
 
-function interrupted(): void {
+function onSignal(): void {
   const nowMs = performance.now();
   const isSame = nowMs - interruptedMs < SAME_SIGNAL_MS;
   interruptedMs = nowMs;
   if (isSame) return;
-  if (hurry.signal.aborted) void leave(130);
-  else console.log(`${clearLine}ending: the present fault is undone, then checked`);
-  hurry.abort();
+  if (interrupt.signal.aborted) void cleanUpAndExit(130);
+  else console.log(`${clearLine}stopping: healing the current fault, then checking`);
+  interrupt.abort();
 }
 
 function writeReport(): void {
   mkdirSync(dirname(options.report), { recursive: true });
   writeFileSync(
     options.report,
-    reportOf(result, {
-      made: new Date().toISOString().slice(0, 16).replace('T', ' '),
+    renderReport(result, {
+      createdAt: new Date().toISOString().slice(0, 16).replace('T', ' '),
       command: ['npm run chaos --', ...process.argv.slice(2)].join(' '),
     }),
   );
   console.log(`report: ${options.report}`);
 }
 
-async function leave(exitCode: number): Promise<void> {
-  if (isLeaving) return;
-  isLeaving = true;
+async function cleanUpAndExit(exitCode: number): Promise<void> {
+  if (isExiting) return;
+  isExiting = true;
   await cluster?.stop();
   process.exit(exitCode);
 }

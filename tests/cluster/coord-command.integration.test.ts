@@ -1,4 +1,4 @@
-/** `mesozoo coord` beside a running `mesozoo up`, as a user runs both. */
+/** `mesozoo coord` changes the membership of a cluster that `mesozoo up` is running. */
 import { execFile, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,13 +9,13 @@ import { findOrphans, stopOrphans } from '../../supervisor/children/orphans.ts';
 import { DataDirectory } from '../../supervisor/config/data-directory.ts';
 import type { CoordStatus } from '../../supervisor/coords/members.ts';
 import { isAlive, signalProcess } from '../../supervisor/core/process-identity.ts';
-import { freePortOffset } from '../support/nats-server.ts';
+import { reservePortOffset } from '../support/nats-server.ts';
 import { pause } from './harness.ts';
 
 const entry = fileURLToPath(new URL('../../cli/launcher/mesozoo.mjs', import.meta.url));
-const LIMIT_MS = 180_000;
+const TIMEOUT_MS = 180_000;
 
-interface Ended {
+interface CommandResult {
   readonly code: number;
   readonly stdout: string;
   readonly stderr: string;
@@ -27,17 +27,17 @@ let data: DataDirectory;
 
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'mesozoo-coord-'));
-  portOffset = await freePortOffset(7, [4222, 5050, 5150]);
+  portOffset = await reservePortOffset(7, [4222, 5050, 5150]);
   data = new DataDirectory(directory);
 });
 afterEach(async () => {
-  const { supervisor } = data.processes();
+  const { supervisor } = data.readProcesses();
   if (supervisor !== undefined) signalProcess(supervisor, 'SIGKILL');
-  await stopOrphans(findOrphans(data.processes()), 'killTasks');
+  await stopOrphans(findOrphans(data.readProcesses()), 'killTasks');
   rmSync(directory, { recursive: true, force: true });
 });
 
-function mesozoo(...args: string[]): Promise<Ended> {
+function mesozoo(...args: string[]): Promise<CommandResult> {
   return new Promise((resolve) => {
     const child = execFile(process.execPath, [entry, ...args], (_error, stdout, stderr) =>
       resolve({ code: child.exitCode ?? -1, stdout, stderr }),
@@ -55,43 +55,43 @@ async function up(...args: string[]): Promise<void> {
   );
   expect(started, started.stdout).toMatchObject({ code: 0 });
 }
-async function coords(): Promise<CoordStatus[]> {
+async function listCoords(): Promise<CoordStatus[]> {
   return JSON.parse((await coord('--json')).stdout) as CoordStatus[];
 }
-/** Once one leads and all answer. */
-async function settled(): Promise<readonly CoordStatus[]> {
+/** Waits until every coord is leading or following. */
+async function waitUntilSettled(): Promise<readonly CoordStatus[]> {
   for (;;) {
-    const seen = await coords();
-    const roles = seen.map(({ role }) => role);
-    if (roles.every((role) => role === 'following' || role === 'leading')) return seen;
+    const statuses = await listCoords();
+    const roles = statuses.map(({ role }) => role);
+    if (roles.every((role) => role === 'following' || role === 'leading')) return statuses;
     await pause(100);
   }
 }
-const numbersOf = (seen: readonly CoordStatus[]) => seen.map(({ number }) => number);
-const running = () =>
+const getNumbers = (statuses: readonly CoordStatus[]) => statuses.map(({ number }) => number);
+const listRunningCoords = () =>
   data
-    .processes()
-    .children.filter((part) => part.name.startsWith('coord-') && isAlive(part))
+    .readProcesses()
+    .children.filter((child) => child.name.startsWith('coord-') && isAlive(child))
     .map(({ name }) => Number(name.slice('coord-'.length)))
     .sort((one, other) => one - other);
 
 it(
-  'adds one, removes the leader, and finds data and members again at the next start',
+  'adds a coord, removes the leader, and keeps data and membership across a restart',
   async () => {
     await up();
     expect(await coord('add')).toMatchObject({
       code: 0,
       stdout: 'coord 4 has joined; members: 1, 2, 3, 4\n',
     });
-    expect(running()).toEqual([1, 2, 3, 4]);
+    expect(listRunningCoords()).toEqual([1, 2, 3, 4]);
     expect(await zk('create', '/kept', 'what was written')).toMatchObject({ code: 0 });
-    const leader = (await settled()).find(({ role }) => role === 'leading')!.number;
-    const left = [1, 2, 3, 4].filter((number) => number !== leader);
+    const leader = (await waitUntilSettled()).find(({ role }) => role === 'leading')!.number;
+    const remaining = [1, 2, 3, 4].filter((number) => number !== leader);
     expect(await coord('remove', String(leader))).toMatchObject({
       code: 0,
-      stdout: `coord ${leader} has left; members: ${left.join(', ')}\n`,
+      stdout: `coord ${leader} has left; members: ${remaining.join(', ')}\n`,
     });
-    expect(running()).toEqual(left);
+    expect(listRunningCoords()).toEqual(remaining);
     expect(await zk('get', '/kept')).toMatchObject({ code: 0, stdout: 'what was written' });
 
     expect(await coord('remove', '9')).toMatchObject({
@@ -101,42 +101,42 @@ it(
     expect(await coord('remove', 'one')).toMatchObject({ code: 2 });
 
     expect(await mesozoo('down', '--data', directory)).toMatchObject({ code: 0 });
-    expect(running()).toEqual([]);
+    expect(listRunningCoords()).toEqual([]);
     expect(await coord('add')).toMatchObject({ code: 3 });
     await up();
-    expect(running()).toEqual(left);
-    expect(numbersOf(await settled())).toEqual(left);
+    expect(listRunningCoords()).toEqual(remaining);
+    expect(getNumbers(await waitUntilSettled())).toEqual(remaining);
     expect(await zk('get', '/kept')).toMatchObject({ code: 0, stdout: 'what was written' });
     expect(await coord('add')).toMatchObject({
-      stdout: `coord 5 has joined; members: ${[...left, 5].join(', ')}\n`,
+      stdout: `coord 5 has joined; members: ${[...remaining, 5].join(', ')}\n`,
     });
   },
-  LIMIT_MS,
+  TIMEOUT_MS,
 );
 
 it(
-  'goes on with what a kill -9 of supervisor and command has interrupted',
+  'resumes a membership change after the supervisor and the command were killed with -9',
   async () => {
     await up();
     const adding = spawn(process.execPath, [entry, 'coord', 'add', '--data', directory], {
       stdio: 'ignore',
     });
-    while (data.coords().joining === undefined) await pause(1);
-    signalProcess(data.processes().supervisor!, 'SIGKILL');
-    const gone = new Promise((resolve) => adding.once('close', resolve));
+    while (data.readCoords().joining === undefined) await pause(1);
+    signalProcess(data.readProcesses().supervisor!, 'SIGKILL');
+    const closed = new Promise((resolve) => adding.once('close', resolve));
     adding.kill('SIGKILL');
-    await gone;
-    // As coord-4 is when the kill comes between its start and its record.
-    const record = data.processes();
-    const parts = record.children.filter(({ name }) => name !== 'coord-3');
-    data.write('processes.json', { ...record, parts });
+    await closed;
+    // Simulate a kill between the start of a child and its entry in processes.json.
+    const record = data.readProcesses();
+    const children = record.children.filter(({ name }) => name !== 'coord-3');
+    data.write('processes.json', { ...record, children });
     await up();
-    expect(running()).toEqual([1, 2, 3, 4]);
+    expect(listRunningCoords()).toEqual([1, 2, 3, 4]);
     expect(await coord('add')).toMatchObject({
       stdout: 'coord 4 has joined; members: 1, 2, 3, 4\n',
     });
-    expect(data.coords()).toEqual({ present: [1, 2, 3, 4], given: 4 });
-    expect(numbersOf(await settled())).toEqual([1, 2, 3, 4]);
+    expect(data.readCoords()).toEqual({ present: [1, 2, 3, 4], lastNumber: 4 });
+    expect(getNumbers(await waitUntilSettled())).toEqual([1, 2, 3, 4]);
   },
-  LIMIT_MS,
+  TIMEOUT_MS,
 );

@@ -1,20 +1,23 @@
-/** A coord whose `fdatasync` fails once stops at once, and says why; the cluster goes on, and nothing is lost. */
+/**
+ * A coord exits immediately when `fdatasync` fails, and reports the cause. The cluster keeps
+ * serving and loses nothing.
+ */
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { pause, startCluster, type TestCluster } from './harness.ts';
 import { SessionLoad } from './session-load.ts';
 
-const former = process.env.NODE_OPTIONS;
+const originalNodeOptions = process.env.NODE_OPTIONS;
 let cluster: TestCluster;
 beforeAll(async () => {
   const preload = new URL('failing-sync.mjs', import.meta.url).pathname;
-  process.env.NODE_OPTIONS = `${former ?? ''} --import=${preload}`;
+  process.env.NODE_OPTIONS = `${originalNodeOptions ?? ''} --import=${preload}`;
   cluster = await startCluster({ masters: 1, agents: 0 });
 }, 120_000);
 afterAll(async () => {
-  if (former === undefined) delete process.env.NODE_OPTIONS;
-  else process.env.NODE_OPTIONS = former;
+  if (originalNodeOptions === undefined) delete process.env.NODE_OPTIONS;
+  else process.env.NODE_OPTIONS = originalNodeOptions;
   await cluster.stop();
 });
 
@@ -23,9 +26,9 @@ describe('a coord whose fdatasync fails once', () => {
     ['leads', true],
     ['follows', false],
   ])(
-    'and which %s stops before it writes anything more',
+    'exits without writing anything more if it %s',
     async (role, leads) => {
-      await cluster.untilWell();
+      await cluster.waitUntilHealthy();
       const load = await SessionLoad.start(cluster, {
         parent: `/${role}`,
         members: [0, 1, 2],
@@ -35,22 +38,22 @@ describe('a coord whose fdatasync fails once', () => {
       await pause(500);
       const leader = await cluster.leadingCoord();
       const victim = leads ? leader : leader === 'coord-1' ? 'coord-2' : 'coord-1';
-      const [deaths, before] = [cluster.deaths.length, load.acknowledged.length];
+      const [exitCount, before] = [cluster.exits.length, load.acknowledged.length];
       const data = join(cluster.directory, victim);
       writeFileSync(join(data, 'fail-next-sync'), '');
-      while (cluster.deaths.length === deaths) await pause(10);
-      await cluster.untilWell();
-      await load.serves(Number(victim.slice(-1)));
+      while (cluster.exits.length === exitCount) await pause(10);
+      await cluster.waitUntilHealthy();
+      await load.waitUntilServing(Number(victim.slice(-1)));
       await pause(500);
       await load.stop();
 
-      expect(cluster.deaths.slice(deaths)).toMatchObject([
-        { part: victim, how: 'exit code 74', why: expect.stringContaining('DISK_FAILED') },
+      expect(cluster.exits.slice(exitCount)).toMatchObject([
+        { name: victim, status: 'exit code 74', reason: expect.stringContaining('DISK_FAILED') },
       ]);
       expect(existsSync(join(data, 'written-after-failure'))).toBe(false);
       expect(load.acknowledged.length).toBeGreaterThan(before + 10);
-      expect(load.wrong).toEqual([]);
-      expect(await load.missing()).toEqual([]);
+      expect(load.failures).toEqual([]);
+      expect(await load.findMissingPaths()).toEqual([]);
     },
     120_000,
   );

@@ -1,6 +1,7 @@
 /**
- * Parts of a real cluster are killed with -9 and paused under load: what was acknowledged stays, every task ends as it
- * should and runs once, and work goes on. The times are printed, not judged.
+ * Kills (-9) and pauses the processes of a real cluster under load. Acknowledged writes must
+ * survive, every task must finish and run exactly once, and the cluster must resume. Recovery times
+ * are printed, not asserted.
  */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -28,56 +29,54 @@ const victims: readonly [string, () => Promise<string> | string][] = [
   ['an agent', () => 'agent-1'],
   ['nats-server', () => 'nats'],
 ];
-const faults: readonly [string, (part: string) => Promise<void>][] = [
-  ['killed with -9', async (part) => cluster.signal(part, 'SIGKILL')],
+const faults: readonly [string, (processName: string) => Promise<void>][] = [
+  ['killed with -9', async (processName) => cluster.signal(processName, 'SIGKILL')],
   [
     'paused',
-    async (part) => {
-      cluster.signal(part, 'SIGSTOP');
-      setTimeout(() => cluster.signal(part, 'SIGCONT'), PAUSE_MS);
+    async (processName) => {
+      cluster.signal(processName, 'SIGSTOP');
+      setTimeout(() => cluster.signal(processName, 'SIGCONT'), PAUSE_MS);
     },
   ],
 ];
 
 describe('a cluster of processes', () => {
   it.each(
-    faults.flatMap(([how, strike]) =>
-      victims.map(([whom, find]) => [whom, how, find, strike] as const),
+    faults.flatMap(([faultName, inject]) =>
+      victims.map(([target, findVictim]) => [target, faultName, findVictim, inject] as const),
     ),
   )(
     'loses nothing when %s is %s under load',
-    async (whom, how, find, strike) => {
-      await cluster.untilWell();
-      const name = `${whom}-${how}`.replace(/\W+/g, '-');
+    async (target, faultName, findVictim, inject) => {
+      await cluster.waitUntilHealthy();
+      const name = `${target}-${faultName}`.replace(/\W+/g, '-');
       const load = await Load.start(await cluster.client(), {
         name,
         directory: cluster.directory,
       });
-      await Promise.all([pause(1000), load.exceeds(100, 2)]);
-      const part = await find();
-      const deathsBefore = cluster.deaths.length;
+      await Promise.all([pause(1000), load.waitForAcknowledged(100, 2)]);
+      const processName = await findVictim();
+      const exitsBefore = cluster.exits.length;
       const faultMs = performance.now();
-      await strike(part);
-      const recovery = await load.recovered(faultMs);
-      times.push({ fault: `${whom} (${part}) ${how}`, recovery });
-      // Beyond the end of a pause: what was given up comes back, and must change nothing.
-      await pause(how === 'paused' ? PAUSE_MS : 1000);
+      await inject(processName);
+      const recovery = await load.waitForRecovery(faultMs);
+      times.push({ fault: `${target} (${processName}) ${faultName}`, recovery });
+      // Wait past the end of the pause: the resumed process must not change any result.
+      await pause(faultName === 'paused' ? PAUSE_MS : 1000);
       await load.stop();
-      await cluster.untilWell();
+      await cluster.waitUntilHealthy();
 
-      const died = cluster.deaths
-        .slice(deathsBefore)
-        .map((death) => `${death.name} ${death.status}`);
-      expect(died).toEqual(how === 'paused' ? [] : [`${part} SIGKILL`]);
+      const exited = cluster.exits.slice(exitsBefore).map((exit) => `${exit.name} ${exit.status}`);
+      expect(exited).toEqual(faultName === 'paused' ? [] : [`${processName} SIGKILL`]);
       expect(load.acknowledgedPaths.length).toBeGreaterThan(100);
       expect(load.acknowledgedTasks.length).toBeGreaterThan(2);
-      expect(await load.missingPaths()).toEqual([]);
-      const finals = await load.finalStates();
-      for (const [taskId, task] of finals)
+      expect(await load.findMissingPaths()).toEqual([]);
+      const finalStates = await load.waitForFinalStates();
+      for (const [taskId, task] of finalStates)
         expect({ taskId, ...task }).toMatchObject({ state: 'TASK_FINISHED', exitCode: 0 });
       const runs = readFileSync(load.runsFile, 'utf8').trim().split('\n');
       expect(runs).toHaveLength(new Set(runs).size);
-      expect(runs).toHaveLength(finals.size);
+      expect(runs).toHaveLength(finalStates.size);
     },
     180_000,
   );

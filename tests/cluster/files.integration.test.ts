@@ -1,4 +1,6 @@
-/** `uris`, much output and the disk of a sandbox on a real cluster, typed as a user types them. */
+/**
+ * URI fetching, large output and sandbox disk limits on a real cluster, through the command line.
+ */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -30,9 +32,11 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-function type(line: string): Promise<{ exitCode: unknown; output: string; errors: string }> {
+function runShell(
+  commandLine: string,
+): Promise<{ exitCode: unknown; output: string; errors: string }> {
   const { PATH, HOME = '/' } = process.env;
-  const script = `mesozoo() { "${process.execPath}" "${program}" "$@"; }; exec </dev/null; ${line}`;
+  const script = `mesozoo() { "${process.execPath}" "${program}" "$@"; }; exec </dev/null; ${commandLine}`;
   const options = {
     cwd: directory,
     env: { PATH, HOME, MESOZOO_NATS: cluster.natsUrl },
@@ -44,68 +48,67 @@ function type(line: string): Promise<{ exitCode: unknown; output: string; errors
     );
   });
 }
-async function outputOf(line: string): Promise<string> {
-  const { exitCode, output, errors } = await type(line);
+async function runOk(commandLine: string): Promise<string> {
+  const { exitCode, output, errors } = await runShell(commandLine);
   expect(exitCode, errors).toBe(0);
   return output.trim();
 }
-const until = (holds: () => boolean) => vi.waitUntil(holds, { timeout: 150_000 });
-const inSandboxes = (path = '') => join(cluster.directory, 'agent-1/sandboxes', path);
-const sandboxOf = (taskId: string) =>
-  readdirSync(inSandboxes()).find((name) => name.startsWith(taskId));
-const hasNoDraft = () => !readdirSync(inSandboxes()).some((name) => name.startsWith('.removed-'));
+const waitUntil = (condition: () => boolean) => vi.waitUntil(condition, { timeout: 150_000 });
+const sandboxesPath = (path = '') => join(cluster.directory, 'agent-1/sandboxes', path);
+const findSandbox = (taskId: string) =>
+  readdirSync(sandboxesPath()).find((name) => name.startsWith(taskId));
+const isTrashEmpty = () =>
+  !readdirSync(sandboxesPath()).some((name) => name.startsWith('.removed-'));
 const nextRequest = async () => (await once(server, 'request'))[1] as ServerResponse;
 
-async function fetching(settings: string) {
+async function submitWithStalledFetch(settings: string) {
   const [response, reply] = await Promise.all([
     nextRequest(),
-    outputOf(`mesozoo submit -d --json --uri ${url}${settings} -- cat data`),
+    runOk(`mesozoo submit -d --json --uri ${url}${settings} -- cat data`),
   ]);
   response.write('half');
   const { taskId, number } = JSON.parse(reply);
   return { taskId, number, closed: once(response, 'close') };
 }
 
-describe('the files of a task', { timeout: 180_000 }, () => {
-  it('come from files and znodes, but from none that a client may not read', async () => {
-    await outputOf(`printf '#!/bin/sh\\ncat config' >tool; mesozoo zk create /config open`);
+describe("a task's files", { timeout: 180_000 }, () => {
+  it('are fetched from files and znodes, but not from a znode that clients may not read', async () => {
+    await runOk(`printf '#!/bin/sh\\ncat config' >tool; mesozoo zk create /config open`);
     expect(
-      await outputOf(
-        'mesozoo submit --uri tool,as=bin/run,executable --uri znode:/config -- bin/run',
-      ),
+      await runOk('mesozoo submit --uri tool,as=bin/run,executable --uri znode:/config -- bin/run'),
     ).toBe('open');
-    const system = `system:${new DataDirectory(cluster.directory).secrets().system}`;
+    const system = `system:${new DataDirectory(cluster.directory).loadSecrets().system}`;
     const id = `system:${createHash('sha1').update(system).digest('base64')}`;
     const znode = { path: '/closed', acl: [{ permissions: 31, scheme: 'digest', id }] };
     await (await cluster.client()).request('mz.znode.create', JSON.stringify(znode), {
       timeout: 60_000,
     });
-    const closed = await type('mesozoo submit --uri znode:/closed -- true');
+    const closed = await runShell('mesozoo submit --uri znode:/closed -- true');
     expect(closed.errors).toMatch(/failed: .*cannot be fetched: only what everybody may read/);
   });
 
-  it('are fetched no further when it is killed', async () => {
-    const { taskId, closed } = await fetching(',cache');
-    await outputOf(`mesozoo kill ${taskId}`);
+  it('stop downloading when the task is killed', async () => {
+    const { taskId, closed } = await submitWithStalledFetch(',cache');
+    await runOk(`mesozoo kill ${taskId}`);
     await closed;
-    expect((await type(`mesozoo wait --json ${taskId}`)).output).toContain('TASK_KILLED');
-    await until(() => readdirSync(join(cluster.directory, 'agent-1/cache')).length === 0);
-    expect(sandboxOf(taskId)).toBeUndefined();
+    expect((await runShell(`mesozoo wait --json ${taskId}`)).output).toContain('TASK_KILLED');
+    await waitUntil(() => readdirSync(join(cluster.directory, 'agent-1/cache')).length === 0);
+    expect(findSandbox(taskId)).toBeUndefined();
   });
 
-  it('are fetched again when its agent is killed', async () => {
-    const { number, closed } = await fetching('');
+  it('are fetched again after the agent was killed', async () => {
+    const { number, closed } = await submitWithStalledFetch('');
     await cluster.kill('agent-1');
     await closed;
     server.on('request', (_, response) => response.end('whole'));
     cluster.start('agent-1');
-    expect(await outputOf(`mesozoo wait ${number} >&2; mesozoo logs ${number}`)).toBe('whole');
-    await until(hasNoDraft);
+    expect(await runOk(`mesozoo wait ${number} >&2; mesozoo logs ${number}`)).toBe('whole');
+    await waitUntil(isTrashEmpty);
   });
 
-  it('may not outgrow its disk', async () => {
+  it("may not exceed the task's disk limit", async () => {
     const command = 'head -c 3000000 /dev/zero | tee mine >$MESOZOO_SANDBOX/big; sleep 600';
-    const { output } = await type(`mesozoo submit --json --disk 1 -- '${command}'`);
+    const { output } = await runShell(`mesozoo submit --json --disk 1 -- '${command}'`);
     expect(JSON.parse(output)).toMatchObject({
       state: 'TASK_FAILED',
       reason: 'REASON_CONTAINER_LIMITATION_DISK',
@@ -113,37 +116,33 @@ describe('the files of a task', { timeout: 180_000 }, () => {
   });
 });
 
-describe('much output', { timeout: 180_000 }, () => {
-  it('reaches a waiting submit whole, however slow that is', async () => {
-    // It begins when its first line has been read.
+describe('large output', { timeout: 180_000 }, () => {
+  it('reaches a waiting submit completely, even if its reader is slow', async () => {
+    // The task starts writing once its first line has been read.
     const command = 'echo; until [ -e heard ]; do sleep 0.05; done; seq 2000000';
     const reader = '{ read _; touch heard; sleep 3; cksum; }';
-    expect(await outputOf(`mesozoo submit -- '${command}' | ${reader}`)).toBe(
-      await outputOf('seq 2000000 | cksum'),
+    expect(await runOk(`mesozoo submit -- '${command}' | ${reader}`)).toBe(
+      await runOk('seq 2000000 | cksum'),
     );
   });
 
-  it('is bounded, also while the agent is away, and logs says what is gone', async () => {
+  it('is truncated even while the agent is down, and logs reports the dropped bytes', async () => {
     const command = 'until [ -e go ]; do sleep 0.05; done; yes 1234567 | head -c 1G; echo end';
-    const { taskId } = JSON.parse(
-      await outputOf(`mesozoo submit -d --json -m 256 -- '${command}'`),
-    );
-    await outputOf(
-      `until mesozoo ps --state running --json | grep -q ${taskId}; do sleep 0.1; done`,
-    );
+    const { taskId } = JSON.parse(await runOk(`mesozoo submit -d --json -m 256 -- '${command}'`));
+    await runOk(`until mesozoo ps --state running --json | grep -q ${taskId}; do sleep 0.1; done`);
     await cluster.kill('agent-1');
-    await outputOf('touch go');
-    await until(() => {
-      const { size, blocks } = statSync(inSandboxes(`${sandboxOf(taskId)}/work/stdout`));
+    await runOk('touch go');
+    await waitUntil(() => {
+      const { size, blocks } = statSync(sandboxesPath(`${findSandbox(taskId)}/work/stdout`));
       return size > 1024 * MIB && blocks * 512 < 2 * MIB;
     });
     cluster.start('agent-1');
-    await outputOf(`mesozoo wait ${taskId}`);
-    const { output, errors } = await type(`mesozoo logs --try 1 ${taskId}`);
+    await runOk(`mesozoo wait ${taskId}`);
+    const { output, errors } = await runShell(`mesozoo logs --try 1 ${taskId}`);
     const gaps = [...errors.matchAll(/(\d+) bytes of the stdout .* were dropped/g)];
     expect(gaps.reduce((sum, gap) => sum + Number(gap[1]), output.length)).toBe(1024 * MIB + 4);
     expect(output.length).toBeGreaterThanOrEqual(MIB);
     expect(output.replaceAll('1234567\n', '')).toBe('end\n');
-    expect((await type(`mesozoo cp ${taskId}:stdout copy`)).errors).toContain('were dropped');
+    expect((await runShell(`mesozoo cp ${taskId}:stdout copy`)).errors).toContain('were dropped');
   });
 });

@@ -1,28 +1,37 @@
 /**
- * Frameworks on a real cluster of processes: a bare NATS client that speaks JSON and shares no code with ours, and the
- * example of a service kept at N instances, while whatever it stands on is killed.
+ * Frameworks on a real cluster: a plain NATS client that speaks JSON and shares no code with ours,
+ * and the example service, which keeps N instances running while the processes it depends on are
+ * killed.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { AgentView } from '../../protocol/cluster/cluster-api.ts';
-import { ask, patientMasters, pause, startCluster, type TestCluster } from './harness.ts';
+import {
+  longMasterSessionEnv,
+  pause,
+  requestJson,
+  startCluster,
+  type TestCluster,
+} from './harness.ts';
 import { ServiceProcess } from './service-process.ts';
 
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  cluster = await startCluster({ env: patientMasters });
+  cluster = await startCluster({ env: longMasterSessionEnv });
 }, 120_000);
 afterAll(() => cluster.stop());
 
-async function until(
-  what: string | (() => string),
-  holds: () => boolean | Promise<boolean>,
-  withinMs = 30_000,
+async function waitUntil(
+  description: string | (() => string),
+  condition: () => boolean | Promise<boolean>,
+  timeoutMs = 30_000,
 ): Promise<void> {
-  const untilMs = performance.now() + withinMs;
-  while (!(await holds())) {
-    if (performance.now() > untilMs)
-      throw new Error(`not within ${withinMs} ms: ${typeof what === 'string' ? what : what()}`);
+  const deadlineMs = performance.now() + timeoutMs;
+  while (!(await condition())) {
+    if (performance.now() > deadlineMs)
+      throw new Error(
+        `not within ${timeoutMs} ms: ${typeof description === 'string' ? description : description()}`,
+      );
     await pause(50);
   }
 }
@@ -39,16 +48,16 @@ describe('a framework of plain JSON messages', () => {
         if (event.type === 'HEARTBEAT') message.respond();
       },
     });
-    const { framework_id, stream_id } = await ask(client, 'mz.framework.call', {
+    const { framework_id, stream_id } = await requestJson(client, 'mz.framework.call', {
       type: 'SUBSCRIBE',
       subscribe: { framework_info: { user: '', name: 'plain' } },
       events: inbox,
     });
     const call = (body: object) =>
-      ask(client, 'mz.framework.call', { framework_id, stream_id, ...body });
-    const find = (holds: (event: Record<string, unknown>) => boolean) => events.find(holds);
+      requestJson(client, 'mz.framework.call', { framework_id, stream_id, ...body });
+    const find = (condition: (event: Record<string, unknown>) => boolean) => events.find(condition);
 
-    await until('offers', () => find(({ type }) => type === 'OFFERS') !== undefined);
+    await waitUntil('offers', () => find(({ type }) => type === 'OFFERS') !== undefined);
     const { offers } = find(({ type }) => type === 'OFFERS')!.offers as {
       offers: { id: object; agent_id: object }[];
     };
@@ -91,8 +100,8 @@ describe('a framework of plain JSON messages', () => {
       }
       return false;
     };
-    // Longer than a framework may be silent.
-    await until('the end of the task', finished);
+    // The task runs for longer than the framework heartbeat timeout.
+    await waitUntil('the end of the task', finished);
     expect(events.filter(({ type }) => type === 'HEARTBEAT').length).toBeGreaterThan(4);
     expect(events.map(({ sequence }) => sequence)).toEqual(
       events.map((_event, index) => index + 1),
@@ -108,126 +117,130 @@ describe('a framework of plain JSON messages', () => {
 describe('a service kept at four instances', () => {
   let service: ServiceProcess;
 
-  /** In the tree: what others find. */
-  async function registered(): Promise<string[]> {
+  /** Returns the instances that are registered in the znode tree for service discovery. */
+  async function listRegistered(): Promise<string[]> {
     const client = await cluster.client();
-    const { children } = await ask(client, 'mz.znode.children', { path: '/services/web' });
+    const { children } = await requestJson(client, 'mz.znode.children', { path: '/services/web' });
     return [...(children as string[])].sort();
   }
-  const ids = () =>
+  const listAliveIds = () =>
     service
-      .alive()
+      .listAlive()
       .map(({ id }) => id)
       .sort();
-  const untilComplete = (count = 4, withinMs = 40_000) =>
-    until(
-      () => `${count} instances, registered: there are ${ids()}\n${service.lines.join('\n')}`,
+  const waitForInstances = (count = 4, timeoutMs = 40_000) =>
+    waitUntil(
+      () =>
+        `${count} instances, registered: there are ${listAliveIds()}\n${service.lines.join('\n')}`,
       async () =>
-        ids().length === count && JSON.stringify(await registered()) === JSON.stringify(ids()),
-      withinMs,
+        listAliveIds().length === count &&
+        JSON.stringify(await listRegistered()) === JSON.stringify(listAliveIds()),
+      timeoutMs,
     );
 
   beforeAll(async () => {
     service = new ServiceProcess(cluster, 'web', 4);
-    await until('its first four', () => ids().length === 4);
-    await untilComplete();
+    await waitUntil('the first four instances', () => listAliveIds().length === 4);
+    await waitForInstances();
   }, 60_000);
   afterAll(() => service.signal('SIGKILL'));
 
   it('replaces an instance that is killed, and leaves the others alone', async () => {
-    const before = service.alive();
+    const before = service.listAlive();
     process.kill(before[0]!.pid, 'SIGKILL');
-    await until('a fifth start', () => service.starts().length === 5);
-    await untilComplete();
-    expect(ids()).toEqual(expect.arrayContaining(before.slice(1).map(({ id }) => id)));
+    await waitUntil('a fifth start', () => service.listStarts().length === 5);
+    await waitForInstances();
+    expect(listAliveIds()).toEqual(expect.arrayContaining(before.slice(1).map(({ id }) => id)));
   }, 60_000);
 
-  it('loses none when an agent is killed: its instances are found again', async () => {
-    const before = ids();
-    const starts = service.starts().length;
+  it('loses no instance when an agent is killed, because the agent recovers them', async () => {
+    const before = listAliveIds();
+    const starts = service.listStarts().length;
     const client = await cluster.client();
     const agents = async () =>
-      (await ask(client, 'mz.cluster.state', {})).agents as readonly AgentView[];
+      (await requestJson(client, 'mz.cluster.state', {})).agents as readonly AgentView[];
     const victim = (await agents()).toSorted((a, b) => b.attempts - a.attempts)[0]!;
     expect(victim.attempts).toBeGreaterThan(0);
     cluster.signal(victim.agentId.split('-').slice(0, 2).join('-'), 'SIGKILL');
-    await until('it has registered again, with what it runs', async () => {
-      const seen = (await agents()).find(({ agentId }) => agentId === victim.agentId);
+    await waitUntil('the agent has re-registered with its attempts', async () => {
+      const current = (await agents()).find(({ agentId }) => agentId === victim.agentId);
       return (
-        seen?.state === 'active' &&
-        seen.registeredAtMs > victim.registeredAtMs &&
-        seen.attempts === victim.attempts
+        current?.state === 'active' &&
+        current.registeredAtMs > victim.registeredAtMs &&
+        current.attempts === victim.attempts
       );
     });
-    await untilComplete();
-    expect(ids()).toEqual(before);
-    expect(service.starts()).toHaveLength(starts);
+    await waitForInstances();
+    expect(listAliveIds()).toEqual(before);
+    expect(service.listStarts()).toHaveLength(starts);
   }, 60_000);
 
-  it('goes on under the next leader, which replaces what ends', async () => {
-    const before = ids();
-    const starts = service.starts().length;
+  it('keeps replacing instances after a master failover', async () => {
+    const before = listAliveIds();
+    const starts = service.listStarts().length;
     cluster.signal(await cluster.leadingMaster(), 'SIGKILL');
-    await cluster.untilWell();
-    process.kill(service.alive()[0]!.pid, 'SIGKILL');
-    await until('one more start', () => service.starts().length === starts + 1);
-    await untilComplete();
-    expect(ids().filter((id) => before.includes(id))).toHaveLength(3);
+    await cluster.waitUntilHealthy();
+    process.kill(service.listAlive()[0]!.pid, 'SIGKILL');
+    await waitUntil('one more start', () => service.listStarts().length === starts + 1);
+    await waitForInstances();
+    expect(listAliveIds().filter((id) => before.includes(id))).toHaveLength(3);
   }, 60_000);
 
-  it('is found again by a process that is started after a kill -9, under another leader', async () => {
-    const before = ids();
+  it('is recovered by a new scheduler process after a kill -9 and a master failover', async () => {
+    const before = listAliveIds();
     service.signal('SIGKILL');
-    await service.ended();
+    await service.waitForExit();
     cluster.signal(await cluster.leadingMaster(), 'SIGKILL');
     service = new ServiceProcess(cluster, 'web', 4);
-    await until('the instances found', () =>
+    await waitUntil('the recovery of the instances', () =>
       service.lines.some((line) => line.endsWith('found instances=4')),
     );
-    await untilComplete();
-    expect(ids()).toEqual(before);
+    await waitForInstances();
+    expect(listAliveIds()).toEqual(before);
   }, 60_000);
 
-  it('replaces what a paused agent runs, and ends what is too many when it is back', async () => {
-    const starts = service.starts().length;
+  it('replaces the instances of a paused agent, and kills the surplus when the agent resumes', async () => {
+    const starts = service.listStarts().length;
     cluster.signal('agent-1', 'SIGSTOP');
-    await until('a replacement', () => service.starts().length > starts, 40_000);
+    await waitUntil('a replacement', () => service.listStarts().length > starts, 40_000);
     cluster.signal('agent-1', 'SIGCONT');
-    await cluster.untilWell();
-    await untilComplete();
+    await cluster.waitUntilHealthy();
+    await waitForInstances();
   }, 120_000);
 
-  it('grows and shrinks as the tree says', async () => {
+  it('scales up and down with its configuration znode', async () => {
     const client = await cluster.client();
-    await ask(client, 'mz.znode.set', { path: '/config/services/web', data: '6' });
-    await untilComplete(6);
-    await ask(client, 'mz.znode.set', { path: '/config/services/web', data: '3' });
-    await untilComplete(3);
+    await requestJson(client, 'mz.znode.set', { path: '/config/services/web', data: '6' });
+    await waitForInstances(6);
+    await requestJson(client, 'mz.znode.set', { path: '/config/services/web', data: '3' });
+    await waitForInstances(3);
   }, 60_000);
 
-  it('a second process takes it over, and the first one says so and ends', async () => {
-    const before = ids();
+  it('fails over to a second scheduler process, and the first reports that and exits', async () => {
+    const before = listAliveIds();
     const first = service;
     service = new ServiceProcess(cluster, 'web', 4);
-    expect(await first.ended()).toBe(1);
+    expect(await first.waitForExit()).toBe(1);
     expect(first.lines.at(-1)).toMatch(/failed over/);
-    await untilComplete(3);
-    expect(ids()).toEqual(before);
+    await waitForInstances(3);
+    expect(listAliveIds()).toEqual(before);
   }, 60_000);
 
   it('has started no instance twice', () => {
-    const started = service.starts().map(({ id }) => id);
+    const started = service.listStarts().map(({ id }) => id);
     expect(new Set(started).size).toBe(started.length);
   });
 
-  it('ends with all its instances when it is asked to, and leaves nothing in the tree', async () => {
+  it('kills all instances on SIGTERM, and leaves no znodes behind', async () => {
     service.signal('SIGTERM');
-    expect(await service.ended()).toBe(0);
-    expect(ids()).toEqual([]);
+    expect(await service.waitForExit()).toBe(0);
+    expect(listAliveIds()).toEqual([]);
     const client = await cluster.client();
-    const { children } = await ask(client, 'mz.znode.children', { path: '/services' });
+    const { children } = await requestJson(client, 'mz.znode.children', { path: '/services' });
     expect(children).toEqual([]);
-    const { exists } = await ask(client, 'mz.znode.exists', { path: '/config/services/web' });
+    const { exists } = await requestJson(client, 'mz.znode.exists', {
+      path: '/config/services/web',
+    });
     expect(exists).toBe(false);
   }, 60_000);
 });

@@ -1,13 +1,14 @@
 /**
- * A real cluster of processes over a real nats-server, in a temporary directory on a free port: started by the same
- * code as `mesozoo up`, spoken to by a bare client of the `nats` package.
+ * Starts a real cluster of processes with a real nats-server, in a temporary directory and on free
+ * ports. It uses the same code as `mesozoo up`. Tests talk to it through a plain client of the
+ * `nats` package.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, type NatsConnection } from 'nats';
 import { createTerminal } from '../../cli/up/terminal.ts';
-import { type Login, loginNameOf } from '../../protocol/auth/logins.ts';
+import { type Login, toLoginName } from '../../protocol/auth/logins.ts';
 import { decode, encode } from '../../protocol/core/codec.ts';
 import { assert } from '../../protocol/core/errors.ts';
 import { createLogger } from '../../runtime/basics/log.ts';
@@ -23,9 +24,9 @@ import { readZooCfgFile } from '../../supervisor/config/zoo-cfg-file.ts';
 import { LoginManager } from '../../supervisor/logins/login-manager.ts';
 import { ensureNatsServer } from '../../supervisor/nats/nats-server.ts';
 import { openTreeSession } from '../../supervisor/nats/tree-session.ts';
-import { accepts, freePort, freePortOffset } from '../support/nats-server.ts';
+import { isListening, reservePort, reservePortOffset } from '../support/nats-server.ts';
 import { Relay } from '../support/relay.ts';
-import { alsoWhenInterrupted } from './interrupted.ts';
+import { registerInterruptCleanup } from './interrupt-cleanup.ts';
 
 export interface CoordState {
   readonly id: number;
@@ -33,86 +34,95 @@ export interface CoordState {
   readonly slot: number;
   readonly digest: string;
   readonly nodes: number;
-  /** It takes requests. */
-  readonly isOffered: boolean;
+  /** Whether the coord accepts client requests. */
+  readonly isServing: boolean;
 }
 
 export interface TestCluster {
   readonly natsUrl: string;
   readonly directory: string;
-  /** Where clients of ZooKeeper find each coord. */
+  /** The ZooKeeper client address of each coord. */
   readonly zookeeperAddresses: readonly { readonly host: string; readonly port: number }[];
-  /** Of masters and agents, where they were asked for. */
-  readonly pagePorts: Cluster['httpPorts'];
-  /** Where monitors find each coord. */
+  /** The HTTP ports of masters and agents. They listen only with the option `http`. */
+  readonly httpPorts: Cluster['httpPorts'];
+  /** The admin server of each coord. */
   readonly adminUrls: readonly string[];
   readonly memberPorts: readonly MemberPorts[];
-  readonly deaths: readonly ChildExit[];
-  /** Of each coord, in the order of the members, between it and nats-server; none unless asked for. */
+  readonly exits: readonly ChildExit[];
+  /**
+   * The relay between each coord and nats-server, in member order. Empty without the option
+   * `relays`.
+   */
   readonly relays: readonly Relay[];
-  /** Has a leading coord, a leading master and all its agents. */
-  untilWell(): Promise<ObservedState>;
-  /** `coord-2` */
+  /** Waits until a coord leads, a master leads, and all agents are active. */
+  waitUntilHealthy(): Promise<ObservedState>;
+  /** Returns the leader's process name, such as `coord-2`. */
   leadingCoord(): Promise<string>;
   leadingMaster(): Promise<string>;
-  /** What the coords that answer soon say of themselves. */
+  /** Returns the state of each coord that replies within 400 ms. */
   coordStates(): Promise<CoordState[]>;
-  signal(part: string, signal: NodeJS.Signals): void;
-  /** With -9, and it stays away until `start`. */
-  kill(part: string): Promise<void>;
-  start(part: string): void;
-  pidOf(part: string): number | undefined;
+  signal(name: string, signal: NodeJS.Signals): void;
+  /** Sends SIGKILL. The process is not restarted until `start`. */
+  kill(name: string): Promise<void>;
+  start(name: string): void;
+  pidOf(name: string): number | undefined;
   readonly configureNats: Cluster['configureNats'];
-  /** A bare client, which reconnects for ever. */
+  /** Returns a plain NATS client that reconnects forever. */
   client(): Promise<NatsConnection>;
-  /** With `people`: adds the user where he is not there. `login` of the connection has his password. */
+  /**
+   * Connects as a user, who is created if necessary. Requires the option `auth`. The password is in
+   * the connection's `login`.
+   */
   connectAs(name: string): Promise<Connection>;
-  /** Everything at once, as when the machine fails; then all of it again. */
+  /** Kills all processes at once, as in a host failure, and restarts them. */
   crashAndRestart(): Promise<void>;
   stop(): Promise<void>;
 }
 
-/** For `env`: the leader serves on when the machine or its disk stands still for three seconds. */
-export const patientMasters = { MESOZOO_SESSION_TIMEOUT_SECONDS: '6' };
+/**
+ * A value for `env`: the leading master keeps its session when the host or its disk stalls for
+ * three seconds.
+ */
+export const longMasterSessionEnv = { MESOZOO_SESSION_TIMEOUT_SECONDS: '6' };
 
 export async function startCluster(
-  size: {
+  options: {
     coords?: number;
     masters?: number;
     agents?: number;
     executor?: 'process' | 'noop';
-    /** Of the processes of ours. */
+    /** Environment variables for coords, masters and agents. */
     env?: Readonly<Record<string, string>>;
     /** The text of a zoo.cfg. */
     zooCfg?: string;
-    /** Each coord reaches nats-server through a relay, by which it can be cut off. */
+    /** Connects each coord to nats-server through a relay, so that a test can partition it. */
     relays?: boolean;
     /** Masters and agents listen for HTTP. */
-    pages?: boolean;
+    http?: boolean;
     taskPorts?: string;
-    /** NATS follows the users of the tree, and accounts prove themselves, as under `npm start`. */
-    people?: boolean;
+    /** Enables NATS logins for users and local authentication, as `npm start` does. */
+    auth?: boolean;
   } = {},
 ): Promise<TestCluster> {
-  const { coords = 3, masters = 2, agents = 3, executor = 'process', env = {} } = size;
+  const { coords = 3, masters = 2, agents = 3, executor = 'process', env = {} } = options;
   const directory = mkdtempSync(join(tmpdir(), 'mesozoo-cluster-'));
   const data = new DataDirectory(directory);
   const server = await ensureNatsServer(() => undefined);
-  const natsPort = await freePort();
-  const zooCfg = size.zooCfg === undefined ? undefined : zooCfgIn(directory, size.zooCfg);
+  const natsPort = await reservePort();
+  const zooCfg = options.zooCfg === undefined ? undefined : writeZooCfg(directory, options.zooCfg);
   const { secure, metrics, admin, client } = zooCfg?.ports ?? firstPorts;
-  const pages =
-    size.pages === true
+  const http =
+    options.http === true
       ? [...listHttpPorts('master', masters, 0), ...listHttpPorts('agent', agents, 0)]
       : [];
-  const firsts = [client, secure, admin, metrics, ...pages].filter((port) => port !== undefined);
-  const portOffset = await freePortOffset(coords, firsts);
-  const secrets = data.secrets();
+  const basePorts = [client, secure, admin, metrics, ...http].filter((port) => port !== undefined);
+  const portOffset = await reservePortOffset(coords, basePorts);
+  const secrets = data.loadSecrets();
   const relays = await Promise.all(
-    Array.from({ length: size.relays === true ? coords : 0 }, () => Relay.start(natsPort)),
+    Array.from({ length: options.relays === true ? coords : 0 }, () => Relay.start(natsPort)),
   );
   const deaths: ChildExit[] = [];
-  const parts = () =>
+  const createCluster = () =>
     new Cluster(
       {
         data,
@@ -121,23 +131,24 @@ export async function startCluster(
         agents,
         natsPort,
         portOffset,
-        taskPorts: size.taskPorts,
+        taskPorts: options.taskPorts,
         record: data.openCluster(coords),
         nats: { server },
         ...(zooCfg !== undefined && { zooCfg }),
         ...(relays.length > 0 && { getCoordNatsUrl: (member) => relays[member - 1]!.natsUrl }),
         env: {
-          // Nobody could take over from a single master. Benchmarks measure what users get.
-          ...(process.env.VITEST && masters === 1 && agents > 0 && patientMasters),
+          // A single master has no standby, so a short session gains nothing. Benchmarks keep the
+          // default.
+          ...(process.env.VITEST && masters === 1 && agents > 0 && longMasterSessionEnv),
           ...env,
           MESOZOO_EXECUTOR: executor,
-          MESOZOO_HTTP: size.pages === true ? 'on' : 'off',
+          MESOZOO_HTTP: options.http === true ? 'on' : 'off',
         },
       },
-      { onExit: (death) => deaths.push(death), onChange: () => undefined },
+      { onExit: (exit) => deaths.push(exit), onChange: () => undefined },
     );
-  let cluster = parts();
-  const logins = size.people
+  let cluster = createCluster();
+  const logins = options.auth
     ? new LoginManager({
         data,
         cluster,
@@ -148,12 +159,12 @@ export async function startCluster(
     : undefined;
   await logins?.open();
   cluster.start();
-  const stopParts = alsoWhenInterrupted(async () => {
+  const stopProcesses = registerInterruptCleanup(async () => {
     await cluster.stop(() => undefined);
     for (const relay of relays) relay.close();
     rmSync(directory, { recursive: true, force: true });
   });
-  const sighting = await connectTransport({
+  const observerConnection = await connectTransport({
     url: cluster.natsUrl,
     role: 'master',
     user: 'master',
@@ -161,73 +172,73 @@ export async function startCluster(
     name: 'test',
     log: createLogger({ level: 'silent', fields: {} }),
   });
-  const sight = new ClusterObserver(sighting.transport, 'mz');
-  const tree = logins && openTreeSession(sighting.transport, secrets.system);
+  const observer = new ClusterObserver(observerConnection.transport, 'mz');
+  const tree = logins && openTreeSession(observerConnection.transport, secrets.system);
   if (tree !== undefined) logins?.follow(tree);
   const clients: NatsConnection[] = [];
   const connections: Connection[] = [];
 
-  const untilWell = async () => {
+  const waitUntilHealthy = async () => {
     for (;;) {
-      const seen = await sight.observe();
-      cluster.markInitialized(sight.seenCoords);
-      const active = seen.agents.filter(({ state }) => state === 'active').length;
-      if (seen.leadingCoord && seen.leadingMaster && active >= agents) return seen;
+      const observed = await observer.observe();
+      cluster.markInitialized(observer.seenCoords);
+      const active = observed.agents.filter(({ state }) => state === 'active').length;
+      if (observed.leadingCoord && observed.leadingMaster && active >= agents) return observed;
       await pause(50);
     }
   };
-  const whenSeen = async (name: (seen: ObservedState) => string | undefined) => {
+  const waitForName = async (name: (observed: ObservedState) => string | undefined) => {
     for (;;) {
-      const found = name(await sight.observe());
+      const found = name(await observer.observe());
       if (found !== undefined) return found;
       await pause(50);
     }
   };
-  const answersMs = 400;
-  let questions = 0;
+  const replyWindowMs = 400;
+  let queryCount = 0;
   const coordStates = async () => {
     const states: CoordState[] = [];
-    const reply = `${sighting.transport.inbox}.states.${questions++}`;
-    const answers = sighting.transport.subscribe(reply, ({ payload }) =>
+    const reply = `${observerConnection.transport.inbox}.states.${queryCount++}`;
+    const subscription = observerConnection.transport.subscribe(reply, ({ payload }) =>
       states.push(decode(payload).value as unknown as CoordState),
     );
-    sighting.transport.publish('mz.quorum.state', encode({}, 'json'), { reply });
-    await pause(answersMs);
-    answers.unsubscribe();
+    observerConnection.transport.publish('mz.quorum.state', encode({}, 'json'), { reply });
+    await pause(replyWindowMs);
+    subscription.unsubscribe();
     return states;
   };
-  /** A majority and one master make it well, but tests turn to any of its parts. */
-  const untilWhole = async () => {
-    await untilWell();
+  /** A healthy cluster needs only a majority and one master, but a test may address any process. */
+  const waitUntilAllServing = async () => {
+    await waitUntilHealthy();
     const members = Array.from({ length: coords }, (_, index) => index + 1);
-    while (!(await sight.areServing(members))) await pause(50);
-    cluster.markInitialized(sight.seenCoords);
-    for (const port of pages) while (!(await accepts(port + portOffset))) await pause(50);
+    while (!(await observer.areServing(members))) await pause(50);
+    cluster.markInitialized(observer.seenCoords);
+    for (const port of http) while (!(await isListening(port + portOffset))) await pause(50);
   };
-  await untilWhole();
+  await waitUntilAllServing();
   return {
     natsUrl: cluster.natsUrl,
     directory,
     memberPorts: cluster.memberPorts,
-    pagePorts: cluster.httpPorts,
+    httpPorts: cluster.httpPorts,
     zookeeperAddresses: cluster.memberPorts.map(({ client: port }) => ({
       host: '127.0.0.1',
       port,
     })),
     adminUrls: cluster.memberPorts.map(({ admin: port }) => `http://127.0.0.1:${port}`),
-    deaths,
+    exits: deaths,
     relays,
-    untilWell,
+    waitUntilHealthy,
     leadingCoord: () =>
-      whenSeen(({ leadingCoord }) => leadingCoord && `coord-${leadingCoord.member}`),
+      waitForName(({ leadingCoord }) => leadingCoord && `coord-${leadingCoord.member}`),
     leadingMaster: () =>
-      whenSeen(({ leadingMaster }) => leadingMaster?.id.split('-').slice(0, 2).join('-')),
+      waitForName(({ leadingMaster }) => leadingMaster?.id.split('-').slice(0, 2).join('-')),
     coordStates,
-    signal: (part, signal) => cluster.child(part).signal(signal),
-    kill: (part) => cluster.child(part).kill(),
-    start: (part) => cluster.child(part).start(),
-    configureNats: (...what) => cluster.configureNats(...what),
-    pidOf: (part) => cluster.child(part).identity?.pid,
+    signal: (name, signal) => cluster.child(name).signal(signal),
+    kill: (name) => cluster.child(name).kill(),
+    start: (name) => cluster.child(name).start(),
+    configureNats: (...args) => cluster.configureNats(...args),
+    pidOf: (name) => cluster.child(name).identity?.pid,
     async client() {
       const client = await connect({
         servers: cluster.natsUrl,
@@ -240,33 +251,33 @@ export async function startCluster(
     },
     async connectAs(name) {
       const local = await connectCluster({ url: cluster.natsUrl, cluster: 'mz' });
-      await local.ask(local.subjects.user('add'), { name });
-      const { password } = await local.ask<Login>(local.subjects.user('password'), { name });
+      await local.request(local.subjects.user('add'), { name });
+      const { password } = await local.request<Login>(local.subjects.user('password'), { name });
       await local.close();
-      const credentials = { kind: 'user', user: loginNameOf(name), password } as const;
+      const credentials = { kind: 'user', user: toLoginName(name), password } as const;
       const connection = await connectCluster({ url: cluster.natsUrl, cluster: 'mz', credentials });
       connections.push(connection);
       return connection;
     },
     async crashAndRestart() {
-      assert(logins === undefined, 'the logins follow the first set of parts alone');
+      assert(logins === undefined, 'crashAndRestart does not support the option "auth"');
       await cluster.crash();
-      cluster = parts();
+      cluster = createCluster();
       cluster.start();
-      await untilWell();
+      await waitUntilHealthy();
     },
     async stop() {
       await Promise.all(clients.map((client) => client.close()));
       await Promise.all(connections.map((connection) => connection.close()));
       logins?.close();
       tree?.client.close();
-      await sighting.close();
-      await stopParts();
+      await observerConnection.close();
+      await stopProcesses();
     },
   };
 }
 
-function zooCfgIn(directory: string, text: string) {
+function writeZooCfg(directory: string, text: string) {
   const path = join(directory, 'zoo.cfg');
   writeFileSync(path, text);
   return readZooCfgFile(path);
@@ -276,18 +287,21 @@ export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-/** For a request that is asked once. Left to itself, the `nats` package waits one second. */
-export const patiently = { timeout: 30_000 };
-/** For one that a fault may swallow, and that is asked again. */
-export const ASK_AGAIN_MS = 2000;
+/**
+ * Options for a request that is not retried. The `nats` package's default timeout is only one
+ * second.
+ */
+export const longTimeout = { timeout: 30_000 };
+/** The timeout for a request that a fault may drop, and that the caller retries. */
+export const RETRY_TIMEOUT_MS = 2000;
 
-/** JSON in, JSON out, as any program would; rejects when nobody answers in time. */
-export async function ask(
+/** Sends a JSON request and parses the JSON reply. Rejects on a timeout. */
+export async function requestJson(
   client: NatsConnection,
   subject: string,
   request: object,
-  timeoutMs = patiently.timeout,
+  timeoutMs = longTimeout.timeout,
 ): Promise<Record<string, unknown>> {
-  const answer = await client.request(subject, JSON.stringify(request), { timeout: timeoutMs });
-  return answer.json<Record<string, unknown>>();
+  const reply = await client.request(subject, JSON.stringify(request), { timeout: timeoutMs });
+  return reply.json<Record<string, unknown>>();
 }

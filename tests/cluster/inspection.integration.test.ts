@@ -1,4 +1,4 @@
-/** A leading master dies while somebody watches: seen from outside, over NATS alone, on real processes. */
+/** Observes the statecharts of real processes over NATS while the leading master is killed. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { InspectionEvent } from '../../protocol/cluster/inspection-api.ts';
 import { statePath } from '../../protocol/cluster/state-path.ts';
@@ -15,35 +15,37 @@ beforeAll(async () => {
 }, 120_000);
 afterAll(() => cluster.stop());
 
-it('shows every actor, a task through its whole life, and how another master rises', async () => {
+it("shows every actor, a task's whole lifecycle, and a master failover", async () => {
   const connected = await connectTransport({
     url: cluster.natsUrl,
     role: 'client',
     name: 'test',
     log: createLogger({ level: 'silent', fields: {} }),
   });
-  const heard: InspectionEvent[] = [];
+  const events: InspectionEvent[] = [];
   const listener = new InspectionListener({
     transport: connected.transport,
     clock: systemClock,
     random: systemRandom,
     cluster: 'mz',
-    heard: (event) => heard.push(event),
-    trouble: () => undefined,
+    onEvent: (event) => events.push(event),
+    onErrorChange: () => undefined,
   });
-  /** What actors of a kind came to, in order: `ELECTED elected.recovering`. */
-  const steps = (kind: string) =>
-    heard.flatMap((event) =>
+  /**
+   * Returns the transitions of one kind of actor, in order, such as `ELECTED elected.recovering`.
+   */
+  const listTransitions = (kind: string) =>
+    events.flatMap((event) =>
       event.type === '@xstate.snapshot' && event.sessionId.startsWith(`${kind}.`)
         ? [`${event.event.type} ${statePath(event.snapshot.value)}`]
         : [],
     );
-  const saw = async (kind: string, step: RegExp) => {
-    while (!steps(kind).some((each) => step.test(each))) await pause(20);
+  const waitForTransition = async (kind: string, pattern: RegExp) => {
+    while (!listTransitions(kind).some((each) => pattern.test(each))) await pause(20);
   };
-  const kindsWithDefinition = () =>
+  const listDefinedKinds = () =>
     new Set(
-      heard.flatMap((event) =>
+      events.flatMap((event) =>
         event.type === '@xstate.actor' && event.definition !== undefined
           ? [event.sessionId.split('.')[0]]
           : [],
@@ -51,8 +53,8 @@ it('shows every actor, a task through its whole life, and how another master ris
     );
 
   listener.watch([{ detail: 'full' }]);
-  while (kindsWithDefinition().size < 8) await pause(20);
-  expect([...kindsWithDefinition()].sort()).toEqual([
+  while (listDefinedKinds().size < 8) await pause(20);
+  expect([...listDefinedKinds()].sort()).toEqual([
     'agent',
     'agent-status',
     'contender',
@@ -65,29 +67,29 @@ it('shows every actor, a task through its whole life, and how another master ris
 
   const client = await cluster.client();
   await requestJson(client, 'mz.task.submit', { name: 'seen', command: 'true' }, 10_000);
-  await saw('task', / finished$/);
-  await saw('attempt', /^ACKNOWLEDGED forgotten$/);
-  await saw('launch', /^END_ACKNOWLEDGED /);
-  expect(steps('task')).toEqual(
+  await waitForTransition('task', / finished$/);
+  await waitForTransition('attempt', /^ACKNOWLEDGED forgotten$/);
+  await waitForTransition('launch', /^END_ACKNOWLEDGED /);
+  expect(listTransitions('task')).toEqual(
     expect.arrayContaining(['LAUNCHED active.staging', 'ATTEMPT_FINISHED finished']),
   );
-  expect(steps('attempt').slice(0, 3)).toEqual([
+  expect(listTransitions('attempt').slice(0, 3)).toEqual([
     'CHECKPOINTED launching',
     'STARTED running',
     'EXITED ended',
   ]);
 
-  const before = heard.length;
+  const before = events.length;
   cluster.signal(await cluster.leadingMaster(), 'SIGKILL');
-  await saw('master', new RegExp(`^${PROCESS_SILENT} elected.leading.serving$`));
-  await saw('master', /^ELECTED elected\.recovering$/);
-  await saw('master', /^RECOVERED elected\.leading\.serving$/);
-  // The new leader tells of the task that it has read from the tree.
-  const toldAgain = () =>
-    heard
+  await waitForTransition('master', new RegExp(`^${PROCESS_SILENT} elected.leading.serving$`));
+  await waitForTransition('master', /^ELECTED elected\.recovering$/);
+  await waitForTransition('master', /^RECOVERED elected\.leading\.serving$/);
+  // The new leader publishes the task that it has recovered from the tree.
+  const isTaskRepublished = () =>
+    events
       .slice(before)
       .some((event) => event.type === '@xstate.actor' && event.name.startsWith('seen'));
-  while (!toldAgain()) await pause(20);
+  while (!isTaskRepublished()) await pause(20);
   listener.end();
   await connected.close();
 }, 60_000);

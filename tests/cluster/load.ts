@@ -1,7 +1,10 @@
-/** A steady load of znode writes and tasks from a bare client, and the account of what was acknowledged. */
+/**
+ * A steady load of znode writes and task submissions from a plain NATS client. Records which of
+ * them were acknowledged.
+ */
 import { join } from 'node:path';
 import type { NatsConnection } from 'nats';
-import { ASK_AGAIN_MS, ask, pause } from './harness.ts';
+import { pause, RETRY_TIMEOUT_MS, requestJson } from './harness.ts';
 
 const WRITERS = 8;
 const SUBMITTERS = 2;
@@ -9,27 +12,27 @@ const TASK_SECONDS = 0.3;
 const FINAL = /^TASK_(FINISHED|FAILED|KILLED|ERROR|LOST)$/;
 
 export interface Recovery {
-  /** From the fault to the answer of the first write that was begun after it. */
+  /** Time from the fault to the reply to the first write that was sent after it. */
   readonly writeMs: number;
-  /** From the fault to the first start of a task that was submitted after it. */
+  /** Time from the fault to the first start of a task that was submitted after it. */
   readonly launchMs: number;
 }
 
-/** Told of each success, for those who draw it over time. */
+/** Is notified of each success, for time series. */
 export interface LoadObserver {
-  wrote(beganMs: number, answeredMs: number): void;
-  started(atMs: number): void;
+  onWrite(startMs: number, endMs: number): void;
+  onTaskStart(atMs: number): void;
 }
 
 export interface LoadOptions {
-  /** Tells apart the loads of one cluster. */
+  /** Distinguishes the loads on one cluster. */
   readonly name: string;
-  /** Where the tasks note their runs, as they see it. */
+  /** The directory in which tasks record their runs, as the tasks see it. */
   readonly directory: string;
-  /** Of each writer, after each write. */
+  /** How long each writer waits after a write. */
   readonly pauseMs?: number;
   readonly observer?: LoadObserver;
-  /** What the tasks run, instead of a line with the key in `runsFile` and a short sleep. */
+  /** Overrides the default task, which appends its key to `runsFile` and sleeps briefly. */
   readonly task?: (submitter: number, runsFile: string) => { command: string; retry?: object };
 }
 
@@ -43,7 +46,7 @@ export class Load {
   readonly acknowledgedTasks: string[] = [];
   private readonly starts = new Map<string, number>();
   private readonly submittedAt = new Map<string, number>();
-  private readonly writes: { readonly beganMs: number; readonly answeredMs: number }[] = [];
+  private readonly writes: { readonly startMs: number; readonly endMs: number }[] = [];
 
   private constructor(client: NatsConnection, options: LoadOptions) {
     this.client = client;
@@ -53,17 +56,17 @@ export class Load {
 
   static async start(client: NatsConnection, options: LoadOptions): Promise<Load> {
     const load = new Load(client, options);
-    await load.insist('mz.znode.create', { path: load.parent });
+    await load.requestWithRetry('mz.znode.create', { path: load.parent });
     client.subscribe('mz.task.events.*', {
       callback: (_error, message) => {
         const { taskId, state } = message.json<{ taskId: string; state: string }>();
         if (state === 'TASK_RUNNING' || state === 'TASK_FINISHED')
-          if (!load.starts.has(taskId)) load.began(taskId);
+          if (!load.starts.has(taskId)) load.recordStart(taskId);
       },
     });
     for (let index = 0; index < WRITERS; index += 1) load.loops.push(load.write(index));
     for (let index = 0; index < SUBMITTERS; index += 1) load.loops.push(load.submit(index));
-    // What goes wrong in one of them is told by `stop`.
+    // `stop` reports a loop's error.
     for (const loop of load.loops) loop.catch(() => undefined);
     return load;
   }
@@ -73,32 +76,35 @@ export class Load {
     await Promise.all(this.loops);
   }
 
-  /** Waits until more than so many are acknowledged: how long that takes is the machine's affair. */
-  async exceeds(writes: number, tasks: number): Promise<void> {
+  /**
+   * Waits until more than the given numbers of writes and tasks are acknowledged, however slow the
+   * host is.
+   */
+  async waitForAcknowledged(writes: number, tasks: number): Promise<void> {
     while (this.acknowledgedPaths.length <= writes || this.acknowledgedTasks.length <= tasks)
       await Promise.race([pause(10), ...this.loops]);
   }
 
-  /** Waits until writes and launches go on after the fault. */
-  async recovered(faultMs: number): Promise<Recovery> {
+  /** Waits until writes and launches have resumed after the fault. */
+  async waitForRecovery(faultMs: number): Promise<Recovery> {
     for (;;) {
-      const write = this.writes.find(({ beganMs }) => beganMs >= faultMs);
+      const write = this.writes.find(({ startMs }) => startMs >= faultMs);
       const launches = [...this.submittedAt]
         .filter(([, submittedMs]) => submittedMs >= faultMs)
         .map(([taskId]) => this.starts.get(taskId))
         .filter((startedMs) => startedMs !== undefined);
       if (write !== undefined && launches.length > 0)
-        return { writeMs: write.answeredMs - faultMs, launchMs: Math.min(...launches) - faultMs };
+        return { writeMs: write.endMs - faultMs, launchMs: Math.min(...launches) - faultMs };
       await pause(10);
     }
   }
 
   /** Acknowledged paths that are not in the tree. */
-  async missingPaths(): Promise<string[]> {
+  async findMissingPaths(): Promise<string[]> {
     const present = new Set<string>();
     let after: string | undefined;
     for (;;) {
-      const { children, more } = (await this.insist('mz.znode.children', {
+      const { children, more } = (await this.requestWithRetry('mz.znode.children', {
         path: this.parent,
         linearizable: true,
         limit: 5000,
@@ -111,26 +117,26 @@ export class Load {
     return this.acknowledgedPaths.filter((path) => !present.has(path));
   }
 
-  /** The final state and exit code of every acknowledged task, once each has one. */
-  async finalStates(): Promise<Map<string, { state: string; exitCode?: number }>> {
-    const finals = new Map<string, { state: string; exitCode?: number }>();
+  /** Waits until every acknowledged task has ended, and returns their states and exit codes. */
+  async waitForFinalStates(): Promise<Map<string, { state: string; exitCode?: number }>> {
+    const states = new Map<string, { state: string; exitCode?: number }>();
     for (const taskId of this.acknowledgedTasks) {
       for (;;) {
-        const task = await this.insist('mz.task.get', { taskId });
+        const task = await this.requestWithRetry('mz.task.get', { taskId });
         if (FINAL.test(String(task.state))) {
-          finals.set(taskId, task as { state: string; exitCode?: number });
+          states.set(taskId, task as { state: string; exitCode?: number });
           break;
         }
         await pause(50);
       }
     }
-    return finals;
+    return states;
   }
 
-  /** Takes what was written out of the tree again. */
+  /** Deletes the znodes that the load has created. */
   async removePaths(): Promise<void> {
     for (;;) {
-      const { children } = (await this.insist('mz.znode.children', {
+      const { children } = (await this.requestWithRetry('mz.znode.children', {
         path: this.parent,
         linearizable: true,
         limit: 1000,
@@ -138,31 +144,33 @@ export class Load {
       const paths = children.map((name) => `${this.parent}/${name}`);
       if (paths.length === 0) break;
       const operations = paths.map((path) => ({ op: 'delete', path }));
-      // An answer that was lost makes the repeat fail: the next look tells what is left.
-      await ask(this.client, 'mz.znode.multi', { operations }, ASK_AGAIN_MS).catch(() => pause(10));
+      // A batch may fail or lose its reply. The next listing shows what remains.
+      await requestJson(this.client, 'mz.znode.multi', { operations }, RETRY_TIMEOUT_MS).catch(() =>
+        pause(10),
+      );
     }
-    await ask(this.client, 'mz.znode.delete', { path: this.parent });
+    await requestJson(this.client, 'mz.znode.delete', { path: this.parent });
   }
 
   get runsFile(): string {
     return join(this.options.directory, `runs${this.parent.replace('/', '-')}`);
   }
 
-  private began(taskId: string): void {
+  private recordStart(taskId: string): void {
     const nowMs = performance.now();
     this.starts.set(taskId, nowMs);
-    this.options.observer?.started(nowMs);
+    this.options.observer?.onTaskStart(nowMs);
   }
 
   private async write(writer: number): Promise<void> {
     for (let count = 1; this.running; count += 1) {
       const path = `${this.parent}/${writer}-${count}`;
-      const beganMs = performance.now();
-      await this.insist('mz.znode.create', { path, data: String(count) });
+      const startMs = performance.now();
+      await this.requestWithRetry('mz.znode.create', { path, data: String(count) });
       this.acknowledgedPaths.push(path);
-      const answeredMs = performance.now();
-      this.writes.push({ beganMs, answeredMs });
-      this.options.observer?.wrote(beganMs, answeredMs);
+      const endMs = performance.now();
+      this.writes.push({ startMs, endMs });
+      this.options.observer?.onWrite(startMs, endMs);
       if (this.options.pauseMs !== undefined) await pause(this.options.pauseMs);
     }
   }
@@ -171,7 +179,7 @@ export class Load {
     for (let count = 1; this.running; count += 1) {
       const submittedMs = performance.now();
       const key = `${this.parent.slice(1)}-${submitter}-${count}`;
-      const { taskId } = await this.insist('mz.task.submit', {
+      const { taskId } = await this.requestWithRetry('mz.task.submit', {
         name: key,
         command: `echo ${key} >> ${this.runsFile}; sleep ${TASK_SECONDS}`,
         ...this.options.task?.(submitter, this.runsFile),
@@ -184,19 +192,25 @@ export class Load {
     }
   }
 
-  /** Asks until there is an answer that is no trouble of the moment. A create that was carried out before is done. */
-  private async insist(subject: string, request: object): Promise<Record<string, unknown>> {
+  /**
+   * Retries a request on transient errors. NODE_EXISTS counts as success, because an earlier try
+   * created the znode.
+   */
+  private async requestWithRetry(
+    subject: string,
+    request: object,
+  ): Promise<Record<string, unknown>> {
     for (;;) {
       try {
-        const answer = await ask(this.client, subject, request, ASK_AGAIN_MS);
-        const error = answer.error as { code: string; message: string } | undefined;
-        if (error === undefined || error.code === 'NODE_EXISTS') return answer;
-        const passing = ['UNAVAILABLE', 'NOT_LEADER', 'TIMEOUT', 'CONNECTION_LOST'];
-        if (![...passing, 'TOO_MANY_REQUESTS'].includes(error.code))
+        const reply = await requestJson(this.client, subject, request, RETRY_TIMEOUT_MS);
+        const error = reply.error as { code: string; message: string } | undefined;
+        if (error === undefined || error.code === 'NODE_EXISTS') return reply;
+        const transientCodes = ['UNAVAILABLE', 'NOT_LEADER', 'TIMEOUT', 'CONNECTION_LOST'];
+        if (![...transientCodes, 'TOO_MANY_REQUESTS'].includes(error.code))
           throw new TypeError(`${subject}: ${error.code} ${error.message}`);
       } catch (error) {
         if (error instanceof TypeError) throw error;
-        // Nobody listens just now, or no answer in time.
+        // No responder or a timeout: retry.
       }
       await pause(10);
     }

@@ -25,17 +25,17 @@ function python(...args: string[]) {
   return promisify(execFile)(join(bin, 'python'), ['-B', ...args], { cwd, env });
 }
 
-it('its own tests pass', async () => {
+it("the module's unit tests pass", async () => {
   expect((await python('-m', 'unittest')).stderr).toMatch(/Ran [1-9]\d* tests.*\n\nOK\n/);
 }, 120_000);
 
-it('the guide prints what it says', async () => {
+it("the guide's example prints the documented output", async () => {
   const guide = readFileSync(join(root, 'docs/guides/python-module.md'), 'utf8');
   const [, code, printed] = /```python\n(.*?)```\s*```text\n(.*?)```/s.exec(guide)!;
   expect((await python('-c', code!)).stdout).toBe(printed);
 }, 120_000);
 
-it('its types name the states, and only fields that there are', async () => {
+it("the module's types list all task states, and only existing fields", async () => {
   const { stdout } = await python(
     '-c',
     'from mesozoo import *; print(json.dumps([State.__args__, [*Request.__annotations__], [*Filter.__annotations__]]))',

@@ -1,8 +1,11 @@
-/** One coord after another is stopped in good order and started again, while clients write and read: none sees a failure. */
+/**
+ * Restarts one coord after another gracefully while clients write and read. No client may see a
+ * failure.
+ */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { BareLoad } from './bare-load.ts';
 import { pause, startCluster, type TestCluster } from './harness.ts';
 import { SessionLoad } from './session-load.ts';
+import { SessionlessLoad } from './sessionless-load.ts';
 
 let cluster: TestCluster;
 beforeAll(async () => {
@@ -17,32 +20,32 @@ it('coords are restarted one after another without a failed request', async () =
     clientsPerMember: 2,
     natsClients: 2,
   });
-  const bare = await BareLoad.start(cluster, { parent: '/rolling', lanes: 100 });
+  const sessionless = await SessionlessLoad.start(cluster, { parent: '/rolling', workers: 100 });
   await pause(1000);
   const gaps: string[] = [];
   for (const member of [1, 2, 3]) {
-    const part = `coord-${member}`;
-    const led = (await cluster.leadingCoord()) === part ? ', which led' : '';
+    const processName = `coord-${member}`;
+    const leaderSuffix = (await cluster.leadingCoord()) === processName ? ', the leader' : '';
     const [fromMs, before] = [performance.now(), load.acknowledged.length];
-    const deaths = cluster.deaths.length;
-    cluster.signal(part, 'SIGTERM');
-    while (cluster.deaths.length === deaths) await pause(10);
-    await load.serves(member);
+    const exitCount = cluster.exits.length;
+    cluster.signal(processName, 'SIGTERM');
+    while (cluster.exits.length === exitCount) await pause(10);
+    await load.waitUntilServing(member);
     await pause(1000);
     const gapMs = Math.round(load.longestGapMs(fromMs, performance.now()));
-    gaps.push(`${part}${led}: longest time without a write ${gapMs} ms`);
+    gaps.push(`${processName}${leaderSuffix}: longest time without a write ${gapMs} ms`);
     expect(load.acknowledged.length).toBeGreaterThan(before);
   }
-  await bare.stop();
+  await sessionless.stop();
   await load.stop();
-  console.log([...gaps, `${bare.answered} requests without a session`].join('\n'));
+  console.log([...gaps, `${sessionless.completed} sessionless requests`].join('\n'));
 
-  expect(cluster.deaths.map(({ name, status }) => `${name}: ${status}`)).toEqual(
+  expect(cluster.exits.map(({ name, status }) => `${name}: ${status}`)).toEqual(
     [1, 2, 3].map((member) => `coord-${member}: exit code 0`),
   );
-  expect(load.wrong).toEqual([]);
-  expect(bare.wrong).toEqual([]);
-  expect(bare.answered).toBeGreaterThan(100);
+  expect(load.failures).toEqual([]);
+  expect(sessionless.failures).toEqual([]);
+  expect(sessionless.completed).toBeGreaterThan(100);
   expect(load.acknowledged.length).toBeGreaterThan(100);
-  expect(await load.missing()).toEqual([]);
+  expect(await load.findMissingPaths()).toEqual([]);
 }, 180_000);

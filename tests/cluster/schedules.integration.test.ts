@@ -1,4 +1,4 @@
-/** `cron`, `wait` and `--notify` as a user types them, while the leading master is killed. */
+/** `cron`, `wait` and `--notify` through the command line, across a master failover. */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { startCluster, type TestCluster } from './harness.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-schedules-'));
-const patiently = { timeout: 90_000, interval: 250 };
+const pollOptions = { timeout: 90_000, interval: 250 };
 let cluster: TestCluster;
 
 beforeAll(async () => {
@@ -35,7 +35,7 @@ function mesozoo(...args: string[]): Promise<{ exitCode: unknown; output: string
   });
 }
 
-it('a job in YAML runs, and its elements are waited for', async () => {
+it('a YAML job runs, and wait covers its array elements', async () => {
   expect(await mesozoo('submit', '-f', join(root, 'examples/pipeline.yaml'))).toMatchObject({
     exitCode: 0,
   });
@@ -43,10 +43,10 @@ it('a job in YAML runs, and its elements are waited for', async () => {
   expect(output.match(/(?<=^\d+(?:_\d+)? )\w+(?= finished)/gm)).toEqual(['check', 'check', 'tidy']);
 }, 120_000);
 
-it('no time runs twice, and an end is told, though the leader is killed', async () => {
-  const heard: unknown[] = [];
+it('no scheduled time runs twice and the notification is delivered, although the leader is killed', async () => {
+  const notifications: unknown[] = [];
   const hook = createServer(async (request, response) => {
-    heard.push(await json(request));
+    notifications.push(await json(request));
     response.end();
   }).listen(0, '127.0.0.1');
   onTestFinished(() => void hook.close());
@@ -77,19 +77,21 @@ it('no time runs twice, and an end is told, though the leader is killed', async 
   );
   const waiting = mesozoo('wait', 'long');
   expect(await mesozoo('wait', '--timeout', '2', 'long')).toMatchObject({ exitCode: 124 });
-  await expect.poll(() => ticks()[0], patiently).toMatch(/^ann \d{4}-/);
+  await expect.poll(() => ticks()[0], pollOptions).toMatch(/^ann \d{4}-/);
 
   await cluster.kill(await cluster.leadingMaster());
   const before = ticks().length;
   writeFileSync(join(directory, 'go'), '');
   expect(await waiting).toMatchObject({ exitCode: 3 });
-  await expect.poll(() => heard[0], patiently).toMatchObject({ name: 'long', exitCode: 3 });
-  await expect.poll(() => ticks().length, patiently).toBeGreaterThan(before + 2);
+  await expect
+    .poll(() => notifications[0], pollOptions)
+    .toMatchObject({ name: 'long', exitCode: 3 });
+  await expect.poll(() => ticks().length, pollOptions).toBeGreaterThan(before + 2);
   await mesozoo('cron', 'pause', 'tick');
   expect((await mesozoo('cron', 'ls')).output).toMatch(/^tick .* paused /m);
   const all = ticks();
   expect(all).toEqual([...new Set(all)]);
   await expect
-    .poll(async () => (await mesozoo('explain', 'long')).output, patiently)
+    .poll(async () => (await mesozoo('explain', 'long')).output, pollOptions)
     .toContain('Notification: delivered');
 }, 240_000);

@@ -1,4 +1,7 @@
-/** The example `examples/service.ts` as a process of its own, and what its instances have written down of themselves. */
+/**
+ * Runs `examples/service.ts` as a child process, and reads the file in which its instances record
+ * their starts.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,10 +21,23 @@ export class ServiceProcess {
   private readonly exited: Promise<number | NodeJS.Signals | null>;
   private readonly directory: string;
 
-  constructor(cluster: TestCluster, name: string, instances: number, more: readonly string[] = []) {
+  constructor(
+    cluster: TestCluster,
+    name: string,
+    instances: number,
+    extraArgs: readonly string[] = [],
+  ) {
     this.directory = cluster.directory;
     const command = `echo "$MESOZOO_INSTANCE $$ $PORT0" >> ${startsFile(cluster.directory)}; exec sleep 600`;
-    const options = ['--name', name, '--instances', String(instances), '--cpus', '0.05', ...more];
+    const options = [
+      '--name',
+      name,
+      '--instances',
+      String(instances),
+      '--cpus',
+      '0.05',
+      ...extraArgs,
+    ];
     this.child = spawn(
       process.execPath,
       [program, ...options, '--nats', cluster.natsUrl, '--', command],
@@ -41,12 +57,14 @@ export class ServiceProcess {
   }
 
   /** Resolves with the exit code, or with the signal that ended it. */
-  ended(): Promise<number | NodeJS.Signals | null> {
+  waitForExit(): Promise<number | NodeJS.Signals | null> {
     return this.exited;
   }
 
-  /** Every start of an instance, whoever started it. */
-  starts(): Instance[] {
+  /**
+   * Returns every recorded start of an instance, including those by earlier scheduler processes.
+   */
+  listStarts(): Instance[] {
     const file = startsFile(this.directory);
     if (!existsSync(file)) return [];
     return readFileSync(file, 'utf8')
@@ -58,21 +76,21 @@ export class ServiceProcess {
       });
   }
 
-  /** Instances whose process is there. */
-  alive(): Instance[] {
-    return this.starts().filter(({ pid }) => isAlive(pid));
+  /** Returns the instances whose process is running. */
+  listAlive(): Instance[] {
+    return this.listStarts().filter(({ pid }) => isAlive(pid));
   }
 }
 
 const startsFile = (directory: string) => join(directory, 'instances');
 
-/** A process that has ended and was not collected yet is none. */
+/** A zombie counts as dead. */
 function isAlive(pid: number): boolean {
   const file = `/proc/${pid}/stat`;
   if (!existsSync(file)) return false;
   try {
     return !/\) [ZX] /.test(readFileSync(file, 'utf8'));
   } catch {
-    return false; // ended between the two looks
+    return false; // The process exited after the existence check.
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Clients that write and read all the time, each in a session of its own, on TCP as ZooKeeper's and over NATS as ours:
- * each creates one child after another and reads back what it has created. Whatever goes wrong beyond the end of a
- * connection, after which the same is asked again, is noted.
+ * A load of clients with one session each, over ZooKeeper's TCP protocol and over NATS. Each client
+ * repeatedly creates a child znode and reads it back. A request is retried after a connection loss;
+ * any other failure is recorded.
  */
 import { type CoordSession, connect } from '../../actors/client/session/async.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
@@ -13,31 +13,31 @@ import { create, getChildren, getData, sync } from '../zookeeper/wire/requests.t
 import { pause, type TestCluster } from './harness.ts';
 import { ConnectionEndedError, ZooKeeperClient } from './zookeeper-client.ts';
 
-const SESSION_MS = 10_000;
+const SESSION_TIMEOUT_MS = 10_000;
 const NODE_EXISTS = -110;
 
-/** Asks in one session; rejects with what is wrong. */
+/** The requests of one session. They reject on failure. */
 interface Client {
   create(path: string): Promise<void>;
   read(path: string): Promise<string | null>;
-  end(): Promise<void>;
+  close(): Promise<void>;
 }
 
 export interface SessionLoadOptions {
-  /** The znode under which all is written. */
+  /** The znode under which the load writes. */
   readonly parent: string;
-  /** Clients at each of these members, by their place. */
+  /** Zero-based indexes of the members that TCP clients connect to. */
   readonly members: readonly number[];
   readonly clientsPerMember: number;
   readonly natsClients: number;
 }
 
 export class SessionLoad {
-  /** In sentences: everything that no client should have to see. */
-  readonly wrong: string[] = [];
+  /** Describes each failure that a client observed. */
+  readonly failures: string[] = [];
   readonly acknowledged: string[] = [];
-  /** When each write was answered, and how long it took. */
-  readonly writes: { readonly atMs: number; readonly tookMs: number }[] = [];
+  /** The completion time and latency of each write. */
+  readonly writes: { readonly atMs: number; readonly latencyMs: number }[] = [];
   private readonly parent: string;
   private readonly addresses: readonly Address[];
   private readonly clients: Client[] = [];
@@ -52,13 +52,15 @@ export class SessionLoad {
 
   static async start(cluster: TestCluster, options: SessionLoadOptions): Promise<SessionLoad> {
     const load = new SessionLoad(options.parent, cluster.zookeeperAddresses);
-    const first = new ZooKeeperClient(cluster.zookeeperAddresses, 0, SESSION_MS);
-    await first.ask(create(options.parent));
-    first.drop();
+    const first = new ZooKeeperClient(cluster.zookeeperAddresses, 0, SESSION_TIMEOUT_MS);
+    await first.request(create(options.parent));
+    first.disconnect();
     for (const member of options.members)
       for (let count = 0; count < options.clientsPerMember; count += 1)
         load.clients.push(
-          onTcp(new ZooKeeperClient(cluster.zookeeperAddresses, member, SESSION_MS)),
+          createTcpClient(
+            new ZooKeeperClient(cluster.zookeeperAddresses, member, SESSION_TIMEOUT_MS),
+          ),
         );
     if (options.natsClients > 0) await load.addNatsClients(cluster, options.natsClients);
     load.clients.forEach((client, index) => void load.loops.push(load.work(client, index)));
@@ -68,50 +70,53 @@ export class SessionLoad {
   async stop(): Promise<void> {
     this.running = false;
     await Promise.all(this.loops);
-    await Promise.all(this.clients.map((client) => client.end()));
+    await Promise.all(this.clients.map((client) => client.close()));
     await this.closeNats?.();
   }
 
-  /** Waits until this member, counted from 1, has a leader and answers. */
-  async serves(member: number): Promise<void> {
-    const client = await this.at(member);
-    client.drop();
+  /** Waits until a member, counted from 1, has a leader and serves requests. */
+  async waitUntilServing(member: number): Promise<void> {
+    const client = await this.connectSynced(member);
+    client.disconnect();
   }
 
-  /** What was acknowledged and is not there, as each member sees it. */
-  async missing(): Promise<string[]> {
-    const missing: string[] = [];
+  /** Returns the acknowledged paths that are missing on any member. */
+  async findMissingPaths(): Promise<string[]> {
+    const findMissingPaths: string[] = [];
     for (const [index] of this.addresses.entries()) {
-      const client = await this.at(index + 1);
-      const { body } = await client.ask(getChildren(this.parent));
+      const client = await this.connectSynced(index + 1);
+      const { body } = await client.request(getChildren(this.parent));
       const present = new Set(body.children?.map((name) => `${this.parent}/${name}`));
-      client.drop();
+      client.disconnect();
       for (const path of this.acknowledged)
-        if (!present.has(path)) missing.push(`${path} at member ${index + 1}`);
+        if (!present.has(path)) findMissingPaths.push(`${path} at member ${index + 1}`);
     }
-    return missing;
+    return findMissingPaths;
   }
 
-  /** One session at this member alone, which has applied all that was acknowledged before. */
-  private async at(member: number): Promise<ZooKeeperClient> {
+  /**
+   * Opens a session on this member only, and waits until the member has applied all acknowledged
+   * writes.
+   */
+  private async connectSynced(member: number): Promise<ZooKeeperClient> {
     const address = this.addresses[member - 1] as Address;
     for (;;) {
-      const client = new ZooKeeperClient([address], 0, SESSION_MS);
-      const answer = await client.ask(sync('/')).catch(() => undefined);
-      if (answer?.error === 0) return client;
-      client.drop();
+      const client = new ZooKeeperClient([address], 0, SESSION_TIMEOUT_MS);
+      const reply = await client.request(sync('/')).catch(() => undefined);
+      if (reply?.error === 0) return client;
+      client.disconnect();
       await pause(50);
     }
   }
 
-  /** The longest time in which no write was answered, between the two moments. */
+  /** Returns the longest interval without a completed write in the given window. */
   longestGapMs(fromMs: number, toMs: number): number {
-    const moments = [
+    const times = [
       fromMs,
       ...this.writes.map(({ atMs }) => atMs).filter((atMs) => atMs > fromMs && atMs < toMs),
       toMs,
     ];
-    return Math.max(...moments.slice(1).map((atMs, index) => atMs - (moments[index] as number)));
+    return Math.max(...times.slice(1).map((atMs, index) => atMs - (times[index] as number)));
   }
 
   private async addNatsClients(cluster: TestCluster, count: number): Promise<void> {
@@ -127,66 +132,66 @@ export class SessionLoad {
     for (let index = 0; index < count; index += 1) {
       const session = await connect(ports, {
         cluster: 'mz',
-        timeoutMs: SESSION_MS,
+        timeoutMs: SESSION_TIMEOUT_MS,
         reopen: false,
       });
       session.client.onState((state) => {
-        if (state === 'expired') this.wrong.push('a session on NATS has expired');
+        if (state === 'expired') this.failures.push('a session on NATS has expired');
       });
-      this.clients.push(overNats(session));
+      this.clients.push(createNatsClient(session));
     }
   }
 
   private async work(client: Client, index: number): Promise<void> {
     for (let number = 1; this.running; number += 1) {
       const path = `${this.parent}/${index}-${number}`;
-      const beganMs = performance.now();
+      const startMs = performance.now();
       try {
         await client.create(path);
         const atMs = performance.now();
-        this.writes.push({ atMs, tookMs: atMs - beganMs });
+        this.writes.push({ atMs, latencyMs: atMs - startMs });
         this.acknowledged.push(path);
         const data = await client.read(path);
-        if (data !== path) this.wrong.push(`${path} was created, and then read as ${data}`);
+        if (data !== path) this.failures.push(`${path} was created, and then read as ${data}`);
       } catch (error) {
-        this.wrong.push(`${path}: ${String(error)}`);
+        this.failures.push(`${path}: ${String(error)}`);
         return;
       }
     }
   }
 }
 
-function onTcp(client: ZooKeeperClient): Client {
-  /** Until there is an answer; `attempts` tells how often it was asked. */
-  const insist = async <Answer>(ask: (attempts: number) => Promise<Answer>): Promise<Answer> => {
+function createTcpClient(client: ZooKeeperClient): Client {
+  /** Retries after a connection loss. `attempts` counts from 1. */
+  const retry = async <Answer>(send: (attempts: number) => Promise<Answer>): Promise<Answer> => {
     for (let attempts = 1; ; attempts += 1)
       try {
-        return await ask(attempts);
+        return await send(attempts);
       } catch (error) {
         if (!(error instanceof ConnectionEndedError)) throw error;
       }
   };
   return {
     create: (path) =>
-      insist(async (attempts) => {
-        const { error } = await client.ask(create(path, { data: path }));
-        // Of the attempt whose answer the connection has taken with it.
-        const wasCarriedOut = error === NODE_EXISTS && attempts > 1;
-        if (error !== 0 && !wasCarriedOut) throw new Error(`create is answered with ${error}`);
+      retry(async (attempts) => {
+        const { error } = await client.request(create(path, { data: path }));
+        // An earlier attempt succeeded, but its reply was lost with the connection.
+        const wasApplied = error === NODE_EXISTS && attempts > 1;
+        if (error !== 0 && !wasApplied) throw new Error(`create failed with error ${error}`);
       }),
     read: (path) =>
-      insist(async () => {
-        const { error, body } = await client.ask(getData(path));
-        if (error !== 0) throw new Error(`getData is answered with ${error}`);
+      retry(async () => {
+        const { error, body } = await client.request(getData(path));
+        if (error !== 0) throw new Error(`getData failed with error ${error}`);
         return body.data;
       }),
-    async end() {
-      client.drop();
+    async close() {
+      client.disconnect();
     },
   };
 }
 
-function overNats(session: CoordSession): Client {
+function createNatsClient(session: CoordSession): Client {
   return {
     async create(path) {
       await session.request('create', { path, data: path });
@@ -195,6 +200,6 @@ function overNats(session: CoordSession): Client {
       const { data } = await session.request('get', { path });
       return Buffer.from(data ?? '').toString();
     },
-    end: () => session.close(),
+    close: () => session.close(),
   };
 }

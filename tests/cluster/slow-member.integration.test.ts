@@ -1,13 +1,14 @@
 /**
- * A coord that gets a hundredth of its processor: it runs for a millisecond and stands still for the rest of a tenth of
- * a second. Nobody waits for one that follows; one that leads is not taken for dead, for its heartbeats come, but hands over.
+ * A coord is throttled to 1 % of a CPU: it runs for 1 ms in every 100 ms. A slow follower must not
+ * delay writes. A slow leader still sends heartbeats, so no election starts; it must transfer
+ * leadership.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { pause, startCluster, type TestCluster } from './harness.ts';
 import { SessionLoad } from './session-load.ts';
 
 const RUN_MS = 1;
-const STAND_MS = 99;
+const STOP_MS = 99;
 const MEASURED_MS = 4000;
 const SETTLE_MS = 1000;
 
@@ -17,39 +18,42 @@ beforeAll(async () => {
 }, 120_000);
 afterAll(() => cluster.stop());
 
-/** Until the function that it gives is called. */
-function slowDown(part: string): () => void {
+/** Throttles a process until the returned function is called. */
+function throttle(processName: string): () => void {
   let timer: NodeJS.Timeout;
-  const stand = () => {
-    cluster.signal(part, 'SIGSTOP');
-    timer = setTimeout(run, STAND_MS);
+  const stop = () => {
+    cluster.signal(processName, 'SIGSTOP');
+    timer = setTimeout(run, STOP_MS);
   };
   const run = () => {
-    cluster.signal(part, 'SIGCONT');
-    timer = setTimeout(stand, RUN_MS);
+    cluster.signal(processName, 'SIGCONT');
+    timer = setTimeout(stop, RUN_MS);
   };
-  stand();
+  stop();
   return () => {
     clearTimeout(timer);
-    cluster.signal(part, 'SIGCONT');
+    cluster.signal(processName, 'SIGCONT');
   };
 }
 
-interface Figures {
+interface Measurement {
   readonly writes: number;
   readonly p99Ms: number;
 }
 
-async function measure(load: SessionLoad): Promise<Figures> {
+async function measure(load: SessionLoad): Promise<Measurement> {
   const before = load.writes.length;
   await pause(MEASURED_MS);
-  const took = load.writes.slice(before).map(({ tookMs }) => tookMs);
-  took.sort((one, other) => one - other);
-  return { writes: took.length, p99Ms: took[Math.floor(took.length * 0.99)] ?? Number.NaN };
+  const latencies = load.writes.slice(before).map(({ latencyMs }) => latencyMs);
+  latencies.sort((one, other) => one - other);
+  return {
+    writes: latencies.length,
+    p99Ms: latencies[Math.floor(latencies.length * 0.99)] ?? Number.NaN,
+  };
 }
 
-/** By what the members say of themselves. */
-async function untilAnotherLeads(former: number): Promise<void> {
+/** Polls the state that the coords report about themselves. */
+async function waitForNewLeader(former: number): Promise<void> {
   for (;;) {
     const states = await cluster.coordStates();
     if (states.some(({ id, role }) => role === 'leading' && id !== former)) return;
@@ -61,9 +65,9 @@ describe('a member that is slowed down a hundredfold', () => {
     ['follows', false],
     ['leads', true],
   ])(
-    'and %s does not slow down the clients of the others for long',
+    "does not delay the other members' clients for long if it %s",
     async (role, leads) => {
-      await cluster.untilWell();
+      await cluster.waitUntilHealthy();
       const leader = Number((await cluster.leadingCoord()).slice(-1));
       const victim = leads ? leader : (leader % 3) + 1;
       const others = [1, 2, 3].filter((member) => member !== victim);
@@ -75,25 +79,25 @@ describe('a member that is slowed down a hundredfold', () => {
       });
       await pause(500);
       const before = await measure(load);
-      const heal = slowDown(`coord-${victim}`);
-      let during: Figures;
+      const heal = throttle(`coord-${victim}`);
+      let during: Measurement;
       try {
-        if (leads) await untilAnotherLeads(victim);
+        if (leads) await waitForNewLeader(victim);
         await pause(SETTLE_MS);
         during = await measure(load);
       } finally {
         heal();
       }
       await load.stop();
-      const [was, is] = [before, during].map(
+      const [beforeText, duringText] = [before, during].map(
         ({ writes, p99Ms }) => `${writes} writes, p99 ${p99Ms.toFixed(1)} ms`,
       );
-      console.log(`coord-${victim}, which ${role}: ${was}; then ${is}`);
+      console.log(`coord-${victim}, which ${role}: ${beforeText}; then ${duringText}`);
 
       expect(during.writes).toBeGreaterThan(before.writes / 10);
-      expect(load.wrong).toEqual([]);
-      await load.serves(victim);
-      expect(await load.missing()).toEqual([]);
+      expect(load.failures).toEqual([]);
+      await load.waitUntilServing(victim);
+      expect(await load.findMissingPaths()).toEqual([]);
     },
     120_000,
   );

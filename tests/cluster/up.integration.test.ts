@@ -1,4 +1,7 @@
-/** `npm start` and what belongs to it, as a user runs it: the command itself, its words, its processes. */
+/**
+ * `mesozoo up` (`npm start`) and `mesozoo down` as a user runs them: their output and their
+ * processes.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,13 +13,13 @@ import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
 import { findOrphans, stopOrphans } from '../../supervisor/children/orphans.ts';
 import { DataDirectory } from '../../supervisor/config/data-directory.ts';
 import { isAlive, signalProcess } from '../../supervisor/core/process-identity.ts';
-import { freePortOffset } from '../support/nats-server.ts';
-import { ask, pause } from './harness.ts';
+import { reservePortOffset } from '../support/nats-server.ts';
+import { pause, requestJson } from './harness.ts';
 
 const entry = fileURLToPath(new URL('../../cli/launcher/mesozoo.mjs', import.meta.url));
-const LIMIT_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
-class Run {
+class RunningCommand {
   readonly child: ChildProcess;
   readonly exit: Promise<number | null>;
   output = '';
@@ -30,14 +33,14 @@ class Run {
     this.exit = new Promise((resolve) => this.child.on('close', (code) => resolve(code)));
   }
 
-  /** Waits until it has said this; rejects when it ends before. */
-  async says(words: RegExp | string): Promise<void> {
+  /** Waits until the output matches. Rejects if the command exits first. */
+  async waitForOutput(pattern: RegExp | string): Promise<void> {
     let ended = false;
     void this.exit.then(() => {
       ended = true;
     });
-    while (!this.output.match(words)) {
-      if (ended) throw new Error(`it ended without saying ${words}:\n${this.output}`);
+    while (!this.output.match(pattern)) {
+      if (ended) throw new Error(`the command exited without printing ${pattern}:\n${this.output}`);
       await pause(20);
     }
   }
@@ -46,11 +49,11 @@ class Run {
 let directory: string;
 let portOffset: number;
 let natsUrl: string;
-const runs: Run[] = [];
+const runs: RunningCommand[] = [];
 
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'mesozoo-up-'));
-  portOffset = await freePortOffset(3, [4222, 5050, 5150, 5250]);
+  portOffset = await reservePortOffset(3, [4222, 5050, 5150, 5250]);
   natsUrl = `nats://127.0.0.1:${4222 + portOffset}`;
 });
 afterEach(async () => {
@@ -62,23 +65,23 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-function mesozoo(...args: string[]): Run {
-  const run = new Run(args);
+function mesozoo(...args: string[]): RunningCommand {
+  const run = new RunningCommand(args);
   runs.push(run);
   return run;
 }
-function up(...args: string[]): Run {
+function up(...args: string[]): RunningCommand {
   return mesozoo('up', '--data', directory, '--port-offset', String(portOffset), ...args);
 }
-function partPid(name: string): number {
-  const part = new DataDirectory(directory)
+function getChildPid(name: string): number {
+  const record = new DataDirectory(directory)
     .readProcesses()
     .children.find((each) => each.name === name);
-  if (part === undefined) throw new Error(`no ${name}`);
-  return part.pid;
+  if (record === undefined) throw new Error(`no ${name}`);
+  return record.pid;
 }
-/** Those that take requests now. */
-async function servingCoords(): Promise<number[]> {
+/** Returns the ids of the coords that accept client requests. */
+async function listServingCoords(): Promise<number[]> {
   const { master } = new DataDirectory(directory).loadSecrets();
   const client = await connect({
     servers: natsUrl,
@@ -86,14 +89,14 @@ async function servingCoords(): Promise<number[]> {
     pass: master,
     inboxPrefix: inboxPrefixes.master,
   });
-  const answers = await client.requestMany('mz.quorum.state', '{}', {
+  const replies = await client.requestMany('mz.quorum.state', '{}', {
     strategy: RequestStrategy.Count,
     maxMessages: 3,
     maxWait: 30_000,
   });
   const serving: number[] = [];
-  for await (const answer of answers) {
-    const { id, isServing } = answer.json<{ id: number; isServing: boolean }>();
+  for await (const reply of replies) {
+    const { id, isServing } = reply.json<{ id: number; isServing: boolean }>();
     if (isServing) serving.push(id);
   }
   await client.close();
@@ -102,12 +105,12 @@ async function servingCoords(): Promise<number[]> {
 async function request(subject: string, body: object): Promise<Record<string, unknown>> {
   const client = await connect({ servers: natsUrl });
   try {
-    return await ask(client, subject, body, 10_000);
+    return await requestJson(client, subject, body, 10_000);
   } finally {
     await client.close();
   }
 }
-async function taskState(taskId: unknown): Promise<unknown> {
+async function getTaskState(taskId: unknown): Promise<unknown> {
   return (await request('mz.task.get', { taskId })).state;
 }
 async function submitSleep(): Promise<unknown> {
@@ -116,17 +119,17 @@ async function submitSleep(): Promise<unknown> {
     command: 'sleep 300',
     resources: { cpus: 0.1, mem: 16 },
   });
-  while ((await taskState(taskId)) !== 'TASK_RUNNING') await pause(50);
+  while ((await getTaskState(taskId)) !== 'TASK_RUNNING') await pause(50);
   return taskId;
 }
 
 describe('mesozoo up', () => {
   it(
-    'tells who was elected, runs the example, says what to try, and ends everything in order on Ctrl-C',
+    'reports the leaders, runs the example, suggests commands, and shuts down in order on Ctrl-C',
     async () => {
       const run = up();
-      await run.says('Ctrl-C to stop');
-      for (const words of [
+      await run.waitForOutput('Ctrl-C to stop');
+      for (const pattern of [
         /✓ NATS +nats-server \d+\.\d+\.\d+ at nats:\/\/127\.0\.0\.1:\d+/,
         /✓ coords +3 running, coord-[123] is the leader/,
         /✓ masters +2 running, master-[12] is the leader \(epoch \d+\)/,
@@ -137,7 +140,7 @@ describe('mesozoo up', () => {
         /report +finished/,
         /npx mesozoo submit --nats nats\S+ -- 'echo "hello from \$\(hostname\), in \$PWD"'/,
       ])
-        expect(run.output).toMatch(words);
+        expect(run.output).toMatch(pattern);
       const { children } = new DataDirectory(directory).readProcesses();
       expect(children.map(({ name }) => name).sort()).toEqual(
         'agent-1 coord-1 coord-2 coord-3 master-1 master-2 nats'.split(' '),
@@ -155,14 +158,14 @@ describe('mesozoo up', () => {
       );
       expect(children.filter(isAlive)).toEqual([]);
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 
   it(
-    'finds what a kill -9 has left behind, and its tasks, znodes and running processes with it',
+    'stops the orphans of a killed supervisor, and recovers znodes and running tasks',
     async () => {
       const first = up('--no-example');
-      await first.says('Ctrl-C to stop');
+      await first.waitForOutput('Ctrl-C to stop');
       await request('mz.znode.create', { path: '/kept', data: 'yes' });
       const taskId = await submitSleep();
       const { children } = new DataDirectory(directory).readProcesses();
@@ -171,7 +174,7 @@ describe('mesozoo up', () => {
       expect(children.every(isAlive)).toBe(true);
 
       const again = up('--no-example');
-      await again.says('Ctrl-C to stop');
+      await again.waitForOutput('Ctrl-C to stop');
       expect(again.output).toContain(
         'stopping orphaned processes of a previous run: nats, coord-1',
       );
@@ -179,99 +182,104 @@ describe('mesozoo up', () => {
       expect(await request('mz.znode.get', { path: '/kept', linearizable: true })).toMatchObject({
         data: 'yes',
       });
-      expect(await taskState(taskId)).toBe('TASK_RUNNING');
+      expect(await getTaskState(taskId)).toBe('TASK_RUNNING');
       await request('mz.task.kill', { taskId, graceSeconds: 0 });
-      while ((await taskState(taskId)) !== 'TASK_KILLED') await pause(50);
+      while ((await getTaskState(taskId)) !== 'TASK_KILLED') await pause(50);
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 
   it(
-    'names a part that dies, with its end and its log, and starts it again',
+    "reports a child's exit with its status and log file, and restarts the child",
     async () => {
       const run = up('--no-example', '--agents', '1', '--masters', '1');
-      await run.says('Ctrl-C to stop');
-      const pid = partPid('coord-2');
+      await run.waitForOutput('Ctrl-C to stop');
+      const pid = getChildPid('coord-2');
       process.kill(pid, 'SIGKILL');
-      await run.says(/coord-2 exited: SIGKILL; restarting in 0\.25 s; log: .*coord-2\.log/);
-      await run.says(/✓ recovered +after \d+\.\d s: coords 3 running/);
-      expect(partPid('coord-2')).not.toBe(pid);
-      expect(await servingCoords()).toEqual([1, 2, 3]);
+      await run.waitForOutput(
+        /coord-2 exited: SIGKILL; restarting in 0\.25 s; log: .*coord-2\.log/,
+      );
+      await run.waitForOutput(/✓ recovered +after \d+\.\d s: coords 3 running/);
+      expect(getChildPid('coord-2')).not.toBe(pid);
+      expect(await listServingCoords()).toEqual([1, 2, 3]);
 
-      // Nobody reads any more, as when a terminal was closed.
+      // Close the pipe, as when the terminal was closed.
       const { children } = new DataDirectory(directory).readProcesses();
       run.child.stdout?.destroy();
       run.child.kill('SIGHUP');
       expect(await run.exit).toBe(0);
       expect(children.filter(isAlive)).toEqual([]);
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 
   it(
     'publishes the statecharts of its children and its host to mesozoo inspect',
     async () => {
       const run = up('--no-example', '--coords', '1', '--masters', '2');
-      await run.says('Ctrl-C to stop');
+      await run.waitForOutput('Ctrl-C to stop');
       const inspect = mesozoo('inspect', '--nats', natsUrl);
-      await inspect.says(/host\.\S+ .*standalone/);
+      await inspect.waitForOutput(/host\.\S+ .*standalone/);
       for (const name of ['nats', 'coord-1', 'master-2', 'agent-1'])
-        await inspect.says(new RegExp(`child\\.${name} .*running`));
-      process.kill(partPid('master-2'), 'SIGKILL');
-      await inspect.says(/child\.master-2 .*backingOff[\s\S]*child\.master-2 .*running\.recent/);
+        await inspect.waitForOutput(new RegExp(`child\\.${name} .*running`));
+      process.kill(getChildPid('master-2'), 'SIGKILL');
+      await inspect.waitForOutput(
+        /child\.master-2 .*backingOff[\s\S]*child\.master-2 .*running\.recent/,
+      );
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 
   it.each(['master-2', 'agent-1'])(
-    'does not say that all is well before the new process of %s answers',
+    'does not report recovery before the restarted %s responds',
     async (name) => {
       const run = up('--no-example', '--coords', '1', '--agents', '1', '--masters', '2');
-      await run.says('Ctrl-C to stop');
-      const former = partPid(name);
-      const parts = () => new DataDirectory(directory).readProcesses().children;
-      const successor = () => parts().find((part) => part.name === name && part.pid !== former);
+      await run.waitForOutput('Ctrl-C to stop');
+      const oldPid = getChildPid(name);
+      const listChildren = () => new DataDirectory(directory).readProcesses().children;
+      const successor = () =>
+        listChildren().find((record) => record.name === name && record.pid !== oldPid);
       const log = new DataDirectory(directory).logPath(name);
-      const starts = () => readFileSync(log, 'utf8').split('"started"').length - 1;
-      while (starts() === 0) await pause(20);
-      process.kill(former, 'SIGKILL');
+      const countStarts = () => readFileSync(log, 'utf8').split('"started"').length - 1;
+      while (countStarts() === 0) await pause(20);
+      process.kill(oldPid, 'SIGKILL');
       while (successor() === undefined) await pause(2);
-      process.kill(partPid(name), 'SIGSTOP');
+      process.kill(getChildPid(name), 'SIGSTOP');
       await pause(1500);
-      // On a busy machine it may have begun before it was stopped.
-      expect(run.output.includes('✓ recovered') && starts() === 1).toBe(false);
-      process.kill(partPid(name), 'SIGCONT');
-      await run.says(/✓ recovered .*masters 2 running/);
+      // On a busy host the new process may have started before it was paused.
+      expect(run.output.includes('✓ recovered') && countStarts() === 1).toBe(false);
+      process.kill(getChildPid(name), 'SIGCONT');
+      await run.waitForOutput(/✓ recovered .*masters 2 running/);
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 
   it(
-    'goes on when nothing can be written down, and writes it as soon as it can',
+    'keeps running when processes.json cannot be written, and writes it as soon as possible',
     async () => {
       const run = up('--no-example', '--coords', '1', '--agents', '1', '--masters', '1');
-      await run.says('Ctrl-C to stop');
-      const pid = partPid('master-1');
-      // As on a full disk: the file that would be written cannot be opened.
+      await run.waitForOutput('Ctrl-C to stop');
+      const pid = getChildPid('master-1');
+      // Simulate a full disk: the temporary file cannot be opened.
       const obstacle = join(directory, 'processes.json.new');
       mkdirSync(obstacle);
       process.kill(pid, 'SIGKILL');
-      await run.says(/master-1 exited: SIGKILL; restarting/);
-      await run.says(/cannot record the running processes in .*EISDIR/);
-      await run.says(/✓ recovered/);
+      await run.waitForOutput(/master-1 exited: SIGKILL; restarting/);
+      await run.waitForOutput(/cannot record the running processes in .*EISDIR/);
+      await run.waitForOutput(/✓ recovered/);
       rmdirSync(obstacle);
-      while (partPid('master-1') === pid) await pause(50);
+      while (getChildPid('master-1') === pid) await pause(50);
       const { children } = new DataDirectory(directory).readProcesses();
       expect(children.every(isAlive)).toBe(true);
       run.child.kill('SIGINT');
       expect(await run.exit).toBe(0);
       expect(children.filter(isAlive)).toEqual([]);
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 
   it(
-    'starts nothing any more after a Ctrl-C during the start',
+    'starts no further process after Ctrl-C during startup',
     async () => {
       const run = up('--no-example', '--detach');
       const data = new DataDirectory(directory);
@@ -282,11 +290,11 @@ describe('mesozoo up', () => {
       expect(run.output).not.toContain('Ready');
       expect(findOrphans(data.readProcesses())).toEqual([]);
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 
   it(
-    'goes into the background with --detach, and "mesozoo down" ends it',
+    'runs in the background with --detach, and "mesozoo down" stops it',
     async () => {
       const start = up('--detach', '--no-example', '--coords', '1', '--agents', '1');
       expect(await start.exit).toBe(0);
@@ -305,7 +313,7 @@ describe('mesozoo up', () => {
       expect(await again.exit).toBe(0);
       expect(again.output).toContain('Nothing is running');
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 
   it.each([
@@ -313,12 +321,12 @@ describe('mesozoo up', () => {
     [['--nats', 'nats://127.0.0.1:1'], 'no NATS server answers at nats://127.0.0.1:1'],
     [['--colour'], 'unknown option'],
   ])(
-    'refuses %j with a sentence',
-    async (args, words) => {
+    'rejects %j with an error message',
+    async (args, pattern) => {
       const run = up('--no-example', ...args);
       expect(await run.exit).not.toBe(0);
-      expect(run.output).toContain(words);
+      expect(run.output).toContain(pattern);
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 });

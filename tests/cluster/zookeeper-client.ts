@@ -1,6 +1,6 @@
 /**
- * A client of ZooKeeper's protocol that does what every such client does: one session, taken to another server with its
- * id and password when the connection ends. What was asked and not answered then is asked again by who asked.
+ * A minimal ZooKeeper client. It holds one session and moves it to another server, by id and
+ * password, when the connection is lost. The caller retries unanswered requests.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import {
@@ -11,82 +11,83 @@ import {
 } from '../zookeeper/wire/connection.ts';
 import type { Request } from '../zookeeper/wire/requests.ts';
 
-/** Longer than any answer takes on a busy machine. */
-const ANSWER_MS = 15_000;
-const DIAL_AGAIN_MS = 10;
+/** Longer than any reply takes on a busy host. */
+const REPLY_TIMEOUT_MS = 15_000;
+const RECONNECT_DELAY_MS = 10;
 
 export class SessionLostError extends Error {}
-/** The connection has ended before the reply: nobody knows what became of the request. */
+/** The connection closed before the reply, so the request's outcome is unknown. */
 export class ConnectionEndedError extends Error {}
 
-export interface Answered<Body> {
+export interface Reply<Body> {
   readonly error: number;
   readonly body: Body;
 }
 
 export class ZooKeeperClient {
-  /** How often the session went to a server. */
-  connects = 0;
+  /** How many times a server has accepted the session. */
+  connectCount = 0;
   private readonly addresses: readonly Address[];
   private readonly timeoutMs: number;
-  private place: number;
+  private nextAddressIndex: number;
   private connection: WireConnection | undefined;
   private session: Pick<Hello, 'sessionId' | 'password'> = {};
   private lastZxid = 0n;
 
-  /** `first`: the place of the address that is tried first. */
+  /** `first` is the index of the address to try first. */
   constructor(addresses: readonly Address[], first: number, timeoutMs: number) {
     this.addresses = addresses;
-    this.place = first;
+    this.nextAddressIndex = first;
     this.timeoutMs = timeoutMs;
   }
 
   /** Rejects with ConnectionEndedError, SessionLostError, SilenceError. */
-  async ask<Body>(request: Request<Body>): Promise<Answered<Body>> {
+  async request<Body>(request: Request<Body>): Promise<Reply<Body>> {
     this.connection ??= await this.connect();
     this.connection.send(request);
     for (;;) {
-      const incoming = await this.connection.next(ANSWER_MS);
+      const incoming = await this.connection.next(REPLY_TIMEOUT_MS);
       if (incoming.kind === 'event') continue;
-      if (incoming.kind !== 'reply') throw this.endOf(incoming);
+      if (incoming.kind !== 'reply') throw this.disconnectWithError(incoming);
       if (incoming.zxid > this.lastZxid) this.lastZxid = incoming.zxid;
       return { error: incoming.error, body: incoming.body as Body };
     }
   }
 
-  drop(): void {
+  disconnect(): void {
     this.connection?.drop();
     this.connection = undefined;
   }
 
-  /** One server after another until one takes the session: for no longer than the session lives without one. */
+  /** Tries the servers in turn until one accepts the session, for at most the session timeout. */
   private async connect(): Promise<WireConnection> {
-    const untilMs = performance.now() + this.timeoutMs;
-    while (performance.now() < untilMs) {
-      const address = this.addresses[this.place++ % this.addresses.length] as Address;
+    const deadlineMs = performance.now() + this.timeoutMs;
+    while (performance.now() < deadlineMs) {
+      const address = this.addresses[this.nextAddressIndex++ % this.addresses.length] as Address;
       const connection = await WireConnection.open(address).catch(() => undefined);
-      if (connection !== undefined && (await this.isWelcome(connection))) return connection;
-      await pause(DIAL_AGAIN_MS);
+      if (connection !== undefined && (await this.handshake(connection))) return connection;
+      await pause(RECONNECT_DELAY_MS);
     }
-    throw new SessionLostError(`no server has taken the session within ${this.timeoutMs} ms`);
+    throw new SessionLostError(`no server accepted the session within ${this.timeoutMs} ms`);
   }
 
-  private async isWelcome(connection: WireConnection): Promise<boolean> {
+  private async handshake(connection: WireConnection): Promise<boolean> {
     const { timeoutMs, lastZxid } = this;
     connection.sayHello({ timeoutMs, lastZxidSeen: lastZxid, readOnly: false, ...this.session });
-    const incoming = await connection.next(ANSWER_MS);
-    // A server that is not as far as this client, or has no leader, says nothing and closes.
+    const incoming = await connection.next(REPLY_TIMEOUT_MS);
+    // A server that is behind this client's zxid, or has no leader, closes the connection without a
+    // reply.
     if (incoming.kind === 'closed') return false;
-    if (incoming.kind !== 'welcome') throw this.endOf(incoming);
+    if (incoming.kind !== 'welcome') throw this.disconnectWithError(incoming);
     const { sessionId, password } = incoming.welcome;
     if (sessionId === 0n) throw new SessionLostError('the session has expired');
     this.session = { sessionId, password };
-    this.connects += 1;
+    this.connectCount += 1;
     return true;
   }
 
-  private endOf(incoming: Incoming): Error {
-    this.drop();
+  private disconnectWithError(incoming: Incoming): Error {
+    this.disconnect();
     if (incoming.kind === 'closed') return new ConnectionEndedError('the connection has ended');
     return new TypeError(`no reply: ${incoming.kind}`);
   }

@@ -1,7 +1,7 @@
-/** A browser without a window, for what only a browser can show: one that the machine has, else Debian's Chromium. */
+/** Finds and launches a headless browser: an installed one, or else Debian's Chromium. */
 import { existsSync } from 'node:fs';
 import puppeteer, { type Browser } from 'puppeteer-core';
-import { getRootRunner, succeeds, which } from '../../supervisor/nats/nats-server.ts';
+import { getRootRunner, succeeds, which } from '../../supervisor/core/programs.ts';
 
 const programs = ['chromium', 'chromium-browser', 'google-chrome', 'google-chrome-stable'];
 const macProgram = '/Applications/Google Chrome.app/Contents/MacOS/Google Chrome';
@@ -14,38 +14,40 @@ export function findBrowser(): string | undefined {
   return existsSync(macProgram) ? macProgram : undefined;
 }
 
-/** Undefined where there is none and none can be had; in CI that is an error. */
-export async function ensureBrowser(progress: (what: string) => void): Promise<string | undefined> {
-  const present = findBrowser();
-  if (present !== undefined) return present;
+/** Returns the browser's path, or undefined if none can be installed. In CI it throws instead. */
+export async function ensureBrowser(
+  progress: (message: string) => void,
+): Promise<string | undefined> {
+  const installed = findBrowser();
+  if (installed !== undefined) return installed;
   const apt = which('apt-get');
-  const administrator = apt === undefined ? undefined : getRootRunner();
-  if (apt !== undefined && administrator !== undefined) {
+  const asRoot = apt === undefined ? undefined : getRootRunner();
+  if (apt !== undefined && asRoot !== undefined) {
     progress('Installing chromium (apt-get install chromium)');
     const install = () =>
-      succeeds(...administrator(apt, ['install', '-y', '--no-install-recommends', 'chromium']));
-    if (
-      (await install()) ||
-      ((await succeeds(...administrator(apt, ['update']))) && (await install()))
-    )
+      succeeds(...asRoot(apt, ['install', '-y', '--no-install-recommends', 'chromium']));
+    if ((await install()) || ((await succeeds(...asRoot(apt, ['update']))) && (await install())))
       return findBrowser();
   }
-  if (process.env.CI) throw new Error('CI is set, and there is no Chromium to test the page with.');
+  if (process.env.CI)
+    throw new Error('CI is set, but there is no Chromium to test the web UI with.');
   return undefined;
 }
 
-/** Why tests in a browser are skipped here; undefined where they are not. In CI they never are. */
+/**
+ * The reason why browser tests are skipped on this host, if they are. They are never skipped in CI.
+ */
 export const browserMissing =
   findBrowser() !== undefined || process.env.CI
     ? undefined
-    : 'the tests of the page are skipped: no Chromium here, and no right to install it ("sudo apt-get install chromium")';
+    : 'skipped: web UI tests (Chromium is missing; install it with "sudo apt-get install chromium")';
 
 export async function launchBrowser(): Promise<Browser> {
   const executablePath = findBrowser();
-  if (executablePath === undefined) throw new Error('There is no Chromium on this machine.');
+  if (executablePath === undefined) throw new Error('Chromium is not installed.');
   return puppeteer.launch({
     executablePath,
-    // Without a sandbox, since containers forbid it; everything that is opened comes from this machine.
+    // Containers do not allow Chromium's sandbox. The tests open only local pages.
     args: [
       '--headless=new',
       '--no-sandbox',

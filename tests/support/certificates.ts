@@ -1,23 +1,23 @@
-/** An authority of the test's own, and keys that it has signed, made by openssl in a directory that the test removes. */
+/** A certificate authority for tests. It runs openssl in a directory that the test removes. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 export interface Keys {
-  /** PEM: the certificate. */
+  /** The path of the certificate, in PEM format. */
   readonly certificate: string;
-  /** PEM: key and certificate in one file, as ZooKeeper takes it. */
-  readonly both: string;
-  /** The same as PKCS12. */
+  /** The path of one PEM file with both key and certificate, as ZooKeeper expects. */
+  readonly keyAndCertificate: string;
+  /** The path of the same key and certificate in PKCS12 format. */
   readonly pkcs12: string;
 }
 
 export interface Authority {
   readonly certificate: string;
-  /** `subject` as openssl takes it, the least specific part first: `/O=Example/CN=client`. */
+  /** `subject` is in openssl's format, least specific part first: `/O=Example/CN=client`. */
   sign(name: string, subject: string, options?: SignOptions): Keys;
-  /** PEM: the list of the certificates of this authority that are revoked. */
-  revocations(name: string, revoked: readonly Keys[]): string;
+  /** Writes a certificate revocation list in PEM format, and returns its path. */
+  createRevocationList(name: string, revoked: readonly Keys[]): string;
 }
 
 export interface SignOptions {
@@ -38,36 +38,46 @@ export function createAuthority(directory: string, name: string): Authority {
   );
   return {
     certificate: join(directory, `${name}.pem`),
-    sign(one, subject, { alternativeNames } = {}) {
+    sign(keyName, subject, { alternativeNames } = {}) {
       const extensions = alternativeNames === undefined ? '' : `subjectAltName=${alternativeNames}`;
-      writeFileSync(join(directory, `${one}.ext`), extensions);
-      openssl('req', ...newKey, '-subj', subject, '-keyout', `${one}.key`, '-out', `${one}.csr`);
+      writeFileSync(join(directory, `${keyName}.ext`), extensions);
       openssl(
-        ...['x509', '-req', '-in', `${one}.csr`, '-CA', `${name}.pem`, '-CAkey', `${name}.key`],
-        ...['-CAcreateserial', '-out', `${one}.crt`, '-extfile', `${one}.ext`, ...days],
+        'req',
+        ...newKey,
+        '-subj',
+        subject,
+        '-keyout',
+        `${keyName}.key`,
+        '-out',
+        `${keyName}.csr`,
       );
-      const both = join(directory, `${one}.pem`);
-      const part = (suffix: string) => readFileSync(join(directory, `${one}.${suffix}`), 'utf8');
-      writeFileSync(both, part('key') + part('crt'));
       openssl(
-        ...['pkcs12', '-export', '-in', `${one}.pem`, '-out', `${one}.p12`],
+        ...['x509', '-req', '-in', `${keyName}.csr`, '-CA', `${name}.pem`, '-CAkey', `${name}.key`],
+        ...['-CAcreateserial', '-out', `${keyName}.crt`, '-extfile', `${keyName}.ext`, ...days],
+      );
+      const both = join(directory, `${keyName}.pem`);
+      const read = (suffix: string) =>
+        readFileSync(join(directory, `${keyName}.${suffix}`), 'utf8');
+      writeFileSync(both, read('key') + read('crt'));
+      openssl(
+        ...['pkcs12', '-export', '-in', `${keyName}.pem`, '-out', `${keyName}.p12`],
         ...['-passout', `pass:${storePassword}`],
       );
       return {
-        certificate: join(directory, `${one}.crt`),
-        both,
-        pkcs12: join(directory, `${one}.p12`),
+        certificate: join(directory, `${keyName}.crt`),
+        keyAndCertificate: both,
+        pkcs12: join(directory, `${keyName}.p12`),
       };
     },
-    revocations(list, revoked) {
+    createRevocationList(list, revoked) {
       const index = join(directory, `${list}.index`);
       writeFileSync(index, '');
       writeFileSync(
         join(directory, `${list}.cnf`),
         `[ca]\ndefault_ca=own\n[own]\ndatabase=${index}\ndefault_md=sha256\ndefault_crl_days=2\n`,
       );
-      const own = ['-keyfile', `${name}.key`, '-cert', `${name}.pem`];
-      const ca = ['ca', '-config', `${list}.cnf`, ...own];
+      const caFiles = ['-keyfile', `${name}.key`, '-cert', `${name}.pem`];
+      const ca = ['ca', '-config', `${list}.cnf`, ...caFiles];
       for (const { certificate } of revoked) openssl(...ca, '-revoke', certificate);
       openssl(...ca, '-gencrl', '-out', `${list}.crl`);
       return join(directory, `${list}.crl`);
@@ -75,8 +85,8 @@ export function createAuthority(directory: string, name: string): Authority {
   };
 }
 
-/** A trust store as keytool makes it: PKCS12 without any key. */
-export function pkcs12TrustStore(directory: string, certificate: string): string {
+/** Creates a trust store like keytool's: PKCS12 without a key. */
+export function createPkcs12TrustStore(directory: string, certificate: string): string {
   const path = join(directory, 'trust.p12');
   execFileSync('openssl', [
     ...['pkcs12', '-export', '-nokeys', '-in', certificate, '-out', path],

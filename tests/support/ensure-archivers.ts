@@ -1,5 +1,5 @@
-/** For scripts: makes sure of the programs by which the tests of the fetcher make their archives. */
-import { which } from '../../supervisor/nats/nats-server.ts';
+/** A set-up step of `npm test`: installs the archivers that the fetcher's tests use. */
+import { which } from '../../supervisor/core/programs.ts';
 import { installPackages } from './packages.ts';
 
 const packages = ['bzip2', 'xz-utils', 'zip'];

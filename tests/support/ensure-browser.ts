@@ -1,4 +1,7 @@
-/** For scripts: makes sure of a browser and says which, or in one line why the tests that need one are skipped. */
+/**
+ * A set-up step of `npm test`: installs a browser and prints its path, or the reason why browser
+ * tests are skipped.
+ */
 import { browserMissing, ensureBrowser } from './browser.ts';
 
 try {

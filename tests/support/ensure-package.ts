@@ -1,6 +1,9 @@
-/** A step of `npm test`: packs, so that no test that invites a machine has to wait for that. */
-import { getArchivesDirectory, makeArchives } from '../../supervisor/install/archives.ts';
+/**
+ * A set-up step of `npm test`: builds the npm package, so that tests that invite a host need not
+ * wait for it.
+ */
+import { buildArchives, getArchivesDirectory } from '../../supervisor/install/archives.ts';
 
 const directory = getArchivesDirectory('');
-const { package: packed } = await makeArchives(directory);
+const { package: packed } = await buildArchives(directory);
 console.log(`The package has ${(packed.bytes / 2 ** 20).toFixed(1)} MiB.`);

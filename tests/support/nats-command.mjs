@@ -1,6 +1,7 @@
 /**
- * What the examples of the guides need of the `nats` command line, which is not on every machine: `req`, `pub` and `sub`
- * with the flags of its documentation. Any other flag is refused, so that an example cannot rely on what is not there.
+ * A substitute for the `nats` command line, which is not installed everywhere. It has what the
+ * guides' examples need: `req`, `pub` and `sub` with their documented flags. Other flags are
+ * rejected, so that no example relies on a flag that does not exist.
  */
 import { rmSync } from 'node:fs';
 import { connect } from 'nats';
@@ -9,7 +10,7 @@ const flags = { req: ['--raw', '--no-templates'], pub: ['--no-templates'], sub: 
 
 const [command, ...words] = process.argv.slice(2);
 const known = flags[command];
-if (known === undefined) fail(`no command ${command}`);
+if (known === undefined) fail(`unknown command ${command}`);
 const rest = words.filter((word) => !word.startsWith('--'));
 for (const word of words)
   if (word.startsWith('--') && !known.includes(word)) fail(`${command} has no flag ${word}`);
@@ -24,7 +25,7 @@ else if (command === 'pub') nats.publish(subject, body);
 else {
   const messages = nats.subscribe(subject);
   await nats.flush();
-  // Whoever waits until it listens is told.
+  // Deleting this file signals to the test that the subscription is active.
   if (process.env.LISTENS_WHEN_GONE) rmSync(process.env.LISTENS_WHEN_GONE, { force: true });
   for await (const message of messages) write(message.data);
 }

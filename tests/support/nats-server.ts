@@ -1,4 +1,7 @@
-/** A real nats-server with infra/nats.conf on a free port of loopback, for tests. */
+/**
+ * Starts a real nats-server with infra/nats.conf on a free loopback port, and reserves ports for
+ * tests.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
@@ -8,9 +11,9 @@ import { ports } from '../../supervisor/cluster/cluster.ts';
 import { BLOCKED_PORTS } from '../../supervisor/config/http-ports.ts';
 import { buildNatsServerCommand, ensureNatsServer } from '../../supervisor/nats/nats-server.ts';
 
-const PORTS_APART = 10;
-const OFFSETS = 1000;
-/** Below those of tasks, and those that the kernel gives to any connection. */
+const OFFSET_STEP = 10;
+const MAX_OFFSETS = 1000;
+/** Below the task ports and the kernel's ephemeral ports. */
 const SINGLE_PORTS = [20_000, 30_000] as const;
 
 export const testSecrets = {
@@ -24,43 +27,51 @@ export interface TestNatsServer {
   readonly url: string;
   readonly port: number;
   signal(signal: NodeJS.Signals): void;
-  /** After a kill: the same port again. */
+  /** Restarts the server on the same port after a kill. */
   restart(): Promise<void>;
   stop(): Promise<void>;
 }
 
 /**
- * Stays free, also while its server restarts: it lies below those that the kernel hands out, and no other test gets it
- * as long as this process lives.
+ * Returns a port that stays free even while its server restarts: it is below the ephemeral range,
+ * and no other test can reserve it while this process lives.
  */
-export async function freePort(): Promise<number> {
+export async function reservePort(): Promise<number> {
   for (;;) {
     const port = randomInt(...SINGLE_PORTS);
-    if (await claim(port)) return port;
+    if (await tryReservePort(port)) return port;
   }
 }
 
-/** By which a cluster's ports can be moved so that its members' for clients and monitors, and further ones, are free on loopback. */
-export async function freePortOffset(
+/**
+ * Returns a port offset at which the members' client and admin ports, and the ports that follow
+ * each of `extraBasePorts`, are free on loopback.
+ */
+export async function reservePortOffset(
   members: number,
-  further: readonly number[] = [],
+  extraBasePorts: readonly number[] = [],
 ): Promise<number> {
-  const wanted = new Set(
-    [ports.zookeeper, ports.admin, ...further].flatMap((first) =>
+  const basePorts = new Set(
+    [ports.zookeeper, ports.admin, ...extraBasePorts].flatMap((first) =>
       Array.from({ length: members }, (_, index) => first + index),
     ),
   );
-  const room = Math.floor((SINGLE_PORTS[1] - Math.max(...wanted)) / PORTS_APART);
+  const availableOffsets = Math.floor((SINGLE_PORTS[1] - Math.max(...basePorts)) / OFFSET_STEP);
   for (;;) {
-    const offset = randomInt(1, Math.min(OFFSETS, room)) * PORTS_APART;
-    const claimed = await Promise.all(Array.from(wanted, (port) => claim(port + offset)));
-    if (!claimed.includes(false)) return offset;
+    const offset = randomInt(1, Math.min(MAX_OFFSETS, availableOffsets)) * OFFSET_STEP;
+    const reserved = await Promise.all(
+      Array.from(basePorts, (port) => tryReservePort(port + offset)),
+    );
+    if (!reserved.includes(false)) return offset;
   }
 }
 
-/** Among tests that run beside each other: by an abstract socket, which goes with its process. */
-async function claim(port: number): Promise<boolean> {
-  if (BLOCKED_PORTS.has(port) || (await accepts(port))) return false;
+/**
+ * Reserves a port among concurrent test processes with an abstract socket, which is released when
+ * the process exits.
+ */
+async function tryReservePort(port: number): Promise<boolean> {
+  if (BLOCKED_PORTS.has(port) || (await isListening(port))) return false;
   return new Promise((resolve) => {
     const lock = createServer().unref();
     lock.once('error', () => resolve(false));
@@ -71,7 +82,7 @@ async function claim(port: number): Promise<boolean> {
 export async function startNatsServer(
   options: { anonymous?: boolean } = {},
 ): Promise<TestNatsServer> {
-  const port = await freePort();
+  const port = await reservePort();
   let child = await launch(port, options.anonymous ?? true);
   return {
     url: `nats://127.0.0.1:${port}`,
@@ -106,14 +117,14 @@ async function launch(port: number, anonymous: boolean): Promise<ChildProcess> {
     env: { ...process.env, ...env },
     stdio: 'ignore',
   });
-  while (!(await accepts(port))) {
-    if (child.exitCode !== null) throw new Error(`nats-server ended with ${child.exitCode}`);
+  while (!(await isListening(port))) {
+    if (child.exitCode !== null) throw new Error(`nats-server exited with ${child.exitCode}`);
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
   return child;
 }
 
-export function accepts(port: number): Promise<boolean> {
+export function isListening(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1');
     socket.once('connect', () => {

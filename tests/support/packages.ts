@@ -1,19 +1,19 @@
-/** What only tests need, from the packages of Debian. */
-import { getRootRunner, succeeds, which } from '../../supervisor/nats/nats-server.ts';
+/** Installs Debian packages that only tests need. */
+import { getRootRunner, succeeds, which } from '../../supervisor/core/programs.ts';
 
-/** False where there is no apt-get, or no right to use it, or nothing came of it. */
+/** Returns false if apt-get is missing, root access is unavailable, or the installation fails. */
 export async function installPackages(
   packages: readonly string[],
   areInstalled: () => boolean,
-  progress: (what: string) => void,
+  progress: (message: string) => void,
 ): Promise<boolean> {
   const apt = which('apt-get');
-  const administrator = apt === undefined ? undefined : getRootRunner();
-  if (apt === undefined || administrator === undefined) return false;
+  const asRoot = apt === undefined ? undefined : getRootRunner();
+  if (apt === undefined || asRoot === undefined) return false;
   progress(`Installing ${packages.join(', ')} (apt-get install)`);
   const install = () =>
-    succeeds(...administrator(apt, ['install', '-y', '--no-install-recommends', ...packages]));
+    succeeds(...asRoot(apt, ['install', '-y', '--no-install-recommends', ...packages]));
   const installed =
-    (await install()) || ((await succeeds(...administrator(apt, ['update']))) && (await install()));
+    (await install()) || ((await succeeds(...asRoot(apt, ['update']))) && (await install()));
   return installed && areInstalled();
 }

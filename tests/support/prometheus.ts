@@ -1,13 +1,14 @@
 /**
- * Reads Prometheus' text format, version 0.0.4, and takes nothing else: each family once and in one piece, with help
- * and type before its samples, names and labels as they may be, and no sample twice.
+ * A strict parser of Prometheus' text format, version 0.0.4. Each family must be contiguous and
+ * appear once, with HELP and TYPE before its samples. Names and labels must be valid, and samples
+ * must be unique.
  * https://prometheus.io/docs/instrumenting/exposition_formats/
  */
 
-export interface ReadFamily {
+export interface ParsedFamily {
   readonly help: string;
   readonly type: string;
-  /** By suffix and labels, as they stand there: `{resource="cpus"}`. */
+  /** Keyed by the name's suffix and the labels as written, such as `{resource="cpus"}`. */
   readonly samples: ReadonlyMap<string, number>;
 }
 
@@ -18,39 +19,39 @@ const typeLine = new RegExp(`^# TYPE (${NAME}) (counter|gauge|histogram|summary|
 const sampleLine = new RegExp(`^(${NAME})(\\{${LABEL}(?:,${LABEL})*\\})? (\\S+)$`);
 const numberForm = /^(?:[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?|[+-]Inf|NaN)$/;
 
-/** Throws SyntaxError that names the line. */
-export function readPrometheus(text: string): ReadonlyMap<string, ReadFamily> {
-  const families = new Map<string, ReadFamily & { readonly samples: Map<string, number> }>();
+/** Throws SyntaxError with the line number. */
+export function parsePrometheus(text: string): ReadonlyMap<string, ParsedFamily> {
+  const families = new Map<string, ParsedFamily & { readonly samples: Map<string, number> }>();
   const lines = text.split('\n');
-  if (lines.pop() !== '') throw new SyntaxError('the last line has no end');
+  if (lines.pop() !== '') throw new SyntaxError('the last line does not end with a newline');
   let name = '';
-  for (let at = 0; at < lines.length; at++) {
-    const line = lines[at]!;
-    const fail = (why: string) => new SyntaxError(`line ${at + 1}: ${why}: ${line}`);
+  for (let index = 0; index < lines.length; index++) {
+    const line = lines[index]!;
+    const fail = (reason: string) => new SyntaxError(`line ${index + 1}: ${reason}: ${line}`);
     const help = helpLine.exec(line);
     if (help !== null) {
-      const type = typeLine.exec(lines[++at] ?? '');
-      if (type === null || type[1] !== help[1]) throw fail('no type follows');
+      const type = typeLine.exec(lines[++index] ?? '');
+      if (type === null || type[1] !== help[1]) throw fail('HELP is not followed by TYPE');
       name = help[1]!;
-      if (families.has(name)) throw fail('a family comes twice');
+      if (families.has(name)) throw fail('duplicate family');
       families.set(name, { help: help[2]!, type: type[2]!, samples: new Map() });
       continue;
     }
     const sample = sampleLine.exec(line);
-    if (sample === null) throw fail('neither help nor sample');
-    const [, of, labels = '', value] = sample;
+    if (sample === null) throw fail('neither HELP nor a sample');
+    const [, sampleName, labels = '', value] = sample;
     const family = families.get(name);
     const suffixes = family?.type === 'summary' ? ['', '_count', '_sum'] : [''];
-    const suffix = suffixes.find((each) => of === name + each);
-    if (family === undefined || suffix === undefined) throw fail(`no sample of ${name}`);
+    const suffix = suffixes.find((each) => sampleName === name + each);
+    if (family === undefined || suffix === undefined) throw fail(`not a sample of ${name}`);
     if (!numberForm.test(value!)) throw fail('no number');
     const labelNames = [...labels.matchAll(/([a-zA-Z0-9_]+)="(?:[^"\\]|\\.)*"/g)].map(([, l]) => l);
-    if (new Set(labelNames).size < labelNames.length) throw fail('a label comes twice');
+    if (new Set(labelNames).size < labelNames.length) throw fail('duplicate label');
     const key = suffix + labels;
-    if (family.samples.has(key)) throw fail('a sample comes twice');
+    if (family.samples.has(key)) throw fail('duplicate sample');
     family.samples.set(key, Number(value!.replace('Inf', 'Infinity')));
   }
-  for (const [of, { samples }] of families)
-    if (samples.size === 0) throw new SyntaxError(`${of} has no samples`);
+  for (const [sampleName, { samples }] of families)
+    if (samples.size === 0) throw new SyntaxError(`${sampleName} has no samples`);
   return families;
 }

@@ -1,4 +1,7 @@
-/** Tests of properties draw the same cases in every run, so that one commit has one result; `npm run properties` draws others. */
+/**
+ * Fixes the seed of property tests, so that a commit always gives the same result. `npm run
+ * properties` tries other seeds.
+ */
 import fc from 'fast-check';
 
 fc.configureGlobal({ seed: Number(process.env.PROPERTY_SEED ?? 1) });

@@ -1,4 +1,7 @@
-/** What only tests need, from PyPI, in a virtualenv that is kept as long as its requirements stay the same. */
+/**
+ * Installs PyPI packages that only tests need into a virtualenv, which is reused until its
+ * requirements change.
+ */
 import { execFile, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -7,27 +10,30 @@ import { installPackages } from './packages.ts';
 
 const run = promisify(execFile);
 
-/** `requirements`: the path of such a file. Resolves with the directory of its programs; rejects with what pip has said. */
+/**
+ * `requirements` is the path of a requirements file. Returns the virtualenv's bin directory.
+ * Rejects with pip's output.
+ */
 export async function ensureVirtualenv(
   name: string,
   requirements: string,
-  progress: (what: string) => void,
-  givenPython?: string,
+  progress: (message: string) => void,
+  pythonPath?: string,
 ): Promise<string> {
   const directory = resolve(import.meta.dirname, '../../node_modules/.cache', name);
   const [bin, installed] = [join(directory, 'bin'), join(directory, 'installed.txt')];
-  const wanted = readFileSync(requirements, 'utf8');
-  const isThere = existsSync(installed) && existsSync(join(bin, 'python'));
-  if (isThere && readFileSync(installed, 'utf8') === wanted) return bin;
-  if ((givenPython ?? findPython()) === undefined)
+  const required = readFileSync(requirements, 'utf8');
+  const isInstalled = existsSync(installed) && existsSync(join(bin, 'python'));
+  if (isInstalled && readFileSync(installed, 'utf8') === required) return bin;
+  if ((pythonPath ?? findPython()) === undefined)
     await installPackages(['python3-venv'], () => findPython() !== undefined, progress);
-  const python = givenPython ?? findPython();
-  if (python === undefined) throw new Error('Install Python 3.11 or later, with its module venv.');
+  const python = pythonPath ?? findPython();
+  if (python === undefined) throw new Error('Install Python 3.11 or later with the venv module.');
   progress(`Installing ${requirements} from PyPI into ${directory}`);
   await run(python, ['-m', 'venv', '--clear', directory]);
   const install = ['-m', 'pip', 'install', '--quiet', '--no-compile', '-r', requirements];
   await run(join(bin, 'python'), install);
-  writeFileSync(installed, wanted);
+  writeFileSync(installed, required);
   return bin;
 }
 

@@ -1,18 +1,20 @@
-/** Between a process and the nats-server of the same machine: passes bytes on until the process is to be cut off. */
+/**
+ * A TCP proxy between a process and the local nats-server, with which tests inject network faults.
+ */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 
 export class Relay {
   private readonly server: Server;
   private readonly pairs = new Set<readonly [Socket, Socket]>();
-  private isSilent = false;
-  private isMute = false;
-  private isCut = false;
+  private isPaused = false;
+  private isOutboundPaused = false;
+  private isDisconnected = false;
 
   private constructor(port: number) {
-    this.server = createServer((near) => {
-      if (this.isCut) near.destroy();
-      else this.join(near, connect(port, '127.0.0.1'));
+    this.server = createServer((client) => {
+      if (this.isDisconnected) client.destroy();
+      else this.pipe(client, connect(port, '127.0.0.1'));
     });
   }
 
@@ -27,49 +29,55 @@ export class Relay {
     return `nats://127.0.0.1:${(this.server.address() as AddressInfo).port}`;
   }
 
-  /** Ends all connections and takes no new ones. */
-  cut(): void {
-    this.isCut = true;
+  /** Closes all connections and rejects new ones. */
+  disconnect(): void {
+    this.isDisconnected = true;
     for (const sockets of this.pairs) for (const socket of sockets) socket.destroy();
   }
 
-  /** Connections stay, but nothing passes; what was sent meanwhile comes late, in order, unless a side has given up. */
-  silence(): void {
-    this.isSilent = true;
+  /**
+   * Keeps connections open but forwards nothing. After `heal`, the buffered data arrives in order,
+   * unless a side has closed.
+   */
+  pauseTraffic(): void {
+    this.isPaused = true;
     for (const sockets of this.pairs) for (const socket of sockets) socket.pause();
   }
 
-  /** The process hears the server, and is not heard: until the server gives up a connection that answers no ping. */
-  mute(): void {
-    this.isMute = true;
-    for (const [near] of this.pairs) near.pause();
+  /**
+   * Forwards only from the server to the process. The server eventually closes the connection,
+   * because its pings go unanswered.
+   */
+  pauseOutbound(): void {
+    this.isOutboundPaused = true;
+    for (const [client] of this.pairs) client.pause();
   }
 
-  mend(): void {
-    this.isCut = false;
-    this.isSilent = false;
-    this.isMute = false;
+  heal(): void {
+    this.isDisconnected = false;
+    this.isPaused = false;
+    this.isOutboundPaused = false;
     for (const sockets of this.pairs) for (const socket of sockets) socket.resume();
   }
 
   close(): void {
     this.server.close();
-    this.cut();
+    this.disconnect();
   }
 
-  private join(near: Socket, far: Socket): void {
-    const pair = [near, far] as const;
+  private pipe(client: Socket, upstream: Socket): void {
+    const pair = [client, upstream] as const;
     this.pairs.add(pair);
-    for (const [from, to] of [pair, [far, near] as const]) {
+    for (const [from, to] of [pair, [upstream, client] as const]) {
       from.setNoDelay(true);
       from.on('data', (bytes) => to.write(bytes));
-      // A reset is an end like any other: 'close' follows.
+      // A reset needs no handling, because 'close' follows.
       from.on('error', () => undefined);
       from.on('close', () => {
         this.pairs.delete(pair);
         to.destroy();
       });
-      if (this.isSilent || (this.isMute && from === near)) from.pause();
+      if (this.isPaused || (this.isOutboundPaused && from === client)) from.pause();
     }
   }
 }

@@ -1,36 +1,44 @@
-/** What a fault is: done to the cluster under load, undone after a while, and judged in the same way as all others. */
-import type { SeededRandom } from '../../../simulation/random.ts';
-import type { ContainerCluster, Death } from '../cluster.ts';
+/**
+ * The interface of a fault. Every fault is injected under load, healed after a while, and checked
+ * in the same way.
+ */
+import type { SeededRandom } from '../../../simulation/core/random.ts';
+import type { ContainerCluster, ContainerExit } from '../compose/cluster.ts';
 
 export interface Fault {
-  /** For `--faults`: words with hyphens. */
+  /** The name for `--faults`, in kebab case. */
   readonly name: string;
-  /** Ends the sentence "what was acknowledged stays when …". */
-  readonly what: string;
-  /** Done to an agent: besides being finished, a task that it had may end so. */
-  readonly agentTasksEnd?: 'TASK_LOST';
-  /** Whose lead ends with it: if it does not, nothing was done. */
+  /** Completes the test title "loses nothing … when …". */
+  readonly description: string;
+  /** For faults of an agent: the state other than finished in which its tasks may end. */
+  readonly agentTaskEndState?: 'TASK_LOST';
+  /**
+   * The kind of leader that the fault must depose. If the leader stays, the injection has failed.
+   */
   readonly deposes?: 'coord' | 'master';
-  strike(cluster: ContainerCluster, random: SeededRandom): Promise<Harm>;
+  inject(cluster: ContainerCluster, random: SeededRandom): Promise<InjectedFault>;
 }
 
-export interface Harm {
-  /** The containers that it was done to. */
+export interface InjectedFault {
+  /** The containers that the fault affects. */
   readonly victims: readonly string[];
-  /** After this long it is undone. */
-  readonly lastsMs: number;
-  /** Later, where it takes longer until the fault is felt: how soon depends on the load. */
-  isFelt?(): boolean;
+  /** How long the fault lasts before it is healed. */
+  readonly durationMs: number;
+  /** Delays healing until this returns true, for a fault whose onset depends on the load. */
+  hasTakenEffect?(): boolean;
   heal(): Promise<void>;
-  /** Whether it explains that this process has ended; of the victims' alone it is asked. */
-  explains?(death: Death): boolean;
-  /** Looked at before it is undone: what is wrong with how the victims took it, in sentences. */
+  /** Whether the fault explains this exit. Called only for victims. */
+  explainsExit?(exit: ContainerExit): boolean;
+  /** Runs before healing. Returns the violations in the victims' reaction to the fault. */
   check?(): Promise<string[]>;
 }
 
-/** Exit codes: a good end; nats-server's usual one after SIGTERM (2.9.10 has also been seen to end with 0); SIGKILL. */
-export const exits = { well: 0, natsStopped: 1, killed: 137 } as const;
+/**
+ * Exit codes: success, nats-server after SIGTERM (2.9.10 sometimes exits with 0 instead), and
+ * SIGKILL.
+ */
+export const exitCodes = { well: 0, natsStopped: 1, killed: 137 } as const;
 
-export function exitsWith(...codes: readonly number[]): (death: Death) => boolean {
+export function exitsWith(...codes: readonly number[]): (exit: ContainerExit) => boolean {
   return ({ exitCode }) => codes.includes(exitCode);
 }

@@ -1,33 +1,39 @@
-/** A coord is cut off from all others: taken off the network, or behind a wall that swallows packets, in one direction too. */
-import type { SeededRandom } from '../../../simulation/random.ts';
-import { type ContainerCluster, coords } from '../cluster.ts';
-import type { Direction } from '../service.ts';
-import type { Fault, Harm } from './fault.ts';
+/**
+ * Network faults: a coord is disconnected from the network, or a firewall drops its packets in one
+ * or both directions.
+ */
+import type { SeededRandom } from '../../../simulation/core/random.ts';
+import { type ContainerCluster, coords } from '../compose/cluster.ts';
+import type { Direction } from '../compose/service.ts';
+import type { Fault, InjectedFault } from './fault.ts';
 
-const CUT_OFF_MS = 6000;
+const PARTITION_MS = 6000;
 
-/** The leader in two cases of three: what it believes while it is alone matters most. */
+/**
+ * Picks the leader at least two times in three, because a partitioned leader is the most dangerous
+ * case.
+ */
 async function pickCoord(cluster: ContainerCluster, random: SeededRandom): Promise<string> {
   return random.chance(2 / 3) ? cluster.leadingCoord() : random.pick(coords);
 }
 
-async function disconnected(cluster: ContainerCluster, random: SeededRandom): Promise<Harm> {
+async function disconnect(cluster: ContainerCluster, random: SeededRandom): Promise<InjectedFault> {
   const victim = await pickCoord(cluster, random);
   const service = cluster.service(victim);
   await service.disconnect();
-  return { victims: [victim], lastsMs: CUT_OFF_MS, heal: () => service.connect() };
+  return { victims: [victim], durationMs: PARTITION_MS, heal: () => service.connect() };
 }
 
-function cutOff(...directions: readonly Direction[]): Fault['strike'] {
+function dropPackets(...directions: readonly Direction[]): Fault['inject'] {
   return async (cluster, random) => {
     const victim = await pickCoord(cluster, random);
     const service = cluster.service(victim);
-    for (const direction of directions) await service.cutOff(direction);
+    for (const direction of directions) await service.dropPackets(direction);
     return {
       victims: [victim],
-      lastsMs: CUT_OFF_MS,
+      durationMs: PARTITION_MS,
       async heal() {
-        for (const direction of directions) await service.undoCutOff(direction);
+        for (const direction of directions) await service.restorePackets(direction);
       },
     };
   };
@@ -36,22 +42,22 @@ function cutOff(...directions: readonly Direction[]): Fault['strike'] {
 export const networkFaults: readonly Fault[] = [
   {
     name: 'coord-disconnected',
-    what: 'a coord is taken off the network',
-    strike: disconnected,
+    description: 'a coord is disconnected from the network',
+    inject: disconnect,
   },
   {
     name: 'coord-cut-off',
-    what: 'a coord is behind a firewall that drops everything',
-    strike: cutOff('in', 'out'),
+    description: "a firewall drops all of a coord's packets",
+    inject: dropPackets('in', 'out'),
   },
   {
     name: 'coord-deaf',
-    what: 'nothing reaches a coord, which itself is heard',
-    strike: cutOff('in'),
+    description: "a firewall drops a coord's incoming packets",
+    inject: dropPackets('in'),
   },
   {
     name: 'coord-mute',
-    what: 'nothing from a coord gets through, which itself hears',
-    strike: cutOff('out'),
+    description: "a firewall drops a coord's outgoing packets",
+    inject: dropPackets('out'),
   },
 ];

@@ -1,110 +1,116 @@
-/** A container's process is stopped, killed or paused: the leading coord, the leading master, an agent, NATS servers. */
-import { agents, type ContainerCluster, natsServers } from '../cluster.ts';
-import { exits, exitsWith, type Fault, type Harm } from './fault.ts';
+/**
+ * Process faults: the leading coord, the leading master, an agent or NATS servers are stopped,
+ * killed or paused.
+ */
+import { agents, type ContainerCluster, natsServers } from '../compose/cluster.ts';
+import { exitCodes, exitsWith, type Fault, type InjectedFault } from './fault.ts';
 
 const DOWN_MS = 3000;
-/** Longer than an election and than a master's session. */
+/** Longer than an election and than a master's session timeout. */
 const PAUSED_MS = 6000;
-/** Until an agent that is not heard is unreachable, and then removed (actors/master/config/options.ts), and some more. */
+/**
+ * The time until a silent agent is marked unreachable and then removed
+ * (actors/master/config/options.ts), plus a margin.
+ */
 const AGENT_PAUSED_MS = 10_000 + 30_000 + 4000;
 
-async function stopped(
+async function stop(
   cluster: ContainerCluster,
   victims: readonly string[],
   exitCode: number,
-): Promise<Harm> {
+): Promise<InjectedFault> {
   const services = victims.map((name) => cluster.service(name));
   await Promise.all(services.map((service) => service.stop()));
   return {
     victims,
-    lastsMs: DOWN_MS,
+    durationMs: DOWN_MS,
     heal: async () => void (await Promise.all(services.map((service) => service.start()))),
-    explains: exitsWith(exitCode, exits.well),
+    explainsExit: exitsWith(exitCode, exitCodes.well),
   };
 }
 
-async function killed(cluster: ContainerCluster, victim: string): Promise<Harm> {
+async function kill(cluster: ContainerCluster, victim: string): Promise<InjectedFault> {
   await cluster.service(victim).kill();
   return {
     victims: [victim],
-    lastsMs: DOWN_MS,
+    durationMs: DOWN_MS,
     heal: () => cluster.service(victim).start(),
-    explains: exitsWith(exits.killed),
+    explainsExit: exitsWith(exitCodes.killed),
   };
 }
 
-async function paused(
+async function pause(
   cluster: ContainerCluster,
   victim: string,
   lastsMs = PAUSED_MS,
-): Promise<Harm> {
+): Promise<InjectedFault> {
   await cluster.service(victim).pause();
-  return { victims: [victim], lastsMs, heal: () => cluster.service(victim).unpause() };
+  return { victims: [victim], durationMs: lastsMs, heal: () => cluster.service(victim).unpause() };
 }
 
 export const processFaults: readonly Fault[] = [
   {
     name: 'coord-stopped',
-    what: 'the leading coord is stopped',
+    description: 'the leading coord is stopped',
     deposes: 'coord',
-    strike: async (cluster) => stopped(cluster, [await cluster.leadingCoord()], exits.well),
+    inject: async (cluster) => stop(cluster, [await cluster.leadingCoord()], exitCodes.well),
   },
   {
     name: 'coord-killed',
-    what: 'the leading coord is killed',
+    description: 'the leading coord is killed',
     deposes: 'coord',
-    strike: async (cluster) => killed(cluster, await cluster.leadingCoord()),
+    inject: async (cluster) => kill(cluster, await cluster.leadingCoord()),
   },
   {
     name: 'coord-paused',
-    what: 'the leading coord is paused',
+    description: 'the leading coord is paused',
     deposes: 'coord',
-    strike: async (cluster) => paused(cluster, await cluster.leadingCoord()),
+    inject: async (cluster) => pause(cluster, await cluster.leadingCoord()),
   },
   {
     name: 'master-stopped',
-    what: 'the leading master is stopped',
+    description: 'the leading master is stopped',
     deposes: 'master',
-    strike: async (cluster) => stopped(cluster, [await cluster.leadingMaster()], exits.well),
+    inject: async (cluster) => stop(cluster, [await cluster.leadingMaster()], exitCodes.well),
   },
   {
     name: 'master-killed',
-    what: 'the leading master is killed',
+    description: 'the leading master is killed',
     deposes: 'master',
-    strike: async (cluster) => killed(cluster, await cluster.leadingMaster()),
+    inject: async (cluster) => kill(cluster, await cluster.leadingMaster()),
   },
   {
     name: 'master-paused',
-    what: 'the leading master is paused',
+    description: 'the leading master is paused',
     deposes: 'master',
-    strike: async (cluster) => paused(cluster, await cluster.leadingMaster()),
+    inject: async (cluster) => pause(cluster, await cluster.leadingMaster()),
   },
   {
     name: 'agent-stopped',
-    what: 'an agent is stopped',
-    strike: (cluster, random) => stopped(cluster, [random.pick(agents)], exits.well),
+    description: 'an agent is stopped',
+    inject: (cluster, random) => stop(cluster, [random.pick(agents)], exitCodes.well),
   },
   {
     name: 'agent-killed',
-    what: 'an agent is killed',
-    agentTasksEnd: 'TASK_LOST',
-    strike: (cluster, random) => killed(cluster, random.pick(agents)),
+    description: 'an agent is killed',
+    agentTaskEndState: 'TASK_LOST',
+    inject: (cluster, random) => kill(cluster, random.pick(agents)),
   },
   {
     name: 'agent-paused',
-    what: 'an agent is paused until it has been removed, and goes on',
-    agentTasksEnd: 'TASK_LOST',
-    strike: (cluster, random) => paused(cluster, random.pick(agents), AGENT_PAUSED_MS),
+    description: 'an agent is paused until it has been removed, and then resumes',
+    agentTaskEndState: 'TASK_LOST',
+    inject: (cluster, random) => pause(cluster, random.pick(agents), AGENT_PAUSED_MS),
   },
   {
     name: 'nats-stopped',
-    what: 'a NATS server is stopped',
-    strike: (cluster, random) => stopped(cluster, [random.pick(natsServers)], exits.natsStopped),
+    description: 'a NATS server is stopped',
+    inject: (cluster, random) => stop(cluster, [random.pick(natsServers)], exitCodes.natsStopped),
   },
   {
     name: 'nats-majority-stopped',
-    what: 'two of the three NATS servers are stopped',
-    strike: (cluster, random) =>
-      stopped(cluster, random.shuffle(natsServers).slice(0, 2), exits.natsStopped),
+    description: 'two of the three NATS servers are stopped',
+    inject: (cluster, random) =>
+      stop(cluster, random.shuffle(natsServers).slice(0, 2), exitCodes.natsStopped),
   },
 ];

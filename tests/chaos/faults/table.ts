@@ -1,4 +1,4 @@
-/** All faults there are, in the order of the short form. */
+/** All faults, in the order in which the integration test injects them. */
 import { diskFaults } from './disks.ts';
 import type { Fault } from './fault.ts';
 import { networkFaults } from './network.ts';
@@ -6,12 +6,12 @@ import { processFaults } from './processes.ts';
 
 export const faults: readonly Fault[] = [...processFaults, ...networkFaults, ...diskFaults];
 
-/** `coord-killed,disk-full`; throws with what there is when a name is unknown. */
+/** Parses a list such as `coord-killed,disk-full`. Throws RangeError for an unknown name. */
 export function readFaults(list: string): readonly Fault[] {
   return list.split(',').map((name) => {
     const fault = faults.find((each) => each.name === name.trim());
     if (fault !== undefined) return fault;
     const known = faults.map((each) => each.name).join(', ');
-    throw new RangeError(`there is no fault ${JSON.stringify(name)}: there are ${known}`);
+    throw new RangeError(`unknown fault ${JSON.stringify(name)}; the faults are ${known}`);
   });
 }

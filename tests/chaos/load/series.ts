@@ -1,10 +1,13 @@
-/** What was done over time: for the times without service of one fault, and for the charts of a whole run. */
+/**
+ * Time series of writes and task starts, for the downtime of each fault and for the report's
+ * charts.
+ */
 import { median } from '../../../bench/load/histogram.ts';
 import type { LoadObserver } from '../../cluster/load.ts';
 
 const SECOND_MS = 1000;
 
-/** One second of the run. Times are in milliseconds; undefined where nothing was answered. */
+/** One second of the run. The latencies are undefined if no write completed in it. */
 export interface Second {
   readonly writes: number;
   readonly starts: number;
@@ -12,9 +15,9 @@ export interface Second {
   readonly slowestMs: number | undefined;
 }
 
-export class Series implements LoadObserver {
+export class TimeSeries implements LoadObserver {
   readonly beganMs: number;
-  private readonly done: Second[] = [];
+  private readonly completed: Second[] = [];
   private latencies: number[] = [];
   private starts = 0;
   private readonly writeTimes: number[] = [];
@@ -24,25 +27,27 @@ export class Series implements LoadObserver {
     this.beganMs = nowMs;
   }
 
-  wrote(beganMs: number, answeredMs: number): void {
-    this.turnTo(answeredMs);
+  onWrite(beganMs: number, answeredMs: number): void {
+    this.advanceTo(answeredMs);
     this.latencies.push(answeredMs - beganMs);
     this.writeTimes.push(answeredMs);
   }
 
-  started(atMs: number): void {
-    this.turnTo(atMs);
+  onTaskStart(atMs: number): void {
+    this.advanceTo(atMs);
     this.starts += 1;
     this.startTimes.push(atMs);
   }
 
-  /** The seconds so far, without the one that is under way. */
+  /** Returns the completed seconds. */
   seconds(nowMs: number): readonly Second[] {
-    this.turnTo(nowMs);
-    return this.done;
+    this.advanceTo(nowMs);
+    return this.completed;
   }
 
-  /** The longest time without a successful write, and without a start of a task, that reaches into the window. */
+  /**
+   * Returns the longest intervals without a write and without a task start that overlap the window.
+   */
   longestGaps(
     fromMs: number,
     toMs: number,
@@ -53,16 +58,16 @@ export class Series implements LoadObserver {
     };
   }
 
-  /** The single times are kept for the present fault only. */
-  forgetTimes(): void {
+  /** Clears the individual timestamps, which are needed only for the current fault. */
+  clearTimestamps(): void {
     this.writeTimes.length = 0;
     this.startTimes.length = 0;
   }
 
-  private turnTo(nowMs: number): void {
-    while (this.beganMs + (this.done.length + 1) * SECOND_MS <= nowMs) {
+  private advanceTo(nowMs: number): void {
+    while (this.beganMs + (this.completed.length + 1) * SECOND_MS <= nowMs) {
       const { latencies } = this;
-      this.done.push({
+      this.completed.push({
         writes: latencies.length,
         starts: this.starts,
         medianMs: latencies.length === 0 ? undefined : median(latencies),
@@ -74,7 +79,7 @@ export class Series implements LoadObserver {
   }
 }
 
-/** `times` ascend. Nothing after the window's beginning at all is a gap up to its end. */
+/** `times` must be ascending. The last gap extends to the end of the window. */
 export function longestGap(times: readonly number[], fromMs: number, toMs: number): number {
   let longest = 0;
   let before: number | undefined;

@@ -1,7 +1,7 @@
 /**
- * Writers that hold sessions, through the client that masters and agents use: each counts a znode of its own up and
- * creates a child at every step. A write that was acknowledged is there; what was not may be there or not, but the
- * counter never stands beyond what was asked for, nor before what was acknowledged.
+ * Writers that hold sessions, using the same client as masters and agents. In each step a writer
+ * increments its counter znode and creates a child. Every acknowledged write must exist, and the
+ * counter must be between the last acknowledged and the last requested value.
  */
 
 import { type CoordSession, connect } from '../../../actors/client/session/async.ts';
@@ -11,17 +11,17 @@ import { pause } from '../../cluster/harness.ts';
 import type { LoadObserver } from '../../cluster/load.ts';
 
 const SESSION_TIMEOUT_MS = 10_000;
-const OPEN_MS = 20_000;
+const OPEN_TIMEOUT_MS = 20_000;
 
 interface Writer {
   readonly path: string;
   readonly session: CoordSession;
-  asked: number;
+  requested: number;
   acknowledged: number;
   readonly children: string[];
 }
 
-export interface SessionLoadOptions {
+export interface SessionWritersOptions {
   readonly name: string;
   readonly writers: number;
   readonly pauseMs: number;
@@ -29,31 +29,31 @@ export interface SessionLoadOptions {
 }
 
 export class SessionWriters {
-  private readonly options: SessionLoadOptions;
+  private readonly options: SessionWritersOptions;
   private readonly writers: Writer[] = [];
   private readonly loops: Promise<void>[] = [];
   private running = true;
 
-  private constructor(options: SessionLoadOptions) {
+  private constructor(options: SessionWritersOptions) {
     this.options = options;
   }
 
   /** Rejects with MesozooError when no session can be opened. */
-  static async start(ports: Ports, options: SessionLoadOptions): Promise<SessionWriters> {
+  static async start(ports: Ports, options: SessionWritersOptions): Promise<SessionWriters> {
     const load = new SessionWriters(options);
     for (let index = 0; index < options.writers; index += 1) {
       const session = await connect(ports, {
         cluster: 'mz',
         timeoutMs: SESSION_TIMEOUT_MS,
         reopen: true,
-        deadlineMs: OPEN_MS,
+        deadlineMs: OPEN_TIMEOUT_MS,
       });
       const path = `/session-${options.name}-${index}`;
       await session.request('create', { path, data: '0' });
-      load.writers.push({ path, session, asked: 0, acknowledged: 0, children: [] });
+      load.writers.push({ path, session, requested: 0, acknowledged: 0, children: [] });
     }
     for (const writer of load.writers) load.loops.push(load.write(writer));
-    // What goes wrong in one of them is told by `stop`.
+    // `stop` reports a loop's error.
     for (const loop of load.loops) loop.catch(() => undefined);
     return load;
   }
@@ -67,23 +67,26 @@ export class SessionWriters {
     await Promise.all(this.loops);
   }
 
-  /** What is wrong with the tree, in sentences. */
+  /** Returns the violations found in the tree. */
   async check(): Promise<string[]> {
-    const wrong: string[] = [];
-    for (const { path, session, asked, acknowledged, children } of this.writers) {
+    const violations: string[] = [];
+    for (const { path, session, requested, acknowledged, children } of this.writers) {
       await session.request('sync', {});
       const { data } = await session.request('get', { path });
       const value = Number(Buffer.from(data ?? '').toString());
-      if (value < acknowledged || value > asked)
-        wrong.push(`${path} is ${value}: ${acknowledged} was acknowledged, ${asked} asked for`);
-      const present = new Set(await childrenOf(session, path));
+      if (value < acknowledged || value > requested)
+        violations.push(
+          `${path} is ${value}: ${acknowledged} was acknowledged, ${requested} was requested`,
+        );
+      const present = new Set(await listChildren(session, path));
       const lost = children.filter((name) => !present.has(name));
-      if (lost.length > 0) wrong.push(`${path}: ${lost.length} children are lost (${lost[0]}, …)`);
+      if (lost.length > 0)
+        violations.push(`${path}: ${lost.length} children are lost (${lost[0]}, …)`);
     }
-    return wrong;
+    return violations;
   }
 
-  /** Takes what was written out of the tree again, and ends the sessions. */
+  /** Deletes the writers' znodes and closes the sessions. */
   async remove(): Promise<void> {
     for (const { path, session } of this.writers) {
       for (;;) {
@@ -103,30 +106,30 @@ export class SessionWriters {
   private async write(writer: Writer): Promise<void> {
     const { path, session } = writer;
     while (this.running) {
-      const number = writer.asked + 1;
-      writer.asked = number;
-      const beganMs = performance.now();
-      // Both at once: a session's writes are carried out in the order of the calls.
+      const number = writer.requested + 1;
+      writer.requested = number;
+      const startMs = performance.now();
+      // Pipelined: a session's writes are applied in the order of the calls.
       const counted = session.request('set', { path, data: String(number) });
       const created = session.request('create', { path: `${path}/${number}` });
       const [set, create] = await Promise.allSettled([counted, created]);
       if (set.status === 'fulfilled') writer.acknowledged = number;
-      else expectPassing(set.reason);
+      else rethrowUnlessTransient(set.reason);
       if (create.status === 'fulfilled') writer.children.push(String(number));
-      else expectPassing(create.reason);
-      if (create.status === 'fulfilled') this.options.observer.wrote(beganMs, performance.now());
+      else rethrowUnlessTransient(create.reason);
+      if (create.status === 'fulfilled') this.options.observer.onWrite(startMs, performance.now());
       await pause(this.options.pauseMs);
     }
   }
 }
 
-/** A session may expire when its client is cut off for long; nothing else may go wrong. */
-function expectPassing(reason: unknown): void {
-  const passing = ['SESSION_EXPIRED', 'CONNECTION_LOST', 'TIMEOUT', 'TOO_MANY_REQUESTS'];
-  if (!(reason instanceof MesozooError && passing.includes(reason.code))) throw reason;
+/** Rethrows all but transient errors. A session may expire during a long partition. */
+function rethrowUnlessTransient(reason: unknown): void {
+  const transientCodes = ['SESSION_EXPIRED', 'CONNECTION_LOST', 'TIMEOUT', 'TOO_MANY_REQUESTS'];
+  if (!(reason instanceof MesozooError && transientCodes.includes(reason.code))) throw reason;
 }
 
-async function childrenOf(session: CoordSession, path: string): Promise<string[]> {
+async function listChildren(session: CoordSession, path: string): Promise<string[]> {
   const names: string[] = [];
   for (;;) {
     const after = names.at(-1);

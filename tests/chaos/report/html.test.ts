@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { Series } from '../load/series.ts';
-import type { RoundResult } from '../round.ts';
-import type { RunResult } from '../run.ts';
-import { reportOf } from './html.ts';
+import { TimeSeries } from '../load/series.ts';
+import type { RoundResult } from '../runner/round.ts';
+import type { RunResult } from '../runner/run.ts';
+import { renderReport } from './html.ts';
 
 const round: RoundResult = {
   fault: 'coord-killed',
   victims: ['coord-2'],
-  strikeMs: 2000,
+  injectedMs: 2000,
   healedMs: 5500,
   withoutWriteMs: 610,
   withoutStartMs: 720,
@@ -17,50 +17,53 @@ const round: RoundResult = {
   violations: [],
 };
 
-function report(more: Partial<RunResult> = {}): string {
-  const series = new Series(0);
-  series.wrote(100, 110);
-  series.started(1500);
-  series.wrote(2900, 3600);
-  const result = { seed: '7', series, rounds: [round], endedMs: 6000, ...more };
-  return reportOf(result, { made: '2026-01-02 03:04', command: 'npm run chaos -- --seed 7' });
+function report(overrides: Partial<RunResult> = {}): string {
+  const series = new TimeSeries(0);
+  series.onWrite(100, 110);
+  series.onTaskStart(1500);
+  series.onWrite(2900, 3600);
+  const result = { seed: '7', series, rounds: [round], endedMs: 6000, ...overrides };
+  return renderReport(result, {
+    createdAt: '2026-01-02 03:04',
+    command: 'npm run chaos -- --seed 7',
+  });
 }
 
-function dataOf(html: string) {
+function extractData(html: string) {
   const [, json] = /<script type="application\/json" id="data">(.*?)<\/script>/s.exec(html) ?? [];
   return JSON.parse(json as string);
 }
 
 describe('the report', () => {
-  it('tells that nothing was lost, with the times of each fault', () => {
+  it('states that nothing was lost, with the downtimes of each fault', () => {
     const html = report();
     expect(html).toContain('Nothing was lost.');
     expect(html).toContain('<th scope="row">coord-killed</th><td>1</td><td>0.61 s</td>');
     expect(html).toContain('1,234');
   });
 
-  it('tells every finding, also why the run has ended, as text', () => {
+  it('lists every violation and the reason for an abort, escaped', () => {
     const html = report({
       rounds: [round, { ...round, violations: ['3 <znodes> are lost'] }],
-      broken: 'disk-full: the cluster is not well',
+      abortReason: 'disk-full: the cluster is not healthy',
     });
-    expect(html).toContain('Wrong in 2 places.');
+    expect(html).toContain('2 violations.');
     expect(html).toContain('coord-killed: 3 &lt;znodes> are lost');
-    expect(html).toContain('disk-full: the cluster is not well');
+    expect(html).toContain('disk-full: the cluster is not healthy');
     expect(html).not.toContain('Nothing was lost.');
   });
 
-  it('holds what is drawn: a point for each second, and a band for each fault', () => {
-    const { writes, starts, slowestMs, bands } = dataOf(report());
+  it('embeds the chart data: a point for each second and a band for each fault', () => {
+    const { writes, starts, slowestMs, bands } = extractData(report());
     expect(writes).toEqual([1, 0, 0, 1, 0, 0]);
     expect(starts).toEqual([0, 1, 0, 0, 0, 0]);
     expect(slowestMs).toEqual([10, null, null, 700, null, null]);
     expect(bands).toEqual([
-      { fault: 'coord-killed', victims: 'coord-2', from: 2, to: 5.5, isWrong: false },
+      { fault: 'coord-killed', victims: 'coord-2', from: 2, to: 5.5, hasViolations: false },
     ]);
   });
 
-  it('asks nothing of any other place', () => {
+  it('loads no external resources', () => {
     expect(report()).not.toMatch(/(src|href)=|@import|url\(/);
   });
 });

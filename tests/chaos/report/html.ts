@@ -1,14 +1,17 @@
-/** The report of a run: one HTML file that needs nothing else, with charts, the faults as bands, and a verdict. */
+/**
+ * Renders the report of a run as one self-contained HTML file: a verdict, and charts with the
+ * faults as bands.
+ */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
-import type { RunResult } from '../run.ts';
-import { type FaultRow, findingsOf, rowsOf } from '../summary.ts';
+import type { RunResult } from '../runner/run.ts';
+import { type FaultRow, listViolations, summarizeByFault } from './summary.ts';
 
 const uplot = join(dirname(createRequire(import.meta.url).resolve('uplot')), '..', 'dist');
-const own = (name: string) => readFileSync(new URL(name, import.meta.url), 'utf8');
+const readAsset = (name: string) => readFileSync(new URL(name, import.meta.url), 'utf8');
 
-/** What page.js draws. Times are in seconds since the run began. */
+/** The data that page.js draws. Times are in seconds since the start of the run. */
 export interface ReportData {
   readonly seconds: readonly number[];
   readonly writes: readonly number[];
@@ -20,59 +23,59 @@ export interface ReportData {
     readonly victims: string;
     readonly from: number;
     readonly to: number;
-    readonly isWrong: boolean;
+    readonly hasViolations: boolean;
   }[];
 }
 
 export interface ReportOptions {
-  /** For people: when and how it was made. */
-  readonly made: string;
+  /** The creation time, formatted for display. */
+  readonly createdAt: string;
   readonly command: string;
 }
 
-export function reportOf(result: RunResult, options: ReportOptions): string {
-  const findings = findingsOf(result);
+export function renderReport(result: RunResult, options: ReportOptions): string {
+  const violations = listViolations(result);
   const { rounds } = result;
   const writes = rounds.reduce((sum, round) => sum + round.acknowledgedWrites, 0);
   const tasks = rounds.reduce((sum, round) => sum + round.acknowledgedTasks, 0);
-  const data = dataOf(result);
+  const data = buildChartData(result);
   return `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="color-scheme" content="light dark">
-<title>Chaos, seed ${text(result.seed)}: ${findings.length === 0 ? 'nothing lost' : 'WRONG'}</title>
+<title>Chaos, seed ${escapeHtml(result.seed)}: ${violations.length === 0 ? 'nothing lost' : 'FAILED'}</title>
 <style>${readFileSync(join(uplot, 'uPlot.min.css'), 'utf8')}</style>
-<style>${own('page.css')}</style>
+<style>${readAsset('page.css')}</style>
 <header>
   <h1>Chaos</h1>
-  <p class="made">seed <code>${text(result.seed)}</code> · ${text(options.made)} · <code>${text(options.command)}</code></p>
+  <p class="made">seed <code>${escapeHtml(result.seed)}</code> · ${escapeHtml(options.createdAt)} · <code>${escapeHtml(options.command)}</code></p>
 </header>
 <main>
-${verdict(findings)}
+${renderVerdict(violations)}
 <dl class="figures">
-  ${figure(String(rounds.length), rounds.length === 1 ? 'fault' : 'faults')}
-  ${figure(writes.toLocaleString('en'), 'acknowledged writes')}
-  ${figure(tasks.toLocaleString('en'), 'acknowledged tasks')}
-  ${figure(duration(data.seconds.length), 'in all')}
+  ${renderFigure(String(rounds.length), rounds.length === 1 ? 'fault' : 'faults')}
+  ${renderFigure(writes.toLocaleString('en'), 'acknowledged writes')}
+  ${renderFigure(tasks.toLocaleString('en'), 'acknowledged tasks')}
+  ${renderFigure(formatDuration(data.seconds.length), 'total duration')}
 </dl>
 <section><h2>Writes</h2><div id="writes" class="chart"></div></section>
-<section><h2>Starts of tasks</h2><div id="starts" class="chart"></div></section>
-<section><h2>Time until a write is answered</h2><div id="latency" class="chart"></div></section>
-<section><h2>Times without service</h2>${table(rowsOf(rounds))}
-<p class="note">Of each fault the longest time between two successful writes, and between two starts of tasks, as clients
+<section><h2>Task starts</h2><div id="starts" class="chart"></div></section>
+<section><h2>Write latency</h2><div id="latency" class="chart"></div></section>
+<section><h2>Downtime</h2>${renderTable(summarizeByFault(rounds))}
+<p class="note">For each fault, the longest time between two successful writes and between two task starts, as clients
 outside of the cluster see them. Between faults the load is stopped while everything is checked.</p></section>
 </main>
 <script type="application/json" id="data">${JSON.stringify(data).replaceAll('<', '\\u003c')}</script>
 <script>${readFileSync(join(uplot, 'uPlot.iife.min.js'), 'utf8')}</script>
-<script>${own('page.js')}</script>
+<script>${readAsset('page.js')}</script>
 </html>
 `;
 }
 
-function dataOf({ series, rounds, endedMs }: RunResult): ReportData {
+function buildChartData({ series, rounds, endedMs }: RunResult): ReportData {
   const seconds = series.seconds(endedMs);
-  const at = (ms: number) => (ms - series.beganMs) / 1000;
+  const toSeconds = (ms: number) => (ms - series.beganMs) / 1000;
   return {
     seconds: seconds.map((_, index) => index),
     writes: seconds.map((second) => second.writes),
@@ -82,9 +85,9 @@ function dataOf({ series, rounds, endedMs }: RunResult): ReportData {
     bands: rounds.map((round) => ({
       fault: round.fault,
       victims: round.victims.join(', '),
-      from: at(round.strikeMs),
-      to: at(round.healedMs),
-      isWrong: round.violations.length > 0,
+      from: toSeconds(round.injectedMs),
+      to: toSeconds(round.healedMs),
+      hasViolations: round.violations.length > 0,
     })),
   };
 }
@@ -93,28 +96,28 @@ function rounded(ms: number | undefined): number | null {
   return ms === undefined ? null : Math.round(ms * 10) / 10;
 }
 
-function verdict(findings: readonly string[]): string {
-  if (findings.length === 0)
-    return `<p class="verdict good"><strong>Nothing was lost.</strong> Every acknowledged write is there, every acknowledged
-task ended as it should, none ran twice, and no process ended by itself.</p>`;
-  const items = findings.map((finding) => `<li>${text(finding)}</li>`).join('\n');
-  return `<div class="verdict bad"><strong>Wrong in ${findings.length === 1 ? 'one place' : `${findings.length} places`}.</strong>
+function renderVerdict(violations: readonly string[]): string {
+  if (violations.length === 0)
+    return `<p class="verdict good"><strong>Nothing was lost.</strong> Every acknowledged write exists, every acknowledged
+task ended as it should, none ran twice, and no process exited unexpectedly.</p>`;
+  const items = violations.map((violation) => `<li>${escapeHtml(violation)}</li>`).join('\n');
+  return `<div class="verdict bad"><strong>${violations.length === 1 ? 'One violation' : `${violations.length} violations`}.</strong>
 <ul>${items}</ul></div>`;
 }
 
-function figure(value: string, what: string): string {
-  return `<div><dt>${text(what)}</dt><dd>${text(value)}</dd></div>`;
+function renderFigure(value: string, label: string): string {
+  return `<div><dt>${escapeHtml(label)}</dt><dd>${escapeHtml(value)}</dd></div>`;
 }
 
-function table(rows: readonly FaultRow[]): string {
+function renderTable(rows: readonly FaultRow[]): string {
   const cells = (row: FaultRow) =>
     [row.writeMedianMs, row.writeMaxMs, row.startMedianMs, row.startMaxMs]
       .map((ms) => `<td>${(ms / 1000).toFixed(2)} s</td>`)
       .join('');
   const lines = rows.map(
     (row) =>
-      `<tr><th scope="row">${text(row.fault)}</th><td>${row.rounds}</td>${cells(row)}` +
-      `<td class="${row.violations === 0 ? 'good' : 'bad'}">${row.violations === 0 ? 'ok' : `${row.violations} wrong`}</td></tr>`,
+      `<tr><th scope="row">${escapeHtml(row.fault)}</th><td>${row.rounds}</td>${cells(row)}` +
+      `<td class="${row.violations === 0 ? 'good' : 'bad'}">${row.violations === 0 ? 'ok' : `${row.violations} violations`}</td></tr>`,
   );
   return `<div class="scroll"><table><thead>
 <tr><th rowspan="2" scope="col">fault</th><th rowspan="2" scope="col">rounds</th><th colspan="2" scope="colgroup">without a write</th>
@@ -123,10 +126,10 @@ function table(rows: readonly FaultRow[]): string {
 <tbody>${lines.join('\n')}</tbody></table></div>`;
 }
 
-function duration(seconds: number): string {
+function formatDuration(seconds: number): string {
   return seconds < 100 ? `${seconds} s` : `${Math.round(seconds / 6) / 10} min`;
 }
 
-function text(value: string): string {
+function escapeHtml(value: string): string {
   return value.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('"', '&quot;');
 }

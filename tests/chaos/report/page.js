@@ -1,4 +1,4 @@
-/** Runs in the report's page: draws its data with uPlot, and the faults as bands behind the lines. */
+/** Runs in the report: draws the data with uPlot, with the faults as bands behind the lines. */
 (() => {
   const data = JSON.parse(document.getElementById('data').textContent);
   const HEIGHT = 300;
@@ -12,7 +12,7 @@
   const powersOfTen = (_, ticks) =>
     ticks.map((tick) => (Number.isInteger(Math.round(Math.log10(tick) * 1e6) / 1e6) ? tick : null));
 
-  /** Behind the lines; the one under the cursor is named above the plot. */
+  /** A uPlot plugin that draws the fault bands and labels the one under the cursor. */
   function bands() {
     let label;
     return {
@@ -26,7 +26,7 @@
         drawClear: (plot) => {
           const { ctx, bbox } = plot;
           ctx.save();
-          for (const { from, to, isWrong } of data.bands) {
+          for (const { from, to, hasViolations } of data.bands) {
             const left = plot.valToPos(from, 'x', true);
             const right = plot.valToPos(to, 'x', true);
             const [start, end] = [
@@ -34,7 +34,7 @@
               Math.min(right, bbox.left + bbox.width),
             ];
             if (end <= start) continue;
-            ctx.fillStyle = colour(isWrong ? '--band-wrong' : '--band');
+            ctx.fillStyle = colour(hasViolations ? '--band-wrong' : '--band');
             ctx.fillRect(start, bbox.top, Math.max(end - start, 2), bbox.height);
           }
           ctx.restore();
@@ -64,19 +64,19 @@
   }
 
   function draw(id, options, columns) {
-    const place = document.getElementById(id);
+    const container = document.getElementById(id);
     const chart = new uPlot(
       {
-        width: place.clientWidth,
+        width: container.clientWidth,
         height: HEIGHT,
         cursor: { sync: { key: 'time' }, y: false },
         ...options,
         plugins: [bands()],
       },
       columns,
-      place,
+      container,
     );
-    charts.push({ chart, place });
+    charts.push({ chart, container });
   }
 
   const time = { label: 'time', value: (_, seconds) => (seconds === null ? '' : clock(seconds)) };
@@ -116,7 +116,7 @@
   function drawAll() {
     for (const { chart } of charts.splice(0)) chart.destroy();
     drawRate('writes', 'writes', '--blue', data.writes);
-    drawRate('starts', 'starts of tasks', '--orange', data.starts);
+    drawRate('starts', 'task starts', '--orange', data.starts);
     draw(
       'latency',
       {
@@ -125,7 +125,7 @@
           timeAxis(),
           axis({
             size: 70,
-            label: 'answered after',
+            label: 'latency',
             filter: powersOfTen,
             grid: { stroke: colour('--line'), width: 1, filter: powersOfTen },
             ticks: { show: false },
@@ -145,7 +145,7 @@
   drawAll();
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', drawAll);
   addEventListener('resize', () => {
-    for (const { chart, place } of charts)
-      chart.setSize({ width: place.clientWidth, height: chart.height });
+    for (const { chart, container } of charts)
+      chart.setSize({ width: container.clientWidth, height: chart.height });
   });
 })();

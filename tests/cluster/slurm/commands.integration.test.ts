@@ -1,8 +1,8 @@
-/** Slurm's commands on a real cluster, typed as its users type them. */
+/** Slurm's commands on a real cluster, run from a shell. */
 import { describe, expect, it } from 'vitest';
-import { shellOnCluster } from './shell.ts';
+import { createSlurmShell } from './shell.ts';
 
-const shell = shellOnCluster({ cpusPerNode: 2 });
+const shell = createSlurmShell({ cpusPerNode: 2 });
 const has = (text: string) => expect.stringContaining(text);
 
 describe("Slurm's commands", { timeout: 300_000 }, () => {
@@ -22,19 +22,16 @@ describe("Slurm's commands", { timeout: 300_000 }, () => {
     ]);
   });
 
-  it.runIf(process.getuid?.() === 0)(
-    'tell of a job that takes more memory than it has named',
-    async () => {
-      const lines = await shell(`
+  it.runIf(process.getuid?.() === 0)('report a job that exceeds its requested memory', async () => {
+    const lines = await shell(`
       take='dd if=/dev/zero of=/dev/null bs=100M count=1'
       a=$(sbatch --parsable --mem 32M --wrap "$take")
       b=$(sbatch --parsable --wrap "$take")
       await is $a OUT_OF_MEMORY
       await is $b COMPLETED
       sacct -nP -j $a -o state,exit`);
-      expect(lines).toEqual(['OUT_OF_MEMORY|0:125']);
-    },
-  );
+    expect(lines).toEqual(['OUT_OF_MEMORY|0:125']);
+  });
 
   it('hold, list, cancel and wait for the elements of an array', async () => {
     const lines = await shell(`
@@ -76,14 +73,14 @@ END
     ]);
   });
 
-  it('make a job for an srun outside of one', async () => {
+  it('allocate a job for an srun outside of any job', async () => {
     const lines = await shell(`
       echo hi | srun sh -c 'cat; exit 4' 2>/dev/null || echo $?
       srun -n3 printenv SLURM_PROCID 2>/dev/null | sort`);
     expect(lines).toEqual(['hi', '4', '0', '1', '2']);
   });
 
-  it('signal the steps or the script, and start a job again under its id', async () => {
+  it('signal the steps or the script, and requeue a job under the same id', async () => {
     const lines = await shell(`id=$(sbatch --parsable -o out --open-mode=append <<'END'
 #!/bin/bash
 [ -z "$SLURM_RESTART_COUNT" ] || exec echo "again $SLURM_RESTART_COUNT"
@@ -101,7 +98,7 @@ END
     expect(lines).toEqual(['step', 'script', 'passed', 'again 1']);
   });
 
-  it('requeue a job without dying of its SIGTERM, up to the last moment', async () => {
+  it('requeue a job and survive its SIGTERM, even while exiting', async () => {
     const lines = await shell(`cat >signalled.cjs <<'END'
 process.on('exit', () => require('node:child_process').execSync('while kill $PPID; do :; done >&- 2>&- & sleep 0.1'))
 END
@@ -112,7 +109,7 @@ END
     expect(lines).toEqual(['0']);
   });
 
-  it('warn a job before its time is up, and end it then', async () => {
+  it('signal a job before its time limit, and kill it at the limit', async () => {
     const lines = await shell(`
       late=$(sbatch --parsable -t 0:01 --wrap 'sleep 600')
       sbatch -QW -t 10 --signal B:USR2@599 --wrap 'sleep 600' || kill -l $?

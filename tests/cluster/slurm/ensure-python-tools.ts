@@ -1,5 +1,5 @@
-/** For `npm test`: makes sure of the tools that run through Slurm's commands. */
+/** A set-up step of `npm test`: installs the tools that are tested against Slurm's commands. */
 import { ensurePythonTools } from './python-tools.ts';
 
-await ensurePythonTools((what) => console.log(`${what} …`));
+await ensurePythonTools((message) => console.log(`${message} …`));
 console.log('Snakemake, submitit and dask-jobqueue');

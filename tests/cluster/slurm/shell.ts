@@ -1,21 +1,24 @@
-/** Two nodes, and a shell that has Slurm's commands on its PATH. */
+/** Starts a cluster of two nodes, and runs shell scripts with Slurm's commands on the PATH. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
-import { commandsDirectory } from '../../../cli/slurm/call.ts';
+import { commandsDirectory } from '../../../cli/slurm/command.ts';
 import { startCluster, type TestCluster } from '../harness.ts';
 
 const FUNCTIONS = `set -e -o pipefail; exec 2>&1
 await() { until "$@" 2>/dev/null; do sleep 0.2; done; }
 is() { [ "$(sacct -nP -o State -j "$1")" = "$2" ]; }
 `;
-/** Less than a test has, so that what was printed until then is shown. */
+/** Shorter than the test timeout, so that a hanging script's output is still shown. */
 const SCRIPT_SECONDS = 280;
 
-/** For the tests of one file. Each script runs in a new directory, must end with 0, and gives the lines that it has printed. */
-export function shellOnCluster({
+/**
+ * Registers the cluster's hooks for one test file. The returned function runs a script in a new
+ * directory, asserts exit code 0, and returns the output lines.
+ */
+export function createSlurmShell({
   cpusPerNode,
 }: {
   cpusPerNode: number;

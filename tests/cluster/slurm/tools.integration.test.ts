@@ -1,28 +1,30 @@
-/** Tools that were made for Slurm run unchanged. */
+/** Third-party Slurm clients run unchanged. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import { ensurePythonTools } from './python-tools.ts';
-import { shellOnCluster } from './shell.ts';
+import { createSlurmShell } from './shell.ts';
 
 const here = import.meta.dirname;
 let bin: string;
 beforeAll(async () => {
   bin = await ensurePythonTools(console.log);
 }, 900_000);
-const shell = shellOnCluster({ cpusPerNode: 8 });
+const shell = createSlurmShell({ cpusPerNode: 8 });
 
-// Side by side: they mostly sleep between their questions.
-describe.concurrent('through the commands of Slurm', { timeout: 300_000 }, () => {
-  it('submitit maps, fails, cancels, spans nodes and goes on from a checkpoint', async () => {
-    expect(await shell(`'${bin}/python' '${here}/with_submitit.py'`)).toContain('all is well');
+// Concurrent, because the tools mostly sleep between polls.
+describe.concurrent("with Slurm's commands,", { timeout: 300_000 }, () => {
+  it('submitit maps, fails, cancels, spans nodes and resumes from a checkpoint', async () => {
+    expect(await shell(`'${bin}/python' '${here}/with_submitit.py'`)).toContain(
+      'all checks passed',
+    );
   });
 
-  it('dask-jobqueue gets workers, computes, and gives them back', async () => {
+  it('dask-jobqueue starts workers, computes, and releases them', async () => {
     const lines = await shell(`'${bin}/python' '${here}/with_dask.py'
       gone() { [ -z "$(squeue -h -n dask-worker)" ]; }; await gone`);
     expect(lines).toContain('sum 285');
   });
 
-  it('Snakemake runs rules as jobs, and learns which one has failed', async () => {
+  it('Snakemake runs rules as jobs, and detects the failed one', async () => {
     const lines = await shell(`cp '${here}/Snakefile' .
       '${bin}/snakemake' --executor slurm --jobs 2 --keep-going --scheduler greedy \\
         --slurm-init-seconds-before-status-checks 2 --seconds-between-status-checks 1 || echo "ends with $?"

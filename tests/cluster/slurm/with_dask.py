@@ -1,4 +1,4 @@
-"""dask-jobqueue, as its documentation has it."""
+"""dask-jobqueue, used as its documentation describes."""
 from dask.distributed import Client
 from dask_jobqueue import SLURMCluster
 

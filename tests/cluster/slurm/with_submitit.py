@@ -1,12 +1,12 @@
-"""submitit, as its documentation has it."""
+"""submitit, used as its documentation describes."""
 import time
 from pathlib import Path
 
 import submitit
 
 
-def until(holds):
-    while not holds():
+def until(condition):
+    while not condition():
         time.sleep(0.3)
 
 
@@ -29,7 +29,7 @@ class Resumed(submitit.helpers.Checkpointable):
         return self.starts
 
 
-executor = submitit.AutoExecutor(directory="logs/%j")
+executor = submitit.AutoExecutor(folder="logs/%j")
 assert executor.cluster == "slurm"
 executor.update_parameters(timeout_min=60, mem_gb=1, slurm_partition="main")
 
@@ -52,4 +52,4 @@ cancelled = executor.submit(print)
 until_state(cancelled, "PENDING")
 cancelled.cancel()
 until_state(cancelled, "CANCELLED")
-print("all is well")
+print("all checks passed")

@@ -1,28 +1,28 @@
-/** One container of the cluster, and what may be done to it from outside. */
+/** Controls one container of the cluster through Docker. */
 import { spawnSync } from 'node:child_process';
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { pause } from '../cluster/harness.ts';
+import { pause } from '../../cluster/harness.ts';
 
 /**
- * A process that answers what is under way, and gives NATS a second to take it, needs more than a second on a busy
- * machine: whoever is killed within this time has a fault.
+ * A graceful stop finishes pending requests and gives NATS a second to flush, which takes longer on
+ * a busy host. A process that exceeds this grace period has a bug.
  */
 const GRACE_SECONDS = 20;
-const PAUSE_TRIES = 20;
+const PAUSE_ATTEMPTS = 20;
 
 type Dockerode = ContainerRuntimeClient['container']['dockerode'];
 export type Direction = 'in' | 'out';
 
 const chains: Readonly<Record<Direction, string>> = { in: 'INPUT', out: 'OUTPUT' };
 
-export interface Inspected {
+export interface ContainerState {
   readonly running: boolean;
   readonly health: string | undefined;
   readonly pid: number;
 }
 
 export class Service {
-  /** As docker-compose.yml calls it. */
+  /** The service's name in docker-compose.yml. */
   readonly name: string;
   private readonly client: ContainerRuntimeClient;
   private readonly container: ReturnType<Dockerode['getContainer']>;
@@ -35,7 +35,7 @@ export class Service {
     this.container = client.container.getById(id);
   }
 
-  /** SIGTERM, and SIGKILL when it has not ended after the grace. */
+  /** Sends SIGTERM, and SIGKILL after the grace period. */
   async stop(): Promise<void> {
     await this.container.stop({ t: GRACE_SECONDS });
   }
@@ -49,26 +49,26 @@ export class Service {
   }
 
   /**
-   * Without the rest of the pause that the engine makes before it starts it again; nothing where it runs. One that has
-   * just begun must not be stopped: a SIGTERM that comes before its process 1 takes signals is lost, and after the
-   * grace comes SIGKILL (exit code 137).
+   * Skips the rest of Docker's restart backoff. Does nothing if the container is running: one that
+   * has just started would miss a SIGTERM that arrives before its process 1 handles signals, and
+   * would be killed after the grace period (exit code 137).
    */
-  async hastenRestart(): Promise<void> {
+  async skipRestartBackoff(): Promise<void> {
     const { State } = await this.container.inspect();
     if (State.Restarting) await this.container.restart({ t: GRACE_SECONDS });
   }
 
   /**
-   * runc gives up freezing a container ("unable to freeze") whose processes begin and end faster than it can catch them,
-   * as those of an agent do: a moment later it can.
+   * Retries, because runc fails with "unable to freeze" when processes start and exit faster than
+   * it can freeze them, as an agent's tasks do.
    */
   async pause(): Promise<void> {
-    for (let tries = 1; ; tries++)
+    for (let attempt = 1; ; attempt++)
       try {
         await this.container.pause();
         return;
       } catch (error) {
-        if (tries === PAUSE_TRIES || !String(error).includes('unable to freeze')) throw error;
+        if (attempt === PAUSE_ATTEMPTS || !String(error).includes('unable to freeze')) throw error;
         await pause(500);
       }
   }
@@ -87,39 +87,44 @@ export class Service {
       .connect({ Container: this.container.id, EndpointConfig: { Aliases: [this.name] } });
   }
 
-  /** Drops every packet from (or to) the network, without a word to the other side. */
-  async cutOff(direction: Direction): Promise<void> {
+  /** Silently drops all incoming or all outgoing packets. */
+  async dropPackets(direction: Direction): Promise<void> {
     await this.firewall('-A', direction);
   }
 
-  async undoCutOff(direction: Direction): Promise<void> {
+  async restorePackets(direction: Direction): Promise<void> {
     await this.firewall('-D', direction);
   }
 
-  async inspect(): Promise<Inspected> {
+  async inspect(): Promise<ContainerState> {
     const { State } = await this.container.inspect();
     return { running: State.Running, health: State.Health?.Status, pid: State.Pid };
   }
 
-  /** Runs a shell command inside; throws with its output when it fails. */
+  /** Runs a shell command in the container. Throws with its output if it fails. */
   async run(command: string): Promise<string> {
     const result = await this.client.container.exec(this.container, ['sh', '-c', command]);
     if (result.exitCode !== 0)
-      throw new Error(`${this.name}: "${command}" ended with ${result.exitCode}: ${result.output}`);
+      throw new Error(
+        `${this.name}: "${command}" exited with ${result.exitCode}: ${result.output}`,
+      );
     return result.output;
   }
 
-  /** The last lines that it wrote. */
+  /** Returns the last lines of the container's log. */
   async log(lines: number): Promise<string> {
     const bytes = await this.container.logs({ stdout: true, stderr: true, tail: lines });
     return bytes.toString('utf8');
   }
 
-  /** In the container's network namespace, with the host's tools: the image needs none. */
-  private async firewall(what: '-A' | '-D', direction: Direction): Promise<void> {
+  /**
+   * Runs the host's iptables in the container's network namespace, so that the image needs no
+   * tools.
+   */
+  private async firewall(action: '-A' | '-D', direction: Direction): Promise<void> {
     const { pid } = await this.inspect();
-    const wire = direction === 'in' ? '-i' : '-o';
-    const rule = [what, chains[direction], wire, 'eth+', '-j', 'DROP'];
+    const interfaceFlag = direction === 'in' ? '-i' : '-o';
+    const rule = [action, chains[direction], interfaceFlag, 'eth+', '-j', 'DROP'];
     const done = spawnSync('nsenter', ['-t', String(pid), '-n', 'iptables', '-w', ...rule], {
       encoding: 'utf8',
     });

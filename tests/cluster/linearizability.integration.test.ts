@@ -1,42 +1,45 @@
 /**
- * Clients on TCP and NATS meet on a few registers while members are killed, paused and cut off: what they were told is
- * linearizable, and the members hold the same tree in the end. The long form is `npm run histories`.
+ * Linearizability: TCP and NATS clients operate on a few registers while coords are killed, paused
+ * and partitioned. The history must be linearizable, and all coords must end with the same tree.
+ * `npm run histories` runs the long form.
  */
 import { fileURLToPath } from 'node:url';
 import { afterEach, expect, it } from 'vitest';
 import { runHistories } from '../linearizability/run/run.ts';
-import { summaryLines } from '../linearizability/run/summary.ts';
+import { formatSummary } from '../linearizability/run/summary.ts';
 import { startCluster, type TestCluster } from './harness.ts';
 
 const SECONDS = 15;
-/** Its first faults cut followers off without a word to their clients: an unconfirmed read there is one of the past. */
+/**
+ * This seed first partitions followers silently, so a read without a read index returns stale data.
+ */
 const SEED_OF_STALE_READS = '2041';
-/** The first round shows it; more are allowed on a busy machine. */
+/** The first round normally finds the violation. A busy host may need more. */
 const STALE_READS_SECONDS_MAX = 60;
-/** Brings each kind of fault. Under the mild faults of some others no session has to move. */
+/** This seed produces every kind of fault. Some others are so mild that no session has to move. */
 const SEED = '836';
 let cluster: TestCluster;
 
 afterEach(() => cluster.stop());
 
-it(`tell one history under faults (seed ${SEED})`, async () => {
+it(`histories are linearizable under faults (seed ${SEED})`, async () => {
   cluster = await startCluster({ masters: 1, agents: 0, relays: true });
   const record = await runHistories({ cluster, seed: SEED, seconds: SECONDS });
-  console.log([`histories, seed ${SEED}`, ...summaryLines(record)].join('\n'));
+  console.log([`histories, seed ${SEED}`, ...formatSummary(record)].join('\n'));
   expect(record.violations).toEqual([]);
-  for (const what of [
+  for (const counter of [
     'reads',
     'sets: ok',
     'sets: badVersion',
     'watch events',
     'TCP sessions moved',
   ])
-    expect(record.counted(what), what).toBeGreaterThan(0);
+    expect(record.counted(counter), counter).toBeGreaterThan(0);
 }, 180_000);
 
-it('do not when a bug is injected: reads that are not confirmed', async () => {
+it('the checker finds an injected bug: reads without a read index', async () => {
   const bug = fileURLToPath(
-    new URL('../linearizability/injectedBugs/unconfirmed-reads.ts', import.meta.url),
+    new URL('../linearizability/injected-bugs/unconfirmed-reads.ts', import.meta.url),
   );
   cluster = await startCluster({
     masters: 1,

@@ -1,6 +1,6 @@
 /**
- * The cluster of docker-compose.yml, started by testcontainers as a project of its own with secrets and ports of its
- * own: it meets neither the cluster that a user runs nor another one of these.
+ * The cluster of docker-compose.yml, started by testcontainers. It has its own project name,
+ * secrets and ports, so it conflicts neither with a user's cluster nor with another test run.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -15,20 +15,20 @@ import {
   getContainerRuntimeClient,
   type StartedDockerComposeEnvironment,
 } from 'testcontainers';
-import type { ClusterState } from '../../protocol/cluster/cluster-api.ts';
-import { createLogger } from '../../runtime/basics/log.ts';
-import { type ConnectedTransport, connectTransport } from '../../runtime/nats/nats.ts';
-import { ASK_AGAIN_MS, ask, pause } from '../cluster/harness.ts';
-import { publishedPorts } from './published-ports.ts';
+import type { ClusterState } from '../../../protocol/cluster/cluster-api.ts';
+import { createLogger } from '../../../runtime/basics/log.ts';
+import { type ConnectedTransport, connectTransport } from '../../../runtime/nats/nats.ts';
+import { pause, RETRY_TIMEOUT_MS, requestJson } from '../../cluster/harness.ts';
+import { reservePublishedPorts } from './published-ports.ts';
 import { Service } from './service.ts';
 
-const root = fileURLToPath(new URL('../../', import.meta.url));
+const root = fileURLToPath(new URL('../../../', import.meta.url));
 const files = ['docker-compose.yml', 'tests/chaos/compose.yml'];
-/** Of each project its own: two may run at once, from two trees. */
-const imageOf = (project: string) => `mesozoo:${project}`;
-const WELL_MS = 60_000;
+/** Each project has its own image, because two checkouts may run at the same time. */
+const getImageName = (project: string) => `mesozoo:${project}`;
+const HEALTHY_TIMEOUT_MS = 60_000;
 const LOG_LINES = 5000;
-/** Reports and logs, out of the way of git. */
+/** The directory for reports and logs. Git ignores it. */
 export const chaosDirectory = join(root, '.mesozoo', 'chaos');
 
 export const coords = ['coord-1', 'coord-2', 'coord-3'] as const;
@@ -36,8 +36,8 @@ export const masters = ['master-1', 'master-2'] as const;
 export const agents = ['agent-1', 'agent-2', 'agent-3'] as const;
 export const natsServers = ['nats-1', 'nats-2', 'nats-3'] as const;
 
-/** A container whose process has ended, whatever ended it. */
-export interface Death {
+/** The exit of a container's process, for any reason. */
+export interface ContainerExit {
   readonly service: string;
   readonly exitCode: number;
 }
@@ -53,13 +53,13 @@ interface Deps {
 
 export class ContainerCluster {
   readonly project: string;
-  /** Every start of the compose file's three servers, from the host. */
+  /** The URLs of the three NATS servers as seen from the host, separated by commas. */
   readonly natsUrl: string;
   readonly clientSecret: string;
-  /** Of each coord, on this machine. */
+  /** The ZooKeeper port of each coord, as published on the host. */
   readonly zookeeperPorts: readonly number[];
   readonly masterPorts: readonly number[];
-  readonly deaths: Death[] = [];
+  readonly exits: ContainerExit[] = [];
   private readonly environment: StartedDockerComposeEnvironment;
   private readonly services: ReadonlyMap<string, Service>;
   private readonly events: Readable;
@@ -82,15 +82,15 @@ export class ContainerCluster {
     this.services = deps.services;
     this.events = deps.events;
     this.observer = deps.observer;
-    createInterface({ input: this.events }).on('line', (line) => this.noteEvent(line));
+    createInterface({ input: this.events }).on('line', (line) => this.recordExit(line));
   }
 
-  /** Builds the image of this tree, and starts all of it. */
+  /** Builds the image from this checkout and starts all services. */
   static async start(): Promise<ContainerCluster> {
-    // Its reaper is one more image to fetch; `stop` and the project's label do what it would do.
+    // The reaper (Ryuk) would be one more image to pull. `stop` cleans up instead.
     process.env.TESTCONTAINERS_RYUK_DISABLED = 'true';
     const project = `mesozoo-chaos-${randomBytes(4).toString('hex')}`;
-    const ports = await publishedPorts();
+    const ports = await reservePublishedPorts();
     const secrets = Object.fromEntries(
       ['COORD', 'MASTER', 'AGENT', 'CLIENT', 'SYSTEM', 'ROUTE'].map((name) => [
         `MESOZOO_${name}_SECRET`,
@@ -104,14 +104,14 @@ export class ContainerCluster {
       .withBuild()
       .withEnvironment({
         ...secrets,
-        MESOZOO_IMAGE: imageOf(project),
+        MESOZOO_IMAGE: getImageName(project),
         ...ports.environment,
       })
-      .withStartupTimeout(WELL_MS)
+      .withStartupTimeout(HEALTHY_TIMEOUT_MS)
       .up();
     try {
       const natsUrl = ports.nats.map((port) => `nats://127.0.0.1:${port}`).join(',');
-      const cluster = await ContainerCluster.over({
+      const cluster = await ContainerCluster.attach({
         project,
         natsUrl,
         clientSecret,
@@ -119,15 +119,15 @@ export class ContainerCluster {
         zookeeperPorts: ports.zookeeper,
         masterPorts: ports.masters,
       });
-      await cluster.untilWell();
+      await cluster.waitUntilHealthy();
       return cluster;
     } catch (error) {
-      await clearAway(project, environment);
+      await tearDown(project, environment);
       throw error;
     }
   }
 
-  private static async over(deps: Deps): Promise<ContainerCluster> {
+  private static async attach(deps: Deps): Promise<ContainerCluster> {
     const client = await getContainerRuntimeClient();
     const { project, natsUrl, clientSecret } = deps;
     return new ContainerCluster({
@@ -146,21 +146,21 @@ export class ContainerCluster {
     return service;
   }
 
-  /** Everything that stays: without the bootstrap, which ends, and the container that looks after the disks. */
+  /** Returns the long-running services: all except `bootstrap` and the helper container `disks`. */
   all(): readonly Service[] {
     return [...this.services.values()].filter(
       ({ name }) => name !== 'disks' && name !== 'bootstrap',
     );
   }
 
-  /** A bare client with the client's credentials, which reconnects for ever. */
+  /** Returns a plain NATS client with the client role's credentials. It reconnects forever. */
   async client(name: string): Promise<NatsConnection> {
     const client = await connectClient(this.natsUrl, this.clientSecret, name);
     this.closers.push(() => client.close());
     return client;
   }
 
-  /** For programs that hold sessions. */
+  /** Returns a transport for clients that hold sessions. */
   async transport(name: string): Promise<ConnectedTransport> {
     const connected = await connectTransport({
       url: this.natsUrl,
@@ -175,28 +175,34 @@ export class ContainerCluster {
   }
 
   async leadingCoord(): Promise<string> {
-    const { coords: members } = await this.untilWell();
+    const { coords: members } = await this.waitUntilHealthy();
     return `coord-${members.find(({ role }) => role === 'leading')?.id}`;
   }
 
   async leadingMaster(): Promise<string> {
-    const { leader } = await this.untilWell();
+    const { leader } = await this.waitUntilHealthy();
     return leader.masterId.split('-').slice(0, 2).join('-');
   }
 
-  /** One coord leads and two follow, one master leads and one waits, three agents are there. Throws what is missing. */
-  async untilWell(deadlineMs = WELL_MS): Promise<ClusterState> {
+  /**
+   * Waits for one leading and two following coords, a leading and a standby master, and three
+   * active agents. Throws at the deadline, naming what is missing.
+   */
+  async waitUntilHealthy(deadlineMs = HEALTHY_TIMEOUT_MS): Promise<ClusterState> {
     const endMs = performance.now() + deadlineMs;
     for (;;) {
-      const { state, missing } = await this.look();
+      const { state, missing } = await this.checkHealth();
       if (state !== undefined && missing === undefined) return state;
       if (performance.now() > endMs)
-        throw new Error(`the cluster is not well after ${deadlineMs / 1000} s: ${missing}`);
+        throw new Error(`the cluster is not healthy after ${deadlineMs / 1000} s: ${missing}`);
       await pause(50);
     }
   }
 
-  /** What each container has written lately, into a file of its own: they are gone with the cluster. */
+  /**
+   * Saves the tail of each container's log to a file, because the logs are deleted with the
+   * cluster.
+   */
   async saveLogs(directory: string): Promise<void> {
     mkdirSync(directory, { recursive: true });
     for (const service of this.all())
@@ -206,53 +212,53 @@ export class ContainerCluster {
   async stop(): Promise<void> {
     this.events.destroy();
     await Promise.all([this.observer.close(), ...this.closers.map((close) => close())]);
-    await clearAway(this.project, this.environment);
+    await tearDown(this.project, this.environment);
   }
 
-  private async look(): Promise<{ state?: ClusterState; missing?: string }> {
+  private async checkHealth(): Promise<{ state?: ClusterState; missing?: string }> {
     try {
-      const state = (await ask(
+      const state = (await requestJson(
         this.observer,
         'mz.cluster.state',
         {},
-        ASK_AGAIN_MS,
+        RETRY_TIMEOUT_MS,
       )) as unknown as ClusterState;
-      if (state.leader === undefined) return { missing: 'no master answers' };
+      if (state.leader === undefined) return { missing: 'no master responds' };
       const roles = state.coords.map(({ role }) => role).sort();
       if (roles.join() !== 'following,following,leading')
-        return { missing: `the coords are ${roles.join(', ')}` };
-      const active = state.agents.filter(({ state: standing }) => standing === 'active');
+        return { missing: `the coords' roles are ${roles.join(', ')}` };
+      const active = state.agents.filter(({ state: agentState }) => agentState === 'active');
       if (active.length !== agents.length) return { missing: `${active.length} agents are active` };
-      const { children } = await ask(
+      const { children } = await requestJson(
         this.observer,
         'mz.znode.children',
         { path: '/mesos' },
-        ASK_AGAIN_MS,
+        RETRY_TIMEOUT_MS,
       );
       const candidates = (children as string[]).length;
       if (candidates !== masters.length) return { missing: `${candidates} masters contend` };
       return { state };
     } catch (error) {
-      return { missing: `no answer: ${(error as Error).message}` };
+      return { missing: `no reply: ${(error as Error).message}` };
     }
   }
 
-  private noteEvent(line: string): void {
+  private recordExit(line: string): void {
     const { Actor } = JSON.parse(line) as { Actor: { Attributes: Record<string, string> } };
-    this.deaths.push({
+    this.exits.push({
       service: Actor.Attributes['com.docker.compose.service'] as string,
       exitCode: Number(Actor.Attributes.exitCode),
     });
   }
 }
 
-async function clearAway(
+async function tearDown(
   project: string,
   environment: StartedDockerComposeEnvironment,
 ): Promise<void> {
   await environment.down({ timeout: 1000, removeVolumes: true });
   const client = await getContainerRuntimeClient();
-  await client.container.dockerode.getImage(imageOf(project)).remove();
+  await client.container.dockerode.getImage(getImageName(project)).remove();
 }
 
 async function findServices(

@@ -1,15 +1,15 @@
-/** The command line as a process, with pipes or in a terminal. */
+/** Runs the command line as a child process, with pipes or in a pseudo-terminal. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { afterEach } from 'vitest';
 import { pause } from './harness.ts';
 
 const entry = join(import.meta.dirname, '../../cli/launcher/mesozoo.mjs');
-/** Root has another one. */
+/** A shell prompt: `#` for root, `$` for other users. */
 export const PROMPT = /[$#] $/;
-const runs: Run[] = [];
+const runs: RunningCommand[] = [];
 
-class Run {
+class RunningCommand {
   readonly child: ChildProcess;
   readonly exit: Promise<number | null>;
   output = '';
@@ -30,33 +30,37 @@ class Run {
     this.child.stdin!.write(text);
   }
 
-  async says(words: string | RegExp): Promise<void> {
+  async waitForOutput(pattern: string | RegExp): Promise<void> {
     let ended = false;
     void this.exit.then(() => {
       ended = true;
     });
-    const untilMs = performance.now() + 45_000;
-    while (!this.output.match(words)) {
-      if (performance.now() > untilMs) throw new Error(`it never said ${words}:\n${this.output}`);
-      if (ended) throw new Error(`it ended without saying ${words}:\n${this.output}`);
+    const deadlineMs = performance.now() + 45_000;
+    while (!this.output.match(pattern)) {
+      if (performance.now() > deadlineMs)
+        throw new Error(`timed out waiting for the output ${pattern}:\n${this.output}`);
+      if (ended) throw new Error(`the command exited without printing ${pattern}:\n${this.output}`);
       await pause(20);
     }
   }
 }
 
-/** What a test leaves running is killed after it. */
-export function commandsOn(natsUrl: () => string) {
+/**
+ * Returns functions that start commands. Commands that are still running are killed after each
+ * test.
+ */
+export function createCommandRunners(natsUrl: () => string) {
   afterEach(() => {
     for (const { child } of runs.splice(0)) child.kill('SIGKILL');
   });
   const mesozoo = (stdin: 'pipe' | 'ignore', ...args: string[]) =>
-    new Run(natsUrl(), process.execPath, [entry, ...args], stdin);
+    new RunningCommand(natsUrl(), process.execPath, [entry, ...args], stdin);
 
-  /** In a terminal of its own, whose keys are this one's standard input. */
-  function inTerminal(...args: string[]): Run {
-    const words = [process.execPath, entry, ...args].map((word) => `'${word}'`).join(' ');
-    const command = `tty; stty rows 30 cols 100; ${words}; echo "left with $?"; stty -a`;
-    return new Run(
+  /** Runs the command in a new pseudo-terminal. The returned process' stdin is the keyboard. */
+  function inTerminal(...args: string[]): RunningCommand {
+    const pattern = [process.execPath, entry, ...args].map((word) => `'${word}'`).join(' ');
+    const command = `tty; stty rows 30 cols 100; ${pattern}; echo "left with $?"; stty -a`;
+    return new RunningCommand(
       natsUrl(),
       'script',
       ['-qef', '-E', 'always', '-c', command, '/dev/null'],

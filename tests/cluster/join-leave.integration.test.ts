@@ -1,12 +1,15 @@
-/** `invite`, `join` and `leave` as people run them: four machines on loopback, each a directory and a port offset. */
+/**
+ * `invite`, `join` and `leave` through the command line. Each host is a data directory and a port
+ * offset on loopback.
+ */
 import { execFile } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, type NatsConnection } from 'nats';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { MachineReplies } from '../../protocol/cluster/host-api.ts';
-import { inboxOfMachine } from '../../protocol/nats/subjects.ts';
+import type { HostReplies } from '../../protocol/cluster/host-api.ts';
+import { hostInboxPrefix } from '../../protocol/nats/subjects.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
 import { createNkeyAuthenticator } from '../../runtime/net/tls/host-key.ts';
 import { findOrphans, stopOrphans } from '../../supervisor/children/orphans.ts';
@@ -16,57 +19,57 @@ import { readEnrollment } from '../../supervisor/hosts/model/enrollment.ts';
 import { getHostPorts } from '../../supervisor/hosts/model/ports.ts';
 import type { HostRegistry } from '../../supervisor/hosts/model/registry.ts';
 import { acceptsConnections } from '../../supervisor/nats/nats-server.ts';
-import { freePortOffset } from '../support/nats-server.ts';
+import { reservePortOffset } from '../support/nats-server.ts';
 
 const entry = join(import.meta.dirname, '../../cli/launcher/mesozoo.mjs');
-const LIMIT_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 const SMALL = ['--cpus', '0.1', '--mem', '64'];
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-machines-'));
 const offsets = new Map<string, number>();
-const dataOf = (name: string) => new DataDirectory(join(directory, name));
-/** Through whose NATS the operator asks. */
-let at = 'first';
+const getData = (name: string) => new DataDirectory(join(directory, name));
+/** The host whose NATS server the operator connects to. */
+let operatorHost = 'first';
 
 function mesozoo(...args: string[]): Promise<{ code: number; out: string; all: string }> {
   const env = { ...process.env, XDG_CONFIG_HOME: directory, MESOZOO_NATS: '' };
   return new Promise((resolve) =>
-    execFile(process.execPath, [entry, ...args], { env }, (error, out, rest) =>
-      resolve({ code: Number(error?.code ?? 0), out, all: out + rest }),
+    execFile(process.execPath, [entry, ...args], { env }, (error, out, stderr) =>
+      resolve({ code: Number(error?.code ?? 0), out, all: out + stderr }),
     ),
   );
 }
 
 async function operator(...args: string[]): Promise<string> {
-  const url = `nats://client:${dataOf(at).secrets().client}@127.0.0.1:${4222 + offsets.get(at)!}`;
+  const url = `nats://client:${getData(operatorHost).loadSecrets().client}@127.0.0.1:${4222 + offsets.get(operatorHost)!}`;
   const { code, out, all } = await mesozoo('--nats', url, ...args);
   expect(code, all).toBe(0);
   return out.trim();
 }
 
-async function placeOf(name: string): Promise<string[]> {
-  if (!offsets.has(name)) offsets.set(name, await freePortOffset(5, [4222, 5050]));
-  return ['--data', dataOf(name).path, '--port-offset', String(offsets.get(name)), '--no-link'];
+async function getLocationArgs(name: string): Promise<string[]> {
+  if (!offsets.has(name)) offsets.set(name, await reservePortOffset(5, [4222, 5050]));
+  return ['--data', getData(name).path, '--port-offset', String(offsets.get(name)), '--no-link'];
 }
 
 const invite = async (...args: string[]): Promise<string> =>
   JSON.parse(await operator('invite', '--json', ...args)).token;
 const joinAs = async (name: string, token: string) =>
-  mesozoo('join', token, '--name', name, ...(await placeOf(name)));
+  mesozoo('join', token, '--name', name, ...(await getLocationArgs(name)));
 const machines = async () =>
-  (JSON.parse(await operator('machines', '--json')) as MachineReplies['list']).machines;
-const portsAt = (name: string) => getHostPorts({ portOffset: offsets.get(name)! });
-const plainly = (login = {}) => connect({ port: 4222 + offsets.get('first')!, ...login });
+  (JSON.parse(await operator('machines', '--json')) as HostReplies['list']).machines;
+const getPorts = (name: string) => getHostPorts({ portOffset: offsets.get(name)! });
+const connectToFirst = (login = {}) => connect({ port: 4222 + offsets.get('first')!, ...login });
 
 function signalAll(name: string, signal: NodeJS.Signals): void {
-  const { supervisor, children } = dataOf(name).processes();
+  const { supervisor, children } = getData(name).readProcesses();
   for (const each of [...(supervisor ? [supervisor] : []), ...children])
     signalProcess(each, signal);
 }
 
-/** It runs as long as the file is there. */
-async function holdTask(on: string, file: string): Promise<string> {
+/** Starts a task that runs as long as the file exists. */
+async function startBlockingTask(hostName: string, file: string): Promise<string> {
   const script = `touch ${directory}/${file}; while [ -e ${directory}/${file} ]; do sleep 0.1; done`;
-  const taskId = await operator('submit', '-d', ...SMALL, '--on', on, '--', script);
+  const taskId = await operator('submit', '-d', ...SMALL, '--on', hostName, '--', script);
   await expect.poll(() => existsSync(join(directory, file))).toBe(true);
   return taskId;
 }
@@ -76,18 +79,24 @@ async function endTask(taskId: string, file: string): Promise<void> {
   await operator('wait', taskId);
 }
 
-let agentMachine: string;
-const psByContext = () => mesozoo('ps', '--context', agentMachine);
-let withItsKey: (server: string) => Promise<NatsConnection>;
+let agentHost: string;
+const psByContext = () => mesozoo('ps', '--context', agentHost);
+let connectWithHostKey: (server: string) => Promise<NatsConnection>;
 
 beforeAll(async () => {
-  const options = ['--detach', '--no-example', '--masters', '1', ...(await placeOf('first'))];
+  const options = [
+    '--detach',
+    '--no-example',
+    '--masters',
+    '1',
+    ...(await getLocationArgs('first')),
+  ];
   expect(await mesozoo('up', ...options)).toMatchObject({ code: 0 });
-}, LIMIT_MS);
+}, TIMEOUT_MS);
 
 afterAll(async () => {
   for (const name of offsets.keys()) {
-    const { supervisor, children } = dataOf(name).processes();
+    const { supervisor, children } = getData(name).readProcesses();
     if (supervisor !== undefined) signalProcess(supervisor, 'SIGKILL');
     await stopOrphans(findOrphans({ children }), 'keepTasks', {
       agent: 0,
@@ -99,86 +108,89 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
 });
 
-test("nothing is open until somebody invites, and an hour is the cluster's to judge", async () => {
-  expect(await acceptsConnections(portsAt('first').door)).toBe(false);
+test("no port is open before the first invite, and join tokens expire by the cluster's clock", async () => {
+  expect(await acceptsConnections(getPorts('first').join)).toBe(false);
   const token = await invite('--address', '127.0.0.1');
   await invite();
-  const connection = await plainly({ user: 'client', pass: dataOf('first').secrets().client });
-  const ask = async (name: string, request: object) =>
+  const connection = await connectToFirst({
+    user: 'client',
+    pass: getData('first').loadSecrets().client,
+  });
+  const requestZnode = async (name: string, request: object) =>
     (
       await connection.request(`mz.znode.${name}`, JSON.stringify(request), { timeout: 30_000 })
     ).json<{
       data: string;
       stat: { mtimeMs: number };
     }>();
-  const { data, stat } = await ask('get', { path: treePaths.roster });
-  const roster = JSON.parse(data) as HostRegistry;
-  roster.invitations[0]!.expiresAtMs = stat.mtimeMs;
-  const aged = { path: treePaths.roster, data: JSON.stringify(roster) };
-  expect(await ask('set', aged)).toMatchObject({ error: { code: 'NO_AUTH' } });
-  const auth = [{ scheme: 'digest', auth: `system:${dataOf('first').secrets().system}` }];
-  await ask('set', { ...aged, auth });
+  const { data, stat } = await requestZnode('get', { path: treePaths.hostRegistry });
+  const registry = JSON.parse(data) as HostRegistry;
+  registry.invitations[0]!.expiresAtMs = stat.mtimeMs;
+  const expiredToken = { path: treePaths.hostRegistry, data: JSON.stringify(registry) };
+  expect(await requestZnode('set', expiredToken)).toMatchObject({ error: { code: 'NO_AUTH' } });
+  const auth = [{ scheme: 'digest', auth: `system:${getData('first').loadSecrets().system}` }];
+  await requestZnode('set', { ...expiredToken, auth });
   await connection.close();
-  expect((await joinAs('late', token)).all).toContain('older than an hour');
-  expect(await acceptsConnections(portsAt('first').nats)).toBe(false);
+  expect((await joinAs('late', token)).all).toContain('join token has expired');
+  expect(await acceptsConnections(getPorts('first').nats)).toBe(false);
 });
 
 test(
-  'of two machines with one invitation one joins; a task that ran goes on',
+  'only one of two hosts with the same join token joins, and a running task continues',
   async () => {
-    const taskId = await holdTask('agent-1', 'before');
+    const taskId = await startBlockingTask('agent-1', 'before');
     const token = await invite();
     const [b, c] = await Promise.all([joinAs('b', token), joinAs('c', token)]);
     expect([b.code, c.code].sort(), b.all + c.all).toEqual([0, 1]);
-    expect(b.all + c.all).toContain('another machine has used this invitation');
-    agentMachine = b.code === 0 ? 'b' : 'c';
-    expect(await joinAs(agentMachine, token)).toMatchObject({ code: 0 });
-    const output = await operator('submit', ...SMALL, '--on', agentMachine, '--', 'echo hi');
+    expect(b.all + c.all).toContain('another host has already used this join token');
+    agentHost = b.code === 0 ? 'b' : 'c';
+    expect(await joinAs(agentHost, token)).toMatchObject({ code: 0 });
+    const output = await operator('submit', ...SMALL, '--on', agentHost, '--', 'echo hi');
     expect(output).toBe('hi');
     await endTask(taskId, 'before');
-    await expect(plainly()).rejects.toThrow(/Authorization/);
-    // By its context the command line finds the cluster, and is nobody there.
+    await expect(connectToFirst()).rejects.toThrow(/Authorization/);
+    // The saved context lets the command line find the cluster, but contains no credentials.
     expect((await psByContext()).all).toMatch(/tls:.* refuses a connection without credentials/);
-    // That is not the usual one where the cluster runs on the same machine.
+    // That context does not become the default when the cluster runs on the same host.
     expect((await mesozoo('ps')).all).not.toContain('tls:');
   },
-  LIMIT_MS,
+  TIMEOUT_MS,
 );
 
-test('an agent machine has no shared secret, and its key speaks for its agent only', async () => {
-  const data = dataOf(agentMachine);
+test('an agent host stores no shared secret, and its key authorizes only its own agent', async () => {
+  const data = getData(agentHost);
   const files = readdirSync(data.path, { recursive: true, withFileTypes: true });
   const content = files
     .filter((file) => file.isFile())
     .map(({ parentPath, name }) => readFileSync(join(parentPath, name), 'latin1'))
     .join();
-  for (const secret of Object.values(dataOf('first').secrets()))
+  for (const secret of Object.values(getData('first').loadSecrets()))
     expect(content).not.toContain(secret);
   const tls = { ca: readFileSync(data.resolve('tls/authority.pem'), 'utf8') };
   const authenticator = createNkeyAuthenticator(data.resolve('tls/key.pem'));
-  const inboxPrefix = inboxOfMachine(readEnrollment(data)!.id);
-  withItsKey = (server) =>
-    connect({ port: portsAt(server).nats, tls, authenticator, inboxPrefix, reconnect: false });
-  const connection = await withItsKey('first');
+  const inboxPrefix = hostInboxPrefix(readEnrollment(data)!.id);
+  connectWithHostKey = (server) =>
+    connect({ port: getPorts(server).nats, tls, authenticator, inboxPrefix, reconnect: false });
+  const connection = await connectWithHostKey('first');
   for (const subject of ['mz.task.submit', 'mz.machine.invite', 'mz.supervisors.any'])
     await expect(connection.request(subject, '{}', { timeout: 30_000 })).rejects.toThrow(
       /Permissions Violation/,
     );
   await connection.close();
-  const asMaster = { user: 'master', pass: dataOf('first').secrets().master };
-  await expect(connect({ port: portsAt('first').nats, tls, ...asMaster })).rejects.toThrow(
+  const asMaster = { user: 'master', pass: getData('first').loadSecrets().master };
+  await expect(connect({ port: getPorts('first').nats, tls, ...asMaster })).rejects.toThrow(
     /Authorization/,
   );
 });
 
-test('only operators invite and take out, and the audit has both', async () => {
+test('only operators may invite and remove hosts, and both are audited', async () => {
   await operator('user', 'add', 'ada');
-  const connection = await plainly({
+  const connection = await connectToFirst({
     user: 'master',
-    pass: dataOf('first').secrets().master,
+    pass: getData('first').loadSecrets().master,
     inboxPrefix: '_MZ_INBOX.master',
   });
-  for (const [name, request] of Object.entries({ invite: {}, leave: { name: agentMachine } })) {
+  for (const [name, request] of Object.entries({ invite: {}, leave: { name: agentHost } })) {
     const subject = `mz.as.ada.machine.${name}`;
     const reply = await connection.request(subject, JSON.stringify(request), { timeout: 30_000 });
     expect(reply.json()).toMatchObject({ error: { code: 'NOT_ALLOWED' } });
@@ -191,7 +203,7 @@ test('only operators invite and take out, and the audit has both', async () => {
 });
 
 test(
-  'with three coord machines the first may fall silent, and is taken out from elsewhere',
+  'with three coord hosts, the first may hang and can be removed from another host',
   async () => {
     for (const name of ['d', 'e']) {
       const joined = await joinAs(name, await invite('--coord', '--master'));
@@ -199,43 +211,44 @@ test(
     }
     const coords = async () => (await machines()).map((machine) => machine.coords);
     await expect.poll(coords).toEqual([[1], [], [4], [5]]);
-    await expect.poll(() => readEnrollment(dataOf(agentMachine))?.servers.length).toBe(3);
+    await expect.poll(() => readEnrollment(getData(agentHost))?.servers.length).toBe(3);
     expect((await psByContext()).all).toContain('refuses a connection without credentials');
-    // Not killed: no connection is closed, as when a machine loses its power.
+    // Pause instead of killing, so that no connection is closed, as in a power loss.
     signalAll('first', 'SIGSTOP');
-    at = 'd';
+    operatorHost = 'd';
     const isAway = async () => (await machines())[0]?.state === 'away';
     await expect.poll(isAway, { timeout: 60_000 }).toBe(true);
-    expect(await operator('submit', ...SMALL, '--on', agentMachine, '--', 'echo on')).toBe('on');
-    await operator('leave', readEnrollment(dataOf('first'))!.name);
+    expect(await operator('submit', ...SMALL, '--on', agentHost, '--', 'echo on')).toBe('on');
+    await operator('leave', readEnrollment(getData('first'))!.name);
     expect(await coords()).toEqual([[], [4], [5]]);
-    // It comes back, is let in nowhere, hears why, and stops.
+    // The host resumes, is rejected by its peers, learns that it was removed, and stops.
     signalAll('first', 'SIGCONT');
     await expect
-      .poll(() => readEnrollment(dataOf('first'))?.hasLeft, { timeout: 60_000 })
+      .poll(() => readEnrollment(getData('first'))?.hasLeft, { timeout: 60_000 })
       .toBe(true);
-    expect(existsSync(dataOf('first').resolve('secrets.json'))).toBe(false);
+    expect(existsSync(getData('first').resolve('secrets.json'))).toBe(false);
   },
-  2 * LIMIT_MS,
+  2 * TIMEOUT_MS,
 );
 
 test(
-  'a machine is stopped and started as any, leaves when its task has ended, and is revoked everywhere',
+  'a joined host restarts, leaves after its task has ended, and has its key revoked on all servers',
   async () => {
-    const data = ['--data', dataOf(agentMachine).path];
+    const data = ['--data', getData(agentHost).path];
     expect(await mesozoo('down', ...data)).toMatchObject({ code: 0 });
     expect(await mesozoo('up', '--detach', '--no-link', ...data)).toMatchObject({ code: 0 });
-    const taskId = await holdTask(agentMachine, 'last');
-    const connections = await Promise.all(['d', 'e'].map(withItsKey));
+    const taskId = await startBlockingTask(agentHost, 'last');
+    const connections = await Promise.all(['d', 'e'].map(connectWithHostKey));
     const left = mesozoo('leave', ...data);
     await expect.poll(() => operator('agent', 'ls')).toContain('draining');
     expect((await machines())[0]).toMatchObject({ state: 'leaving', tasks: 1 });
     await endTask(taskId, 'last');
     expect(await left).toMatchObject({ code: 0 });
     await Promise.all(connections.map((connection) => connection.closed()));
-    for (const server of ['d', 'e']) await expect(withItsKey(server)).rejects.toThrow(/Author/);
-    expect(findOrphans(dataOf(agentMachine).processes())).toEqual([]);
+    for (const server of ['d', 'e'])
+      await expect(connectWithHostKey(server)).rejects.toThrow(/Author/);
+    expect(findOrphans(getData(agentHost).readProcesses())).toEqual([]);
     expect((await mesozoo('up', ...data)).all).toContain('has left its cluster');
   },
-  LIMIT_MS,
+  TIMEOUT_MS,
 );

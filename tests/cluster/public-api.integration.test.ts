@@ -1,7 +1,10 @@
-/** What outsiders rely on, from a bare client of the `nats` package that shares no code with ours. */
+/**
+ * The public NATS API, tested with a plain client of the `nats` package that shares no code with
+ * ours.
+ */
 import { connect, type NatsConnection, RequestStrategy } from 'nats';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ask, pause, startCluster, type TestCluster } from './harness.ts';
+import { pause, requestJson, startCluster, type TestCluster } from './harness.ts';
 
 let cluster: TestCluster;
 let client: NatsConnection;
@@ -15,80 +18,80 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-async function ended(taskId: unknown): Promise<Record<string, unknown>> {
+async function waitForEnd(taskId: unknown): Promise<Record<string, unknown>> {
   for (;;) {
-    const task = await ask(client, 'mz.task.get', { taskId });
+    const task = await requestJson(client, 'mz.task.get', { taskId });
     if (/FINISHED|FAILED|KILLED|ERROR|LOST/.test(String(task.state))) return task;
     await pause(20);
   }
 }
 
-/** Nobody knows how many will answer: it ends a second after the last one. */
+/** The number of responders is unknown, so discovery ends one second after the last reply. */
 const discovery = () =>
   client.services.client({ strategy: RequestStrategy.JitterTimer, jitter: 1000, maxWait: 30_000 });
 
-describe('a bare client', () => {
-  it('runs the request of the first page, and reads what it wrote', async () => {
+describe('a plain NATS client', () => {
+  it("submits the README's task and reads its output", async () => {
     const request = `{"name":"hello","command":"echo hi from $HOSTNAME","resources":{"cpus":0.1,"mem":32}}`;
     const events: string[] = [];
     const subscription = client.subscribe('mz.task.events.*', {
       callback: (_error, message) => events.push(message.json<{ state: string }>().state),
     });
-    const answer = await client.request('mz.task.submit', request, { timeout: 10_000 });
-    const { taskId } = answer.json<{ taskId: string }>();
-    expect(await ended(taskId)).toMatchObject({ state: 'TASK_FINISHED', exitCode: 0 });
-    const { data } = await ask(client, 'mz.task.output', { taskId });
+    const reply = await client.request('mz.task.submit', request, { timeout: 10_000 });
+    const { taskId } = reply.json<{ taskId: string }>();
+    expect(await waitForEnd(taskId)).toMatchObject({ state: 'TASK_FINISHED', exitCode: 0 });
+    const { data } = await requestJson(client, 'mz.task.output', { taskId });
     expect(data).toMatch(/^hi from \S+\n$/);
     while (!events.includes('TASK_FINISHED')) await pause(20);
     expect(events).toContain('TASK_RUNNING');
     subscription.unsubscribe();
   });
 
-  it('sees the services', async () => {
+  it('discovers the services', async () => {
     const found = new Set<string>();
     for await (const { name } of await discovery().ping()) found.add(name);
     expect([...found].some((name) => /task/.test(name))).toBe(true);
     expect([...found].some((name) => /znode|coord/.test(name))).toBe(true);
   });
 
-  it('is told by each endpoint what it does, and what a request must be', async () => {
-    const seen: string[] = [];
+  it('gets a description and a request schema for each endpoint', async () => {
+    const subjects: string[] = [];
     for await (const { endpoints = [] } of await discovery().info())
       for (const { subject, metadata = {} } of endpoints) {
-        seen.push(subject);
+        subjects.push(subject);
         expect(metadata.description, subject).toMatch(/\w/);
         const schema = JSON.parse(metadata.request_schema ?? '{}') as Record<string, unknown>;
         expect(schema.$schema, subject).toMatch(/json-schema\.org/);
       }
     for (const subject of ['mz.task.submit', 'mz.znode.multi', 'mz.session.open'])
-      expect(seen).toContain(subject);
+      expect(subjects).toContain(subject);
   });
 
   it('gets the same task for the same idempotency key, and a conflict for another request', async () => {
     const request = { name: 'once', command: 'true', idempotencyKey: 'public-once' };
-    const first = await ask(client, 'mz.task.submit', request);
-    expect((await ask(client, 'mz.task.submit', request)).taskId).toBe(first.taskId);
-    const other = await ask(client, 'mz.task.submit', { ...request, command: 'false' });
+    const first = await requestJson(client, 'mz.task.submit', request);
+    expect((await requestJson(client, 'mz.task.submit', request)).taskId).toBe(first.taskId);
+    const other = await requestJson(client, 'mz.task.submit', { ...request, command: 'false' });
     expect(other.error).toMatchObject({ code: 'IDEMPOTENCY_CONFLICT', definite: true });
   });
 
-  it('is told why a task waits that no agent can hold', async () => {
-    const { taskId, state } = await ask(client, 'mz.task.submit', {
+  it('gets an explanation for a task that fits on no agent', async () => {
+    const { taskId, state } = await requestJson(client, 'mz.task.submit', {
       name: 'huge',
       command: 'true',
       resources: { cpus: 500, mem: 32 },
     });
     expect(state).toBe('TASK_QUEUED');
-    const explained = await ask(client, 'mz.task.explain', { taskId });
+    const explained = await requestJson(client, 'mz.task.explain', { taskId });
     expect(JSON.stringify(explained)).toMatch(/cpus/);
     expect(explained.waitingFor).toBe('resources');
-    await ask(client, 'mz.task.kill', { taskId });
-    expect(await ended(taskId)).toMatchObject({ state: 'TASK_KILLED' });
+    await requestJson(client, 'mz.task.kill', { taskId });
+    expect(await waitForEnd(taskId)).toMatchObject({ state: 'TASK_KILLED' });
   });
 });
 
-/** What is sent, as text, and the code of the answer. */
-const refused: readonly [what: string, subject: string, payload: string, code: string][] = [
+/** Invalid requests, each with the expected error code. */
+const invalidRequests: readonly [what: string, subject: string, payload: string, code: string][] = [
   ['no JSON', 'mz.task.submit', '{"name":', 'BAD_REQUEST'],
   ['an array', 'mz.task.submit', '[]', 'BAD_REQUEST'],
   ['nothing to run', 'mz.task.submit', '{"name":"a"}', 'BAD_REQUEST'],
@@ -116,7 +119,7 @@ const refused: readonly [what: string, subject: string, payload: string, code: s
   ['an illegal path', 'mz.znode.create', '{"path":"no/slash"}', 'BAD_PATH'],
   ['a path with dots', 'mz.znode.create', '{"path":"/a/../b"}', 'BAD_PATH'],
   ['a znode that does not exist', 'mz.znode.get', '{"path":"/nowhere"}', 'NO_NODE'],
-  ['another version', 'mz.znode.set', '{"path":"/mine","data":"x","version":7}', 'BAD_VERSION'],
+  ['a version mismatch', 'mz.znode.set', '{"path":"/mine","data":"x","version":7}', 'BAD_VERSION'],
   ['a znode of the system', 'mz.znode.create', '{"path":"/mesozoo/mine"}', 'NO_AUTH'],
   ['a znode of the system', 'mz.znode.delete', '{"path":"/mesozoo/tasks/00"}', 'NO_AUTH'],
   [
@@ -129,16 +132,16 @@ const refused: readonly [what: string, subject: string, payload: string, code: s
 
 describe('bad input', () => {
   beforeAll(async () => {
-    await ask(client, 'mz.znode.create', { path: '/mine', data: 'old' });
-    // What other tests have submitted must not change by itself while this looks.
-    const { tasks } = await ask(client, 'mz.task.list', { limit: 500 });
-    for (const { taskId } of tasks as { taskId: string }[]) await ended(taskId);
+    await requestJson(client, 'mz.znode.create', { path: '/mine', data: 'old' });
+    // Earlier tests' tasks must have ended, or the task list could change during the comparison.
+    const { tasks } = await requestJson(client, 'mz.task.list', { limit: 500 });
+    for (const { taskId } of tasks as { taskId: string }[]) await waitForEnd(taskId);
   });
 
-  it.each(refused)(
-    '%s on %s is refused, and changes nothing',
-    async (_what, subject, payload, code) => {
-      const before = await ask(client, 'mz.task.list', { limit: 500 });
+  it.each(invalidRequests)(
+    '%s on %s is rejected, and changes nothing',
+    async (_description, subject, payload, code) => {
+      const before = await requestJson(client, 'mz.task.list', { limit: 500 });
       const message = await client.request(subject, payload, { timeout: 10_000 });
       const { error } = message.json<{
         error: { code: string; message: string; definite: boolean };
@@ -146,8 +149,8 @@ describe('bad input', () => {
       expect(error).toMatchObject({ code, definite: true });
       expect(error.message.length).toBeGreaterThan(10);
       expect(message.headers?.get('Nats-Service-Error')).toContain(code);
-      expect(await ask(client, 'mz.task.list', { limit: 500 })).toEqual(before);
-      expect(await ask(client, 'mz.znode.get', { path: '/mine' })).toMatchObject({
+      expect(await requestJson(client, 'mz.task.list', { limit: 500 })).toEqual(before);
+      expect(await requestJson(client, 'mz.znode.get', { path: '/mine' })).toMatchObject({
         data: 'old',
         stat: { version: 0 },
       });

@@ -1,16 +1,19 @@
-/** Whose silence a real server with infra/nats.conf bears, and how it is rid of a coord that stands still. */
+/**
+ * Stalled connections on a real nats-server with infra/nats.conf: a busy client stays connected,
+ * and a stalled coord is evicted.
+ */
 import { once } from 'node:events';
 import { createConnection, type Socket } from 'node:net';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { PeerTransport } from '../actors/coord/peers/peer-transport.ts';
 import { silentLog } from '../actors/testing/silent-log.ts';
 import type { MemberId } from '../protocol/core/ids.ts';
-import { subjectsOf } from '../protocol/nats/subjects.ts';
+import { createSubjects } from '../protocol/nats/subjects.ts';
 import { type ConnectedTransport, connectTransport } from '../runtime/nats/nats.ts';
 import { startNatsServer, type TestNatsServer, testSecrets } from './support/nats-server.ts';
 
-const subjects = subjectsOf('mz');
-/** Longer than the pings of our own connections. */
+const subjects = createSubjects('mz');
+/** Longer than the keepalive timeout of our own connections. */
 const BUSY_MS = 4000;
 
 let server: TestNatsServer;
@@ -31,8 +34,8 @@ afterAll(async () => {
   await server.stop();
 });
 
-/** A connection that answers no pings, with a subscription. */
-async function connectSilently(user: 'coord' | 'client', subject: string): Promise<Socket> {
+/** Opens a connection that subscribes and never answers pings. */
+async function connectWithoutPongs(user: 'coord' | 'client', subject: string): Promise<Socket> {
   const socket = createConnection(server.port, '127.0.0.1');
   const options = JSON.stringify({ user, pass: testSecrets[user], verbose: false });
   socket.write(`CONNECT ${options}\r\nSUB ${subject} 1\r\nPING\r\n`);
@@ -41,24 +44,27 @@ async function connectSilently(user: 'coord' | 'client', subject: string): Promi
 }
 
 it('a client that answers no pings for seconds stays connected', async () => {
-  const socket = await connectSilently('client', 'mz.task.events.*');
+  const socket = await connectWithoutPongs('client', 'mz.task.events.*');
   await new Promise((resolve) => setTimeout(resolve, BUSY_MS));
   expect(socket.closed).toBe(false);
   socket.destroy();
 });
 
-it('a coord that reads nothing is disconnected once it is weighed down', async () => {
+it('a coord that stops reading is disconnected when the leader evicts it', async () => {
   const [from, to] = [1 as MemberId, 2 as MemberId];
   const subject = subjects.quorumMember(to);
-  const socket = await connectSilently('coord', subject);
+  const socket = await connectWithoutPongs('coord', subject);
   socket.pause();
   const { transport } = coord;
   new PeerTransport({ transport, bulk: transport }, subjects).evictStalledMember(to, from);
   const reply = `${transport.inbox}.gone`;
   await new Promise<void>((resolve) => {
-    const asking = setInterval(() => transport.publish(subject, new Uint8Array(0), { reply }), 50);
+    const probeTimer = setInterval(
+      () => transport.publish(subject, new Uint8Array(0), { reply }),
+      50,
+    );
     transport.subscribe(reply, ({ status }) => {
-      clearInterval(asking);
+      clearInterval(probeTimer);
       expect(status).toBe(503);
       resolve();
     });

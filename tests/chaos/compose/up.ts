@@ -1,21 +1,24 @@
-/** How long `docker compose up` takes, as a user runs it: new volumes, the images there, until every part is healthy. */
+/**
+ * Measures `docker compose up` with new volumes and prebuilt images, until every container is
+ * healthy.
+ */
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { writeSecrets } from '../../supervisor/install/compose/secrets.ts';
-import { publishedPorts } from './published-ports.ts';
+import { writeSecrets } from '../../../supervisor/install/compose/secrets.ts';
+import { reservePublishedPorts } from './published-ports.ts';
 
-const root = fileURLToPath(new URL('../../', import.meta.url));
+const root = fileURLToPath(new URL('../../../', import.meta.url));
 
-/** In seconds. Throws with compose's own words when it fails. */
+/** Returns seconds. Throws with compose's output if it fails. */
 export async function measureUp(): Promise<number> {
   const directory = mkdtempSync(join(tmpdir(), 'mesozoo-up-'));
   const secrets = join(directory, 'secrets');
   writeSecrets(secrets, { replace: false });
-  const { environment: ports } = await publishedPorts();
+  const { environment: ports } = await reservePublishedPorts();
   const project = `mesozoo-up-${randomBytes(4).toString('hex')}`;
   const image = `mesozoo:${project}`;
   const environment = {

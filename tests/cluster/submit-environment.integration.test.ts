@@ -1,6 +1,7 @@
 /**
- * Tasks start where they were submitted, on a real cluster, typed as a user types them. One agent more has a mount
- * namespace of its own: there the directory has the same name and is another one.
+ * The submit environment: a task starts in the submitter's directory, with the submitter's
+ * variables and umask. One extra agent runs in a separate mount namespace, where the same path is a
+ * different directory.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,15 +18,15 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DataDirectory } from '../../supervisor/config/data-directory.ts';
-import { ask, pause, startCluster, type TestCluster } from './harness.ts';
+import { pause, requestJson, startCluster, type TestCluster } from './harness.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 const hasNamespaces = process.getuid?.() === 0;
 let cluster: TestCluster;
 let directory: string;
-/** Where the user is. */
+/** The user's working directory. */
 let project: string;
-let island: ChildProcess | undefined;
+let isolatedAgent: ChildProcess | undefined;
 
 beforeAll(async () => {
   cluster = await startCluster({ coords: 1, masters: 1, agents: 2 });
@@ -44,19 +45,19 @@ beforeAll(async () => {
   write('my project/build.sh', '#!/bin/sh\necho "built $* for $STAGE"\n');
   write('my project/report.sh', 'echo report\n');
   write('my project/job.json', '{"tasks":[{"name":"fetch","command":"cat report.sh"}]}');
-  if (hasNamespaces) island = startIsland();
+  if (hasNamespaces) isolatedAgent = startIsolatedAgent();
 }, 120_000);
 afterAll(async () => {
-  if (island !== undefined) {
-    island.kill('SIGTERM');
-    await once(island, 'exit');
+  if (isolatedAgent !== undefined) {
+    isolatedAgent.kill('SIGTERM');
+    await once(isolatedAgent, 'exit');
   }
   await cluster.stop();
   rmSync(directory, { recursive: true, force: true });
 });
 
-function startIsland(): ChildProcess {
-  const secrets = new DataDirectory(cluster.directory).secrets();
+function startIsolatedAgent(): ChildProcess {
+  const secrets = new DataDirectory(cluster.directory).loadSecrets();
   const agent = [
     ...[process.execPath, join(root, 'actors/agent/main.ts'), '--nats', cluster.natsUrl],
     ...['--name', 'island', '--data', join(directory, 'island'), '--attributes', 'island:yes'],
@@ -73,16 +74,16 @@ function startIsland(): ChildProcess {
   });
 }
 
-interface Ran {
+interface ShellResult {
   readonly exitCode: number | null;
   readonly output: string;
   readonly errors: string;
 }
 
-/** In the project, by a shell. */
-function type(line: string, env: Record<string, string> = {}): Promise<Ran> {
+/** Runs a shell command in the project directory. */
+function runShell(command: string, env: Record<string, string> = {}): Promise<ShellResult> {
   const { PATH, HOME = '/' } = process.env;
-  const child = spawn('/bin/sh', ['-c', line], {
+  const child = spawn('/bin/sh', ['-c', command], {
     cwd: project,
     env: {
       PATH: `${join(directory, 'bin')}:${PATH}`,
@@ -95,23 +96,23 @@ function type(line: string, env: Record<string, string> = {}): Promise<Ran> {
   });
   let output = '';
   let errors = '';
-  child.stdout.on('data', (piece) => (output += piece));
-  child.stderr.on('data', (piece) => (errors += piece));
-  return new Promise((done) => {
-    child.on('close', (exitCode) => done({ exitCode, output, errors }));
+  child.stdout.on('data', (chunk) => (output += chunk));
+  child.stderr.on('data', (chunk) => (errors += chunk));
+  return new Promise((resolveResult) => {
+    child.on('close', (exitCode) => resolveResult({ exitCode, output, errors }));
   });
 }
 
-it('the examples of the help work as they stand', async () => {
-  const help = (await type('mesozoo submit --help')).output;
-  const examples = [...help.matchAll(/^ {2}(mesozoo submit .*)$/gm)].map(([, line]) => line!);
-  const said: string[] = [];
+it('the examples of submit --help work verbatim', async () => {
+  const help = (await runShell('mesozoo submit --help')).output;
+  const examples = [...help.matchAll(/^ {2}(mesozoo submit .*)$/gm)].map(([, command]) => command!);
+  const outputs: string[] = [];
   for (const example of examples) {
-    const { exitCode, output, errors } = await type(example);
+    const { exitCode, output, errors } = await runShell(example);
     expect({ example, exitCode, errors }).toEqual({ example, exitCode: 0, errors: '' });
-    said.push(output);
+    outputs.push(output);
   }
-  expect(said).toEqual([
+  expect(outputs).toEqual([
     'hi\n',
     '1000\n',
     expect.stringMatching(/its constraints hold for no agent|asks for more/),
@@ -126,58 +127,58 @@ it('the examples of the help work as they stand', async () => {
   expect(readdirSync(project).sort()).toEqual(['build.sh', 'job.json', 'report.sh']);
 }, 120_000);
 
-it('a task has the caller’s project, environment and umask, and the tree has no value of them', async () => {
-  const line = `umask 027; mesozoo submit --name world --key world -- 'pwd; umask; echo "$TOKEN $STAGE"; echo x >made'`;
-  const ran = await type(line, { TOKEN: 'hunter2', STAGE: 'test' });
-  expect(ran).toEqual({
+it("a task inherits the submitter's directory, environment and umask, and listings show no values", async () => {
+  const command = `umask 027; mesozoo submit --name world --key world -- 'pwd; umask; echo "$TOKEN $STAGE"; echo x >made'`;
+  const result = await runShell(command, { TOKEN: 'hunter2', STAGE: 'test' });
+  expect(result).toEqual({
     exitCode: 0,
     output: `${project}\n0027\nhunter2 test\n`,
     errors: '',
   });
   expect(readFileSync(join(project, 'made'), 'utf8')).toBe('x\n');
   rmSync(join(project, 'made'));
-  const dots = await type('mesozoo submit -e a.b=dots -- printenv a.b');
+  const dots = await runShell('mesozoo submit -e a.b=dots -- printenv a.b');
   expect(dots).toEqual({ exitCode: 0, output: 'dots\n', errors: '' });
-  const again = await type(line, { TOKEN: 'another' });
-  expect(again.output).toBe(ran.output);
+  const again = await runShell(command, { TOKEN: 'another' });
+  expect(again.output).toBe(result.output);
   const client = await cluster.client();
-  const { tasks } = await ask(client, 'mz.task.list', { name: 'world' });
-  expect(tasks).toMatchObject([{ brought: { variables: expect.arrayContaining(['TOKEN']) } }]);
+  const { tasks } = await requestJson(client, 'mz.task.list', { name: 'world' });
+  expect(tasks).toMatchObject([{ payload: { variables: expect.arrayContaining(['TOKEN']) } }]);
   expect(JSON.stringify(tasks)).not.toContain('hunter2');
 }, 60_000);
 
-it('a directory that no agent has is an error that says what to do', async () => {
+it('a directory that no agent has is rejected with a remedy', async () => {
   const client = await cluster.client();
-  const request = { name: 'a', command: 'true', cwd: '/', cwdMark: `.mesozoo-${'0'.repeat(32)}` };
-  expect(await ask(client, 'mz.task.submit', request)).toMatchObject({
+  const request = { name: 'a', command: 'true', cwd: '/', cwdMarker: `.mesozoo-${'0'.repeat(32)}` };
+  expect(await requestJson(client, 'mz.task.submit', request)).toMatchObject({
     error: { code: 'NO_DIRECTORY' },
   });
-  const gone = await type('mkdir gone && cd gone && rmdir ../gone && mesozoo submit -- true');
+  const gone = await runShell('mkdir gone && cd gone && rmdir ../gone && mesozoo submit -- true');
   expect(gone).toMatchObject({
     exitCode: 2,
-    errors: expect.stringMatching(/is not there any more/),
+    errors: expect.stringMatching(/no longer exists/),
   });
 }, 60_000);
 
-describe.runIf(hasNamespaces)('an agent with another directory of the same name', () => {
-  it('gets no task from here, unless it is named or sent along', async () => {
+describe.runIf(hasNamespaces)('an agent that has a different directory at the same path', () => {
+  it('gets the task only with an explicit --cwd or with included files', async () => {
     const client = await cluster.client();
     const plan = {
       name: 'a',
       command: 'true',
       constraints: [{ attribute: 'island', equals: 'yes' }],
     };
-    while ((await ask(client, 'mz.task.plan', plan)).runsNow !== true) await pause(100);
-    const where = '--constraint island=yes';
-    const dry = await type(`mesozoo submit --dry-run ${where} -- ls`);
+    while ((await requestJson(client, 'mz.task.plan', plan)).runsNow !== true) await pause(100);
+    const constraint = '--constraint island=yes';
+    const dry = await runShell(`mesozoo submit --dry-run ${constraint} -- ls`);
     expect(dry.output).toContain(`it does not have the directory ${project}`);
-    expect(await type(`mesozoo submit ${where} --cwd . -- 'pwd; ls'`)).toEqual({
+    expect(await runShell(`mesozoo submit ${constraint} --cwd . -- 'pwd; ls'`)).toEqual({
       exitCode: 0,
       output: `${project}\n`,
       errors: '',
     });
-    const sent = await type(
-      `mesozoo submit ${where} -e STAGE=there --include build.sh -- ./build.sh`,
+    const sent = await runShell(
+      `mesozoo submit ${constraint} -e STAGE=there --include build.sh -- ./build.sh`,
     );
     expect(sent).toEqual({ exitCode: 0, output: 'built  for there\n', errors: '' });
   }, 60_000);
