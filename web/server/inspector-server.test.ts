@@ -225,7 +225,7 @@ describe('a rejected WebSocket client', () => {
   });
 });
 
-describe('a page', () => {
+describe('an inspector client', () => {
   it('receives hello, then the replay, then live events', async () => {
     const door = world.door('1');
     await until(() => world.received.length > 0);

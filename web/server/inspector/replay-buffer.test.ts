@@ -23,7 +23,7 @@ function createBuffer(events: number, bytes = 1e9, actors = 100) {
   return { add, texts: () => [...buffer.texts()] };
 }
 
-describe('the past', () => {
+describe('the replay buffer', () => {
   it('keeps the latest events, and the last snapshot of other actors', () => {
     const { add, texts } = createBuffer(2);
     add('a1', event('a'));
@@ -59,13 +59,13 @@ describe('the past', () => {
 
   it('counts snapshots towards the byte limit, and evicts events, then ended actors, then live ones', () => {
     const { add, texts } = createBuffer(1000, 45);
-    add('definition of a.', event('a', { type: '@xstate.actor', definition: '{}' }));
+    add('chart of a.', event('a', { type: '@xstate.actor', definition: '{}' }));
     add('last of a..', event('a'));
     add('last of b..', event('b', done));
     add('last of c..', event('c'));
-    expect(texts()).toEqual(['definition of a.', 'last of a..', 'last of b..', 'last of c..']);
+    expect(texts()).toEqual(['chart of a.', 'last of a..', 'last of b..', 'last of c..']);
     add('last of d..', event('d'));
-    expect(texts()).toEqual(['definition of a.', 'last of a..', 'last of c..', 'last of d..']);
+    expect(texts()).toEqual(['chart of a.', 'last of a..', 'last of c..', 'last of d..']);
     for (let each = 0; each < 100; each += 1) add('other actor', event(`e${each}`));
     expect(texts().join('').length).toBeLessThanOrEqual(45);
     expect(texts()).not.toEqual([]);
