@@ -1,4 +1,4 @@
-/** What the guide of frameworks shows is what the programs and the master have. */
+/** Checks the framework guide against the API schemas and the example. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { readEvent } from '../actors/framework/sdk/event-stream.ts';
@@ -33,7 +33,7 @@ describe('docs/guides/frameworks.md', () => {
     expect(guide).toContain(example.slice(example.indexOf('import')).trimEnd());
   });
 
-  test('names files that are there', () => {
+  test('links to existing files', () => {
     for (const [, path] of guide.matchAll(/\]\((\.\.\/\.\.\/[^)]+\.(?:ts|md))\)/g))
       expect(read(`docs/guides/${path}`)).not.toBe('');
   });

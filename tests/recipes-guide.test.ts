@@ -1,11 +1,11 @@
-/** What the guide of recipes shows is run, in its order, over three members in virtual time: it prints what it says. */
+/** Runs the examples of the recipes guide on three simulated coords and compares their output. */
 import { readFileSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { afterAll, describe, expect, test } from 'vitest';
 import { z } from 'zod';
 import { createRecipes, type Recipes } from '../actors/client/recipes/async.ts';
 import { recipeWorld } from '../actors/client/recipes/testing/recipe-world.ts';
-import * as door from '../runtime/framework.ts';
+import * as sdk from '../runtime/framework.ts';
 
 const read = (path: string) => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8');
 const guide = read('docs/guides/recipes.md');
@@ -50,9 +50,9 @@ describe('docs/guides/recipes.md', () => {
     expect(`${lines.join('\n')}\n`).toBe(output);
   });
 
-  test('begins with what programs can import, and names files that are there', () => {
+  test('begins with what programs can import, and links to existing files', () => {
     const [, names] = /import \{ ([^}]+) \} from 'mesozoo\/framework'/.exec(guide)!;
-    for (const name of names!.split(', ')) expect(Object.keys(door)).toContain(name);
+    for (const name of names!.split(', ')) expect(Object.keys(sdk)).toContain(name);
     for (const [, path] of guide.matchAll(/\]\((\.\.\/\.\.\/[^)]+\.(?:ts|md))\)/g))
       expect(read(`docs/guides/${path}`)).not.toBe('');
   });

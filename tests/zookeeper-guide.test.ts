@@ -1,10 +1,10 @@
-/** What the guide of security and monitoring shows is what a member reads and serves. */
+/** Checks the ZooKeeper security and monitoring guide against what a coord parses and serves. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { adminCommandNames } from '../actors/coord/api/zookeeper/admin/commands.ts';
 import { parseZooCfg, zooCfgKeys } from '../actors/coord/api/zookeeper/config/zoo-cfg.ts';
-import { whyUseless } from '../actors/coord/api/zookeeper/config/zoo-cfg-keys.ts';
-import { jaasLogin } from '../actors/coord/api/zookeeper/sasl/jaas.ts';
+import { explainUnsupported } from '../actors/coord/api/zookeeper/config/zoo-cfg-keys.ts';
+import { parseJaas } from '../actors/coord/api/zookeeper/sasl/jaas.ts';
 
 const guide = readFileSync(
   new URL('../docs/guides/zookeeper-security-and-monitoring.md', import.meta.url),
@@ -23,13 +23,13 @@ test('every zoo.cfg is read, and has no line without effect', () => {
 
 test('the JAAS file has the users that the text names', () => {
   const file = blocks('').find((text) => text.startsWith('Server {')) as string;
-  const login = jaasLogin(file, 'Server');
+  const login = parseJaas(file, 'Server');
   expect(login.kind === 'passwords' && [...login.users.keys()]).toEqual(['bob', 'admin']);
 });
 
 test('the JAAS file for Kerberos has a key for the server', () => {
   const files = blocks('').filter((text) => text.startsWith('Server {'));
-  expect(files.map((file) => jaasLogin(file, 'Server').kind)).toEqual(['passwords', 'kerberos']);
+  expect(files.map((file) => parseJaas(file, 'Server').kind)).toEqual(['passwords', 'kerberos']);
 });
 
 test('every key in the tables has an effect', () => {
@@ -40,12 +40,12 @@ test('every key in the tables has an effect', () => {
   expect(keys.length).toBeGreaterThan(25);
   for (const key of keys) {
     expect(zooCfgKeys).toContain(key);
-    expect(whyUseless(key), key).toBeUndefined();
+    expect(explainUnsupported(key), key).toBeUndefined();
   }
 });
 
 test('the commands that it names are there', () => {
-  const [, list = ''] = /`\/commands` lists them all: (.*?) and the rest/.exec(guide) ?? [];
+  const [, list = ''] = /`\/commands` lists all commands, including (.*?)\. /.exec(guide) ?? [];
   for (const [, name] of list.matchAll(/`(\w+)`/g)) expect(adminCommandNames).toContain(name);
   expect(list).not.toBe('');
 });
