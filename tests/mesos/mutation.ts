@@ -1,5 +1,5 @@
-/** Changes one thing in a good call. */
-import type { Json } from './answer.ts';
+/** Mutates one value in a valid call, for fuzzing. */
+import type { Json } from './http-response.ts';
 
 const numbers = [0, -1, 0.0004, 0.0015, 1.5, 65_536, 2 ** 53, 1e300, 'Infinity', '-Infinity', '7'];
 const texts = [
@@ -25,25 +25,25 @@ const texts = [
   'CUSTOM',
   'STATIC',
 ];
-const shapes = [null, null, null, {}, [], true];
+const otherTypes = [null, null, null, {}, [], true];
 
 export type Pick = <Item>(items: readonly Item[]) => Item;
 
-function placesIn(value: Json): [Json, string][] {
+function listFields(value: Json): [Json, string][] {
   if (typeof value !== 'object' || value === null) return [];
   return Object.keys(value).flatMap((key): [Json, string][] => [
     [value, key],
-    ...placesIn(value[key]),
+    ...listFields(value[key]),
   ]);
 }
 
-/** Mostly by a value of the same type, so that it gets past the reader. */
-export function mutated(call: Json, pick: Pick): Json {
+/** The new value usually has the same type, so that the call passes parsing. */
+export function mutate(call: Json, pick: Pick): Json {
   const copy = JSON.parse(JSON.stringify(call));
-  const [parent, key] = pick(placesIn(copy));
+  const [parent, key] = pick(listFields(copy));
   const old = parent[key];
-  const alike =
+  const sameType =
     typeof old === 'number' ? numbers : typeof old === 'string' ? texts : [[old, old].flat(), null];
-  parent[key] = pick<unknown>(pick([alike, alike, alike, shapes]));
+  parent[key] = pick<unknown>(pick([sameType, sameType, sameType, otherTypes]));
   return copy;
 }

@@ -1,23 +1,23 @@
-/** Asks a port of this machine with exactly the headers that are given, which `fetch` does not. */
+/** Sends a request to a local port with exactly the given headers. `fetch` would add its own. */
 import { request as httpRequest } from 'node:http';
-import { Answer, completed, type Request } from './answer.ts';
+import { normalizeRequest, type Request, TestResponse } from './http-response.ts';
 
-export function sendTo(port: number, request: Request): Answer {
-  const { body, ...head } = completed(request);
+export function sendTo(port: number, request: Request): TestResponse {
+  const { body, ...head } = normalizeRequest(request);
   const sentMs = performance.now();
-  const answer = new Answer(() => asking.destroy());
-  const closed = () => {
-    answer.isClosed = true;
+  const result = new TestResponse(() => outgoing.destroy());
+  const onClose = () => {
+    result.isClosed = true;
   };
-  const asking = httpRequest({ ...head, host: '127.0.0.1', port, agent: false }, (response) => {
-    Object.assign(answer, { status: response.statusCode, headers: response.headers });
+  const outgoing = httpRequest({ ...head, host: '127.0.0.1', port, agent: false }, (response) => {
+    Object.assign(result, { status: response.statusCode, headers: response.headers });
     response
-      .on('data', (bytes) => answer.chunks.push({ afterMs: performance.now() - sentMs, bytes }))
+      .on('data', (bytes) => result.chunks.push({ afterMs: performance.now() - sentMs, bytes }))
       .on('end', () => {
-        answer.isEnded = true;
+        result.isEnded = true;
       })
-      .on('close', closed);
+      .on('close', onClose);
   });
-  asking.on('error', closed).end(body);
-  return answer;
+  outgoing.on('error', onClose).end(body);
+  return result;
 }

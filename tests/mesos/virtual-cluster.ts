@@ -1,6 +1,7 @@
 /**
- * A coord, masters and agents, all real, in one process under the virtual clock, and asked over HTTP. What their tasks
- * can do: simulation/processes/script.ts. An exception in an actor is thrown by whatever lets time pass.
+ * A real coord, masters and agents in one process under the virtual clock, with HTTP and NATS
+ * clients. Tasks can run only the commands in simulation/processes/script.ts. An exception in an
+ * actor is rethrown by the method that advances time.
  */
 
 import { AgentActor } from '../../actors/agent/agent.ts';
@@ -12,19 +13,19 @@ import { MasterActor, type MasterOptions } from '../../actors/master/master.ts';
 import { decode, encode } from '../../protocol/core/codec.ts';
 import type { MasterId } from '../../protocol/core/ids.ts';
 import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
-import { systemFacts } from '../../runtime/agent/host/system.ts';
-import { Truth } from '../../simulation/checkers/truth.ts';
-import { SimulatedDisk } from '../../simulation/disk.ts';
-import { Life } from '../../simulation/life.ts';
+import { getSystemStats } from '../../runtime/process/system-stats.ts';
+import { Lifetime } from '../../simulation/core/lifetime.ts';
 import { SimulatedConnection } from '../../simulation/network/connection.ts';
 import type { HttpConnection } from '../../simulation/network/http.ts';
 import { type CoordNode, makeCoordNode } from '../../simulation/nodes/coord.ts';
 import { CLUSTER, SYSTEM_DIGEST } from '../../simulation/nodes/node.ts';
-import { SimulatedProcess } from '../../simulation/process.ts';
-import { MachineProcesses } from '../../simulation/processes/processes.ts';
-import { World } from '../../simulation/world.ts';
+import { LogOracle } from '../../simulation/oracles/log-oracle.ts';
+import { HostProcesses } from '../../simulation/processes/processes.ts';
+import { SimulatedDisk } from '../../simulation/world/disk.ts';
+import { SimulatedProcess } from '../../simulation/world/process.ts';
+import { World } from '../../simulation/world/world.ts';
 import { getHttpPort } from '../../supervisor/config/http-ports.ts';
-import { Answer, completed, type Json, type Request } from './answer.ts';
+import { type Json, normalizeRequest, type Request, TestResponse } from './http-response.ts';
 
 export interface VirtualOptions {
   readonly masters?: number;
@@ -46,105 +47,107 @@ const common = {
   ip: '127.0.0.1',
 };
 
-const ownProcess = { system: systemFacts, verbosity: () => 0, setVerbosity: () => undefined };
+const ownProcess = { system: getSystemStats, verbosity: () => 0, setVerbosity: () => undefined };
 
 export class VirtualCluster {
   readonly world = new World({ seed: 1 });
   readonly coord: CoordNode;
   readonly masters: readonly Server<MasterActor>[];
-  /** Each with 2 cpus, 1024 MiB of memory and 4096 of disk. */
-  readonly agents: readonly (Server<AgentActor> & { readonly machine: MachineProcesses })[];
-  private readonly client = new Life('client');
+  /** Each agent has 2 cpus, 1024 MiB of memory and 4096 MiB of disk. */
+  readonly agents: readonly (Server<AgentActor> & { readonly machine: HostProcesses })[];
+  private readonly client = new Lifetime('client');
   readonly nats = new SimulatedConnection(this.world.server, this.client, {
     node: 'client',
     inbox: `${inboxPrefixes.client}.client`,
   });
-  private questions = 0;
+  private requestCount = 0;
 
-  /** Comes back when a master leads and all agents are registered. */
+  /** Returns once a master is leading and all agents have registered. */
   constructor({ masters = 1, agents = 2, master = {}, agent = {} }: VirtualOptions = {}) {
     const { world } = this;
     this.coord = makeCoordNode({
       world,
-      bounds: {},
-      truth: new Truth(world.violations),
+      limits: {},
+      logOracle: new LogOracle(world.violations),
       injectedBugs: NO_INJECTED_BUGS,
       member: 1,
       members: 1,
       isObserver: false,
       hasGateway: false,
     });
-    this.masters = Array.from({ length: masters }, (_, index) => this.master(index + 1, master));
-    this.agents = Array.from({ length: agents }, (_, index) => this.agent(index + 1, agent));
+    this.masters = Array.from({ length: masters }, (_, index) =>
+      this.createMaster(index + 1, master),
+    );
+    this.agents = Array.from({ length: agents }, (_, index) => this.createAgent(index + 1, agent));
     for (const { process } of [this.coord, ...this.masters, ...this.agents]) process.start();
     this.until(() => this.masters.some(isLeading));
     this.until(() => this.agents.every(({ process }) => process.actor?.state() === 'registered'));
     this.run(1000);
   }
 
-  /** Waits for one. */
+  /** Advances time until there is a leader. */
   get leader(): Server<MasterActor> {
     this.until(() => this.masters.some(isLeading));
     return this.masters.find(isLeading)!;
   }
 
-  run(forMs: number, enough?: () => boolean): void {
-    if (!enough?.()) this.world.runForMs(forMs, enough);
+  run(forMs: number, isDone?: () => boolean): void {
+    if (!isDone?.()) this.world.runForMs(forMs, isDone);
     const [violation] = this.world.violations.found;
     if (violation !== undefined) throw new Error(violation.text);
   }
 
-  until(holds: () => boolean, withinMs = 60_000): void {
-    this.run(withinMs, holds);
-    if (!holds()) throw new Error(`not within ${withinMs} ms: ${holds}`);
+  until(condition: () => boolean, withinMs = 60_000): void {
+    this.run(withinMs, condition);
+    if (!condition()) throw new Error(`condition not met within ${withinMs} ms: ${condition}`);
   }
 
-  /** Waits for the whole answer, or for the head of a stream. */
-  ask(request: Request, server: Server = this.leader): ReturnType<VirtualCluster['send']> {
-    const answer = this.send(request, server);
-    this.until(() => answer.hasCome);
-    return answer;
+  /** Sends a request, and waits for the complete response or the headers of a stream. */
+  request(request: Request, server: Server = this.leader): ReturnType<VirtualCluster['send']> {
+    const response = this.send(request, server);
+    this.until(() => response.hasArrived);
+    return response;
   }
 
-  /** On a connection of its own. */
+  /** Sends a request on a new connection, without waiting. */
   send(
     request: Request & { readonly goesOn?: boolean },
     { process, port }: Server = this.leader,
-  ): Answer & { readonly http: HttpConnection } {
+  ): TestResponse & { readonly http: HttpConnection } {
     const { world } = this;
     const sentMs = world.nowMs;
-    const answer = new Answer(() => http.leave());
+    const response = new TestResponse(() => http.disconnect());
     const http = world.http.dial('client', this.client, { node: process.name, port }, () => {
-      answer.isClosed = true;
+      response.isClosed = true;
     });
     const { pathname, searchParams } = new URL(`http://localhost${request.path}`);
     const target = { path: decodeURIComponent(pathname), query: Object.fromEntries(searchParams) };
-    http.ask(
-      { ...completed(request), ...target, goesOn: request.goesOn ?? false },
+    http.request(
+      { ...normalizeRequest(request), ...target, isBodyStreamed: request.goesOn ?? false },
       {
-        head: (status, headers) => Object.assign(answer, { status, headers }),
-        data: (bytes) => answer.chunks.push({ afterMs: world.nowMs - sentMs, bytes }),
+        head: (status, headers) => Object.assign(response, { status, headers }),
+        data: (bytes) => response.chunks.push({ afterMs: world.nowMs - sentMs, bytes }),
         end: () => {
-          answer.isEnded = true;
+          response.isEnded = true;
         },
       },
     );
-    return Object.assign(answer, { http });
+    return Object.assign(response, { http });
   }
 
-  /** Through the other door; `subject` is a whole one. */
-  askNats(subject: string, request: object): Json {
-    let answer: Json;
-    const reply = `${this.nats.inbox}.${++this.questions}`;
+  /** Sends a NATS request and waits for the reply. `subject` includes the cluster prefix. */
+  requestNats(subject: string, request: object): Json {
+    let response: Json;
+    const reply = `${this.nats.inbox}.${++this.requestCount}`;
     this.nats.subscribe(reply, ({ payload }) => {
-      answer = decode(payload).value;
+      response = decode(payload).value;
     });
     this.nats.publish(subject, encode(request, 'json'), { reply });
-    this.until(() => answer !== undefined);
-    return answer;
+    this.until(() => response !== undefined);
+    return response;
   }
 
-  private master(number: number, options: Partial<MasterOptions>): Server<MasterActor> {
+  private createMaster(number: number, options: Partial<MasterOptions>): Server<MasterActor> {
     const [name, port] = [`master-${number}`, getHttpPort('master', number, 0)];
     const process = new SimulatedProcess<MasterActor>({
       world: this.world,
@@ -169,11 +172,11 @@ export class VirtualCluster {
     return { port, process };
   }
 
-  private agent(number: number, options: Partial<AgentOptions>) {
+  private createAgent(number: number, options: Partial<AgentOptions>) {
     const [name, port] = [`agent-${number}`, getHttpPort('agent', number, 0)];
     const { scheduler, trace } = this.world;
     const random = this.world.random.fork(name);
-    const machine = new MachineProcesses({ machine: name, scheduler, random, trace });
+    const machine = new HostProcesses({ hostname: name, scheduler, random, trace });
     const process = new SimulatedProcess<AgentActor>({
       world: this.world,
       name,

@@ -1,4 +1,4 @@
-/** The pages of real members of ours, as monitors and people at a browser ask for them. */
+/** Tests the AdminServer commands and Prometheus metrics of real coords over HTTP. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startCluster, type TestCluster } from '../cluster/harness.ts';
 import { type OpenSession, openSession } from './session.ts';
@@ -30,7 +30,7 @@ describe('the admin commands', () => {
     );
   });
 
-  it('answer each in its place, under their short names as well', async () => {
+  it('respond under their full and short names', async () => {
     expect(await told('ruok')).toEqual({ command: 'ruok', error: null });
     expect(await told('isro')).toEqual({ command: 'is_read_only', error: null, read_only: false });
     const { port } = cluster.zookeeperAddresses[0]!;
@@ -63,7 +63,7 @@ describe('the admin commands', () => {
     });
   });
 
-  it('have neither snapshot nor restore', async () => {
+  it('do not support restore', async () => {
     const answer = await fetch(`${cluster.adminUrls[0]}/commands/restore`, {
       method: 'POST',
       body: 'a snapshot',
@@ -72,13 +72,13 @@ describe('the admin commands', () => {
     expect(await answer.json()).toMatchObject({ command: 'restore' });
   });
 
-  it('agree about who leads', async () => {
+  it('agree on the leader', async () => {
     const members = await Promise.all([0, 1, 2].map((member) => told('leader', member)));
     expect(members.filter(({ is_leader }) => is_leader === true)).toHaveLength(1);
     expect(new Set(members.map(({ leader_id }) => leader_id)).size).toBe(1);
   });
 
-  it('show a client, what it watches, and digests that members share', async () => {
+  it("show a client's connection and watches, and the same digests on all members", async () => {
     const session: OpenSession = await openSession(cluster.zookeeperAddresses[0]!);
     await session.ask(create('/seen', { flags: 1 }));
     for (let number = 0; number < 300; number += 1) await session.ask(setData('/seen', 'x', -1));
@@ -111,7 +111,7 @@ describe('the admin commands', () => {
   });
 });
 
-it('Prometheus reads numbers under the names of mntr', async () => {
+it('/metrics uses the metric names of mntr', async () => {
   const answer = await page('/metrics');
   expect(answer.headers.get('content-type')).toMatch(/^text\/plain; version=0\.0\.4/);
   const text = await answer.text();
@@ -121,7 +121,7 @@ it('Prometheus reads numbers under the names of mntr', async () => {
   expect(text).toMatch(/^process_resident_memory_bytes [1-9]\d+$/m);
 });
 
-it('a zoo.cfg moves the pages, and gives metrics a port of their own', async () => {
+it('zoo.cfg sets the command URL and a separate metrics port', async () => {
   const other = await startCluster({
     coords: 1,
     masters: 1,

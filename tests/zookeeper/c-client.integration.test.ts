@@ -1,4 +1,7 @@
-/** ZooKeeper's own client in C, as its shell and its load generator show it, unchanged, against an ensemble of ours. */
+/**
+ * Runs ZooKeeper's unmodified C client, through its shell and load generator, against a mesozoo
+ * ensemble.
+ */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { startCluster, type TestCluster } from '../cluster/harness.ts';
 import { foreignClientsMissing, programsOfC } from './support/foreign-clients.ts';
@@ -6,7 +9,7 @@ import { Interactive } from './support/interactive.ts';
 
 const LIMIT_MS = 180_000;
 
-describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's client in C", () => {
+describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's C client", () => {
   let cluster: TestCluster;
   let servers: string[];
   let programs: Interactive[] = [];
@@ -26,14 +29,14 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's client in C", 
     return program;
   }
 
-  /** It connects to the first of the list that takes it. */
+  /** Starts a shell, which connects to the first server in the list that accepts it. */
   async function shell(among: readonly string[]): Promise<Interactive> {
     const program = start('cli_mt', '-h', among.join());
     await program.until('Got a new session id: 0x');
     return program;
   }
 
-  /** What is typed, and a part of what answers it, one after the other. */
+  /** Types each command, and waits for the expected parts of its output in order. */
   async function converse(
     program: Interactive,
     ...turns: readonly (readonly [string, ...string[]])[]
@@ -79,7 +82,7 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's client in C", 
   );
 
   it(
-    'is turned away with a scheme that there is not',
+    'fails to authenticate with an unknown scheme',
     async () => {
       const client = await shell(servers);
       await converse(client, ['addauth none x', 'Authentication failure. Shutting down...\n']);
@@ -88,7 +91,7 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's client in C", 
   );
 
   it(
-    'carries out a load',
+    'runs the load generator',
     async () => {
       const load = start('load_gen', servers.join(), '/load', '500');
       for (let round = 0; round < 3; round += 1)
@@ -102,11 +105,11 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's client in C", 
     LIMIT_MS,
   );
 
-  // The last: one member is gone after it.
+  // Must be the last test, because it kills a member.
   it(
-    'keeps its session and its watches at another member',
+    'keeps its session and watches when it moves to another member',
     async () => {
-      // The first member serves: so the one that moves begins there.
+      // Wait until the first member serves, so that the moving client connects to it.
       await shell(servers.slice(0, 1));
       const moving = await shell(servers);
       const acting = await shell(servers.slice(1));

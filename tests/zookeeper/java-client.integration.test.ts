@@ -1,4 +1,4 @@
-/** ZooKeeper's own client in Java, unchanged, against an ensemble of ours. */
+/** Runs ZooKeeper's unmodified Java client against a mesozoo ensemble. */
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { startCluster, type TestCluster } from '../cluster/harness.ts';
 import { JavaHost } from './java/java-host.ts';
@@ -8,7 +8,7 @@ import { untilGone } from './until-gone.ts';
 if (foreignClientsMissing !== undefined) console.warn(foreignClientsMissing);
 const LIMIT_MS = 180_000;
 
-describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's client in Java", () => {
+describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's Java client", () => {
   let cluster: TestCluster;
   let host: JavaHost;
   beforeAll(async () => {
@@ -30,24 +30,24 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's client in Java
       host.signal('SIGSTOP');
       await untilGone(cluster.zookeeperAddresses[0]!, what!);
       host.signal('SIGCONT');
-    } else throw new Error(`no such wish: ${wish}`);
+    } else throw new Error(`unknown fault: ${wish}`);
   }
 
   it.each([
     'Tree createsReadsWritesAndDeletes',
     'Tree createsEveryKindOfZnode',
-    'Tree livesBelowAChroot',
-    'Tree doesAllOrNothing',
-    'Tree answersPipelinedRequestsInTheirOrder',
-    'Watches tellOnce',
-    'Watches stay',
-    'Watches tellOfAllBelow',
-    'Watches canBeTakenAway',
-    'Access isForThoseWhoAreNamed',
-    'Access isToldToWhoAsks',
+    'Tree supportsChroot',
+    'Tree appliesMultiAtomically',
+    'Tree answersPipelinedRequestsInOrder',
+    'Watches fireOnce',
+    'Watches persist',
+    'Watches coverSubtrees',
+    'Watches canBeRemoved',
+    'Access enforcesAcls',
+    'Access reportsIdentities',
     'Sessions endWithTheirEphemerals',
-    'Sessions expireWhenNothingIsHeard',
-    // The last: one member is gone after it.
-    'Sessions keepTheirWatchesAtAnotherMember',
+    'Sessions expireWithoutHeartbeats',
+    // Must be the last scenario, because it kills a member.
+    'Sessions keepWatchesOnAnotherMember',
   ])('%s', (scenario) => host.carryOut(scenario), LIMIT_MS);
 });

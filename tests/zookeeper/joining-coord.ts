@@ -1,17 +1,25 @@
-/** Coords that join a cluster of `startCluster`, and what goes on meanwhile. */
+/** Helpers for membership tests: a coord that joins a running cluster, and a background writer. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll } from 'vitest';
-import { ASK_AGAIN_MS, ask, pause, startCluster, type TestCluster } from '../cluster/harness.ts';
-import { freePort } from '../support/nats-server.ts';
+import {
+  pause,
+  RETRY_TIMEOUT_MS,
+  requestJson,
+  startCluster,
+  type TestCluster,
+} from '../cluster/harness.ts';
+import { reservePort } from '../support/nats-server.ts';
 import { javaShell } from './support/java-shell.ts';
 
 const root = join(import.meta.dirname, '..', '..');
 
-/** As the guide says: with an empty directory at first, and without a bootstrap. */
+/**
+ * A coord started as the guide describes: with an empty data directory, and without bootstrapping.
+ */
 export class JoiningCoord {
   readonly port: number;
   readonly #start: () => ChildProcess;
@@ -24,7 +32,7 @@ export class JoiningCoord {
   }
 
   static async start(cluster: TestCluster, member: number): Promise<JoiningCoord> {
-    const port = await freePort();
+    const port = await reservePort();
     const secrets = JSON.parse(readFileSync(join(cluster.directory, 'secrets.json'), 'utf8'));
     return new JoiningCoord(port, () =>
       spawn(
@@ -46,7 +54,7 @@ export class JoiningCoord {
     );
   }
 
-  /** With -9. */
+  /** Sends SIGKILL. */
   async kill(): Promise<void> {
     if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
     const exited = once(this.#child, 'exit');
@@ -59,7 +67,10 @@ export class JoiningCoord {
   }
 }
 
-/** Three coords and a fourth that may join them, for the tests of a file. */
+/**
+ * Registers hooks that start three coords, and a fourth that can join them, for the tests of one
+ * file.
+ */
 export function clusterAndFourth() {
   let cluster: TestCluster;
   let fourth: JoiningCoord;
@@ -79,7 +90,7 @@ export function clusterAndFourth() {
   };
 }
 
-/** Creates one znode after the other until it is stopped; what became of one is not left open. */
+/** Creates znodes one by one until stopped. Retries each until it is known to exist. */
 export class Writer {
   readonly acknowledged: string[] = [];
   #isStopped = false;
@@ -92,7 +103,7 @@ export class Writer {
   async #run(client: NatsConnection): Promise<void> {
     for (let index = 0; !this.#isStopped; index++) {
       const name = `n-${index}`;
-      while (!(await isThere(client, `/written/${name}`, ASK_AGAIN_MS))) await pause(20);
+      while (!(await isThere(client, `/written/${name}`, RETRY_TIMEOUT_MS))) await pause(20);
       this.acknowledged.push(name);
     }
   }
@@ -108,13 +119,16 @@ export class Writer {
   }
 }
 
-/** Created now, or by an earlier try without an answer. */
+/**
+ * Tries to create the znode. Returns true if it was created now, or by an earlier attempt whose
+ * reply was lost.
+ */
 export async function isThere(
   client: NatsConnection,
   path: string,
   timeoutMs?: number,
 ): Promise<boolean> {
-  const answer = await ask(client, 'mz.znode.create', { path, data: '' }, timeoutMs).catch(
+  const answer = await requestJson(client, 'mz.znode.create', { path, data: '' }, timeoutMs).catch(
     () => undefined,
   );
   if (answer === undefined) return false;
@@ -123,7 +137,10 @@ export async function isThere(
 
 export const server = (port: number) => `127.0.0.1:${port}`;
 
-/** By ZooKeeper's own shell. Until a member has announced itself, it cannot join. */
+/**
+ * Runs `reconfig` in ZooKeeper's shell. Retries while a joining member has not yet announced
+ * itself.
+ */
 export async function reconfigured(port: number, ...command: string[]): Promise<string> {
   for (;;) {
     const written = await javaShell(server(port), ['reconfig', ...command]);

@@ -1,6 +1,6 @@
 /**
- * As much data as ZooKeeper's default jute.maxbuffer lets through, in three members: through their logs, from each of
- * them, over a change of the leader and over the loss of everything that runs.
+ * Tests requests as large as ZooKeeper's default jute.maxbuffer allows, on three members:
+ * replication, reads from each member, a leader change, and a crash of all processes.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { pause, startCluster, type TestCluster } from '../cluster/harness.ts';
@@ -18,7 +18,7 @@ import {
 } from './wire/requests.ts';
 
 const FRAME_BYTES_MAX = 0xfffff;
-/** xid and opcode, before the body. */
+/** The xid and opcode that precede the body. */
 const HEADER_BYTES = 8;
 const ANSWER_WITHIN_MS = 30_000;
 
@@ -28,7 +28,10 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => cluster.stop());
 
-/** A member that was killed is there again after a while, and takes clients when it knows a leader. */
+/**
+ * Retries until the member accepts a session. A restarted member does so only once it knows the
+ * leader.
+ */
 async function welcomed(address: Address): Promise<WireConnection> {
   for (;;) {
     const connection = await WireConnection.open(address).catch(() => undefined);
@@ -39,7 +42,7 @@ async function welcomed(address: Address): Promise<WireConnection> {
   }
 }
 
-/** The replies to all, which are sent in one piece. */
+/** Pipelines the requests on a new session, and returns their replies. */
 async function ask(address: Address, ...requests: readonly Request[]): Promise<Incoming[]> {
   const connection = await welcomed(address);
   connection.send(...requests);
@@ -49,7 +52,7 @@ async function ask(address: Address, ...requests: readonly Request[]): Promise<I
   return replies;
 }
 
-/** A request of exactly the longest frame there may be. */
+/** Pads a request to exactly the maximum frame size. */
 function filled(request: (data: string) => Request, letter: string): Request {
   const overhead = HEADER_BYTES + request('').body.length;
   return request(letter.repeat(FRAME_BYTES_MAX - overhead));
@@ -58,7 +61,7 @@ function filled(request: (data: string) => Request, letter: string): Request {
 const paths = Array.from({ length: 8 }, (_, index) => `/large-${index}`);
 const good = { kind: 'reply', error: 0 };
 
-it('goes into znodes and comes out of every member, whatever happens to them', async () => {
+it('data of the maximum size is readable from every member, also after crashes', async () => {
   const [first] = cluster.zookeeperAddresses;
   const creations = paths.map((path) => filled((data) => create(path, { data }), path.slice(-1)));
   for (const reply of await ask(first!, ...creations)) expect(reply).toMatchObject(good);
@@ -72,7 +75,7 @@ it('goes into znodes and comes out of every member, whatever happens to them', a
       paths.forEach((path, index) => {
         const { body } = replies[2 * index + 1] as Extract<Incoming, { kind: 'reply' }>;
         const { data } = body as { data: string };
-        // A million characters are no message for anybody to read.
+        // Compare length and characters, so that a failure does not print a megabyte.
         expect(data.length).toBe((changes[index]!.fields.data as string).length);
         expect(new Set(data)).toEqual(new Set(path.slice(-1)));
       });
@@ -81,7 +84,7 @@ it('goes into znodes and comes out of every member, whatever happens to them', a
   await everywhere();
 
   cluster.signal(await cluster.leadingCoord(), 'SIGKILL');
-  await cluster.untilWell();
+  await cluster.waitUntilHealthy();
   await everywhere();
   for (const reply of await ask(first!, ...changes)) expect(reply).toMatchObject(good);
 
@@ -89,7 +92,7 @@ it('goes into znodes and comes out of every member, whatever happens to them', a
   await everywhere();
 }, 180_000);
 
-it('is refused with its connection one byte beyond, and nobody else is disturbed', async () => {
+it('a frame one byte too long closes its connection, and affects no other', async () => {
   const [first] = cluster.zookeeperAddresses;
   const { fields } = filled((data) => create('/too-large', { data }), 'x');
   const data = `${fields.data as string}x`;
@@ -97,7 +100,7 @@ it('is refused with its connection one byte beyond, and nobody else is disturbed
   expect(await ask(first!, exists('/too-large'))).toMatchObject([{ kind: 'reply', error: -101 }]);
 }, 60_000);
 
-it('fits a multi of as many operations as a frame holds', async () => {
+it('a multi may have as many operations as fit in a frame', async () => {
   const [first, second] = cluster.zookeeperAddresses;
   const children = Array.from({ length: 10_000 }, (_, index) => create(`/many/${index}`));
   const checks = Array.from({ length: 40_000 }, () => check('/many', 0));

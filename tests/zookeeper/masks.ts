@@ -1,10 +1,14 @@
 /**
- * What differs from run to run gets a name by its first appearance, so that relations stay to be compared: the czxid
- * of a stat equal to the zxid of the reply that created it is "zxid 1" in both places.
+ * Masks values that differ between runs. Each is named in order of first appearance, so relations
+ * can still be compared: a stat's czxid and the zxid of the reply that created the znode both
+ * appear as "zxid 1".
  */
 import type { Stat } from './wire/records.ts';
 
-/** Of containers and of TTL znodes: no session, but a constant that is to be seen. */
+/**
+ * The ephemeralOwner of container and TTL znodes is a constant, not a session ID, so it is not
+ * masked.
+ */
 const CONTAINER_OWNER = -(2n ** 63n);
 const TTL_OWNER_BYTE = 0xffn;
 
@@ -14,7 +18,7 @@ export class Masks {
   readonly #zxids = new Map<bigint, string>();
   readonly #sessions = new Map<bigint, string>();
 
-  /** The zxid of a change, wherever it is told. 0 and below are no zxids but constants. */
+  /** Masks a zxid. Zero and negative values are constants, and stay as they are. */
   zxid(value: bigint): string {
     return value <= 0n ? String(value) : named(this.#zxids, value, 'zxid');
   }
@@ -25,7 +29,10 @@ export class Masks {
     return value === 0n ? '0' : named(this.#sessions, value, 'session');
   }
 
-  /** Times are not compared, except that they are times and that a fresh znode has one, not two. */
+  /**
+   * Masks a stat. Times are checked only for being set, and for ctime = mtime on an unmodified
+   * znode.
+   */
   stat(stat: Stat): Record<string, unknown> {
     return {
       ...stat,
@@ -38,7 +45,7 @@ export class Masks {
     };
   }
 
-  /** A reply's body or a request's fields, in one line. */
+  /** Formats a reply's body or a request's fields as one line. */
   text(value: unknown): string {
     return JSON.stringify(withoutAddresses(value), (key, each) => {
       if (key === 'stat') return this.stat(each as Stat);
@@ -50,7 +57,10 @@ export class Masks {
   }
 }
 
-/** The members in a reply: their numbers and roles are compared, not where and in which order they are, nor the text's length. */
+/**
+ * Masks a member configuration. IDs and roles are compared; addresses, order and data length are
+ * not.
+ */
 function withoutAddresses(value: unknown): unknown {
   const { data, stat } = (value ?? {}) as { data?: unknown; stat?: Stat };
   if (typeof data !== 'string' || stat === undefined || !/^server\.\d+=/.test(data)) return value;
@@ -60,7 +70,7 @@ function withoutAddresses(value: unknown): unknown {
     .split('\n')
     .sort()
     .join('\n');
-  // It counts over all rows.
+  // The version accumulates across cases.
   const version = stat.version > 0 ? 1 : stat.version;
   return { ...(value as object), data: masked, stat: { ...stat, version, dataLength: -1 } };
 }

@@ -1,6 +1,6 @@
 /**
- * The quorum gets other members while clients write: one joins, the one that leads leaves and is stopped, another is
- * killed. Asked for by ZooKeeper's own shell. What was acknowledged is there at the end.
+ * Tests reconfiguration through ZooKeeper's shell while a client writes: a member joins, the leader
+ * leaves and is stopped, and another member is killed. No acknowledged write may be lost.
  */
 import { expect, it } from 'vitest';
 import { clusterAndFourth, isThere, reconfigured, server, Writer } from './joining-coord.ts';
@@ -8,7 +8,7 @@ import { javaShell } from './support/java-shell.ts';
 
 const { cluster, fourth, portOf } = clusterAndFourth();
 
-/** The members by the text of a configuration, wherever it stands in what the shell has written. */
+/** Extracts the participants' IDs from a configuration in the shell's output. */
 function membersIn(written: string): number[] {
   return [...written.matchAll(/^server\.(\d+)=.*:participant;/gm)].map(([, id]) => Number(id));
 }
@@ -28,14 +28,14 @@ it('members join and leave while clients write', async () => {
   const leader = await cluster().leadingCoord();
   const leaving = Number(leader.split('-')[1]);
   const left = [1, 2, 3, 4].filter((id) => id !== leaving);
-  // The one that leads is asked itself.
+  // Send the request to the leader that is being removed.
   const removed = await reconfigured(portOf(leaving), '-remove', String(leaving));
   expect(removed).toContain('Committed new configuration:');
   expect(membersIn(removed)).toEqual(left);
   await cluster().kill(leader);
   await writer.more();
 
-  // Of three members two are a majority only if the one that joined votes.
+  // With one of three members killed, writes succeed only if the new member votes.
   const victim = left[0]!;
   await cluster().kill(`coord-${victim}`);
   await writer.more();
@@ -50,12 +50,16 @@ it('members join and leave while clients write', async () => {
 }, 240_000);
 
 it.each([
-  ['who is not running', ['-add', 'server.9=127.0.0.1:2888:3888;2999'], 'No quorum of new config'],
-  ['what cannot be read', ['-add', 'server.9=127.0.0.1'], 'Arguments are not valid'],
-  ['all members', ['-remove', '1,2,3,4'], 'Arguments are not valid'],
-  ['another version', ['-v', 'abc', '-add', 'server.9=h:1:2;3'], 'version No is not valid'],
+  [
+    'adding a member that is not running',
+    ['-add', 'server.9=127.0.0.1:2888:3888;2999'],
+    'No quorum of new config',
+  ],
+  ['a malformed server line', ['-add', 'server.9=127.0.0.1'], 'Arguments are not valid'],
+  ['removing all members', ['-remove', '1,2,3,4'], 'Arguments are not valid'],
+  ['a wrong config version', ['-v', 'abc', '-add', 'server.9=h:1:2;3'], 'version No is not valid'],
 ])(
-  '%s is refused',
+  '%s is rejected',
   async (_, command, message) => {
     const written = await javaShell(server(fourth().port), ['reconfig', ...command]);
     expect(written).toContain(message);

@@ -1,4 +1,4 @@
-/** The client of Node's users, unchanged, against an ensemble of ours. */
+/** Runs the unmodified node-zookeeper-client package against a mesozoo ensemble. */
 import zookeeper, { type Client, type Event } from 'node-zookeeper-client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startCluster, type TestCluster } from '../cluster/harness.ts';

@@ -1,4 +1,4 @@
-/** What the test uses of the package, which has no types of its own. */
+/** Types for the parts of this untyped package that the test uses. */
 declare module 'node-zookeeper-client' {
   export interface Event {
     readonly name: string;

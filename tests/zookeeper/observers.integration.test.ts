@@ -1,6 +1,7 @@
 /**
- * A coord observes, and is killed; it becomes a member, and the leader an observer. Asked for by ZooKeeper's own shell,
- * while somebody writes: nobody is held up, and what was acknowledged is there at the end.
+ * Tests observers through ZooKeeper's shell while a client writes: a coord joins as an observer, is
+ * killed, and is promoted, and the leader is demoted. Writes must continue, and no acknowledged
+ * write may be lost.
  */
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
@@ -14,7 +15,7 @@ const { cluster, fourth, portOf } = clusterAndFourth();
 const lineOf = (member: number, role: string) =>
   `server.${member}=127.0.0.1:2888:3888:${role};${server(portOf(member))}`;
 
-/** `1 2 3 4o` where 4 observes, from the text of a configuration. */
+/** Summarizes a configuration, for example as `1 2 3 4o` if member 4 is an observer. */
 function rolesIn(written: string): string {
   return [...written.matchAll(/^server\.(\d+)=.*:(participant|observer);/gm)]
     .map(([, id, role]) => (role === 'observer' ? `${id}o` : id))
@@ -29,12 +30,12 @@ async function told(word: string, member: number): Promise<string> {
 
 const leadingMember = async () => Number((await cluster().leadingCoord()).split('-')[1]);
 
-/** What a word of the leader says of the observers, once it says so. */
+/** Waits until the leader's `mntr` output contains the line. */
 async function untilLeaderTells(line: string): Promise<void> {
   while (!(await told('mntr', await leadingMember())).includes(`\n${line}\n`)) await pause(100);
 }
 
-it('serves and forwards without a vote, becomes a member, and another an observer', async () => {
+it('an observer serves reads and forwards writes, and members change roles in both directions', async () => {
   const client = await cluster().client();
   expect(await isThere(client, '/written')).toBe(true);
   const writer = new Writer(client);
@@ -70,7 +71,7 @@ it('serves and forwards without a vote, becomes a member, and another an observe
   while (!(await javaShell(server(fourth().port), ['ls', '/written'])).includes(meanwhile))
     await pause(100);
 
-  // Of two members and an observer only the members count.
+  // With two participants and two observers, only the participants form the quorum.
   const former = await leadingMember();
   const others = [1, 2, 3].filter((id) => id !== former);
   const handed = await reconfigured(portOf(former), '-add', lineOf(former, 'observer'));
@@ -84,7 +85,7 @@ it('serves and forwards without a vote, becomes a member, and another an observe
   expect(rolesIn(promoted)).toBe(
     [1, 2, 3, 4].map((id) => (id === former ? `${id}o` : id)).join(' '),
   );
-  // Of three members two are a majority only if the one that observed votes.
+  // With one of three participants killed, writes succeed only if the former observer votes.
   await cluster().kill(`coord-${others[0]}`);
   await writer.more();
   expect(await told('srvr', 4)).toMatch(/\nMode: (leader|follower)\n/);

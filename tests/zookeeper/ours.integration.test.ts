@@ -1,10 +1,12 @@
 /**
- * Reply by reply: the rows that were recorded from a real ZooKeeper 3.9.7, played to a real ensemble of ours. A row that
- * is named below differs, and must: who makes it equal takes it out of the list.
- * What we answer there stands in the snapshot beside (`vitest -u` writes it anew).
+ * Conformance test: runs the cases against a real mesozoo ensemble, and compares each reply with
+ * the recording from ZooKeeper 3.9.7.
+ *
+ * The cases in `differences` differ intentionally, and fail once they no longer do. Our replies to
+ * them are in the snapshot (`vitest -u` rewrites it).
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { patiently, startCluster, type TestCluster } from '../cluster/harness.ts';
+import { longTimeout, startCluster, type TestCluster } from '../cluster/harness.ts';
 import { rowGroups } from './cases/all.ts';
 import { Masks } from './masks.ts';
 import { newerAnswers } from './recorded.ts';
@@ -14,41 +16,41 @@ import { commonSettings, type ServerKind, settingsOf } from './support/zookeeper
 import { createFlags } from './wire/records.ts';
 import { create, exists, sync } from './wire/requests.ts';
 
-/** ZooKeeper looks at what there was before the multi. */
-const WHOLE = 'the parts of a multi see what the parts before them have done, quotas included';
+/** ZooKeeper checks quotas against the state before the multi. */
+const WHOLE = 'quota checks in a multi see its earlier operations';
 
 /**
- * ZooKeeper stumbles over it while it reads the list of all members, and says -5; as a step the same is -8 there, too.
- * Of steps beside such a list it would take no notice.
+ * ZooKeeper returns -5 for an invalid full member list, but -8 for the same line in an incremental
+ * change. It ignores incremental changes that accompany a full list.
  */
-const READ = 'a list of members that cannot be is a bad argument, however it is asked for';
-/** 3.9 cannot read the whole multi then. */
-const PART = 'a part that cannot be is refused as such';
-/** 3.9.7 ends the connection, and 3.9.4 deletes the znode. */
-const SERVERS = 'what only servers may ask for is a bad argument';
+const READ = 'an invalid member list is always BadArguments';
+/** ZooKeeper 3.9 fails to parse the whole multi. */
+const PART = 'an invalid operation is reported individually';
+/** ZooKeeper 3.9.7 closes the connection, and 3.9.4 deletes the znode. */
+const SERVERS = 'a server-internal request is BadArguments';
 
-/** ZooKeeper does not look at addresses of the loopback. */
-const PLACE = 'no two members have one address';
+/** ZooKeeper does not check loopback addresses for duplicates. */
+const PLACE = 'member addresses must be unique';
 
 const differences: Readonly<Record<string, string>> = {
-  'reconfig: of empty texts': READ,
-  'reconfig: of steps and all members': READ,
-  'reconfig: of all members by spaces': READ,
-  'reconfig: of observers alone': READ,
-  'reconfig: joining under the address of another': PLACE,
+  'reconfig: empty strings': READ,
+  'reconfig: both incremental and full lists': READ,
+  'reconfig: a blank member list': READ,
+  'reconfig: only observers': READ,
+  'reconfig: joining with a duplicate address': PLACE,
   'multi with unknown flags': PART,
   'deleteContainer by a client': SERVERS,
-  'deleteContainer of what is none': SERVERS,
+  'deleteContainer of a non-container': SERVERS,
   'deleteContainer without a body': SERVERS,
   'a hard limit of bytes within a multi, enforced': WHOLE,
 };
 
-/** To the first member. */
+/** Defines a test for each case of this server profile, run against the first member. */
 function playRows(kind: ServerKind, cluster: () => TestCluster): void {
-  for (const { group, rows, server = 'generous' } of rowGroups)
+  for (const { group, rows, server = 'permissive' } of rowGroups)
     if (server === kind)
       it.each(rows)(
-        `answers as ZooKeeper: ${group}: $name`,
+        `matches ZooKeeper: ${group}: $name`,
         async (row) => {
           const ours = await play(row, cluster().zookeeperAddresses[0]!);
           const theirs = newerAnswers[row.name];
@@ -63,7 +65,7 @@ function playRows(kind: ServerKind, cluster: () => TestCluster): void {
       );
 }
 
-describe.each(['generous', 'plain'] as const)('an ensemble of ours that is %s', (kind) => {
+describe.each(['permissive', 'plain'] as const)('an ensemble with the %s profile', (kind) => {
   let cluster: TestCluster;
   beforeAll(async () => {
     const zooCfg = [...commonSettings, ...settingsOf[kind]].join('\n');
@@ -73,12 +75,12 @@ describe.each(['generous', 'plain'] as const)('an ensemble of ours that is %s', 
 
   playRows(kind, () => cluster);
 
-  it('shows at one member what was written at another, through the other door as well', async () => {
+  it('a write is visible on other members, and across the NATS and ZooKeeper APIs', async () => {
     const client = await cluster.client();
     const created = await client.request(
       'mz.znode.create',
       JSON.stringify({ path: '/t', data: 'over NATS' }),
-      patiently,
+      longTimeout,
     );
     expect(created.json<object>()).toMatchObject({ path: '/t' });
     const [row] = rowGroups[0]!.rows;
@@ -88,15 +90,15 @@ describe.each(['generous', 'plain'] as const)('an ensemble of ours that is %s', 
     const shown = await client.request(
       'mz.znode.get',
       JSON.stringify({ path: '/null' }),
-      patiently,
+      longTimeout,
     );
     expect(shown.json<object>()).toMatchObject({ data: '', stat: { dataLength: 0 } });
     await speaker.finish();
-    const gone = await client.request('mz.znode.get', JSON.stringify({ path: '/t' }), patiently);
+    const gone = await client.request('mz.znode.get', JSON.stringify({ path: '/t' }), longTimeout);
     expect(gone.json<object>()).toMatchObject({ error: { code: 'NO_NODE' } });
   });
 
-  it('lets a session go from member to member, and ends its former connection', async () => {
+  it('a session moves between members, and its old connection is closed', async () => {
     const lines: string[] = [];
     const masks = new Masks();
     const [former, next] = cluster.zookeeperAddresses
@@ -118,7 +120,7 @@ describe.each(['generous', 'plain'] as const)('an ensemble of ours that is %s', 
   });
 });
 
-describe('an ensemble of ours whose members can be changed', () => {
+describe('a reconfigurable ensemble', () => {
   let cluster: TestCluster;
   beforeAll(async () => {
     const zooCfg = [...commonSettings, ...settingsOf.ensemble].join('\n');

@@ -1,13 +1,16 @@
-/** The server that clients are tried on: a cluster of ours, or whatever MESOZOO_ZOOKEEPER=HOST:PORT,… names. */
+/**
+ * The server that clients are tested against: a mesozoo cluster, or the one in
+ * MESOZOO_ZOOKEEPER=HOST:PORT,….
+ */
 import { startCluster } from '../cluster/harness.ts';
 import type { Address } from './wire/connection.ts';
 
 export interface TriedServer {
-  /** One of each member. */
+  /** One address per member. */
   readonly addresses: readonly Address[];
-  /** `127.0.0.1:2181,127.0.0.1:2182` as clients take it. */
+  /** For example `127.0.0.1:2181,127.0.0.1:2182`. */
   readonly connectString: string;
-  /** No cluster of ours. */
+  /** True for a server given by MESOZOO_ZOOKEEPER. */
   readonly isReal: boolean;
   stop(): Promise<void>;
 }

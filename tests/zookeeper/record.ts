@@ -1,7 +1,10 @@
 /**
- * Plays all rows to a real ZooKeeper and writes its answers down, for machines that have none:
- * `mesozoo run tests/zookeeper/record.ts [PART OF A ROW'S NAME]` (with a part of a name it only prints them).
- * With MESOZOO_ZOOKEEPER_NEWER (zookeeper-server.ts) it writes what that one answers otherwise.
+ * Runs all cases against a real ZooKeeper and records the transcripts, for hosts that have no
+ * ZooKeeper.
+ *
+ * Usage: `mesozoo run tests/zookeeper/record.ts [FILTER]`. With a filter, only prints the cases
+ * whose name contains it. With MESOZOO_ZOOKEEPER_NEWER (see zookeeper-server.ts), records only
+ * where the newer version differs.
  */
 import { writeFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
@@ -12,14 +15,14 @@ import { newerClassPath, startZooKeeper } from './support/zookeeper-server.ts';
 
 const [part] = process.argv.slice(2);
 const recorded: Record<string, Transcript> = {};
-for (const { rows, server: kind = 'generous' } of rowGroups) {
+for (const { rows, server: kind = 'permissive' } of rowGroups) {
   const wanted = rows.filter(({ name }) => part === undefined || name.includes(part));
   if (wanted.length === 0) continue;
   const server = await startZooKeeper(kind);
   try {
     for (const row of wanted) {
       recorded[row.name] = await play(row, server.address).catch((cause: unknown) => {
-        throw new Error(`"${row.name}" cannot be played`, { cause });
+        throw new Error(`case "${row.name}" failed`, { cause });
       });
       if (part !== undefined)
         process.stdout.write(`${row.name}\n  ${recorded[row.name]!.join('\n  ')}\n`);

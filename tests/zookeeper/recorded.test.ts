@@ -1,4 +1,7 @@
-/** The recorded answers are those of the real ZooKeeper where there is one, and there is one for each row everywhere. */
+/**
+ * Checks that every case has a recording and, if ZooKeeper is installed, that the recordings match
+ * it.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { rowGroups } from './cases/all.ts';
 import { newerAnswers, olderAnswers } from './recorded.ts';
@@ -13,8 +16,8 @@ import {
 const recorded = newerClassPath === undefined ? olderAnswers : newerAnswers;
 const names = rowGroups.flatMap(({ rows }) => rows.map(({ name }) => name));
 
-describe('the table', () => {
-  it('names every row once, and has an answer recorded for each', () => {
+describe('the conformance cases', () => {
+  it('have unique names, and each has a recording', () => {
     expect(new Set(names).size).toBe(names.length);
     for (const answers of [olderAnswers, newerAnswers])
       expect(Object.keys(answers).sort()).toEqual([...names].sort());
@@ -22,7 +25,7 @@ describe('the table', () => {
 });
 
 if (isZooKeeperInstalled())
-  describe.each(rowGroups)('a real ZooKeeper: $group', ({ rows, server = 'generous' }) => {
+  describe.each(rowGroups)('a real ZooKeeper: $group', ({ rows, server = 'permissive' }) => {
     let zookeeper: ZooKeeperServer;
     beforeAll(async () => {
       zookeeper = await startZooKeeper(server);

@@ -1,6 +1,6 @@
 /**
- * A row of the comparison: a named sequence of requests on one or more connections. Carried out against a server it
- * gives a transcript, which is the same for every server that behaves the same.
+ * A conformance case is a named sequence of requests on one or more connections. Running it against
+ * a server produces a transcript, which is identical for servers that behave the same.
  */
 import { Masks } from './masks.ts';
 import { Speaker } from './speaker.ts';
@@ -8,7 +8,7 @@ import type { ServerKind } from './support/zookeeper-server.ts';
 import { type Address, WireConnection } from './wire/connection.ts';
 import { create, getChildren, type Request, remove } from './wire/requests.ts';
 
-/** Everything that rows make is below this znode, which is new and empty at the start of each. */
+/** Cases create their znodes under this one, which is recreated empty before each case. */
 export const rowRoot = '/t';
 
 export interface Row {
@@ -16,17 +16,19 @@ export interface Row {
   readonly play: (speakers: Speakers) => Promise<void>;
 }
 
-/** Connected when they first ask for something; the finish goes in the order of their names. */
+/**
+ * Each client connects on its first request. After the case, they are closed in alphabetical order.
+ */
 export interface Speakers {
   readonly a: Speaker;
   readonly b: Speaker;
   readonly c: Speaker;
 }
 
-/** The rows of one file; names are unique over all files. */
+/** Case names must be unique across all groups, because they are the keys of the recordings. */
 export interface RowGroup {
   readonly group: string;
-  /** What it is played to; generous where it is not said. */
+  /** The server profile to run against. Default: `permissive`. */
   readonly server?: ServerKind;
   readonly rows: readonly Row[];
 }
@@ -41,7 +43,10 @@ export async function play(row: Row, address: Address): Promise<Transcript> {
   await withBroom(address, async (ask) => {
     await sweep(ask, rowRoot);
     const made = await ask(create(rowRoot));
-    if (!made) throw new Error(`${rowRoot} is still there: the row before this one locked it`);
+    if (!made)
+      throw new Error(
+        `${rowRoot} still exists: the previous case left an ACL that prevents its deletion`,
+      );
   });
   await row.play(speakers);
   for (const speaker of [speakers.a, speakers.b, speakers.c]) await speaker.finish();
@@ -51,7 +56,9 @@ export async function play(row: Row, address: Address): Promise<Transcript> {
 
 type Ask = <Body>(request: Request<Body>) => Promise<Body | undefined>;
 
-/** A connection beside the transcript; an error is an answer like any other. */
+/**
+ * Runs setup or cleanup on a connection outside the transcript. An error reply yields undefined.
+ */
 async function withBroom(address: Address, work: (ask: Ask) => Promise<void>): Promise<void> {
   const connection = await WireConnection.open(address);
   connection.sayHello();
@@ -60,7 +67,7 @@ async function withBroom(address: Address, work: (ask: Ask) => Promise<void>): P
     connection.send(request);
     for (;;) {
       const incoming = await connection.next(20_000);
-      if (incoming.kind === 'closed') throw new Error(`closed at ${request.name}`);
+      if (incoming.kind === 'closed') throw new Error(`connection closed during ${request.name}`);
       if (incoming.kind === 'reply') return incoming.body as never;
     }
   });

@@ -1,4 +1,6 @@
-/** ZooKeeper's own Java client, with a JAAS file as its users have it, proves itself to a member of ours. */
+/**
+ * Tests SASL authentication: ZooKeeper's Java client logs in to a coord with a standard JAAS file.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -39,7 +41,7 @@ function fileOf(name: string, text: string): string {
   return path;
 }
 
-it('a client that proves nothing is told so, and closed', async () => {
+it('an unauthenticated client gets an error and is disconnected', async () => {
   const session = await openSession(cluster.zookeeperAddresses[0]!);
   expect(await session.ask(exists('/'))).toMatchObject({ error: -124 });
   expect(await session.connection.next(10_000)).toEqual({ kind: 'closed' });
@@ -55,18 +57,18 @@ if (isZooKeeperInstalled())
       });
     };
 
-    it('is known by the name that it has proven', async () => {
+    it('is identified by its authenticated name', async () => {
       expect(await shell('bob', 'secret', 'whoami')).toMatch(/^sasl: bob$/m);
     }, 60_000);
 
-    it('owns what it makes for itself, which a super user may change as well', async () => {
+    it('owns a znode with its sasl ACL, which a super user may also change', async () => {
       await shell('bob', 'secret', 'create', '/own', 'mine', 'sasl:bob:cdrwa');
       expect(await shell('bob', 'secret', 'get', '/own')).toMatch(/^mine$/m);
       await shell('root', 'r', 'set', '/own', 'changed');
       expect(await shell('bob', 'secret', 'get', '/own')).toMatch(/^changed$/m);
     }, 60_000);
 
-    it('with a wrong password is not let in', async () => {
+    it('is rejected with a wrong password', async () => {
       const said = await shell('bob', 'wrong', 'get', '/');
       expect(said).toContain('KeeperErrorCode = AuthFailed for /');
     }, 60_000);

@@ -1,7 +1,10 @@
-/** Nobody is told what happens to a znode that they may not read, nor that it is gone (CVE-2024-23944), at either door. */
+/**
+ * Watches must not reveal changes to, or the deletion of, a znode that the client may not read
+ * (CVE-2024-23944). Covers both the ZooKeeper and the NATS API.
+ */
 import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { patiently, startCluster, type TestCluster } from '../cluster/harness.ts';
+import { longTimeout, startCluster, type TestCluster } from '../cluster/harness.ts';
 import { Masks } from './masks.ts';
 import { Speaker } from './speaker.ts';
 import { multi } from './wire/multi.ts';
@@ -22,11 +25,11 @@ const changes = [
   create('/secret/child'),
   remove('/secret/child'),
   remove('/secret'),
-  // Gone again before anybody can be told of it.
+  // The znode is gone again before any event can be sent.
   multi(create('/secret', { acl }), setData('/secret', 'x'), remove('/secret')),
 ];
 
-it('tells who may read it, and nobody else', async () => {
+it('watch events go only to clients that may read the znode', async () => {
   const lines: string[] = [];
   const address = cluster.zookeeperAddresses[0]!;
   const speaker = (name: string) => new Speaker(name, address, new Masks(), lines);
@@ -37,13 +40,15 @@ it('tells who may read it, and nobody else', async () => {
     callback: (_, message) => events.push(message.json<{ event: string }>().event),
   });
   const asked = async (subject: string, body: object) =>
-    (await client.request(subject, JSON.stringify(body), patiently)).json<Record<string, string>>();
-  const { sessionId, holder } = await asked('mz.session.open', { eventsTo: '_INBOX.secret' });
+    (await client.request(subject, JSON.stringify(body), longTimeout)).json<
+      Record<string, string>
+    >();
+  const { sessionId, ownerSubject } = await asked('mz.session.open', { eventsTo: '_INBOX.secret' });
   const watched = async () => {
-    // As new as the last change, or that would take the watch with it.
+    // The read must be linearizable, or the previous change could consume the watch.
     const looked = { sessionId, path: '/secret', watch: true, linearizable: true };
-    const reply = await asked(`${holder}.exists`, looked);
-    // While it is there and shut, that is not told, and no watch is set.
+    const reply = await asked(`${ownerSubject}.exists`, looked);
+    // While the protected znode exists, the read is denied and sets no watch.
     expect(reply).toMatchObject(
       'error' in reply ? { error: { code: 'NO_AUTH' } } : { exists: false },
     );
@@ -69,7 +74,7 @@ it('tells who may read it, and nobody else', async () => {
   const open = ['NodeCreated', 'NodeDeleted'];
   const all = ['NodeCreated', 'NodeDataChanged', ...open, 'NodeDeleted'];
   expect(heard('ann')).toEqual([...all, 'NodeCreated', 'NodeDataChanged', 'NodeDeleted', ...open]);
-  // The child is open to everybody, and so is the last znode of the name.
+  // Bob sees the child and the last znode named /secret, which both have an open ACL.
   expect(heard('bob')).toEqual([...open, ...open]);
   expect(events).toEqual(['created']);
 }, 60_000);

@@ -1,4 +1,7 @@
-/** A session for tests that want answers and nothing else: one request at a time, events left out. */
+/**
+ * A minimal session for tests that need only replies: sends one request at a time, and ignores
+ * watch events.
+ */
 import { type Address, type Incoming, WireConnection } from './wire/connection.ts';
 import type { Request } from './wire/requests.ts';
 
@@ -9,7 +12,7 @@ export type Reply = Extract<Incoming, { kind: 'reply' }>;
 export interface OpenSession {
   readonly id: bigint;
   readonly connection: WireConnection;
-  /** Rejects when the connection ends before the reply. */
+  /** Rejects if the connection closes before the reply. */
   ask(request: Request): Promise<Reply>;
   drop(): void;
 }
@@ -19,7 +22,7 @@ export async function openSession(server: Address | WireConnection): Promise<Ope
   connection.sayHello();
   const first = await connection.next(WITHIN_MS);
   if (first.kind !== 'welcome' || first.welcome.sessionId === 0n)
-    throw new Error(`no session: ${first.kind}`);
+    throw new Error(`could not open a session: ${first.kind}`);
   return {
     id: first.welcome.sessionId,
     connection,

@@ -1,11 +1,15 @@
-/** One connection of a row: says what the row tells it to and writes down, masked, what it says and hears. */
+/**
+ * One client of a conformance case. Writes everything that it sends and receives to the transcript,
+ * in masked form. The wording of these lines is fixed by the recordings: "hello" is a
+ * ConnectRequest, and "welcome" a ConnectResponse.
+ */
 import type { Masks } from './masks.ts';
 import { type Address, type Hello, type Incoming, WireConnection } from './wire/connection.ts';
 import type { MultiResult } from './wire/multi.ts';
 import { errorNames, eventTypes } from './wire/records.ts';
 import { closeSession, ping, type Request } from './wire/requests.ts';
 
-/** Longer than any answer takes on a busy machine: whoever waits this long waits in vain. */
+/** Longer than any reply takes, even on a busy host. */
 const ANSWER_WITHIN_MS = 20_000;
 
 const changes = new Set([
@@ -41,31 +45,34 @@ export class Speaker {
     return this.#password;
   }
 
-  /** The greatest zxid of all replies: what a client tells as lastZxidSeen. */
+  /** The highest zxid of all replies, which a client sends as lastZxidSeen. */
   get lastZxid(): bigint {
     return this.#lastZxid;
   }
 
-  /** A session of its own, unless the hello says otherwise. */
+  /** Opens a new session, unless the request names an existing one. */
   async connect(hello: Hello = { readOnly: false }): Promise<void> {
     await this.greet(hello);
     await this.#hear((incoming) => incoming.kind === 'welcome');
   }
 
-  /** As connect, for a hello that is not answered. */
+  /** Like `connect`, but does not wait for a response. */
   async greet(hello: Hello): Promise<void> {
     await this.plug();
     this.#write('> hello');
     this.#connection!.sayHello(hello);
   }
 
-  /** TCP alone. */
+  /** Opens the TCP connection without a handshake. */
   async plug(): Promise<void> {
     this.#connection = await WireConnection.open(this.#address);
     this.#open = true;
   }
 
-  /** The requests in one piece, then all replies; connects first where nobody has. Gives the last reply's body. */
+  /**
+   * Pipelines the requests and waits for all replies, connecting first if needed. Returns the body
+   * of the last reply.
+   */
   async ask<Body>(...requests: readonly Request<Body>[]): Promise<Body> {
     if (!this.#connection) await this.connect();
     for (const { name, fields } of requests) this.#write(`> ${name} ${this.#masks.text(fields)}`);
@@ -89,7 +96,7 @@ export class Speaker {
     this.#connection!.sendBytes(bytes);
   }
 
-  /** The other side ends the connection; what comes before is written down. */
+  /** Waits for the server to close the connection, and records what arrives before that. */
   async closes(): Promise<void> {
     await this.#hear(({ kind }) => kind === 'closed');
   }
@@ -100,7 +107,7 @@ export class Speaker {
     this.#connection!.drop();
   }
 
-  /** At the end of a row: whatever else has come is written down; then the session is gone. */
+  /** Ends a case: records any pending events, then closes the session. */
   async finish(): Promise<void> {
     if (!this.#open) return;
     const last = ping();
@@ -118,7 +125,7 @@ export class Speaker {
     );
   }
 
-  /** Writes down what comes, up to and with what is waited for, or the connection's end. */
+  /** Records incoming messages until the expected one arrives or the connection closes. */
   async #hear(
     isIt: (incoming: Incoming) => boolean,
     isUnwritten: (incoming: Incoming) => boolean = () => false,
@@ -166,7 +173,10 @@ export class Speaker {
     return [`${name}${what}, zxid ${shownZxid}`, ...oddities].join(', ') + shownBody;
   }
 
-  /** Of an answer that changed nothing: other sessions may have moved on, but nobody may go back. */
+  /**
+   * Masks the zxid of a reply that changed nothing. Other sessions may have advanced it, but it
+   * must never go back.
+   */
   #seen(zxid: bigint): string {
     if (zxid <= 0n) return String(zxid);
     return zxid >= this.#lastZxid ? 'seen' : 'of the past';

@@ -1,4 +1,4 @@
-/** Clients behind TLS, with certificates of their own: on sockets of Node, and ZooKeeper's own Java client. */
+/** Tests TLS and client certificates, with Node sockets and with ZooKeeper's Java client. */
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { connect as connectPlain } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -10,8 +10,8 @@ import { startCluster, type TestCluster } from '../cluster/harness.ts';
 import {
   type Authority,
   createAuthority,
+  createPkcs12TrustStore,
   type Keys,
-  pkcs12TrustStore,
   storePassword,
 } from '../support/certificates.ts';
 import { openSession } from './session.ts';
@@ -49,7 +49,10 @@ const cluster = (...lines: readonly string[]) =>
 const securePort = (of: TestCluster) => of.memberPorts[0]?.secure as number;
 
 function secured(of: TestCluster, keys?: Keys, more: ConnectionOptions = {}) {
-  const own = keys && { key: readFileSync(keys.both), cert: readFileSync(keys.both) };
+  const own = keys && {
+    key: readFileSync(keys.keyAndCertificate),
+    cert: readFileSync(keys.keyAndCertificate),
+  };
   const socket = connect({
     host: '127.0.0.1',
     port: securePort(of),
@@ -61,23 +64,26 @@ function secured(of: TestCluster, keys?: Keys, more: ConnectionOptions = {}) {
   return WireConnection.over(socket, 'secureConnect');
 }
 
-/** With TLS 1.3 a client hears that its certificate is refused only after its own side of the handshake. */
+/**
+ * With TLS 1.3, a client learns that its certificate was rejected only after its side of the
+ * handshake is done.
+ */
 async function session(of: TestCluster, keys?: Keys, more: ConnectionOptions = {}) {
   return openSession(await secured(of, keys, more));
 }
 
-describe('with a certificate of each client', () => {
+describe('with client certificates required', () => {
   let secure: TestCluster;
   beforeAll(async () => {
     secure = await cluster(
-      `ssl.keyStore.location=${server.both}`,
+      `ssl.keyStore.location=${server.keyAndCertificate}`,
       `ssl.trustStore.location=${authority.certificate}`,
       'X509AuthenticationProvider.superUser=CN=admin,O=Example',
     );
   }, 60_000);
   afterAll(() => secure.stop());
 
-  it('its subject is its identity', async () => {
+  it("the certificate's subject is the client's identity", async () => {
     const one = await session(secure, client);
     const { body } = await one.ask(whoAmI());
     expect(JSON.stringify(body)).toContain('CN=client,OU=Zoo,O=Example\\\\, Inc,C=DE');
@@ -94,7 +100,7 @@ describe('with a certificate of each client', () => {
     superUser.drop();
   });
 
-  it('the pages show it among the secure ones', async () => {
+  it('the admin command cons lists the client as a secure connection', async () => {
     const one = await session(secure, client);
     const answer = await fetch(`${secure.adminUrls[0]}/commands/cons`);
     const { secure_connections } = (await answer.json()) as { secure_connections: unknown[] };
@@ -102,7 +108,7 @@ describe('with a certificate of each client', () => {
     one.drop();
   });
 
-  it('nobody comes in without one, or with that of another authority, or without TLS', async () => {
+  it('rejects a client without a certificate, with one from another CA, or without TLS', async () => {
     await expect(session(secure)).rejects.toThrow();
     await expect(session(secure, stranger)).rejects.toThrow();
     const plain = await WireConnection.open({ host: '127.0.0.1', port: securePort(secure) });
@@ -111,7 +117,7 @@ describe('with a certificate of each client', () => {
   });
 
   if (isZooKeeperInstalled())
-    it('ZooKeeper’s own Java client comes in, and is known', async () => {
+    it('ZooKeeper’s Java client connects and is identified', async () => {
       const said = await javaShell(`localhost:${securePort(secure)}`, ['whoami'], {
         'zookeeper.client.secure': 'true',
         'zookeeper.clientCnxnSocket': 'org.apache.zookeeper.ClientCnxnSocketNetty',
@@ -123,7 +129,7 @@ describe('with a certificate of each client', () => {
     }, 60_000);
 });
 
-describe('at the client port as well', () => {
+describe('with port unification', () => {
   let unified: TestCluster;
   beforeAll(async () => {
     unified = await startCluster({
@@ -132,14 +138,14 @@ describe('at the client port as well', () => {
       agents: 0,
       zooCfg: [
         ...['clientPort=23810', 'client.portUnification=true', 'admin.enableServer=false'],
-        ...['4lw.commands.whitelist=ruok', `ssl.keyStore.location=${server.both}`],
+        ...['4lw.commands.whitelist=ruok', `ssl.keyStore.location=${server.keyAndCertificate}`],
         `ssl.trustStore.location=${authority.certificate}`,
       ].join('\n'),
     });
   }, 60_000);
   afterAll(() => unified.stop());
 
-  it('clients with TLS and without are told apart', async () => {
+  it('TLS and plaintext clients share the client port', async () => {
     const { port } = unified.zookeeperAddresses[0]!;
     const plain = await openSession(unified.zookeeperAddresses[0]!);
     expect(JSON.stringify((await plain.ask(whoAmI())).body)).not.toContain('x509');
@@ -154,12 +160,12 @@ describe('at the client port as well', () => {
   });
 });
 
-describe('with PKCS12 stores, and certificates that are only wanted', () => {
+describe('with PKCS12 stores and optional client certificates', () => {
   let secure: TestCluster;
   beforeAll(async () => {
     secure = await cluster(
       `ssl.keyStore.location=${server.pkcs12}\nssl.keyStore.password=${storePassword}`,
-      `ssl.trustStore.location=${pkcs12TrustStore(directory, authority.certificate)}`,
+      `ssl.trustStore.location=${createPkcs12TrustStore(directory, authority.certificate)}`,
       `ssl.trustStore.password=${storePassword}`,
       'ssl.clientAuth=want\nssl.enabledProtocols=TLSv1.2',
       'ssl.ciphersuites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256',
@@ -167,7 +173,7 @@ describe('with PKCS12 stores, and certificates that are only wanted', () => {
   }, 60_000);
   afterAll(() => secure.stop());
 
-  it('a client without one is let in as nobody, one with a wrong one is not', async () => {
+  it('accepts a client without a certificate as anonymous, and rejects an untrusted certificate', async () => {
     const one = await session(secure);
     expect(JSON.stringify((await one.ask(whoAmI())).body)).not.toContain('x509');
     one.drop();
@@ -177,7 +183,7 @@ describe('with PKCS12 stores, and certificates that are only wanted', () => {
     await expect(session(secure, stranger)).rejects.toThrow();
   });
 
-  it('only the protocols and suites that are named are spoken', async () => {
+  it('accepts only the configured protocols and cipher suites', async () => {
     await expect(secured(secure, client, { minVersion: 'TLSv1.3' })).rejects.toThrow();
     const ciphers = 'ECDHE-RSA-AES256-GCM-SHA384';
     await expect(secured(secure, client, { ciphers, maxVersion: 'TLSv1.2' })).rejects.toThrow();
@@ -185,7 +191,7 @@ describe('with PKCS12 stores, and certificates that are only wanted', () => {
   });
 });
 
-describe('with a super user, revocations and files that change', () => {
+describe('with a super user, a revocation list and certificate reloading', () => {
   const file = (name: string) => join(directory, name);
   let secure: TestCluster;
   let named: Keys;
@@ -194,8 +200,8 @@ describe('with a super user, revocations and files that change', () => {
     const alternativeNames = 'IP:127.0.0.1';
     named = authority.sign('named', '/CN=named', { alternativeNames });
     revoked = authority.sign('revoked', '/CN=revoked', { alternativeNames });
-    cpSync(server.both, file('changing.pem'));
-    cpSync(authority.revocations('before', [revoked]), file('changing.crl'));
+    cpSync(server.keyAndCertificate, file('changing.pem'));
+    cpSync(authority.createRevocationList('before', [revoked]), file('changing.crl'));
     secure = await cluster(
       `ssl.keyStore.location=${file('changing.pem')}\nssl.trustStore.location=${authority.certificate}`,
       `client.certReload=true\nssl.crl=true\nssl.crl.location=${file('changing.crl')}`,
@@ -209,12 +215,12 @@ describe('with a super user, revocations and files that change', () => {
     session(secure, keys).then(
       (one) => {
         one.drop();
-        return 'let in';
+        return 'accepted';
       },
       () => 'refused',
     );
 
-  it('a client is who its certificate says, and may be the super user', async () => {
+  it('a client is identified by its certificate, and may be the super user', async () => {
     const one = await session(secure, named);
     expect(JSON.stringify((await one.ask(whoAmI())).body)).toContain('"CN=named"');
     expect(
@@ -226,17 +232,17 @@ describe('with a super user, revocations and files that change', () => {
     one.drop();
   });
 
-  it('who is revoked, or comes from another address than its own, is not let in', async () => {
+  it("rejects a revoked certificate, and one that does not match the client's address", async () => {
     expect(await outcome(revoked)).toBe('refused');
     expect(await outcome(client)).toBe('refused');
-    expect(await outcome(named)).toBe('let in');
+    expect(await outcome(named)).toBe('accepted');
   });
 
-  it('what changes in the files holds for new clients, and the others stay', async () => {
+  it('reloaded files apply to new connections, and existing ones stay open', async () => {
     const one = await session(secure, named);
-    cpSync(authority.revocations('after', [named]), file('changing.crl'));
+    cpSync(authority.createRevocationList('after', [named]), file('changing.crl'));
     await expect.poll(() => outcome(named), { timeout: 20_000 }).toBe('refused');
-    expect(await outcome(revoked)).toBe('let in');
+    expect(await outcome(revoked)).toBe('accepted');
     expect(await one.ask(getData('/kept'))).toMatchObject({ error: 0 });
     one.drop();
   });

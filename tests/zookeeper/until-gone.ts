@@ -1,10 +1,10 @@
-/** Waits for a znode to disappear, over a session of its own that is renewed by asking. */
+/** Polls until a znode is deleted, on a separate session that the polling keeps alive. */
 import { pause } from '../cluster/harness.ts';
 import { type Address, WireConnection } from './wire/connection.ts';
 import { exists } from './wire/requests.ts';
 
 const ANSWER_MS = 60_000;
-const ASK_AGAIN_MS = 100;
+const RETRY_TIMEOUT_MS = 100;
 
 export async function untilGone(address: Address, path: string): Promise<void> {
   const connection = await WireConnection.open(address);
@@ -14,9 +14,10 @@ export async function untilGone(address: Address, path: string): Promise<void> {
     for (;;) {
       connection.send(exists(path));
       const reply = await connection.next(ANSWER_MS);
-      if (reply.kind !== 'reply') throw new Error(`the server says "${reply.kind}" to exists`);
+      if (reply.kind !== 'reply')
+        throw new Error(`expected a reply to exists, got "${reply.kind}"`);
       if (reply.error === NO_NODE) return;
-      await pause(ASK_AGAIN_MS);
+      await pause(RETRY_TIMEOUT_MS);
     }
   } finally {
     connection.drop();

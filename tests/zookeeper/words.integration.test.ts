@@ -1,4 +1,4 @@
-/** Four-letter words to real members of ours, as health checks and monitors send them. */
+/** Sends four-letter words to real coords, as health checks and monitoring tools do. */
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -10,7 +10,7 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => cluster.stop());
 
-/** What comes until the server closes. */
+/** Sends the word, and reads until the server closes the connection. */
 async function told(word: string, member = 0): Promise<string> {
   const { host, port } = cluster.zookeeperAddresses[member]!;
   const socket = connect(port, host);
@@ -19,7 +19,7 @@ async function told(word: string, member = 0): Promise<string> {
 }
 
 describe('four-letter words', () => {
-  it('tell that a member lives, and which version its clients may take it for', async () => {
+  it('report liveness and the compatible ZooKeeper version', async () => {
     expect(await told('ruok')).toBe('imok');
     expect(await told('isro')).toBe('rw');
     expect(await told('envi')).toMatch(
@@ -27,14 +27,14 @@ describe('four-letter words', () => {
     );
   });
 
-  it('tell one leader, and followers beside it', async () => {
+  it('report one leader and two followers', async () => {
     const modes = await Promise.all(
       [0, 1, 2].map(async (member) => /Mode: (\w+)/.exec(await told('srvr', member))?.[1]),
     );
     expect(modes.sort()).toEqual(['follower', 'follower', 'leader']);
   });
 
-  it('tell what monitors read', async () => {
+  it('report metrics, watches and configuration', async () => {
     const monitored = await told('mntr');
     expect(monitored).toMatch(/^zk_version\t3\./);
     for (const name of ['znode_count', 'approximate_data_size', 'open_file_descriptor_count'])

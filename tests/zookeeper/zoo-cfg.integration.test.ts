@@ -1,6 +1,9 @@
-/** A real member of ours under a zoo.cfg: limits, addresses, and what is asked of every session. */
+/**
+ * Tests a real coord with a zoo.cfg: connection limits, the listen address, container cleanup and
+ * required authentication.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { patiently, startCluster, type TestCluster } from '../cluster/harness.ts';
+import { longTimeout, startCluster, type TestCluster } from '../cluster/harness.ts';
 import { openSession } from './session.ts';
 import { WireConnection } from './wire/connection.ts';
 import { auth, create, createContainer, exists, getData, remove } from './wire/requests.ts';
@@ -33,7 +36,7 @@ afterAll(() => cluster.stop());
 const address = () => ({ host: HOST, port: cluster.memberPorts[0]?.client as number });
 
 describe('a zoo.cfg', () => {
-  it('asks for a proof, and for nothing else where ACLs are skipped', async () => {
+  it('can require authentication and skip ACL checks', async () => {
     const nobody = await openSession(address());
     expect(await nobody.ask(exists('/'))).toMatchObject({ error: -124 });
     const ann = await openSession(address());
@@ -44,7 +47,7 @@ describe('a zoo.cfg', () => {
     ann.drop();
   });
 
-  it('says how soon empty containers go, and those that were always empty', async () => {
+  it('sets when emptied and never-used containers are deleted', async () => {
     const session = await openSession(address());
     await session.ask(auth('digest', 'ann:secret'));
     for (const path of ['/container', '/unused', '/used'])
@@ -55,7 +58,7 @@ describe('a zoo.cfg', () => {
     const errorOf = async (path: string) => (await session.ask(exists(path))).error;
     const client = await cluster.client();
     const overNats = { path: '/unused-too', container: true };
-    const created = await client.request('mz.znode.create', JSON.stringify(overNats), patiently);
+    const created = await client.request('mz.znode.create', JSON.stringify(overNats), longTimeout);
     expect(created.json()).toMatchObject({ path: '/unused-too' });
     for (const path of ['/container', '/unused', '/unused-too'])
       await expect.poll(() => errorOf(path), { timeout: 10_000 }).toBe(NO_NODE);
@@ -63,7 +66,7 @@ describe('a zoo.cfg', () => {
     session.drop();
   });
 
-  it('says where clients connect, and how many of them', async () => {
+  it('sets the client address and the connection limit', async () => {
     await expect(WireConnection.open(cluster.zookeeperAddresses[0]!)).rejects.toThrow();
     const open: WireConnection[] = [];
     for (;;) {

@@ -1,4 +1,4 @@
-/** Clients that were written for Mesos, unchanged, against one cluster of real processes. */
+/** Runs unmodified Mesos clients against one cluster of real processes. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -16,7 +16,7 @@ import {
   test,
   vi,
 } from 'vitest';
-import { patientMasters, startCluster, type TestCluster } from '../../cluster/harness.ts';
+import { longMasterSessionEnv, startCluster, type TestCluster } from '../../cluster/harness.ts';
 import { browserMissing, launchBrowser } from '../../support/browser.ts';
 import {
   ensureMesosGo,
@@ -24,11 +24,11 @@ import {
   ensurePymesos,
   goMissing,
   pythonMissing,
-} from './installed.ts';
+} from './install.ts';
 
 // A hook may have to compile its client.
 vi.setConfig({ hookTimeout: 600_000, testTimeout: 180_000 });
-const patiently = { timeout: 120_000 };
+const waitOptions = { timeout: 120_000 };
 const quiet = () => undefined;
 const user = userInfo().username;
 
@@ -38,26 +38,26 @@ beforeAll(async () => {
     coords: 1,
     masters: 2,
     agents: 2,
-    pages: true,
-    env: patientMasters,
+    http: true,
+    env: longMasterSessionEnv,
   });
 });
 afterAll(() => cluster?.stop());
 
-// msh miscounts after an offer that is too small for it: each client begins with whole agents.
+// msh miscounts after an offer that is too small for it, so each client starts with idle agents.
 beforeEach(() =>
   vi.waitFor(async () => {
-    const answer = await fetch(`http://127.0.0.1:${(await masters()).leader}/slaves`);
+    const response = await fetch(`http://127.0.0.1:${(await waitForMasters()).leader}/slaves`);
     const none = { cpus: 0, mem: 0 };
     const idle = { active: true, used_resources: none, offered_resources: none };
-    expect(await answer.json()).toMatchObject({ slaves: [idle, idle] });
-  }, patiently),
+    expect(await response.json()).toMatchObject({ slaves: [idle, idle] });
+  }, waitOptions),
 );
 
-/** The ports, once the one answers and the other leads to it. */
-function masters(): Promise<{ leader: number; standby: number }> {
+/** Waits until one master serves and the other redirects to it, and returns their ports. */
+function waitForMasters(): Promise<{ leader: number; standby: number }> {
   return vi.waitFor(async () => {
-    const ports = cluster.pagePorts.masters;
+    const ports = cluster.httpPorts.masters;
     const statuses = await Promise.all(
       ports.map(
         async (port) =>
@@ -66,16 +66,16 @@ function masters(): Promise<{ leader: number; standby: number }> {
     );
     expect(statuses.toSorted()).toEqual([200, 307]);
     return { leader: ports[statuses.indexOf(200)]!, standby: ports[statuses.indexOf(307)]! };
-  }, patiently);
+  }, waitOptions);
 }
 
-/** It does not outlive its test. */
+/** Starts a program, and kills it when the test ends. */
 function start(program: string, args: readonly string[], env = {}) {
   const child = spawn(program, args, { cwd: cluster.directory, env: { ...process.env, ...env } });
   let output = '';
   for (const stream of [child.stdout, child.stderr])
-    stream.on('data', (piece) => {
-      output += piece;
+    stream.on('data', (chunk) => {
+      output += chunk;
     });
   onTestFailed(() => console.log(output));
   onTestFinished(() => void child.kill('SIGKILL'));
@@ -88,8 +88,11 @@ describe('from npm', () => {
     modules = join(await ensureNpmClients(quiet), 'node_modules');
   });
 
-  test('mesos-framework is led to the leader, starts tasks with ports, kills them and leaves', async () => {
-    const args = [join(import.meta.dirname, 'npm/framework.cjs'), `${(await masters()).standby}`];
+  test('mesos-framework follows the redirect, launches tasks with ports, kills them and tears down', async () => {
+    const args = [
+      join(import.meta.dirname, 'npm/framework.cjs'),
+      `${(await waitForMasters()).standby}`,
+    ];
     const { code, output } = await start(process.execPath, args, { NODE_PATH: modules }).ended;
     for (const name of ['sleeper-1', 'sleeper-2'])
       expect(output).toMatch(
@@ -99,7 +102,7 @@ describe('from npm', () => {
   });
 
   test.skipIf(browserMissing)(
-    '@dcos/mesos-client asks, and follows a task that came over NATS',
+    '@dcos/mesos-client queries the master, and follows a task submitted over NATS',
     async () => {
       const input = join(modules, '@dcos/mesos-client/dist/index.js');
       const { output } = await build({
@@ -111,7 +114,7 @@ describe('from npm', () => {
       const browser = await launchBrowser();
       onTestFinished(() => browser.close());
       const page = await browser.newPage();
-      await page.goto(`http://127.0.0.1:${(await masters()).leader}/version`, patiently);
+      await page.goto(`http://127.0.0.1:${(await waitForMasters()).leader}/version`, waitOptions);
       await page.evaluate(`${output[0].code};
       var events = [];
       void mesos.stream({ type: 'SUBSCRIBE' }, '/api/v1').subscribe((text) => events.push(JSON.parse(text)));`);
@@ -121,15 +124,15 @@ describe('from npm', () => {
       expect(agents).toMatchObject({
         get_agents: { agents: [{ active: true }, { active: true }] },
       });
-      await expect.poll(() => page.evaluate('events[0]?.type'), patiently).toBe('SUBSCRIBED');
+      await expect.poll(() => page.evaluate('events[0]?.type'), waitOptions).toBe('SUBSCRIBED');
       const client = await cluster.client();
       await client.request(
         'mz.task.submit',
         JSON.stringify({ name: 'seen', command: 'true' }),
-        patiently,
+        waitOptions,
       );
       const states = 'events.map(({ task_updated }) => task_updated?.state)';
-      await expect.poll(() => page.evaluate(states), patiently).toContain('TASK_FINISHED');
+      await expect.poll(() => page.evaluate(states), waitOptions).toContain('TASK_FINISHED');
     },
   );
 });
@@ -145,8 +148,8 @@ describe.skipIf(goMissing)('mesos-go', () => {
     { args: ['-pod', 'true'], code: 0, says: 'TASK_FINISHED' },
     { args: ['sh', '-c', 'exit 7'], code: 3, says: 'Command exited with status 7' },
   ])('msh $args', async ({ args, code, says }) => {
-    // mesos-go follows a redirect with SUBSCRIBE only.
-    const master = `127.0.0.1:${(await masters()).leader}`;
+    // mesos-go follows redirects only for SUBSCRIBE.
+    const master = `127.0.0.1:${(await waitForMasters()).leader}`;
     const msh = start(join(directory, 'msh'), [
       '-master',
       master,
@@ -163,11 +166,11 @@ describe.skipIf(goMissing)('mesos-go', () => {
     'the example scheduler, in %s, has its executor fetched and run',
     async (codec) => {
       const { output } = await start(join(directory, 'example-scheduler'), [
-        `-url=http://127.0.0.1:${(await masters()).leader}/api/v1/scheduler`,
+        `-url=http://127.0.0.1:${(await waitForMasters()).leader}/api/v1/scheduler`,
         ...[`-codec=${codec}`, `-user=${user}`, `-executor=${join(directory, 'example-executor')}`],
         ...['-tasks=3', '-cpu=0.1', '-metrics.port=0', '-failoverTimeout=0s', '-verbose'],
       ]).ended;
-      // It exits with 1 in any case.
+      // The scheduler always exits with 1, so check its output instead.
       expect(output).toContain('mission accomplished');
     },
   );
@@ -180,15 +183,17 @@ describe.skipIf(pythonMissing)('pymesos', () => {
     python = join(await ensurePymesos(quiet), 'python');
   });
 
-  test('data and messages go to its own executor and come back', async () => {
-    const { output } = await start(python, [script, `127.0.0.1:${(await masters()).standby}`])
-      .ended;
+  test('data and messages make a round trip through a custom executor', async () => {
+    const { output } = await start(python, [
+      script,
+      `127.0.0.1:${(await waitForMasters()).standby}`,
+    ]).ended;
     expect(output).toMatch(/sum 14.*the executor says BYE/s);
   });
 
-  // The last test: it leaves one master.
-  test('finds the leader through ZooKeeper, and the next one, while its task runs', async () => {
-    const { standby } = await masters();
+  // Must be the last test, because it kills a master.
+  test('discovers the leader through ZooKeeper, and survives a failover while its task runs', async () => {
+    const { standby } = await waitForMasters();
     const gate = join(cluster.directory, 'gate');
     const framework = start(python, [
       '-u',
@@ -197,11 +202,14 @@ describe.skipIf(pythonMissing)('pymesos', () => {
       '1',
       gate,
     ]);
-    await expect.poll(framework.output, patiently).toContain('square-1 TASK_RUNNING');
-    // pymesos gives up when a call fails. None is under way: it has suppressed offers, and acknowledged before it printed.
+    await expect.poll(framework.output, waitOptions).toContain('square-1 TASK_RUNNING');
+    // pymesos aborts when a call fails. No call is in flight here: it has suppressed offers, and it
+    // acknowledges an update before printing it.
     await cluster.kill(await cluster.leadingMaster());
-    await expect.poll(framework.output, patiently).toContain(`registered again at port ${standby}`);
+    await expect
+      .poll(framework.output, waitOptions)
+      .toContain(`registered again at port ${standby}`);
     writeFileSync(gate, '');
-    await expect.poll(framework.output, patiently).toContain('sum 1');
+    await expect.poll(framework.output, waitOptions).toContain('sum 1');
   });
 });

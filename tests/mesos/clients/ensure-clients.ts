@@ -1,13 +1,16 @@
-/** For `npm test`: makes sure of the clients of Mesos, or says why the tests of one are skipped. */
+/**
+ * Setup step of `npm test`: installs the Mesos clients, or prints why a client's tests will be
+ * skipped.
+ */
 import {
   ensureMesosGo,
   ensureNpmClients,
   ensurePymesos,
   goMissing,
   pythonMissing,
-} from './installed.ts';
+} from './install.ts';
 
-const progress = (what: string) => console.log(`${what} …`);
+const progress = (message: string) => console.log(`${message} …`);
 const lines = await Promise.all([
   ensureNpmClients(progress).then(() => 'mesos-framework and @dcos/mesos-client'),
   goMissing ?? ensureMesosGo(progress).then(() => 'mesos-go'),

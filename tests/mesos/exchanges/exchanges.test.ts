@@ -1,28 +1,33 @@
-/** What Apache Mesos 1.11.0 answered, played against the real actors under the virtual clock. */
+/**
+ * Replays the exchanges recorded from Apache Mesos 1.11.0 against the real actors, under the
+ * virtual clock.
+ */
 import { expect, test } from 'vitest';
-import { differencesPage, purposes } from './differences/table.ts';
-import { fileOf, type Outcome, play, subjects } from './play.ts';
-import { virtualStage } from './stages.ts';
+import { intentionalDifferences, renderDifferencesPage } from './differences/table.ts';
+import { getRecordingPath, type Outcome, play, recordingNames } from './play.ts';
+import { startVirtualTarget } from './target.ts';
 
 const outcomes = new Map<string, Promise<Outcome>>();
 
-function outcomeOf(subject: string): Promise<Outcome> {
-  if (!outcomes.has(subject)) outcomes.set(subject, play(fileOf(subject), virtualStage));
-  return outcomes.get(subject)!;
+function playOnce(name: string): Promise<Outcome> {
+  if (!outcomes.has(name)) outcomes.set(name, play(getRecordingPath(name), startVirtualTarget));
+  return outcomes.get(name)!;
 }
 
-test.each(subjects)('%s differs only on purpose', async (subject) => {
-  expect((await outcomeOf(subject)).failures).toEqual([]);
+test.each(recordingNames)('%s has only intentional differences', async (name) => {
+  expect((await playOnce(name)).failures).toEqual([]);
 });
 
-test('each row of the table of differences is needed', async () => {
-  const all = await Promise.all(subjects.map(outcomeOf));
-  const used = new Set(all.flatMap(({ onPurpose }) => onPurpose.map(({ purpose }) => purpose)));
-  expect(purposes.filter((purpose) => !used.has(purpose))).toEqual([]);
+test('every intentional difference matches a recording', async () => {
+  const all = await Promise.all(recordingNames.map(playOnce));
+  const used = new Set(
+    all.flatMap(({ intentional }) => intentional.map(({ difference }) => difference)),
+  );
+  expect(intentionalDifferences.filter((purpose) => !used.has(purpose))).toEqual([]);
 });
 
-test('the page for users shows the table (else: --update)', async () => {
-  await expect(differencesPage()).toMatchFileSnapshot(
+test('the reference page is up to date (regenerate it with --update)', async () => {
+  await expect(renderDifferencesPage()).toMatchFileSnapshot(
     '../../../docs/reference/mesos-differences.md',
   );
 });

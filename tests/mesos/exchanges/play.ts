@@ -1,18 +1,21 @@
-/** Plays a file, and tells the differences that have a purpose from those that have none. */
+/** Replays a recording, and separates intentional differences from failures. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import type { Purpose } from './differences/purpose.ts';
-import { purposes } from './differences/table.ts';
+import type { IntentionalDifference } from './differences/difference.ts';
+import { intentionalDifferences } from './differences/table.ts';
 import { Player } from './player.ts';
 import { readSteps } from './recording.ts';
-import type { Stage } from './stages.ts';
+import type { ReplayTarget } from './target.ts';
 
 const RECORDED = join(import.meta.dirname, 'recorded');
 
-export const subjects = readdirSync(RECORDED).map((name) => basename(name, '.json'));
+export const recordingNames = readdirSync(RECORDED).map((name) => basename(name, '.json'));
 
-/** Recorded one after the other from the same master: the later ones show what is left of the earlier ones. */
-const pasts: Readonly<Record<string, readonly string[]>> = {
+/**
+ * These were recorded in sequence from one master, so each shows state left by the recordings
+ * listed for it.
+ */
+const predecessors: Readonly<Record<string, readonly string[]>> = {
   'old-endpoints': ['command-task'],
   'operator-reads': ['command-task', 'old-endpoints'],
   'operator-state': ['command-task', 'old-endpoints', 'operator-reads'],
@@ -22,36 +25,47 @@ const pasts: Readonly<Record<string, readonly string[]>> = {
 };
 
 export interface Outcome {
-  /** A line for each: `weights 3 GET /weights body[].weight: Mesos 1, ours 2`. */
+  /** One line per failure, such as `weights 3 GET /weights body[].weight: Mesos 1, ours 2`. */
   readonly failures: readonly string[];
-  readonly onPurpose: readonly { readonly line: string; readonly purpose: Purpose }[];
+  readonly intentional: readonly {
+    readonly line: string;
+    readonly difference: IntentionalDifference;
+  }[];
 }
 
-export function fileOf(subject: string): string {
-  return join(RECORDED, `${subject}.json`);
+export function getRecordingPath(name: string): string {
+  return join(RECORDED, `${name}.json`);
 }
 
-/** Throws as `readSteps` and `readFileSync` do. */
-export async function play(file: string, openStage: () => Promise<Stage>): Promise<Outcome> {
-  const subject = basename(file, '.json');
+/** Throws if the file cannot be read or is not a valid recording. */
+export async function play(
+  file: string,
+  startTarget: () => Promise<ReplayTarget>,
+): Promise<Outcome> {
+  const name = basename(file, '.json');
   const text = readFileSync(file, 'utf8');
-  const textOf = (known: string) => readFileSync(fileOf(known), 'utf8');
+  const readRecording = (known: string) => readFileSync(getRecordingPath(known), 'utf8');
   const steps = readSteps(text);
-  const past = (subjects.includes(subject) && textOf(subject) === text && pasts[subject]) || [];
-  const stage = await openStage();
+  const earlierNames =
+    (recordingNames.includes(name) && readRecording(name) === text && predecessors[name]) || [];
+  const target = await startTarget();
   try {
-    for (const earlier of past) await new Player(stage, readSteps(textOf(earlier)), true).play();
-    const lines = await new Player(stage, steps, past.length > 0).play();
-    return judged(lines.map((line) => `${subject} ${line}`));
+    for (const earlier of earlierNames)
+      await new Player(target, readSteps(readRecording(earlier)), true).play();
+    const lines = await new Player(target, steps, earlierNames.length > 0).play();
+    return classify(lines.map((line) => `${name} ${line}`));
   } finally {
-    await stage.close();
+    await target.close();
   }
 }
 
-function judged(lines: readonly string[]): Outcome {
-  const purposeOf = (line: string) => purposes.find(({ lines }) => lines.test(line));
+function classify(lines: readonly string[]): Outcome {
+  const findDifference = (line: string) =>
+    intentionalDifferences.find(({ pattern }) => pattern.test(line));
   return {
-    failures: lines.filter((line) => purposeOf(line) === undefined),
-    onPurpose: lines.filter(purposeOf).map((line) => ({ line, purpose: purposeOf(line)! })),
+    failures: lines.filter((line) => findDifference(line) === undefined),
+    intentional: lines
+      .filter(findDifference)
+      .map((line) => ({ line, purpose: findDifference(line)! })),
   };
 }

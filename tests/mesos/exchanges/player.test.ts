@@ -1,11 +1,11 @@
-/** The player has been shown to fail: each row changes a recording in one place. */
+/** Tests that the player detects differences: each case alters a recording in one place. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { Comparison } from './compare.ts';
-import { fileOf } from './play.ts';
+import { getRecordingPath } from './play.ts';
 import { Player } from './player.ts';
 import { readSteps } from './recording.ts';
-import { virtualStage } from './stages.ts';
+import { startVirtualTarget } from './target.ts';
 
 test.each([
   ['202 Accepted', '200 OK', 'status: Mesos 200, ours 202'],
@@ -18,9 +18,11 @@ test.each([
   ['0.0, "event": {"type": "HEARTBEAT"', '8, "event": {"type": "HEARTBEAT"', 'missing after 8 s'],
   [/.*Latest task state.*/, '', 'UPDATE(sleeper)[4]: surplus'],
   ['<uuid-5>', '<uuid-4>', 'container_id.value: Mesos "<uuid-4>"'],
-])('%s as %j is seen', async (recorded, changed, line) => {
-  const steps = readSteps(readFileSync(fileOf('kill-task'), 'utf8').replace(recorded, changed));
-  const lines = await new Player(await virtualStage(), steps, false).play();
+])('detects %s changed to %j', async (recorded, changed, line) => {
+  const steps = readSteps(
+    readFileSync(getRecordingPath('kill-task'), 'utf8').replace(recorded, changed),
+  );
+  const lines = await new Player(await startVirtualTarget(), steps, false).play();
   expect(lines.join('\n')).toContain(line);
 });
 

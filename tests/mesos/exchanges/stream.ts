@@ -1,62 +1,63 @@
 /**
- * A recorded stream of events beside ours. Events are compared in lanes, since only there their order is no accident:
- * the updates of one task, the offers of one agent, the other events of one type.
+ * Compares a recorded event stream with ours. Events are compared in partitions, because their
+ * order is deterministic only within one: the updates of a task, the offers of an agent, or the
+ * other events of one type.
  */
-import type { Answer, Json } from '../answer.ts';
+import type { Json, TestResponse } from '../http-response.ts';
 import type { Comparison } from './compare.ts';
-import { eventsOf, frameworkOf, placeholdersIn, type Step, withoutIds } from './recording.ts';
+import { findFramework, findPlaceholders, getEvents, type Step, withoutIds } from './recording.ts';
 
-/** By which a heartbeat may be earlier or later than the recorded one. */
+/** How much earlier or later than the recorded one a heartbeat may arrive. */
 const HEARTBEAT_SLACK_MS = 2000;
 
 interface RecordedOffer {
   readonly id: string;
-  /** A placeholder, where the recording tells. */
+  /** The agent's placeholder, if the recording shows it. */
   readonly agent: string | undefined;
-  /** It was one of these. */
-  readonly forms: readonly Json[];
+  /** Possible contents of the offer. There are several if the recording abbreviates it. */
+  readonly candidates: readonly Json[];
 }
 
-export class Stream {
+export class StreamComparison {
   readonly step: Step;
-  readonly answer: Answer;
-  /** The placeholder. */
+  readonly answer: TestResponse;
+  /** The framework's placeholder. */
   readonly framework: string | undefined;
   private readonly steps: readonly Step[];
   private readonly comparison: Comparison;
   private readonly offers: readonly RecordedOffer[];
   private readonly acknowledged = new Set<string>();
 
-  constructor(step: Step, steps: readonly Step[], answer: Answer, comparison: Comparison) {
+  constructor(step: Step, steps: readonly Step[], answer: TestResponse, comparison: Comparison) {
     this.step = step;
     this.steps = steps;
     this.answer = answer;
     this.comparison = comparison;
-    this.framework = frameworkOf(step, steps);
-    this.offers = eventsOf(step, 'OFFERS').flatMap(({ offers }) => this.offersIn(offers));
+    this.framework = findFramework(step, steps);
+    this.offers = getEvents(step, 'OFFERS').flatMap(({ offers }) => this.parseOffers(offers));
   }
 
-  /** Ours, once it is subscribed. */
+  /** The ID in our cluster, once the framework has subscribed. */
   get frameworkId(): string | undefined {
     return this.answer.events('SUBSCRIBED')[0]?.subscribed.framework_id?.value;
   }
 
-  /** Until the last recorded event. */
+  /** Time until the last recorded event. */
   get durationMs(): number {
     return (this.step.answer.events?.at(-1)?.after_seconds ?? 0) * 1000;
   }
 
-  /** For each recorded event one of ours has come. */
+  /** True once every recorded event has a counterpart in our stream. */
   get isComplete(): boolean {
     return (
-      this.lanes().every(({ recorded, ours }) => ours.length >= recorded.length) &&
+      this.partitions().every(({ recorded, ours }) => ours.length >= recorded.length) &&
       !this.ourOffers().includes(undefined) &&
       this.missedHeartbeats().length === 0
     );
   }
 
-  /** Gives the placeholders of the framework and its offers the values that have come so far. */
-  learn(): void {
+  /** Binds the framework and offer placeholders to the IDs received so far. */
+  bindPlaceholders(): void {
     const { values } = this.comparison;
     if (this.framework && this.frameworkId && !values.has(this.framework))
       values.set(this.framework, this.frameworkId);
@@ -64,9 +65,9 @@ export class Stream {
       if (offer !== undefined) values.set(this.offers[index]!.id, offer.id.value);
   }
 
-  /** The uuid of the oldest update of a task or an operation that is not acknowledged. */
+  /** Returns the UUID of the oldest unacknowledged update of the call's task or operation. */
   unacknowledged(call: Json): string | undefined {
-    return uuidsOf(this.answer.events(), call).find((uuid) => !this.acknowledged.has(uuid));
+    return findUuids(this.answer.events(), call).find((uuid) => !this.acknowledged.has(uuid));
   }
 
   acknowledge(uuid: string): void {
@@ -75,25 +76,25 @@ export class Stream {
 
   /** Whether Mesos sent an update that this call could acknowledge. */
   hadUpdateFor(call: Json): boolean {
-    return uuidsOf(this.recorded(), call).length > 0;
+    return findUuids(this.recorded(), call).length > 0;
   }
 
   differences(): string[] {
     const { comparison, answer, step } = this;
-    this.learn();
+    this.bindPlaceholders();
     const isChunked = answer.chunks.every(({ bytes }) => isOneRecord(Buffer.from(bytes)));
-    const extraHeartbeats = answer.events('HEARTBEAT').length - eventsOf(step, 'HEARTBEAT').length;
+    const extraHeartbeats = answer.events('HEARTBEAT').length - getEvents(step, 'HEARTBEAT').length;
     return [
       ...comparison.compare('first event', this.recorded()[0]?.type, answer.events()[0]?.type),
       ...(step.answer.one_record_per_chunk && !isChunked ? ['chunks: not one record each'] : []),
       ...this.missedHeartbeats().map((seconds) => `HEARTBEAT: missing after ${seconds} s`),
       ...(extraHeartbeats > 0 ? [`HEARTBEAT: surplus ${extraHeartbeats}`] : []),
       ...this.offerDifferences(),
-      ...this.lanes().flatMap(({ name, recorded, ours }) =>
+      ...this.partitions().flatMap(({ name, recorded, ours }) =>
         name === 'RESCIND'
           ? comparison.compare('events', recorded, ours)
           : (recorded.length > ours.length ? recorded : ours).flatMap((_, index) =>
-              comparison.compare(`${name}[${index}]`, this.written(recorded[index]), ours[index]),
+              comparison.compare(`${name}[${index}]`, this.expand(recorded[index]), ours[index]),
             ),
       ),
     ];
@@ -103,20 +104,20 @@ export class Stream {
     return this.step.answer.events!.map(({ event }) => event);
   }
 
-  private lanes() {
+  private partitions() {
     const [recorded, ours] = [this.recorded(), this.answer.events()];
-    return [...new Set([...recorded, ...ours].map(laneOf))]
+    return [...new Set([...recorded, ...ours].map(getPartition))]
       .filter((name) => name !== 'OFFERS' && name !== 'HEARTBEAT')
       .map((name) => {
-        const isIn = (event: Json) => laneOf(event) === name;
+        const isIn = (event: Json) => getPartition(event) === name;
         return { name, recorded: recorded.filter(isIn), ours: ours.filter(isIn) };
       });
   }
 
-  /** A SUBSCRIBED that is "as before", written out. */
-  private written(event: Json): Json {
+  /** Expands a SUBSCRIBED event that the recording abbreviates to "as before". */
+  private expand(event: Json): Json {
     if (typeof event?.subscribed !== 'string') return event;
-    const all = this.steps.flatMap((step) => eventsOf(step, 'SUBSCRIBED'));
+    const all = this.steps.flatMap((step) => getEvents(step, 'SUBSCRIBED'));
     return withoutIds(all.find(({ subscribed }) => subscribed.framework_id) ?? event);
   }
 
@@ -130,23 +131,25 @@ export class Stream {
       );
   }
 
-  private offersIn(offers: Json): RecordedOffer[] {
+  private parseOffers(offers: Json): RecordedOffer[] {
     if (typeof offers !== 'string')
       return offers.offers.map((offer: Json) => ({
         id: offer.id.value,
         agent: offer.agent_id.value,
         forms: [offer],
       }));
-    const all = this.steps.flatMap((step) => eventsOf(step, 'OFFERS'));
+    const all = this.steps.flatMap((step) => getEvents(step, 'OFFERS'));
     const before = all.slice(
       0,
       all.findIndex((event) => event.offers === offers),
     );
-    const forms = withoutIds(before.flatMap((event) => event.offers.offers ?? []));
-    return placeholdersIn(offers, 'offer-id')
+    const candidates = withoutIds(before.flatMap((event) => event.offers.offers ?? []));
+    return findPlaceholders(offers, 'offer-id')
       .map((id) => {
-        const use = this.steps.find(({ request }) => placeholdersIn(request, 'offer-id')[0] === id);
-        return { id, agent: placeholdersIn(use?.request, 'agent-id')[0], forms };
+        const use = this.steps.find(
+          ({ request }) => findPlaceholders(request, 'offer-id')[0] === id,
+        );
+        return { id, agent: findPlaceholders(use?.request, 'agent-id')[0], forms: candidates };
       })
       .sort((a, b) => Number(a.agent === undefined) - Number(b.agent === undefined));
   }
@@ -155,7 +158,7 @@ export class Stream {
     return this.answer.events('OFFERS').flatMap(({ offers }) => offers.offers ?? []);
   }
 
-  /** For each recorded offer the next of ours for the same agent, if it has come. */
+  /** Returns, for each recorded offer, our next offer for the same agent, if it has arrived. */
   private ourOffers(): Json[] {
     const left = this.allOurOffers();
     return this.offers.map(({ agent }) => {
@@ -167,42 +170,43 @@ export class Stream {
 
   private offerDifferences(): string[] {
     const { comparison } = this;
-    const partners = this.ourOffers();
-    const differences = this.offers.flatMap(({ id, forms }, index) => {
-      const distance = (form: Json) => comparison.trial('', form, partners[index]).length;
-      const [nearest] = [...forms].sort((a, b) => distance(a) - distance(b));
-      return comparison.compare(`OFFERS[${id}]`, nearest, partners[index]);
+    const matches = this.ourOffers();
+    const differences = this.offers.flatMap(({ id, candidates }, index) => {
+      const distance = (form: Json) =>
+        comparison.compareWithoutBinding('', form, matches[index]).length;
+      const [nearest] = [...candidates].sort((a, b) => distance(a) - distance(b));
+      return comparison.compare(`OFFERS[${id}]`, nearest, matches[index]);
     });
-    // The recorder did not wait for the offers that its last calls brought about.
+    // The recorder did not wait for the offers caused by its last calls.
     const all = this.allOurOffers();
-    const heard = all.slice(
+    const compared = all.slice(
       0,
-      all.findLastIndex((offer) => partners.includes(offer)) + 1 || undefined,
+      all.findLastIndex((offer) => matches.includes(offer)) + 1 || undefined,
     );
-    const surplus = heard.filter((offer) => !partners.includes(offer));
+    const surplus = compared.filter((offer) => !matches.includes(offer));
     return [...differences, ...comparison.compare('OFFERS', [], surplus)];
   }
 }
 
-function statusOf(event: Json): Json {
+function getStatus(event: Json): Json {
   return (event.update ?? event.task_updated ?? event.update_operation_status)?.status;
 }
 
-/** Of a status, or of its acknowledgement. */
-function subjectOf(status: Json): string | undefined {
+/** Returns the task or operation ID of a status or an acknowledgement. */
+function getSubjectId(status: Json): string | undefined {
   return (status?.task_id ?? status?.operation_id)?.value;
 }
 
-function laneOf(event: Json): string {
-  const subject = subjectOf(statusOf(event));
+function getPartition(event: Json): string {
+  const subject = getSubjectId(getStatus(event));
   return subject === undefined ? event.type : `${event.type}(${subject})`;
 }
 
-function uuidsOf(events: readonly Json[], call: Json): string[] {
-  const subject = subjectOf(call.acknowledge ?? call.acknowledge_operation_status);
+function findUuids(events: readonly Json[], call: Json): string[] {
+  const subject = getSubjectId(call.acknowledge ?? call.acknowledge_operation_status);
   return events
-    .map(statusOf)
-    .filter((status) => status?.uuid !== undefined && subjectOf(status) === subject)
+    .map(getStatus)
+    .filter((status) => status?.uuid !== undefined && getSubjectId(status) === subject)
     .map(({ uuid }) => uuid.value ?? uuid);
 }
 

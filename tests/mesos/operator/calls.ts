@@ -1,23 +1,23 @@
-/** An operator of a virtual cluster, and the parts of his calls. */
+/** A virtual cluster with helpers for operator calls, and builders for their payloads. */
 import { expect } from 'vitest';
-import type { Json } from '../answer.ts';
+import type { Json } from '../http-response.ts';
 import { scalars } from '../scheduler/frameworks.ts';
 import { VirtualCluster, type VirtualOptions } from '../virtual-cluster.ts';
 
 export const path = '/api/v1';
 
-export function operated(options: VirtualOptions = {}) {
+export function startOperatorCluster(options: VirtualOptions = {}) {
   const cluster = new VirtualCluster({ masters: 2, agents: 1, ...options });
   const call = (type: string, payload?: object) =>
-    cluster.ask({ path, body: { type, [type.toLowerCase()]: payload } });
-  const get = (path: string): Json => cluster.ask({ path }).json;
+    cluster.request({ path, body: { type, [type.toLowerCase()]: payload } });
+  const get = (path: string): Json => cluster.request({ path }).json;
   return {
     cluster,
     call,
     get,
     agent_id: { value: get('/slaves').slaves[0].id },
     read: (type: string): Json => call(type).json[type.toLowerCase()],
-    /** A call that is not refused. */
+    /** Sends a call and expects it to succeed. */
     change: (type: string, payload: object) => expect(call(type, payload).text).toBe(''),
   };
 }

@@ -1,4 +1,7 @@
-/** What operators change through Mesos' door holds for frameworks and submitted tasks, and under the next leader. */
+/**
+ * Changes made through the Mesos operator API apply to frameworks and submitted tasks, and survive
+ * a failover.
+ */
 
 import { expect, test } from 'vitest';
 import { limits } from '../../../protocol/core/limits.ts';
@@ -11,15 +14,23 @@ import {
   submit,
   task,
 } from '../scheduler/frameworks.ts';
-import { cpus, machines, operated, reserved, schedule, unavailability, volume } from './calls.ts';
+import {
+  cpus,
+  machines,
+  reserved,
+  schedule,
+  startOperatorCluster,
+  unavailability,
+  volume,
+} from './calls.ts';
 
-test('a limit takes offers back, and is the maximum of the role for submitted tasks too', () => {
-  const { cluster, change, call, get, read } = operated();
+test("a quota limit rescinds offers, and also caps the role's submitted tasks", () => {
+  const { cluster, change, call, get, read } = startOperatorCluster();
   const web = new HttpFramework(cluster, 'web');
-  const limit = (most: number) => ({ quota_configs: [{ role: 'web', limits: cpus(most) }] });
+  const limit = (maximum: number) => ({ quota_configs: [{ role: 'web', limits: cpus(maximum) }] });
   change('UPDATE_QUOTA', limit(1));
   web.run();
-  expect(web.heard('RESCIND')).toHaveLength(1);
+  expect(web.received('RESCIND')).toHaveLength(1);
   web.accept(web.offers, launch(task('a', web.offers[0])));
   expect(call('UPDATE_QUOTA', limit(0.1)).text).toMatch(/already consuming 'cpus:0.5; mem:64'/);
   failOver(cluster);
@@ -30,7 +41,7 @@ test('a limit takes offers back, and is the maximum of the role for submitted ta
   const state = submit(cluster, 1, { queue: 'web' });
   cluster.run(2_000);
   expect(state()).toBe('TASK_QUEUED');
-  expect(cluster.ask({ method: 'DELETE', path: '/master/quota/web' }).status).toBe(200);
+  expect(cluster.request({ method: 'DELETE', path: '/master/quota/web' }).status).toBe(200);
   cluster.run(2_000);
   expect([state(), read('GET_QUOTA'), get('/weights')]).toEqual([
     'TASK_RUNNING',
@@ -39,32 +50,34 @@ test('a limit takes offers back, and is the maximum of the role for submitted ta
   ]);
 });
 
-test('the quotas of one call are judged together, and set all or not at all', () => {
-  const { cluster, change, call, get } = operated();
-  const of = (a: number, b: number) => ({
+test('the quotas of one call are validated together and applied atomically', () => {
+  const { cluster, change, call, get } = startOperatorCluster();
+  const quotas = (a: number, b: number) => ({
     quota_configs: Object.entries({ a, b }).map(([role, one]) => ({ role, guarantees: cpus(one) })),
   });
-  change('UPDATE_QUOTA', of(0.5, 1.5));
-  change('UPDATE_QUOTA', of(1.5, 0.5));
-  expect(call('UPDATE_QUOTA', of(1, 2)).text).toMatch(/'cpus:3' exceed cluster capacity 'cpus:2; /);
+  change('UPDATE_QUOTA', quotas(0.5, 1.5));
+  change('UPDATE_QUOTA', quotas(1.5, 0.5));
+  expect(call('UPDATE_QUOTA', quotas(1, 2)).text).toMatch(
+    /'cpus:3' exceed cluster capacity 'cpus:2; /,
+  );
   const body = { role: 'c', guarantee: scalars({ cpus: 1 }) };
-  expect(cluster.ask({ path: '/quota', body }).status).toBe(409);
-  expect(get('/quota').configs).toEqual(of(1.5, 0.5).quota_configs);
-  expect(cluster.ask({ path: '/quota', body: { ...body, force: true } }).status).toBe(200);
+  expect(cluster.request({ path: '/quota', body }).status).toBe(409);
+  expect(get('/quota').configs).toEqual(quotas(1.5, 0.5).quota_configs);
+  expect(cluster.request({ path: '/quota', body: { ...body, force: true } }).status).toBe(200);
 });
 
-test('a volume is made of what is on offer, changes its size, and stays while a task has it', () => {
-  const { cluster, change, call, get, agent_id } = operated();
+test('a volume is created from offered resources, can be resized, and cannot be destroyed while in use', () => {
+  const { cluster, change, call, get, agent_id } = startOperatorCluster();
   const web = new HttpFramework(cluster, 'web');
   const [source, resources] = [reserved({ disk: 100 }, 'other'), reserved({ disk: 100 })];
   const body = `slaveId=${agent_id.value}&resources=${JSON.stringify(source)}`;
-  expect(cluster.ask({ path: '/reserve', body }).status).toBe(202);
+  expect(cluster.request({ path: '/reserve', body }).status).toBe(202);
   change('RESERVE_RESOURCES', { agent_id, source, resources });
   change('CREATE_VOLUMES', { agent_id, volumes: [volume(10)] });
   change('GROW_VOLUME', { agent_id, volume: volume(10), addition: reserved({ disk: 30 })[0] });
   change('SHRINK_VOLUME', { agent_id, volume: volume(40), subtract: { value: 15 } });
   failOver(cluster, web);
-  expect(cluster.askNats('mz.volume.list', {}).volumes).toMatchObject([{ sizeMiB: 25 }]);
+  expect(cluster.requestNats('mz.volume.list', {}).volumes).toMatchObject([{ sizeMiB: 25 }]);
   const volumes = [volume(25)];
   cluster.agents[0]!.process.pause();
   web.accept(
@@ -83,8 +96,8 @@ test('a volume is made of what is on offer, changes its size, and stays while a 
   expect(get('/slaves').slaves[0].reserved_resources).toEqual({});
 });
 
-test('a machine that is down loses its tasks and stays out until it is up', () => {
-  const { cluster, change, call, get, agent_id } = operated();
+test('a machine that is down for maintenance loses its tasks, and cannot register until it is up', () => {
+  const { cluster, change, call, get, agent_id } = startOperatorCluster();
   const web = new HttpFramework(cluster, 'web');
   web.accept(web.offers, launch(task('a', { agent_id })));
   expect(call('START_MAINTENANCE', { machines }).text).toMatch(
@@ -93,26 +106,29 @@ test('a machine that is down loses its tasks and stays out until it is up', () =
   change('UPDATE_MAINTENANCE_SCHEDULE', { schedule });
   web.run(2_000);
   expect(web.offers).toMatchObject([{ unavailability }]);
-  const [{ id }] = web.heard('INVERSE_OFFERS')[0].inverse_offers;
+  const [{ id }] = web.received('INVERSE_OFFERS')[0].inverse_offers;
   web.call('DECLINE_INVERSE_OFFERS', { inverse_offer_ids: [id] });
   expect(get('/maintenance/status').draining_machines).toMatchObject([
     { statuses: [{ status: 'DECLINE' }] },
   ]);
   change('START_MAINTENANCE', { machines });
   failOver(cluster, web);
-  expect([web.last('a').state, cluster.agents[0]!.machine.running()]).toEqual(['TASK_LOST', []]);
+  expect([web.lastStatus('a').state, cluster.agents[0]!.machine.running()]).toEqual([
+    'TASK_LOST',
+    [],
+  ]);
   expect([get('/slaves').slaves, get('/maintenance/status')]).toEqual([
     [],
     { down_machines: machines },
   ]);
   expect(call('UPDATE_MAINTENANCE_SCHEDULE', { schedule: {} }).status).toBe(400);
-  expect(cluster.ask({ path: '/machine/up', body: machines }).status).toBe(200);
+  expect(cluster.request({ path: '/machine/up', body: machines }).status).toBe(200);
   web.run(2_000);
   expect([web.offers.length, get('/maintenance/schedule')]).toEqual([1, {}]);
 });
 
-test('a drain bounds the grace period, and the next leader marks the agent as gone', () => {
-  const { cluster, change, read, agent_id } = operated();
+test('a drain caps the grace period, and the next leader marks the agent as gone', () => {
+  const { cluster, change, read, agent_id } = startOperatorCluster();
   const web = new HttpFramework(cluster, 'web');
   const command = { value: "trap '' TERM; sleep 1000" };
   const kill_policy = { grace_period: { nanoseconds: 900e9 } };
@@ -121,16 +137,19 @@ test('a drain bounds the grace period, and the next leader marks the agent as go
   failOver(cluster, web);
   expect(read('GET_AGENTS').agents).toMatchObject([{ drain_info: { state: 'DRAINING' } }]);
   web.run(10_000);
-  expect(web.last('a')).toMatchObject({ state: 'TASK_KILLED', reason: 'REASON_AGENT_DRAINING' });
-  expect(cluster.askNats('mz.cluster.agents', {}).agents).toMatchObject([{ state: 'gone' }]);
+  expect(web.lastStatus('a')).toMatchObject({
+    state: 'TASK_KILLED',
+    reason: 'REASON_AGENT_DRAINING',
+  });
+  expect(cluster.requestNats('mz.cluster.agents', {}).agents).toMatchObject([{ state: 'gone' }]);
 });
 
-test("a framework of either door can be torn down, the cluster's own cannot", () => {
-  const { cluster, get, agent_id } = operated();
+test('operators can tear down a NATS framework, but not the built-in one', () => {
+  const { cluster, get, agent_id } = startOperatorCluster();
   const web = new NatsFramework(cluster, 'web');
   web.accept(web.offers, launch(task('a', { agent_id })));
   const tearDown = (id: string) =>
-    cluster.ask({ path: '/teardown', body: `frameworkId=${id}` }).status;
+    cluster.request({ path: '/teardown', body: `frameworkId=${id}` }).status;
   expect(['web', 'web', 'tasks'].map(tearDown)).toEqual([200, 400, 400]);
   cluster.run(5_000);
   expect(cluster.agents[0]!.machine.running()).toEqual([]);
@@ -139,8 +158,8 @@ test("a framework of either door can be torn down, the cluster's own cannot", ()
   ]);
 });
 
-test('operators reserve within the bounds of frameworks, and a volume makes no room', () => {
-  const { change, call, agent_id } = operated();
+test('the reservation limit also applies to operators, and creating a volume does not evade it', () => {
+  const { change, call, agent_id } = startOperatorCluster();
   const reserve = (role: string) =>
     call('RESERVE_RESOURCES', { agent_id, resources: reserved({ disk: 1 }, role) }).text;
   expect(reserve('web')).toBe('');

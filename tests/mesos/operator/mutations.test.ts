@@ -1,15 +1,18 @@
-/** Good calls with something changed, thrown at the door: no actor ends, and a refusal changes nothing. */
+/**
+ * Fuzzes the operator API with mutated calls: no actor crashes, and a rejected call changes
+ * nothing.
+ */
 import { expect, test } from 'vitest';
 import { fromJson } from '../../../protocol/mesos/codec/json-reader.ts';
-import { SeededRandom } from '../../../simulation/random.ts';
-import type { Json, Request } from '../answer.ts';
-import { mutated, type Pick } from '../mutation.ts';
+import { SeededRandom } from '../../../simulation/core/random.ts';
+import type { Json, Request } from '../http-response.ts';
+import { mutate, type Pick } from '../mutation.ts';
 import { failOver, HttpFramework, launch, scalars, task } from '../scheduler/frameworks.ts';
-import { cpus, machines, operated, path, reserved, schedule, volume } from './calls.ts';
+import { cpus, machines, path, reserved, schedule, startOperatorCluster, volume } from './calls.ts';
 
 const CALLS = 400;
 
-function goodCalls(agent_id: Json, pick: Pick): Record<string, object> {
+function buildValidCalls(agent_id: Json, pick: Pick): Record<string, object> {
   const ranges = { range: [{ begin: 31_000, end: 31_001 }] };
   const ports = { name: 'ports', type: 'RANGES', ranges, role: 'web', reservation: {} };
   const resources = pick([reserved({ cpus: 0.1, disk: 30 }), reserved({ disk: 20 }), [ports]]);
@@ -47,10 +50,10 @@ function goodCalls(agent_id: Json, pick: Pick): Record<string, object> {
   };
 }
 
-function requestsOf(type: string, payload: Json): Request[] {
+function buildRequests(type: string, payload: Json): Request[] {
   const form = (name: string) =>
     `slaveId=${payload.agent_id?.value}&${name}=${JSON.stringify(payload[name])}`;
-  const old: Record<string, Request> = {
+  const legacy: Record<string, Request> = {
     RESERVE_RESOURCES: { path: '/reserve', body: form('resources') },
     UNRESERVE_RESOURCES: { path: '/unreserve', body: form('resources') },
     CREATE_VOLUMES: { path: '/create-volumes', body: form('volumes') },
@@ -60,15 +63,15 @@ function requestsOf(type: string, payload: Json): Request[] {
     UPDATE_MAINTENANCE_SCHEDULE: { path: '/maintenance/schedule', body: payload.schedule },
     START_MAINTENANCE: { path: '/machine/down', body: payload.machines },
   };
-  return [{ path, body: { type, [type.toLowerCase()]: payload } }, old[type] ?? []].flat();
+  return [{ path, body: { type, [type.toLowerCase()]: payload } }, legacy[type] ?? []].flat();
 }
 
 test.each([1, 2])(
-  'seed %i: no call harms the master, and the next one knows what was set',
+  'seed %i: no call crashes the master, and the settings survive a failover',
   (seed) => {
     const random = new SeededRandom(seed);
     const pick: Pick = (items) => items[random.below(items.length)]!;
-    const { cluster, get, call, agent_id } = operated({
+    const { cluster, get, call, agent_id } = startOperatorCluster({
       master: { policy: seed % 2 ? 'drf' : 'capacity' },
     });
     const [stream, web] = [call('SUBSCRIBE'), new HttpFramework(cluster, 'web')];
@@ -82,11 +85,11 @@ test.each([1, 2])(
     const statuses = new Set<number>();
     let before = settings();
     for (let count = 0; count < CALLS; count++) {
-      const [type, payload] = pick(Object.entries(goodCalls(agent_id, pick)));
+      const [type, payload] = pick(Object.entries(buildValidCalls(agent_id, pick)));
       const request = pick(
-        requestsOf(type, pick([true, true, false]) ? mutated(payload, pick) : payload),
+        buildRequests(type, pick([true, true, false]) ? mutate(payload, pick) : payload),
       );
-      const status = cluster.ask(request).status!;
+      const status = cluster.request(request).status!;
       statuses.add(status);
       web.run(status < 400 ? 300 : 0);
       if (status < 400) before = settings();

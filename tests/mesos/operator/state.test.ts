@@ -1,4 +1,7 @@
-/** What operators see, beyond the recordings: of submitted tasks, after faults, and in answers that take many slices. */
+/**
+ * Operator views beyond the recordings: submitted tasks, state after faults, and responses that are
+ * built incrementally.
+ */
 
 import { expect, test } from 'vitest';
 import { Snapshot } from '../../../actors/master/api/http/views/snapshot.ts';
@@ -7,9 +10,8 @@ import { limits } from '../../../protocol/core/limits.ts';
 import { decodeMessage, PROTOBUF_TYPE } from '../../../protocol/mesos/codec/codec.ts';
 import { fromJson } from '../../../protocol/mesos/codec/json-reader.ts';
 import { writeJson } from '../../../protocol/mesos/codec/json-writer.ts';
-import type { Json } from '../answer.ts';
+import type { Json } from '../http-response.ts';
 import {
-  capable,
   failOver,
   group,
   HttpFramework,
@@ -17,11 +19,12 @@ import {
   scalars,
   submit,
   task,
+  withCapabilities,
 } from '../scheduler/frameworks.ts';
-import { operated, path, reserved } from './calls.ts';
+import { path, reserved, startOperatorCluster } from './calls.ts';
 
-test('the next leader shows the same tasks with the same statuses, and no environment shows', () => {
-  const { cluster, get, call, agent_id } = operated();
+test('the next leader shows the same tasks and statuses, and never their environment', () => {
+  const { cluster, get, call, agent_id } = startOperatorCluster();
   const stream = call('SUBSCRIBE');
   submit(cluster, 0.5, { env: { A: 'hush' }, command: 'echo hush; sleep 1000' });
   const web = new HttpFramework(cluster, 'web');
@@ -39,20 +42,20 @@ test('the next leader shows the same tasks with the same statuses, and no enviro
   expect(before.tasks[0].statuses.at(-1).container_status.network_infos).toHaveLength(1);
   failOver(cluster, web);
   expect(get('/tasks?order=asc')).toEqual(before);
-  // A virtual machine cannot run a custom executor.
+  // A simulated host cannot run a custom executor.
   cluster.agents[0]!.process.pause();
   const executor = { executor_id: { value: 'own' }, command };
   web.accept(web.offers, launch(task('b', { agent_id }, { command: undefined, executor })));
   expect(get('/frameworks?framework_id=web').frameworks).toMatchObject([
     { executors: [{ executor_id: 'pod' }, { executor_id: 'own' }] },
   ]);
-  const shown = JSON.stringify([get('/state'), call('GET_STATE').text, stream.text]);
-  expect(shown).not.toMatch(/hush|sealed/);
+  const output = JSON.stringify([get('/state'), call('GET_STATE').text, stream.text]);
+  expect(output).not.toMatch(/hush|sealed/);
 });
 
-test('an agent that falls silent leaves the state with its tasks, and comes back', () => {
-  const { cluster, get, call, agent_id } = operated();
-  const web = new HttpFramework(cluster, 'web', capable('MULTI_ROLE', 'PARTITION_AWARE'));
+test('an unreachable agent is removed from the state with its tasks, and is added again when it returns', () => {
+  const { cluster, get, call, agent_id } = startOperatorCluster();
+  const web = new HttpFramework(cluster, 'web', withCapabilities('MULTI_ROLE', 'PARTITION_AWARE'));
   web.accept(
     web.offers,
     launch(task('a', { agent_id }), task('b', { agent_id }, { resources: [] })),
@@ -74,7 +77,7 @@ test('an agent that falls silent leaves the state with its tasks, and comes back
   });
   cluster.agents[0]!.process.resume();
   web.run(3_000);
-  web.stream.leave();
+  web.stream.disconnect();
   cluster.run(500);
   const events = stream.events().filter(({ type }) => type !== 'HEARTBEAT');
   expect(events.map(({ type, task_updated }) => task_updated?.state ?? type).join(' ')).toBe(
@@ -82,19 +85,19 @@ test('an agent that falls silent leaves the state with its tasks, and comes back
   );
 });
 
-test('a master that does not lead tells its own figures', () => {
-  const { cluster, get } = operated();
+test('a standby master reports its own metrics', () => {
+  const { cluster, get } = startOperatorCluster();
   const other = cluster.masters.find((master) => master !== cluster.leader);
-  const figures = cluster.ask({ path: '/metrics/snapshot?timeout=100ms' }, other).json;
-  expect(figures).toMatchObject({ 'master/elected': 0, 'master/slaves_active': 0 });
+  const metrics = cluster.request({ path: '/metrics/snapshot?timeout=100ms' }, other).json;
+  expect(metrics).toMatchObject({ 'master/elected': 0, 'master/slaves_active': 0 });
   expect(get('/metrics/snapshot')).toMatchObject({
     'master/elected': 1,
     'master/slaves_active': 1,
   });
 });
 
-test('long answers are the same in both forms', () => {
-  const { cluster, call, agent_id } = operated();
+test('large responses are the same in JSON and protobuf', () => {
+  const { cluster, call, agent_id } = startOperatorCluster();
   const web = new HttpFramework(cluster, 'web');
   const labels = { labels: [{ key: 'ü', value: 'x'.repeat(40_000) }] };
   const more = { labels, limits: { cpus: { value: 'Infinity' } } };
@@ -107,7 +110,7 @@ test('long answers are the same in both forms', () => {
   web.accept(web.offers, reserve, launch(...tasks), group([task('c', { agent_id }, { labels })]));
   const headers = { 'Content-Type': 'application/json', Accept: PROTOBUF_TYPE };
   for (const type of ['GET_STATE', 'GET_ROLES', 'GET_OPERATIONS']) {
-    const { bytes } = cluster.ask({ path, headers, body: { type } });
+    const { bytes } = cluster.request({ path, headers, body: { type } });
     const text = writeJson(
       'master.Response',
       decodeMessage('master.Response', bytes, PROTOBUF_TYPE),
@@ -117,8 +120,11 @@ test('long answers are the same in both forms', () => {
   }
 });
 
-test('while very many tasks come and go, no subscriber misses or repeats an event', () => {
-  const { cluster, get, agent_id } = operated({ masters: 1, master: { executor: 'noop' } });
+test('under high task churn, no subscriber misses an event or gets one twice', () => {
+  const { cluster, get, agent_id } = startOperatorCluster({
+    masters: 1,
+    master: { executor: 'noop' },
+  });
   const web = new HttpFramework(cluster, 'web');
   const resources = scalars({ cpus: 0.01, mem: 1 });
   const ids = Array.from({ length: limits.completedTasks + 200 }, (_, index) => `t${index}`);
@@ -136,13 +142,13 @@ test('while very many tasks come and go, no subscriber misses or repeats an even
     streams.push(subscribe());
     cluster.run(2);
   }
-  const idsOf = (query: string) =>
+  const listBatches = (query: string) =>
     get(`/tasks?${query}`).tasks.map(({ id }: Json) => Math.floor(id.slice(1) / 100));
-  expect(idsOf('limit=-1&order=asc')).toEqual(
+  expect(listBatches('limit=-1&order=asc')).toEqual(
     ids.slice(100).map((_, at) => 1 + Math.floor(at / 100)),
   );
   web.run();
-  expect(idsOf('limit=-1')).toHaveLength(limits.completedTasks);
+  expect(listBatches('limit=-1')).toHaveLength(limits.completedTasks);
   for (const stream of streams) {
     const seen = [
       ...stream
@@ -150,31 +156,34 @@ test('while very many tasks come and go, no subscriber misses or repeats an even
         .subscribed.get_state.get_tasks.tasks.flatMap(({ statuses = [] }) => statuses),
       ...stream.events('TASK_UPDATED').map(({ task_updated }) => task_updated.status),
     ];
-    const told = ids.slice(-100).flatMap((id) => web.statuses(id));
-    expect(seen.map(({ uuid }) => uuid).sort()).toEqual(told.map(({ uuid }) => uuid).sort());
+    const delivered = ids.slice(-100).flatMap((id) => web.statuses(id));
+    expect(seen.map(({ uuid }) => uuid).sort()).toEqual(delivered.map(({ uuid }) => uuid).sort());
   }
 }, 120_000);
 
 test('a snapshot shows tasks as they were at its first step', () => {
-  const { cluster, agent_id } = operated();
+  const { cluster, agent_id } = startOperatorCluster();
   const web = new HttpFramework(cluster, 'web');
   web.accept(web.offers, launch(task('a', { agent_id }, { command: { value: 'sleep 2' } })));
-  const steps = Snapshot.take((cluster.leader.process.actor as Json).leadership.kernel, localCaller);
+  const steps = Snapshot.take(
+    (cluster.leader.process.actor as Json).leadership.kernel,
+    localCaller,
+  );
   let step = steps.next();
   web.run(3_000);
   while (!step.done) step = steps.next();
-  expect(web.last('a').state).toBe('TASK_FINISHED');
+  expect(web.lastStatus('a').state).toBe('TASK_FINISHED');
   expect(step.value.frameworks[0]!.allTasks().map(({ state }) => state)).toEqual(['TASK_RUNNING']);
 });
 
-test('the oldest subscriber makes room for one too many', () => {
-  const { cluster, call, get } = operated({ masters: 1 });
+test('the oldest subscriber is evicted when the limit is exceeded', () => {
+  const { cluster, call, get } = startOperatorCluster({ masters: 1 });
   const oldest = call('SUBSCRIBE');
   const subscribe = () => cluster.send({ path, body: { type: 'SUBSCRIBE' } });
   const others = Array.from({ length: limits.operatorStreams }, subscribe);
   cluster.run(1_000);
   expect([oldest.isEnded, others.some(({ isEnded }) => isEnded)]).toEqual([true, false]);
-  for (const stream of others) stream.leave();
+  for (const stream of others) stream.disconnect();
   cluster.run(1_000);
   expect(get('/metrics/snapshot')['master/operator_event_stream_subscribers']).toBe(0);
 }, 120_000);

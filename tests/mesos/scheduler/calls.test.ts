@@ -1,19 +1,31 @@
-/** What real frameworks send and need back, and refusals that no recording has. */
+/** Scheduler calls as real frameworks send them, and rejections that no recording covers. */
 import { describe, expect, test } from 'vitest';
 import { limits } from '../../../protocol/core/limits.ts';
 import { VirtualCluster } from '../virtual-cluster.ts';
-import { capable, group, HttpFramework, launch, path, scalars, task } from './frameworks.ts';
+import {
+  group,
+  HttpFramework,
+  launch,
+  path,
+  scalars,
+  task,
+  withCapabilities,
+} from './frameworks.ts';
 
-function subscribed(info: object = {}) {
+function startFramework(info: object = {}) {
   const cluster = new VirtualCluster({ agents: 1 });
   const framework = new HttpFramework(cluster, 'web', info);
   return { cluster, framework, offer: framework.offers[0] };
 }
 
-test('a careless task runs, and its framework can read each event as it comes', () => {
-  const { framework, offer } = subscribed({ id: { value: '.mc: wéb' }, hostname: '', labels: {} });
+test('a loosely typed task runs, and its framework can read each event on arrival', () => {
+  const { framework, offer } = startFramework({
+    id: { value: '.mc: wéb' },
+    hostname: '',
+    labels: {},
+  });
   const id = 'größe 1';
-  const careless = task(id, offer, {
+  const looseTask = task(id, offer, {
     name: '/job:ps/task:0',
     slave_id: offer.agent_id,
     executor: null,
@@ -26,7 +38,7 @@ test('a careless task runs, and its framework can read each event as it comes', 
       ...scalars({ gpus: 0, mem: 32 }),
     ],
   });
-  framework.accept([offer], { type: 'LAUNCH', launch: { task_infos: careless } });
+  framework.accept([offer], { type: 'LAUNCH', launch: { task_infos: looseTask } });
   framework.run();
   const ip_addresses = [{ protocol: 'IPv4', ip_address: '127.0.0.1' }];
   const container_status = { network_infos: [{ ip_addresses }] };
@@ -47,15 +59,15 @@ test('a careless task runs, and its framework can read each event as it comes', 
     expect(framework.call('DECLINE', { offer_ids }).status).toBe(202);
 });
 
-test('one without capabilities reserves in the old form, and is offered that', () => {
-  const { framework, offer } = subscribed({ roles: null, role: 'web', capabilities: null });
+test('a framework without capabilities reserves, and is offered resources, in the pre-refinement format', () => {
+  const { framework, offer } = startFramework({ roles: null, role: 'web', capabilities: null });
   const resources = scalars({ cpus: 1 }, { role: 'web', reservation: { principal: 'anna' } });
   framework.accept([offer], { type: 'RESERVE', reserve: { resources } });
   expect(framework.offers[0].resources).toContainEqual(resources[0]);
 });
 
-test('an operation that does not fit is left out, and the others go on', () => {
-  const { framework, offer } = subscribed();
+test('an invalid operation is skipped, and the others are applied', () => {
+  const { framework, offer } = startFramework();
   const reserve = (value: string, cpus: number, role = 'web') => ({
     type: 'RESERVE',
     id: { value },
@@ -70,10 +82,10 @@ test('an operation that does not fit is left out, and the others go on', () => {
   ];
   framework.accept([offer], { type: 'FLY' }, ...operations, launch(task('a', offer)));
   framework.accept([offer], reserve('late', 0.1));
-  const told = framework
-    .heard('UPDATE_OPERATION_STATUS')
+  const statusLines = framework
+    .received('UPDATE_OPERATION_STATUS')
     .map(({ status }) => `${status.state} ${status.message}`);
-  expect(told).toEqual(
+  expect(statusLines).toEqual(
     [
       /ERROR .* does not contain cpus\(allocated: web\):3$/,
       /ERROR .* role 'db'/,
@@ -83,11 +95,11 @@ test('an operation that does not fit is left out, and the others go on', () => {
       /ERROR .* no longer valid/,
     ].map((text) => expect.stringMatching(text)),
   );
-  expect(framework.last('a').state).toBe('TASK_RUNNING');
+  expect(framework.lastStatus('a').state).toBe('TASK_RUNNING');
 });
 
-test('reservations that would not fit their znode are refused, and the leader goes on', () => {
-  const { framework } = subscribed();
+test('reservations too large for their znode are rejected, and the leader keeps running', () => {
+  const { framework } = startFramework();
   for (const [key, length] of [
     ['a', 2e6],
     ['b', 1e5],
@@ -105,7 +117,7 @@ test('reservations that would not fit their znode are refused, and the leader go
 });
 
 describe('refusals', () => {
-  const { cluster, framework, offer } = subscribed();
+  const { cluster, framework, offer } = startFramework();
   const pattern = {
     selector: { attribute_name: 'a' },
     predicate: { text_matches: { regex: '(' } },
@@ -113,7 +125,7 @@ describe('refusals', () => {
 
   test.each([
     ["'FrameworkInfo.role' must not be set", { role: 'a' }],
-    ["'FrameworkInfo.roles' must not be set", capable()],
+    ["'FrameworkInfo.roles' must not be set", withCapabilities()],
     ['duplicate items: { a }', { roles: ['a', 'a'] }],
     ["Role 'a/' cannot end with a slash", { roles: ['a/'] }],
     ['failover_timeout (1e+20) is invalid', { failover_timeout: 1e20 }],
@@ -124,13 +136,16 @@ describe('refusals', () => {
       { web: { groups: [{ attribute_constraints: [pattern] }] } },
     ],
     ['Offer constraints are not valid', {}, { web: {} }],
-  ])('a subscription, which leaves the one before alone: %s', (text, info, role_constraints?) => {
-    const { stream } = new HttpFramework(cluster, 'web', info, { role_constraints });
-    expect(stream.events()).toEqual([
-      { type: 'ERROR', error: { message: expect.stringContaining(text) } },
-    ]);
-    expect([stream.isEnded, framework.stream.isEnded]).toEqual([true, false]);
-  });
+  ])(
+    'an invalid subscription does not affect the existing one: %s',
+    (text, info, role_constraints?) => {
+      const { stream } = new HttpFramework(cluster, 'web', info, { role_constraints });
+      expect(stream.events()).toEqual([
+        { type: 'ERROR', error: { message: expect.stringContaining(text) } },
+      ]);
+      expect([stream.isEnded, framework.stream.isEnded]).toEqual([true, false]);
+    },
+  );
 
   const bad = (more: object = {}) => task('bad', offer, more);
   test.each([
@@ -147,7 +162,7 @@ describe('refusals', () => {
     ["Executor 'pod' uses no disk", group([bad()], { resources: scalars({ cpus: 1, mem: 32 }) })],
   ])('a task: %s', (text, operation) => {
     framework.accept(framework.offers, operation);
-    expect(framework.last('bad')).toMatchObject({
+    expect(framework.lastStatus('bad')).toMatchObject({
       state: 'TASK_ERROR',
       message: expect.stringContaining(text),
     });
@@ -157,31 +172,34 @@ describe('refusals', () => {
 test.each([
   [[], 'TASK_LOST', 'TASK_LOST'],
   [['PARTITION_AWARE'], 'TASK_DROPPED', 'TASK_GONE_BY_OPERATOR'],
-])('with %j what is lost is %s and %s', (more, dropped, gone) => {
-  const { cluster, framework, offer } = subscribed(capable('MULTI_ROLE', ...more));
+])('with capabilities %j, lost tasks are reported as %s and %s', (more, dropped, gone) => {
+  const { cluster, framework, offer } = startFramework(withCapabilities('MULTI_ROLE', ...more));
   for (const id of ['a', 'b']) framework.accept([offer], launch(task(id, offer)));
-  cluster.ask({ path: '/api/v1', body: { type: 'MARK_AGENT_GONE', mark_agent_gone: offer } });
+  cluster.request({ path: '/api/v1', body: { type: 'MARK_AGENT_GONE', mark_agent_gone: offer } });
   framework.run();
-  expect([framework.last('b').state, framework.last('a').state]).toEqual([dropped, gone]);
+  expect([framework.lastStatus('b').state, framework.lastStatus('a').state]).toEqual([
+    dropped,
+    gone,
+  ]);
 });
 
-test('an update that is not acknowledged comes again after 10 s, then after 20', () => {
-  const { cluster, framework, offer } = subscribed();
+test('an unacknowledged update is resent after 10 s, then after 20 s', () => {
+  const { cluster, framework, offer } = startFramework();
   framework.call('ACCEPT', { offer_ids: offer.id, operations: launch(task('a', offer)) });
   cluster.run(45_000);
   const updates = framework.stream.records.filter(({ event }) => event.update);
   expect(updates.map(({ afterMs }) => Math.round(afterMs / 10_000))).toEqual([0, 1, 3]);
 });
 
-test('many acknowledgements are written together, and no call overtakes them', () => {
-  const { cluster, framework, offer } = subscribed();
+test('acknowledgements are written in batches, and no call overtakes them', () => {
+  const { cluster, framework, offer } = startFramework();
   const small = { resources: scalars({ cpus: 0.01, mem: 8 }), command: { value: 'true' } };
   const tasks = Array.from({ length: 40 }, (_, index) => task(`t${index}`, offer, small));
   framework.call('ACCEPT', { offer_ids: offer.id, operations: launch(...tasks) });
   cluster.run(2_000);
   const statuses = () => framework.stream.events('UPDATE').map(({ update }) => update.status);
   const zxid = () =>
-    Number(cluster.askNats('mz.znode.create', { path: '/mark', sequential: true }).zxid);
+    Number(cluster.requestNats('mz.znode.create', { path: '/mark', sequential: true }).zxid);
   const before = zxid();
   for (let index = 0; index <= 80; index++) {
     cluster.until(() => statuses().length > index);
@@ -193,20 +211,20 @@ test('many acknowledgements are written together, and no call overtakes them', (
   expect(zxid() - before).toBeLessThan(20);
 });
 
-test('calls beyond its budget wait, and are not lost', () => {
-  const { cluster, framework, offer } = subscribed();
+test('calls over the rate limit are delayed, not dropped', () => {
+  const { cluster, framework, offer } = startFramework();
   const operations = Array(limits.callsPerSecond / 5).fill({});
-  const beganMs = cluster.world.nowMs;
+  const startMs = cluster.world.nowMs;
   for (let count = 0; count < 12; count++)
     expect(framework.call('ACCEPT', { operations }).status).toBe(202);
-  expect(cluster.world.nowMs - beganMs).toBeGreaterThan(900);
+  expect(cluster.world.nowMs - startMs).toBeGreaterThan(900);
   framework.accept([offer], launch(task('a', offer)));
-  expect(framework.last('a').state).toBe('TASK_RUNNING');
+  expect(framework.lastStatus('a').state).toBe('TASK_RUNNING');
 });
 
-test('of two that subscribe at once under one id, one is told that it was failed over', () => {
-  const { cluster, framework } = subscribed();
-  const body = framework.bodyOf('SUBSCRIBE', { framework_info: framework.info });
+test('of two concurrent subscriptions with one ID, one gets a failover error', () => {
+  const { cluster, framework } = startFramework();
+  const body = framework.buildCall('SUBSCRIBE', { framework_info: framework.info });
   const streams = [cluster.send({ path, body }), cluster.send({ path, body })];
   cluster.run(1_000);
   expect(streams.map((stream) => stream.events().at(-1).type).sort()).toEqual([
@@ -215,41 +233,50 @@ test('of two that subscribe at once under one id, one is told that it was failed
   ]);
 });
 
-test.each([0, 1, 2, 4, 8])('one that hangs up %d ms after SUBSCRIBE keeps no offer', (afterMs) => {
-  const { cluster, framework } = subscribed();
-  const stream = cluster.send({
-    path,
-    body: framework.bodyOf('SUBSCRIBE', { framework_info: framework.info }),
-  });
-  cluster.run(afterMs);
-  stream.leave();
-  framework.stream.leave();
-  cluster.run(500);
-  expect(new HttpFramework(cluster, 'other').offers).toHaveLength(1);
-});
+test.each([0, 1, 2, 4, 8])(
+  'a framework that disconnects %d ms after SUBSCRIBE keeps no offer',
+  (afterMs) => {
+    const { cluster, framework } = startFramework();
+    const stream = cluster.send({
+      path,
+      body: framework.buildCall('SUBSCRIBE', { framework_info: framework.info }),
+    });
+    cluster.run(afterMs);
+    stream.disconnect();
+    framework.stream.disconnect();
+    cluster.run(500);
+    expect(new HttpFramework(cluster, 'other').offers).toHaveLength(1);
+  },
+);
 
-test('SHUTDOWN ends a command by the executor that its updates name, and nothing else', () => {
-  const { framework, offer } = subscribed();
+test('SHUTDOWN kills only the command task whose updates name that executor', () => {
+  const { framework, offer } = startFramework();
   framework.accept([offer], launch(task('a', offer), task('b', offer)), group([task('c', offer)]));
-  const { agent_id, executor_id } = framework.last('a');
+  const { agent_id, executor_id } = framework.lastStatus('a');
   framework.call('SHUTDOWN', { agent_id, executor_id });
   framework.call('SHUTDOWN', { agent_id: { value: 'other' }, executor_id: { value: 'b' } });
   framework.call('SHUTDOWN', { agent_id, executor_id: { value: 'c' } });
   framework.run();
-  const states = ['a', 'b', 'c'].map((id) => framework.last(id).state);
+  const states = ['a', 'b', 'c'].map((id) => framework.lastStatus(id).state);
   expect(states).toEqual(['TASK_KILLED', 'TASK_RUNNING', 'TASK_RUNNING']);
 });
 
-test('the greatest duration stands for no end', () => {
-  const { framework, offer } = subscribed();
-  const ever = { nanoseconds: '9223372036854775807' };
-  const patient = { max_completion_time: ever, kill_policy: { grace_period: ever } };
-  framework.accept([offer], group([task('a', offer, patient)], { shutdown_grace_period: ever }));
-  expect(framework.last('a').state).toBe('TASK_RUNNING');
+test('the maximum duration means no limit', () => {
+  const { framework, offer } = startFramework();
+  const maxDuration = { nanoseconds: '9223372036854775807' };
+  const unlimited = {
+    max_completion_time: maxDuration,
+    kill_policy: { grace_period: maxDuration },
+  };
+  framework.accept(
+    [offer],
+    group([task('a', offer, unlimited)], { shutdown_grace_period: maxDuration }),
+  );
+  expect(framework.lastStatus('a').state).toBe('TASK_RUNNING');
 });
 
-test('a reconciliation repeats the health that a custom executor has told', () => {
-  const { cluster, framework, offer } = subscribed();
+test('reconciliation repeats the health that a custom executor reported', () => {
+  const { cluster, framework, offer } = startFramework();
   const executor_id = { value: 'own' };
   const executor = { executor_id, command: { value: 'sleep 1000' } };
   framework.accept([offer], launch(task('a', offer, { command: undefined, executor })));
@@ -260,11 +287,20 @@ test('a reconciliation repeats the health that a custom executor has told', () =
     source: 'SOURCE_EXECUTOR',
     uuid: 'zZsSDnA3Ts6XyWQ9YfG3Hw==',
   };
-  for (const call of [framework.bodyOf('SUBSCRIBE', {}), framework.bodyOf('UPDATE', { status })]) {
-    cluster.ask({ path: '/api/v1/executor', body: { ...call, executor_id } }, cluster.agents[0]);
+  for (const call of [
+    framework.buildCall('SUBSCRIBE', {}),
+    framework.buildCall('UPDATE', { status }),
+  ]) {
+    cluster.request(
+      { path: '/api/v1/executor', body: { ...call, executor_id } },
+      cluster.agents[0],
+    );
     framework.run();
   }
   framework.call('RECONCILE', {});
   framework.run();
-  expect(framework.last('a')).toMatchObject({ reason: 'REASON_RECONCILIATION', healthy: true });
+  expect(framework.lastStatus('a')).toMatchObject({
+    reason: 'REASON_RECONCILIATION',
+    healthy: true,
+  });
 });

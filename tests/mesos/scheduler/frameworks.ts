@@ -1,13 +1,15 @@
-/** A framework for tests that is the same through either door, and the parts of its calls. */
+/** A test framework with the same interface over HTTP and NATS, and builders for its calls. */
 import { NatsLink } from '../../../actors/framework/sdk/nats-link.ts';
 import { inboxPrefixes } from '../../../protocol/nats/subjects.ts';
 import { CLUSTER } from '../../../simulation/nodes/node.ts';
-import { SimulatedProcess } from '../../../simulation/process.ts';
-import type { Answer, Json } from '../answer.ts';
+import { SimulatedProcess } from '../../../simulation/world/process.ts';
+import type { Json, TestResponse } from '../http-response.ts';
 import type { VirtualCluster } from '../virtual-cluster.ts';
 
 export const path = '/api/v1/scheduler';
-export const capable = (...types: string[]) => ({ capabilities: types.map((type) => ({ type })) });
+export const withCapabilities = (...types: string[]) => ({
+  capabilities: types.map((type) => ({ type })),
+});
 
 export function scalars(amounts: Record<string, number>, more: object = {}): Json[] {
   return Object.entries(amounts).map(([name, value]) => ({
@@ -19,8 +21,8 @@ export function scalars(amounts: Record<string, number>, more: object = {}): Jso
 }
 
 export function task(id: string, { agent_id }: Json, more: object = {}): Json {
-  const what = { resources: scalars({ cpus: 0.5, mem: 64 }), command: { value: 'sleep 1000' } };
-  return { name: id, task_id: { value: id }, agent_id, ...what, ...more };
+  const defaults = { resources: scalars({ cpus: 0.5, mem: 64 }), command: { value: 'sleep 1000' } };
+  return { name: id, task_id: { value: id }, agent_id, ...defaults, ...more };
 }
 
 export const launch = (...task_infos: Json[]) => ({ type: 'LAUNCH', launch: { task_infos } });
@@ -32,13 +34,13 @@ export function group(tasks: Json[], more: object = {}) {
 }
 
 export abstract class Framework {
-  /** Open ones. */
+  /** Outstanding offers. */
   offers: Json[] = [];
   readonly info: Json;
   protected readonly cluster: VirtualCluster;
   private readonly events: Json[] = [];
 
-  /** `name` is its id and its role too. */
+  /** `name` is also the framework's ID and role. */
   constructor(cluster: VirtualCluster, name: string, info: object) {
     this.cluster = cluster;
     this.info = {
@@ -47,19 +49,19 @@ export abstract class Framework {
       id: { value: name },
       roles: [name],
       failover_timeout: 600,
-      ...capable('MULTI_ROLE', 'RESERVATION_REFINEMENT'),
+      ...withCapabilities('MULTI_ROLE', 'RESERVATION_REFINEMENT'),
       ...info,
     };
   }
 
   abstract call(type: string, payload?: object): unknown;
-  protected abstract takeEvents(): Json[];
+  protected abstract drainEvents(): Json[];
 
-  /** Lets time pass, and acknowledges the updates of tasks. */
+  /** Advances time, and acknowledges task updates. */
   run(forMs = 1_000): void {
     for (let ms = 0; ms < forMs; ms += 100) {
       this.cluster.run(100);
-      for (const event of this.takeEvents()) this.receive(event);
+      for (const event of this.drainEvents()) this.receive(event);
     }
   }
 
@@ -73,20 +75,20 @@ export abstract class Framework {
     this.run();
   }
 
-  /** The payloads of these events. */
-  heard(type: string): Json[] {
+  /** Returns the payloads of the received events of one type. */
+  received(type: string): Json[] {
     return this.events
       .filter((event) => event.type === type)
       .map((event) => event[type.toLowerCase()]);
   }
 
   statuses(taskId: string): Json[] {
-    return this.heard('UPDATE').flatMap(({ status }) =>
+    return this.received('UPDATE').flatMap(({ status }) =>
       status.task_id.value === taskId ? status : [],
     );
   }
 
-  last(taskId: string): Json {
+  lastStatus(taskId: string): Json {
     return this.statuses(taskId).at(-1);
   }
 
@@ -100,10 +102,10 @@ export abstract class Framework {
 }
 
 export class HttpFramework extends Framework {
-  stream!: Answer;
+  stream!: TestResponse;
   private readonly constraints: Json;
   private readonly headers: Readonly<Record<string, string>>;
-  private taken = 0;
+  private eventsRead = 0;
 
   constructor(
     cluster: VirtualCluster,
@@ -121,41 +123,41 @@ export class HttpFramework extends Framework {
 
   subscribe(): void {
     const subscribe = { framework_info: this.info, offer_constraints: this.constraints };
-    this.stream = this.cluster.ask({
+    this.stream = this.cluster.request({
       path,
-      body: this.bodyOf('SUBSCRIBE', subscribe),
+      body: this.buildCall('SUBSCRIBE', subscribe),
       headers: this.headers,
     });
-    this.taken = 0;
+    this.eventsRead = 0;
   }
 
-  call(type: string, payload?: object): Answer {
-    return this.send(this.bodyOf(type, payload));
+  call(type: string, payload?: object): TestResponse {
+    return this.send(this.buildCall(type, payload));
   }
 
-  bodyOf(type: string, payload?: object): Json {
+  buildCall(type: string, payload?: object): Json {
     return { type, framework_id: this.info.id, [type.toLowerCase()]: payload };
   }
 
-  send(body: unknown, contentType = 'application/json'): Answer {
+  send(body: unknown, contentType = 'application/json'): TestResponse {
     const streamId = this.stream.headers['mesos-stream-id']!;
-    return this.cluster.ask({
+    return this.cluster.request({
       path,
       body,
       headers: { ...this.headers, 'Content-Type': contentType, 'Mesos-Stream-Id': streamId },
     });
   }
 
-  protected takeEvents(): Json[] {
-    const events = this.stream.records.slice(this.taken).map(({ event }) => event);
-    this.taken += events.length;
+  protected drainEvents(): Json[] {
+    const events = this.stream.records.slice(this.eventsRead).map(({ event }) => event);
+    this.eventsRead += events.length;
     return events;
   }
 }
 
 export class NatsFramework extends Framework {
   private link!: NatsLink;
-  private readonly come: Json[] = [];
+  private readonly pendingEvents: Json[] = [];
 
   constructor(cluster: VirtualCluster, name: string, info: object = {}, offerConstraints?: Json) {
     super(cluster, name, info);
@@ -165,7 +167,7 @@ export class NatsFramework extends Framework {
       inboxPrefix: inboxPrefixes.client,
       create: (ports) => {
         this.link = new NatsLink(ports, { cluster: CLUSTER, info: this.info, offerConstraints });
-        this.link.onEvent((event) => this.come.push(event));
+        this.link.onEvent((event) => this.pendingEvents.push(event));
         return { start: () => this.link.open(), endTurn: () => undefined, stop: (done) => done() };
       },
     }).start();
@@ -176,12 +178,15 @@ export class NatsFramework extends Framework {
     this.link.call({ type, [type.toLowerCase()]: payload } as Json, () => undefined);
   }
 
-  protected takeEvents(): Json[] {
-    return this.come.splice(0);
+  protected drainEvents(): Json[] {
+    return this.pendingEvents.splice(0);
   }
 }
 
-/** Kills the leader. Over NATS a framework finds the next one by itself. */
+/**
+ * Kills the leader and resubscribes HTTP frameworks. NATS frameworks find the new leader
+ * themselves.
+ */
 export function failOver(cluster: VirtualCluster, ...frameworks: Framework[]): void {
   cluster.leader.process.crash('process');
   cluster.run(12_000);
@@ -191,9 +196,9 @@ export function failOver(cluster: VirtualCluster, ...frameworks: Framework[]): v
   }
 }
 
-/** Through the third door; says the task's state whenever it is called. */
+/** Submits a task through the task API. Returns a function that reads its current state. */
 export function submit(cluster: VirtualCluster, cpus: number, more: object = {}): () => string {
   const request = { name: 'job', command: 'sleep 1000', resources: { cpus, mem: 64 }, ...more };
-  const { taskId } = cluster.askNats(`${CLUSTER}.task.submit`, request);
-  return () => cluster.askNats(`${CLUSTER}.task.get`, { taskId }).state;
+  const { taskId } = cluster.requestNats(`${CLUSTER}.task.submit`, request);
+  return () => cluster.requestNats(`${CLUSTER}.task.get`, { taskId }).state;
 }

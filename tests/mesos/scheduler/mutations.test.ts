@@ -1,12 +1,12 @@
-/** Good calls with one or two things changed, thrown at the door: no actor ends, and the books are whole afterwards. */
+/** Fuzzes the scheduler API with mutated calls: no actor crashes, and no resources leak. */
 
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeMessage, PROTOBUF_TYPE } from '../../../protocol/mesos/codec/codec.ts';
 import { fromJson } from '../../../protocol/mesos/codec/json-reader.ts';
-import { SeededRandom } from '../../../simulation/random.ts';
-import type { Json } from '../answer.ts';
-import { mutated, type Pick } from '../mutation.ts';
+import { SeededRandom } from '../../../simulation/core/random.ts';
+import type { Json } from '../http-response.ts';
+import { mutate, type Pick } from '../mutation.ts';
 import { VirtualCluster } from '../virtual-cluster.ts';
 import {
   failOver,
@@ -21,7 +21,7 @@ import {
 
 const CALLS = 250;
 
-function operationsOn(offer: Json, pick: Pick, name: () => string): Json[] {
+function buildOperations(offer: Json, pick: Pick, name: () => string): Json[] {
   const labels = { labels: [{ key: 'k', value: 'v' }] };
   const reservations = [{ type: 'DYNAMIC', role: 'web', principal: 'p', labels }];
   const resources = scalars({ cpus: 0.1, disk: 10 }, { reservations });
@@ -37,7 +37,7 @@ function operationsOn(offer: Json, pick: Pick, name: () => string): Json[] {
     ranges: { range: [{ begin: 31_000, end: 31_001 }] },
   };
   const command = { value: 'sleep 1', environment: { variables: [{ name: 'A', value: 'b' }] } };
-  const one = () =>
+  const buildTask = () =>
     task(name(), offer, {
       command,
       resources: scalars({ cpus: 0.1, mem: 32 }),
@@ -57,8 +57,8 @@ function operationsOn(offer: Json, pick: Pick, name: () => string): Json[] {
     });
   const id = { value: name() };
   return [
-    launch(one(), one()),
-    group([one(), one()]),
+    launch(buildTask(), buildTask()),
+    group([buildTask(), buildTask()]),
     { type: 'RESERVE', reserve: { resources } },
     { type: 'UNRESERVE', id, unreserve: { resources } },
     { type: 'CREATE', id, create: { volumes } },
@@ -66,13 +66,13 @@ function operationsOn(offer: Json, pick: Pick, name: () => string): Json[] {
   ];
 }
 
-function goodCall(framework: HttpFramework, pick: Pick): Json {
-  const offer = framework.heard('OFFERS').at(-1).offers[0];
+function buildValidCall(framework: HttpFramework, pick: Pick): Json {
+  const offer = framework.received('OFFERS').at(-1).offers[0];
   const name = () => pick([...'abcdefghijklmnopqrstuvwxyz']);
   const filters = { refuse_seconds: 0 };
   if (framework.offers.length > 0 && pick([true, true, false])) {
-    const operations = [1, 2, 3].map(() => pick(operationsOn(offer, pick, name)));
-    return framework.bodyOf('ACCEPT', {
+    const operations = [1, 2, 3].map(() => pick(buildOperations(offer, pick, name)));
+    return framework.buildCall('ACCEPT', {
       offer_ids: framework.offers.splice(0).map(({ id }) => id),
       operations,
       filters,
@@ -108,22 +108,22 @@ function goodCall(framework: HttpFramework, pick: Pick): Json {
       REQUEST: { requests: [{ agent_id, resources: offer.resources }] },
     }),
   );
-  return framework.bodyOf(type, payload);
+  return framework.buildCall(type, payload);
 }
 
-function throwOne(cluster: VirtualCluster, framework: HttpFramework, pick: Pick) {
-  const call = goodCall(framework, pick);
+function sendMutatedCall(cluster: VirtualCluster, framework: HttpFramework, pick: Pick) {
+  const call = buildValidCall(framework, pick);
   if (call.type !== 'SUBSCRIBE' && pick([true, false, false, false, false])) {
     const bytes = encodeMessage('scheduler.Call', call, PROTOBUF_TYPE);
-    // Behind its id and type: a TEARDOWN would end the test.
+    // Leave the ID and type intact, because a TEARDOWN would end the test.
     bytes[pick([...bytes.keys()].slice(9))]! ^= pick([1, 2, 64]);
     return framework.send(bytes, PROTOBUF_TYPE);
   }
-  const body = mutated(pick([call, mutated(call, pick)]), pick);
-  return call.type === 'SUBSCRIBE' ? cluster.ask({ path, body }) : framework.send(body);
+  const body = mutate(pick([call, mutate(call, pick)]), pick);
+  return call.type === 'SUBSCRIBE' ? cluster.request({ path, body }) : framework.send(body);
 }
 
-test('no call harms the master or an agent', () => {
+test('no call crashes the master or an agent', () => {
   const check = (seed: number) => {
     const random = new SeededRandom(seed);
     const pick: Pick = (items) => items[Math.floor(random.next() * items.length)]!;
@@ -131,26 +131,26 @@ test('no call harms the master or an agent', () => {
     const framework = new HttpFramework(cluster, 'web');
     const states = new Set<string>();
     for (let count = 0; count < CALLS; count++) {
-      const answer = throwOne(cluster, framework, pick);
-      expect([200, 202, 400, 403, 501]).toContain(answer.status);
+      const response = sendMutatedCall(cluster, framework, pick);
+      expect([200, 202, 400, 403, 501]).toContain(response.status);
       framework.run(300);
-      // Strict readers drop an event that lacks a required field.
+      // Strict clients drop an event that lacks a required field.
       for (const event of framework.stream.events()) fromJson('scheduler.Event', event);
       if (framework.offers.length === 0 || framework.stream.isEnded) {
         framework.subscribe();
         framework.run(400);
       }
-      answer.leave();
+      response.disconnect();
     }
-    for (const { status } of framework.heard('UPDATE')) states.add(status.state);
+    for (const { status } of framework.received('UPDATE')) states.add(status.state);
     expect([...states]).toEqual(expect.arrayContaining(['TASK_FINISHED', 'TASK_ERROR']));
-    expect(cluster.ask({ path: '/state' }).status).toBe(200);
+    expect(cluster.request({ path: '/state' }).status).toBe(200);
     failOver(cluster, framework);
     framework.call('TEARDOWN');
     const state = submit(cluster, 0, { command: 'true' });
     cluster.run(10_000);
     expect(state()).toBe('TASK_FINISHED');
-    const [{ total, available }] = cluster.askNats('mz.cluster.state', {}).agents;
+    const [{ total, available }] = cluster.requestNats('mz.cluster.state', {}).agents;
     expect(available).toEqual(total);
   };
   fc.assert(fc.property(fc.nat(), check), { numRuns: 1, endOnFailure: true });

@@ -1,4 +1,4 @@
-/** Who may do what: every scheme and permission, what is stored of an ACL, and what is shown of it to whom. */
+/** ACL cases: every scheme and permission, how an ACL is stored, and who may see it. */
 import { createHash } from 'node:crypto';
 import { type Row, type RowGroup, rowRoot as t } from '../row.ts';
 import { multi } from '../wire/multi.ts';
@@ -36,7 +36,7 @@ const row = (name: string, ...requests: readonly Request[]): Row => ({
   },
 });
 
-/** Everything that asks for a permission, on /t/x with a child. */
+/** Every operation that could need a permission, on /t/x, which has one child. */
 const everyDeed: readonly Request[] = [
   getData(x),
   exists(x),
@@ -54,7 +54,7 @@ const everyDeed: readonly Request[] = [
 ];
 
 const underPermission = (name: string, perms: number): Row => ({
-  name: `what ${name} allows`,
+  name: `operations allowed by ${name}`,
   async play({ a, b }) {
     await a.ask(create(x, { data: 'x' }), create(`${x}/c`));
     await a.ask(auth('digest', 'ann:secret'));
@@ -68,29 +68,29 @@ const rows: readonly Row[] = [
   ...Object.entries(permissions).map(([name, perms]) => underPermission(name, perms)),
   underPermission('no permission', 0),
   underPermission('read and admin', read | admin),
-  row('auth of digest', auth('digest', 'ann:secret'), whoAmI()),
-  row('auth of two users', auth('digest', 'ann:secret'), auth('digest', 'bob:word'), whoAmI()),
+  row('auth with digest', auth('digest', 'ann:secret'), whoAmI()),
+  row('auth as two users', auth('digest', 'ann:secret'), auth('digest', 'bob:word'), whoAmI()),
   row(
-    'auth of one user twice',
+    'auth as one user twice',
     auth('digest', 'ann:secret'),
     auth('digest', 'ann:secret'),
     whoAmI(),
   ),
   row('auth without a colon', auth('digest', 'ann'), whoAmI()),
-  row('auth of ip', auth('ip', ''), whoAmI()),
-  row('auth of world', auth('world', 'anyone')),
-  row('auth of an unknown scheme', auth('nonsense', 'n')),
-  row('auth of an empty scheme', auth('', '')),
+  row('auth with ip', auth('ip', ''), whoAmI()),
+  row('auth with world', auth('world', 'anyone')),
+  row('auth with an unknown scheme', auth('nonsense', 'n')),
+  row('auth with an empty scheme', auth('', '')),
   row(
-    'a path that is none is found before an ACL that is none',
+    'an invalid path is reported before an invalid ACL',
     create('/t/x\0', { acl: [] }),
     setAcl('/t/../x', []),
     setAcl(`${t}/none`, []),
   ),
-  row('auth of super', auth('digest', 'super:secret'), whoAmI()),
-  row('auth of super with another password', auth('digest', 'super:other'), whoAmI()),
+  row('auth as super', auth('digest', 'super:secret'), whoAmI()),
+  row('auth as super with a wrong password', auth('digest', 'super:other'), whoAmI()),
   {
-    name: 'auth that fails ends the connection, and what came behind it',
+    name: 'failed auth closes the connection and drops pipelined requests',
     async play({ a, b }) {
       await a.connect();
       await a.ask<unknown>(auth('nonsense', 'n'), create(x));
@@ -98,7 +98,7 @@ const rows: readonly Row[] = [
     },
   },
   {
-    name: 'super may do what an ACL forbids to all',
+    name: 'super bypasses ACLs',
     async play({ a, b }) {
       await a.ask(create(x, { data: 'x' }), create(`${x}/c`));
       await a.ask(setAcl(x, only('digest', ann, 0)));
@@ -109,7 +109,7 @@ const rows: readonly Row[] = [
     },
   },
   {
-    name: 'auth stands for all identities of the connection',
+    name: 'the auth scheme expands to all identities of the connection',
     async play({ a, b }) {
       await a.ask(auth('digest', 'ann:secret'));
       await a.ask(auth('digest', 'bob:word'));
@@ -119,7 +119,7 @@ const rows: readonly Row[] = [
     },
   },
   {
-    name: 'auth with a text behind it',
+    name: 'the auth scheme with an id',
     async play({ a }) {
       await a.ask(auth('digest', 'ann:secret'));
       await a.ask(create(x, { acl: only('auth', 'somebody else') }));
@@ -127,7 +127,7 @@ const rows: readonly Row[] = [
     },
   },
   {
-    name: 'digests are hidden from those who may not change them',
+    name: 'digests are hidden from clients without the admin permission',
     async play({ a, b }) {
       await a.ask(create(x, { acl: [...only('digest', ann), ...only('world', 'anyone', read)] }));
       await a.ask(getAcl(x));
@@ -136,7 +136,7 @@ const rows: readonly Row[] = [
     },
   },
   {
-    name: 'exists of what may not be read sets no watch, whatever its parent allows',
+    name: 'exists on an unreadable znode sets no watch, whatever its parent allows',
     async play({ a, b }) {
       await a.ask(create(x, { acl: only('digest', ann) }));
       await b.ask<unknown>(exists(x, true), exists(`${x}/none`, true));
@@ -148,7 +148,7 @@ const rows: readonly Row[] = [
     },
   },
   {
-    name: 'an identity is needed from the moment of its ACL',
+    name: 'a digest ACL requires the matching identity at once',
     async play({ a }) {
       await a.ask(create(x, { data: 'x', acl: only('digest', ann) }));
       await a.ask(getData(x));
@@ -158,16 +158,24 @@ const rows: readonly Row[] = [
       await a.ask(getData(x));
     },
   },
-  row('ip of this machine', create(x, { data: 'x', acl: only('ip', '127.0.0.1') }), getData(x)),
+  row('ip ACL for this host', create(x, { data: 'x', acl: only('ip', '127.0.0.1') }), getData(x)),
   row(
-    'ip of this machine by network',
+    "ip ACL for this host's network",
     create(x, { data: 'x', acl: only('ip', '127.0.0.0/8') }),
     getData(x),
   ),
-  row('ip of another machine', create(x, { data: 'x', acl: only('ip', '10.0.0.1') }), getData(x)),
-  row('ip of another network', create(x, { data: 'x', acl: only('ip', '10.0.0.0/8') }), getData(x)),
-  row('ip of everywhere', create(x, { data: 'x', acl: only('ip', '0.0.0.0/0') }), getData(x)),
-  row('ip with more bits than there are', create(x, { acl: only('ip', '10.0.0.0/33') })),
+  row('ip ACL for another host', create(x, { data: 'x', acl: only('ip', '10.0.0.1') }), getData(x)),
+  row(
+    'ip ACL for another network',
+    create(x, { data: 'x', acl: only('ip', '10.0.0.0/8') }),
+    getData(x),
+  ),
+  row(
+    'ip ACL for all addresses',
+    create(x, { data: 'x', acl: only('ip', '0.0.0.0/0') }),
+    getData(x),
+  ),
+  row('ip ACL with too long a prefix', create(x, { acl: only('ip', '10.0.0.0/33') })),
   row(
     'setACL',
     create(x),
@@ -177,17 +185,17 @@ const rows: readonly Row[] = [
     getAcl(x),
   ),
   row(
-    'setACL of another version',
+    'setACL with a wrong version',
     create(x),
     setAcl(x, openAcl, 1),
     setAcl(x, openAcl, -2),
     exists(x),
   ),
-  row('setACL of what is not there', setAcl(x, openAcl)),
-  row('setACL of nothing', create(x), setAcl(x, []), exists(x)),
-  row('setACL of an unknown scheme', create(x), setAcl(x, only('nonsense', 'n'))),
-  row('setACL of auth without an identity', create(x), setAcl(x, only('auth', ''))),
-  row('setACL with an entry twice', create(x), setAcl(x, [...openAcl, ...openAcl]), getAcl(x)),
+  row('setACL of a missing znode', setAcl(x, openAcl)),
+  row('setACL with an empty list', create(x), setAcl(x, []), exists(x)),
+  row('setACL with an unknown scheme', create(x), setAcl(x, only('nonsense', 'n'))),
+  row('setACL with the auth scheme and no identity', create(x), setAcl(x, only('auth', ''))),
+  row('setACL with a duplicate entry', create(x), setAcl(x, [...openAcl, ...openAcl]), getAcl(x)),
   row(
     'ACLs are not inherited',
     create(x, { acl: only('world', 'anyone', all & ~permissions.write) }),

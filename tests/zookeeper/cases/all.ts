@@ -1,4 +1,4 @@
-/** Every row there is. */
+/** All conformance cases. */
 import type { RowGroup } from '../row.ts';
 import { aclRows } from './acl.ts';
 import { lengthRows } from './lengths.ts';

@@ -1,12 +1,13 @@
 /**
- * Every length and count that a request announces, one after the other made a lie: below zero, null, beyond the frame,
- * beyond all memory. The request is answered or its connection ends; nothing is allocated for what never comes.
+ * Sends every length and count field of every request with false values: negative, null, beyond the
+ * frame, and beyond available memory. The server must reply or close the connection, and must not
+ * allocate for data that never arrives.
  */
 import { type Row, type RowGroup, rowRoot as t } from '../row.ts';
 import { JuteWriter } from '../wire/jute.ts';
 import { bare, exists } from '../wire/requests.ts';
 
-/** A length that can lie, and what stands behind it. */
+/** A length or count field, and the content that follows it. */
 interface Counted {
   readonly field: string;
   readonly count: number;
@@ -44,7 +45,10 @@ const child = text('path', `${t}/x`);
 
 const ADD_WATCH = 106;
 const SET_WATCHES = 101;
-/** ZooKeeper never closes a connection that watches null, and carries half of a setWatches out before it finds one. */
+/**
+ * These are never sent with null. ZooKeeper never closes a connection that watches a null path, and
+ * applies part of a setWatches before it notices a null.
+ */
 const neverNull: ReadonlySet<number> = new Set([ADD_WATCH, SET_WATCHES]);
 
 const requests: readonly (readonly [string, number, readonly Piece[]])[] = [
@@ -88,7 +92,7 @@ const rows: readonly Row[] = requests.flatMap(([name, opcode, pieces]) =>
     'field' in lying
       ? [
           {
-            name: `${name} that lies about its ${lying.field}`,
+            name: `${name} with a false length for ${lying.field}`,
             async play({ a, b }) {
               for (const lie of neverNull.has(opcode) ? notNull : lies) {
                 await a.connect();

@@ -1,9 +1,15 @@
-/** What no client should send: unknown opcodes, frames too long, bodies too short. The server answers or closes. */
+/**
+ * Malformed input: unknown opcodes, oversized frames and truncated bodies. The server replies or
+ * closes the connection.
+ */
 import { type Row, type RowGroup, rowRoot as t } from '../row.ts';
 import { frame, JuteWriter } from '../wire/jute.ts';
 import { bare, exists } from '../wire/requests.ts';
 
-/** a sends the bytes and is cut off; b is served all the same. */
+/**
+ * Client a sends the bytes and is disconnected; client b is still served. The name also appears in
+ * the recorded transcript.
+ */
 const cutOff = (name: string, bytes: Buffer): Row => ({
   name,
   async play({ a, b }) {
@@ -26,7 +32,7 @@ const length = (value: number) => new JuteWriter().int(value).bytes();
 const hello = (lengthOfPassword: number) =>
   frame(new JuteWriter().int(0).long(0n).int(10_000).long(0n).int(lengthOfPassword).bytes());
 
-/** Of every request with a body: the same request with its body cut, as a code that is answered, or a close. */
+/** Sends a request with a truncated body, which gets an error code or a closed connection. */
 const cut = (name: string, opcode: number, body: Buffer): Row => ({
   name,
   async play({ a, b }) {
@@ -94,7 +100,7 @@ const rows: readonly Row[] = [
     .filter(([name]) => !['getACL', 'sync', 'getEphemerals', 'getAllChildrenNumber'].includes(name))
     .map(([name, opcode]) => cut(`${name} with half a body`, opcode, path)),
   {
-    name: 'a body with more behind it',
+    name: 'a body with trailing bytes',
     async play({ a }) {
       await a.ask(bare(3, Buffer.concat([path, Buffer.from([0, 1, 2, 3, 4])])));
       await a.ask(exists(t));

@@ -1,4 +1,7 @@
-/** multi and multiRead: all or nothing, later parts see earlier ones, and what is told of the part that failed. */
+/**
+ * multi and multiRead cases: atomicity, visibility of earlier operations to later ones, and how a
+ * failed operation is reported.
+ */
 import { type Row, type RowGroup, rowRoot as t } from '../row.ts';
 import { multi, multiRead } from '../wire/multi.ts';
 import { createFlags, openAcl } from '../wire/records.ts';
@@ -19,7 +22,7 @@ import {
   sync,
 } from '../wire/requests.ts';
 
-/** The parts on a tree of /t/x (version 1, "b") and /t/p/c; then what is there. */
+/** Runs a multi on a tree with /t/x (version 1, data "b") and /t/p/c, then reads the tree. */
 const multiRow = (name: string, ...parts: readonly Request[]): Row => ({
   name,
   async play({ a }) {
@@ -40,10 +43,10 @@ const multiReadRow = (name: string, ...parts: readonly Request[]): Row => ({
 });
 
 const rows: readonly Row[] = [
-  multiRow('multi of nothing'),
+  multiRow('empty multi'),
   multiRow('multi of one create', create(`${t}/n`, { data: 'n' })),
   multiRow(
-    'multi of every type that there is',
+    'multi with every operation type',
     create(`${t}/n1`),
     create2(`${t}/n2`, { data: 'two' }),
     createContainer(`${t}/n3`),
@@ -53,7 +56,7 @@ const rows: readonly Row[] = [
     remove(`${t}/p/c`),
   ),
   multiRow(
-    'multi whose later parts stand on the earlier ones',
+    'multi whose later operations depend on earlier ones',
     create(`${t}/n`),
     create(`${t}/n/below`),
     setData(`${t}/n/below`, 'changed', 0),
@@ -62,7 +65,7 @@ const rows: readonly Row[] = [
     remove(`${t}/n`),
   ),
   multiRow(
-    'multi that fails in its first part',
+    'multi that fails in its first operation',
     check(`${t}/x`, 7),
     create(`${t}/n`),
     setData(`${t}/x`, 'c'),
@@ -74,12 +77,12 @@ const rows: readonly Row[] = [
     remove(`${t}/none`),
     create(`${t}/m`),
   ),
-  multiRow('multi that fails in its last part', create(`${t}/n`), create(`${t}/x`)),
-  multiRow('multi with a check of a znode that is not there', check(`${t}/none`), create(`${t}/n`)),
+  multiRow('multi that fails in its last operation', create(`${t}/n`), create(`${t}/x`)),
+  multiRow('multi with a check of a missing znode', check(`${t}/none`), create(`${t}/n`)),
   multiRow('multi with a check of any version', check(`${t}/x`, -1), setData(`${t}/x`, 'c')),
   multiRow('multi with a delete of a parent', remove(`${t}/p`)),
-  multiRow('multi with a setData of another version', setData(`${t}/x`, 'c', 0)),
-  multiRow('multi that creates below what is not there', create(`${t}/none/n`)),
+  multiRow('multi with a setData of a wrong version', setData(`${t}/x`, 'c', 0)),
+  multiRow('multi that creates under a missing parent', create(`${t}/none/n`)),
   multiRow(
     'multi with sequential creates',
     create(`${t}/s-`, { flags: createFlags.sequential }),
@@ -100,45 +103,45 @@ const rows: readonly Row[] = [
     remove(`${t}/x`),
     create(`${t}/x`, { data: 'new' }),
   ),
-  multiRow('multi with a setData of what is not there', setData(`${t}/none`, 'y')),
-  multiRow('multi with a delete of another version', remove(`${t}/x`, 7), create(`${t}/n`)),
-  multiRow('multi with a create2 of what is there', create2(`${t}/x`), create(`${t}/n`)),
+  multiRow('multi with a setData of a missing znode', setData(`${t}/none`, 'y')),
+  multiRow('multi with a delete of a wrong version', remove(`${t}/x`, 7), create(`${t}/n`)),
+  multiRow('multi with a create2 of an existing znode', create2(`${t}/x`), create(`${t}/n`)),
   multiRow(
-    'multi with a createContainer of what is there',
+    'multi with a createContainer of an existing znode',
     createContainer(`${t}/x`),
     create(`${t}/n`),
   ),
-  multiRow('multi with a createTtl of what is there', createTtl(`${t}/x`, 5n), create(`${t}/n`)),
-  multiRow('multi with a createTtl of no time', create(`${t}/n`), createTtl(`${t}/m`, 0n)),
   multiRow(
-    'multi that fails in the tree before a part that is wrong in itself',
+    'multi with a createTtl of an existing znode',
+    createTtl(`${t}/x`, 5n),
+    create(`${t}/n`),
+  ),
+  multiRow('multi with a createTtl of zero TTL', create(`${t}/n`), createTtl(`${t}/m`, 0n)),
+  multiRow(
+    'multi with a failing check before an invalid operation',
     create(`${t}/n`),
     check(`${t}/none`),
     create(`${t}/m`, { acl: [{ perms: 31, scheme: 'auth', id: '' }] }),
     createTtl(`${t}/o`, 0n),
   ),
   multiRow(
-    'multi that fails in a part that is wrong in itself, before one that fails in the tree',
+    'multi with an invalid operation before a failing check',
     create(`${t}/n`),
     create(`${t}/m`, { acl: [{ perms: 31, scheme: 'auth', id: '' }] }),
     check(`${t}/none`),
   ),
-  multiRow(
-    'multi that fails in its first part, which is wrong in itself',
-    createTtl(`${t}/o`, 0n),
-    create(`${t}/n`),
-  ),
+  multiRow('multi whose first operation is invalid', createTtl(`${t}/o`, 0n), create(`${t}/n`)),
   multiRow('multi with null data', create(`${t}/n`, { data: null }), setData(`${t}/x`, null)),
-  multiRow('multi with a delete of a path that is none', remove('x'), create(`${t}/n`)),
-  multiRow('multi with a setData of a path that is none', setData('x', 'y'), create(`${t}/n`)),
-  multiRow('multi with a check of a path that is none', check('x'), create(`${t}/n`)),
-  multiRow('multi with a read among its parts', create(`${t}/n`), getData(`${t}/x`)),
-  multiRow('multi with a setACL among its parts', create(`${t}/n`), setAcl(`${t}/x`, openAcl)),
-  multiRow('multi with a sync among its parts', create(`${t}/n`), sync(t)),
+  multiRow('multi with a delete of an invalid path', remove('x'), create(`${t}/n`)),
+  multiRow('multi with a setData of an invalid path', setData('x', 'y'), create(`${t}/n`)),
+  multiRow('multi with a check of an invalid path', check('x'), create(`${t}/n`)),
+  multiRow('multi with a read', create(`${t}/n`), getData(`${t}/x`)),
+  multiRow('multi with a setACL', create(`${t}/n`), setAcl(`${t}/x`, openAcl)),
+  multiRow('multi with a sync', create(`${t}/n`), sync(t)),
   multiRow('multi within a multi', create(`${t}/n`), multi(create(`${t}/m`))),
-  multiRow('multi with a part of no type', create(`${t}/n`), bare(99)),
-  multiRow('multi with a part of type -1', create(`${t}/n`), bare(-1, Buffer.alloc(4))),
-  multiRow('multi with a part that ends too early', create(`${t}/n`), bare(2)),
+  multiRow('multi with an operation of unknown type', create(`${t}/n`), bare(99)),
+  multiRow('multi with an operation of type -1', create(`${t}/n`), bare(-1, Buffer.alloc(4))),
+  multiRow('multi with a truncated operation', create(`${t}/n`), bare(2)),
   multiRow('multi with a delete twice', remove(`${t}/x`), remove(`${t}/x`)),
   multiRow(
     'multi that changes one znode twice',
@@ -146,7 +149,7 @@ const rows: readonly Row[] = [
     setData(`${t}/x`, 'd', 2),
   ),
   {
-    name: 'multi tells the watches of all its parts',
+    name: 'multi fires the watches of all its operations',
     async play({ a, b }) {
       await a.ask(create(`${t}/x`), create(`${t}/p`));
       await b.ask<unknown>(getData(`${t}/x`, true), getChildren(t, true));
@@ -173,27 +176,27 @@ const rows: readonly Row[] = [
     },
   },
   {
-    name: 'multiRead goes on after an error',
+    name: 'multiRead continues after an error',
     async play({ a }) {
       await a.ask(create(`${t}/x`, { data: 'a' }));
       await a.ask(multiRead(getData(`${t}/none`), getData(`${t}/x`), getChildren(`${t}/none`)));
     },
   },
   {
-    name: 'multiRead of what may not be read',
+    name: 'multiRead of an unreadable znode',
     async play({ a }) {
       const mayNotRead = [{ perms: 31 & ~1, scheme: 'world', id: 'anyone' }];
       await a.ask(create(`${t}/x`, { data: 'a', acl: mayNotRead }));
       await a.ask(multiRead(getData(`${t}/x`), getChildren(`${t}/x`), getData(t), getData('x')));
     },
   },
-  multiReadRow('multiRead with an exists among its parts', getData(t), exists(t)),
-  multiReadRow('multiRead with a create among its parts', getData(t), create(`${t}/n`)),
-  multiReadRow('multiRead with a part of no type', getData(t), bare(99)),
-  multiReadRow('multiRead with a part that ends too early', getData(t), bare(4)),
+  multiReadRow('multiRead with an exists', getData(t), exists(t)),
+  multiReadRow('multiRead with a create', getData(t), create(`${t}/n`)),
+  multiReadRow('multiRead with an operation of unknown type', getData(t), bare(99)),
+  multiReadRow('multiRead with a truncated operation', getData(t), bare(4)),
   multiReadRow('multiRead of null data', getData(t), getChildren(t)),
   {
-    name: 'multiRead of nothing',
+    name: 'empty multiRead',
     async play({ a }) {
       await a.ask(multiRead());
     },

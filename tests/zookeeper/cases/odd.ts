@@ -1,4 +1,7 @@
-/** What is legal to send and seldom sent: xids of every kind, opcodes between servers, paths and versions at their ends. */
+/**
+ * Edge cases: unusual xids, server-internal opcodes, extreme paths and versions, and features that
+ * are off by default.
+ */
 import { type Row, type RowGroup, rowRoot as t } from '../row.ts';
 import { JuteWriter } from '../wire/jute.ts';
 import { createFlags } from '../wire/records.ts';
@@ -38,7 +41,7 @@ const row = (name: string, ...requests: readonly Request[]): Row => ({
   },
 });
 
-/** b looks at what a has left, whether a was answered or cut off. */
+/** Client b inspects the tree afterwards, because client a may have been disconnected. */
 const alone = (name: string, ...requests: readonly Request[]): Row => ({
   name,
   async play({ a, b }) {
@@ -49,36 +52,36 @@ const alone = (name: string, ...requests: readonly Request[]): Row => ({
 
 const rows: readonly Row[] = [
   row(
-    'xids are given back as they are',
+    'xids are echoed unchanged',
     ...[0, -3, 2 ** 31 - 1, -(2 ** 31), 7, 7, 6].map((xid) => under(xid, exists(t))),
   ),
-  row('a create under the xid of pings', under(-2, create(x)), exists(x)),
-  row('a ping under another xid', under(5, ping()), exists(t)),
-  row('an auth under another xid', under(9, auth('digest', 'ann:secret')), whoAmI()),
-  row('setWatches under another xid', under(9, setWatches(0n, { data: [t] }))),
-  alone('the opcode of errors by a client', bare(-1)),
-  alone('the opcode of notifications by a client', bare(0)),
-  alone('deleteContainer of what is none', create(x), deleteContainer(x)),
+  row('a create with the ping xid', under(-2, create(x)), exists(x)),
+  row('a ping with another xid', under(5, ping()), exists(t)),
+  row('an auth with another xid', under(9, auth('digest', 'ann:secret')), whoAmI()),
+  row('setWatches with another xid', under(9, setWatches(0n, { data: [t] }))),
+  alone('the error opcode from a client', bare(-1)),
+  alone('the notification opcode from a client', bare(0)),
+  alone('deleteContainer of a non-container', create(x), deleteContainer(x)),
   alone('deleteContainer without a body', bare(20)),
   alone(
     'sasl without a mechanism',
     bare(102, new JuteWriter().buffer(Buffer.from('token')).bytes()),
   ),
   row(
-    'getEphemerals of everything',
+    'getEphemerals with an empty prefix or a trailing slash',
     create(x, { flags: createFlags.ephemeral }),
     getEphemerals(''),
     getEphemerals('/t/'),
   ),
   row(
-    'getAllChildrenNumber of what is none',
+    'getAllChildrenNumber of an invalid path',
     getAllChildrenNumber('x'),
     getAllChildrenNumber(`${t}/`),
   ),
   row('whoAmI with a body', under(3, bare(107, Buffer.from('body'), 'whoAmI'))),
-  row('sync of what is none', sync(''), sync(`${t}/none/at/all`)),
+  row('sync of an invalid or missing path', sync(''), sync(`${t}/none/at/all`)),
   row(
-    'getData with a flag that is neither',
+    'getData with a watch flag of 2',
     bare(
       4,
       new JuteWriter()
@@ -89,27 +92,31 @@ const rows: readonly Row[] = [
     setData(t, 'y'),
   ),
   row(
-    'a path with a null in it',
+    'a path with a null character',
     exists('/t/\0', true),
     ...[getData, getChildren, getAcl, sync].map((read) => read('/t/\0')),
     setData('/t/\0', 'y'),
     remove('/t/\0'),
   ),
-  row('addWatch of a path that is none', addWatch('', 0), addWatch('x', 1)),
-  row('watches of a path that is none', checkWatches('', 3), removeWatches('', 3)),
+  row('addWatch of an invalid path', addWatch('', 0), addWatch('x', 1)),
   row(
-    'setWatches of the future',
+    'checkWatches and removeWatches of an invalid path',
+    checkWatches('', 3),
+    removeWatches('', 3),
+  ),
+  row(
+    'setWatches with a future zxid',
     setWatches(2n ** 62n, { data: [t], exist: [`${t}/none`], child: [t] }),
     setData(t, 'y'),
   ),
-  row('setWatches of before everything', setWatches(-1n, { data: [t], child: [t] })),
+  row('setWatches with a negative zxid', setWatches(-1n, { data: [t], child: [t] })),
   row(
     'setWatches of one path twice',
     setWatches(2n ** 62n, { data: [t, t], child: [t] }),
     setData(t, 'y'),
   ),
   row(
-    'versions at their ends',
+    'extreme versions',
     create(x),
     setData(x, 'y', 2 ** 31 - 1),
     setData(x, 'y', -(2 ** 31)),
@@ -118,26 +125,26 @@ const rows: readonly Row[] = [
 ];
 
 const plain: readonly Row[] = [
-  row('createTtl where there are none', createTtl(x, 10_000n), exists(x)),
+  row('createTtl with TTLs disabled', createTtl(x, 10_000n), exists(x)),
   row(
-    'create with a TTL flag where there are none',
+    'create with a TTL flag, with TTLs disabled',
     create(x, { flags: createFlags.ttl }),
     create(x, { flags: createFlags.sequentialTtl }),
   ),
   row(
-    'createTtl with other flags where there are none',
+    'createTtl with other flags, with TTLs disabled',
     createTtl(x, 10_000n, { flags: 0 }),
     exists(x),
   ),
-  row('createContainer where there is no TTL', createContainer(x), exists(x)),
+  row('createContainer with TTLs disabled', createContainer(x), exists(x)),
   row(
-    'reconfig that is disabled',
+    'reconfig when disabled',
     reconfig({ joining: 'server.9=127.0.0.1:1:2;3' }),
     reconfig({}),
     exists(t),
   ),
-  row('nobody is super by default', auth('digest', 'super:secret'), whoAmI()),
+  row('there is no super user by default', auth('digest', 'super:secret'), whoAmI()),
 ];
 
-export const oddRows: RowGroup = { group: 'odd', rows };
-export const plainRows: RowGroup = { group: 'by default', server: 'plain', rows: plain };
+export const oddRows: RowGroup = { group: 'edge cases', rows };
+export const plainRows: RowGroup = { group: 'defaults', server: 'plain', rows: plain };

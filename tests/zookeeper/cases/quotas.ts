@@ -1,4 +1,4 @@
-/** Quotas: what hard and soft limits refuse where they are enforced, and how the statistics are kept. */
+/** Quota cases: which writes hard and soft limits reject, and how usage is counted. */
 import { type Row, type RowGroup, rowRoot as t } from '../row.ts';
 import { multi } from '../wire/multi.ts';
 import { create, create2, getData, type Request, remove, setData } from '../wire/requests.ts';
@@ -8,7 +8,10 @@ const at = `/zookeeper/quota${x}`;
 const limitsPath = `${at}/zookeeper_limits`;
 const statsPath = `${at}/zookeeper_stats`;
 
-/** As zkCli's `setquota` writes them; the quota goes at the end, so that the next row finds none. */
+/**
+ * Sets the limits as zkCli's `setquota` does. Removes the quota at the end, so that the next case
+ * starts clean.
+ */
 const quotaRow = (name: string, limits: string, ...requests: readonly Request[]): Row => ({
   name,
   async play({ a }) {
@@ -64,7 +67,7 @@ const rowsOf = (server: string): readonly Row[] => [
     setData(x, 'many more bytes'),
   ),
   quotaRow(
-    `a hard limit of nothing at all, ${server}`,
+    `hard limits of zero, ${server}`,
     hard(0, 0),
     create(`${x}/d`, { data: 'y' }),
     setData(x, '1'),

@@ -1,4 +1,4 @@
-/** Each type of request by itself: what it answers when all is well, and each error that it knows. */
+/** Cases for each request type: its successful reply, and each of its errors. */
 import { type Row, type RowGroup, rowRoot as t } from '../row.ts';
 import { createFlags } from '../wire/records.ts';
 import {
@@ -22,7 +22,7 @@ import {
   whoAmI,
 } from '../wire/requests.ts';
 
-/** One after the other, each answered before the next is sent. */
+/** Sends the requests one at a time, waiting for each reply. */
 const row = (name: string, ...requests: readonly Request[]): Row => ({
   name,
   async play({ a }) {
@@ -38,25 +38,22 @@ const creations: readonly Row[] = [
   row('create', create(x, { data: 'x' }), getData(x), exists(t)),
   row('create without data', create(x, { data: null }), getData(x)),
   row('create with empty data', create(x, { data: '' }), getData(x)),
-  row('create of what is there', create(x), create(x)),
-  row('create below what is not there', create(`${t}/none/x`)),
+  row('create of an existing znode', create(x), create(x)),
+  row('create under a missing parent', create(`${t}/none/x`)),
   row('create with an empty ACL', create(x, { acl: [] })),
   row('create with a null ACL', create(x, { acl: null })),
   row('create with an ACL of an unknown scheme', create(x, { acl: openTo('nonsense', 'n') })),
   row('create with a world ACL that is not anyone', create(x, { acl: openTo('world', 'someone') })),
   row('create with an auth ACL and no identity', create(x, { acl: openTo('auth', '') })),
-  row('create with an ip ACL that is no address', create(x, { acl: openTo('ip', 'nowhere') })),
-  row(
-    'create with a digest ACL that is no digest',
-    create(x, { acl: openTo('digest', 'nocolon') }),
-  ),
+  row('create with an invalid ip ACL', create(x, { acl: openTo('ip', 'nowhere') })),
+  row('create with an invalid digest ACL', create(x, { acl: openTo('digest', 'nocolon') })),
   row(
     'create with no permissions at all',
     create(x, { acl: openTo('world', 'anyone', 0) }),
     getData(x),
   ),
   row(
-    'create with more permissions than there are',
+    'create with unknown permission bits',
     create(x, { acl: openTo('world', 'anyone', 0xff) }),
     getAcl(x),
   ),
@@ -65,7 +62,7 @@ const creations: readonly Row[] = [
     create(x, { acl: [...openTo('world', 'anyone'), ...openTo('world', 'anyone')] }),
     getAcl(x),
   ),
-  row('create of a path of every wrong kind', ...wrongPaths().map((path) => create(path))),
+  row('create with every kind of invalid path', ...wrongPaths().map((path) => create(path))),
   row('create with unknown flags', create(x, { flags: 7 }), create(x, { flags: -1 }), exists(x)),
   row('create with a container flag', create(x, { flags: container }), exists(x)),
   row('create with a TTL flag', create(x, { flags: ttl })),
@@ -93,12 +90,12 @@ const creations: readonly Row[] = [
     getChildren2(t),
   ),
   row(
-    'a failed creation takes no sequence number',
+    'a failed create uses no sequence number',
     create(x),
     create(x),
     create(`${t}/s-`, { flags: sequential }),
   ),
-  row('sequential below what is not there', create(`${t}/none/s-`, { flags: sequential })),
+  row('sequential create under a missing parent', create(`${t}/none/s-`, { flags: sequential })),
   row(
     'createContainer',
     createContainer(x, { data: 'x' }),
@@ -120,12 +117,12 @@ const creations: readonly Row[] = [
     getChildren(t),
   ),
   row(
-    'createTtl with a time that is none',
+    'createTtl with an invalid TTL',
     createTtl(x, 0n),
     createTtl(x, -1n),
     createTtl(x, 1n << 40n),
   ),
-  row('createTtl at the longest time', createTtl(x, (1n << 40n) - 1n), exists(x)),
+  row('createTtl with the maximum TTL', createTtl(x, (1n << 40n) - 1n), exists(x)),
   row('createTtl with other flags', createTtl(x, 10_000n, { flags: 0 }), exists(x)),
   row(
     'a stat counts children, versions and bytes',
@@ -148,43 +145,49 @@ function wrongPaths(): readonly (string | null)[] {
 
 const deletions: readonly Row[] = [
   row('delete', create(x), remove(x), exists(x), exists(t)),
-  row('delete of the right version', create(x), setData(x, '1'), remove(x, 1)),
-  row('delete of another version', create(x), remove(x, 1), remove(x, -2), exists(x)),
-  row('delete of what is not there', remove(x), remove(`${t}/none/x`)),
+  row('delete with the right version', create(x), setData(x, '1'), remove(x, 1)),
+  row('delete with a wrong version', create(x), remove(x, 1), remove(x, -2), exists(x)),
+  row('delete of a missing znode', remove(x), remove(`${t}/none/x`)),
   row('delete of a parent', create(x), create(`${x}/c`), remove(x)),
   row(
-    'delete of what the server needs',
+    'delete of system znodes',
     remove('/'),
     remove('/zookeeper'),
     remove('/zookeeper/quota'),
     remove('/zookeeper/config'),
   ),
-  row('delete of a path that is none', remove(''), remove('x'), remove(`${t}/`)),
+  row('delete of an invalid path', remove(''), remove('x'), remove(`${t}/`)),
   row('deleteContainer by a client', createContainer(x), deleteContainer(x), exists(x)),
 ];
 
 const changesOfData: readonly Row[] = [
   row('setData', create(x, { data: 'x' }), setData(x, 'y'), getData(x)),
   row(
-    'setData of the right version',
+    'setData with the right version',
     create(x),
     setData(x, '1', 0),
     setData(x, '2', 1),
     getData(x),
   ),
-  row('setData of another version', create(x), setData(x, '1', 1), setData(x, '1', -2), getData(x)),
   row(
-    'setData of null and of nothing',
+    'setData with a wrong version',
+    create(x),
+    setData(x, '1', 1),
+    setData(x, '1', -2),
+    getData(x),
+  ),
+  row(
+    'setData with null and empty data',
     create(x, { data: 'x' }),
     setData(x, null),
     getData(x),
     setData(x, ''),
     getData(x),
   ),
-  row('setData of what is not there', setData(x, 'y')),
-  row('setData of a path that is none', setData('', 'y'), setData('x', 'y')),
-  row('setData of a text with all kinds of letters', create(x), setData(x, 'äöü€😀'), getData(x)),
-  row('setData of a long text', create(x), setData(x, longest), getData(x)),
+  row('setData of a missing znode', setData(x, 'y')),
+  row('setData of an invalid path', setData('', 'y'), setData('x', 'y')),
+  row('setData with non-ASCII text', create(x), setData(x, 'äöü€😀'), getData(x)),
+  row('setData with long text', create(x), setData(x, longest), getData(x)),
 ];
 
 const reads: readonly Row[] = [
@@ -232,7 +235,7 @@ const reads: readonly Row[] = [
     getEphemerals(`${t}/none`),
   ),
   {
-    name: 'getEphemerals tells those of its own session only',
+    name: "getEphemerals lists only the session's own znodes",
     async play({ a, b }) {
       await a.ask(create(`${t}/e`, { flags: ephemeral }));
       await b.ask(create(`${t}/f`, { flags: ephemeral }));
@@ -241,7 +244,7 @@ const reads: readonly Row[] = [
     },
   },
   row('sync', sync(t), sync('/'), sync(`${t}/none`), sync('x')),
-  row('whoAmI of nobody', whoAmI()),
+  row('whoAmI without auth', whoAmI()),
   row(
     'getACL',
     getAcl(x),

@@ -1,4 +1,4 @@
-/** How a connection begins, how a session goes from one to the next, and how both end. */
+/** Session cases: the handshake, moving a session between connections, closing and expiry. */
 import { type Row, type RowGroup, rowRoot as t } from '../row.ts';
 import type { Hello } from '../wire/connection.ts';
 import { createFlags } from '../wire/records.ts';
@@ -14,7 +14,7 @@ const helloRow = (name: string, hello: Hello): Row => ({
     await a.ask(exists(t));
   },
 });
-/** A hello that ends in a close, with or without a word. */
+/** A handshake after which the server closes the connection, with or without a response. */
 const refusedRow = (name: string, hello: Hello): Row => ({
   name,
   async play({ a }) {
@@ -24,22 +24,22 @@ const refusedRow = (name: string, hello: Hello): Row => ({
 });
 
 const rows: readonly Row[] = [
-  helloRow('hello', { readOnly: false }),
-  helloRow('hello of an old client, without readOnly', {}),
-  helloRow('hello of a reader', { readOnly: true }),
-  helloRow('hello of another protocol version', { protocolVersion: 7, readOnly: false }),
-  helloRow('hello with a timeout that is too short', { timeoutMs: 1, readOnly: false }),
-  helloRow('hello with a timeout that is too long', { timeoutMs: 10_000_000, readOnly: false }),
-  helloRow('hello with a timeout below zero', { timeoutMs: -1, readOnly: false }),
-  helloRow('hello with a password but no session', {
+  helloRow('handshake', { readOnly: false }),
+  helloRow('handshake of an old client, without readOnly', {}),
+  helloRow('handshake of a read-only client', { readOnly: true }),
+  helloRow('handshake with another protocol version', { protocolVersion: 7, readOnly: false }),
+  helloRow('handshake with too short a timeout', { timeoutMs: 1, readOnly: false }),
+  helloRow('handshake with too long a timeout', { timeoutMs: 10_000_000, readOnly: false }),
+  helloRow('handshake with a negative timeout', { timeoutMs: -1, readOnly: false }),
+  helloRow('handshake with a password but no session', {
     password: Buffer.alloc(16, 7),
     readOnly: false,
   }),
-  helloRow('hello with a short password', { password: Buffer.alloc(3), readOnly: false }),
-  refusedRow('hello of a session that never was', { sessionId: 0x1234n, readOnly: false }),
-  refusedRow('hello from the future', { lastZxidSeen: 1n << 62n, readOnly: false }),
+  helloRow('handshake with a short password', { password: Buffer.alloc(3), readOnly: false }),
+  refusedRow('handshake with an unknown session', { sessionId: 0x1234n, readOnly: false }),
+  refusedRow('handshake with a future zxid', { lastZxidSeen: 1n << 62n, readOnly: false }),
   {
-    name: 'a session comes back with its password',
+    name: 'a session resumes with its password',
     async play({ a, b }) {
       await a.ask(create(x, { flags: ephemeral }));
       a.drop();
@@ -49,7 +49,7 @@ const rows: readonly Row[] = [
     },
   },
   {
-    name: 'a session does not come back with another password',
+    name: 'a session does not resume with a wrong password',
     async play({ a, b }) {
       await a.ask(create(x, { flags: ephemeral }));
       const { session, password, lastZxid } = a;
@@ -66,7 +66,7 @@ const rows: readonly Row[] = [
     },
   },
   {
-    name: 'a session comes back with another timeout',
+    name: 'a session resumes with another timeout',
     async play({ a }) {
       await a.connect({ timeoutMs: 6000, readOnly: false });
       a.drop();
@@ -84,7 +84,7 @@ const rows: readonly Row[] = [
     },
   },
   {
-    name: 'watches do not come back by themselves',
+    name: 'watches are not restored automatically',
     async play({ a, b }) {
       await a.ask(create(x));
       await a.ask(getData(x, true));
@@ -95,7 +95,7 @@ const rows: readonly Row[] = [
     },
   },
   {
-    name: 'closeSession takes the ephemerals along',
+    name: 'closeSession deletes the ephemerals',
     async play({ a, b }) {
       await a.ask(create(x, { flags: ephemeral }));
       await a.ask(closeSession());
@@ -104,7 +104,7 @@ const rows: readonly Row[] = [
     },
   },
   {
-    name: 'a closed session does not come back',
+    name: 'a closed session does not resume',
     async play({ a, b }) {
       await a.ask(closeSession());
       await a.closes();
@@ -113,7 +113,7 @@ const rows: readonly Row[] = [
     },
   },
   {
-    name: 'a session that is silent expires, and its ephemerals with it',
+    name: 'a session without heartbeats expires, and its ephemerals are deleted',
     async play({ a, b }) {
       await a.connect({ timeoutMs: 4000, readOnly: false });
       await a.ask(create(x, { flags: ephemeral }));
@@ -132,7 +132,7 @@ const rows: readonly Row[] = [
     },
   },
   {
-    name: 'a hundred requests in one piece are answered in order',
+    name: 'a hundred pipelined requests are answered in order',
     async play({ a }) {
       await a.ask<unknown>(
         create(x),

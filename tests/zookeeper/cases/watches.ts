@@ -1,4 +1,7 @@
-/** What each kind of watch hears, how often, in which order, and how watches come back after a reconnect. */
+/**
+ * Watch cases: which events each kind of watch gets, how often and in which order, and how watches
+ * are restored after a reconnect.
+ */
 import { type Row, type RowGroup, rowRoot as t } from '../row.ts';
 import type { Speaker } from '../speaker.ts';
 import { createFlags, openAcl, permissions } from '../wire/records.ts';
@@ -22,7 +25,10 @@ import {
   watchModes,
 } from '../wire/requests.ts';
 
-/** On a tree of /t/x and /t/x/c: b watches, then a makes the changes one by one. */
+/**
+ * On a tree with /t/x and /t/x/c, client b sets the watches, then client a makes the changes one at
+ * a time.
+ */
 const watchRow = (name: string, watches: readonly Request[], changes: readonly Request[]): Row => ({
   name,
   async play({ a, b }) {
@@ -54,7 +60,10 @@ const changesOfAllKinds = [
   remove(`${t}/x`),
 ];
 
-/** a watches, drops the connection, b changes, a comes back with the same session and tells what it watched. */
+/**
+ * Client a disconnects, and client b makes the changes. Then a resumes its session and restores its
+ * watches.
+ */
 const comeBack = (
   name: string,
   changes: readonly Request[],
@@ -84,45 +93,49 @@ const everything = {
 
 const rows: readonly Row[] = [
   watchRow(
-    'data watch hears a change once',
+    'data watch fires once on a change',
     [data],
     [setData(`${t}/x`, '1'), setData(`${t}/x`, '2')],
   ),
-  watchRow('data watch hears the deletion', [data], [remove(`${t}/x/c`), remove(`${t}/x`)]),
+  watchRow('data watch fires on deletion', [data], [remove(`${t}/x/c`), remove(`${t}/x`)]),
+  watchRow('data watch ignores children', [data], [create(`${t}/x/d`), remove(`${t}/x/d`)]),
   watchRow(
-    'data watch hears nothing of children',
-    [data],
-    [create(`${t}/x/d`), remove(`${t}/x/d`)],
-  ),
-  watchRow(
-    'data watch on what is not there is none',
+    'getData on a missing znode sets no watch',
     [getData(`${t}/n`, true)],
     [create(`${t}/n`)],
   ),
-  watchRow('exist watch hears the creation', [absent], [create(`${t}/n`), setData(`${t}/n`, '1')]),
-  watchRow('exist watch hears a change', [exist], [setData(`${t}/x`, '1'), setData(`${t}/x`, '2')]),
-  watchRow('exist watch hears the deletion', [exist], [remove(`${t}/x/c`), remove(`${t}/x`)]),
-  watchRow('child watch hears a creation once', [child], [create(`${t}/x/d`), create(`${t}/x/e`)]),
-  watchRow('child watch hears a deletion', [child], [remove(`${t}/x/c`)]),
+  watchRow('exist watch fires on creation', [absent], [create(`${t}/n`), setData(`${t}/n`, '1')]),
   watchRow(
-    'child watch hears no data',
+    'exist watch fires on a change',
+    [exist],
+    [setData(`${t}/x`, '1'), setData(`${t}/x`, '2')],
+  ),
+  watchRow('exist watch fires on deletion', [exist], [remove(`${t}/x/c`), remove(`${t}/x`)]),
+  watchRow(
+    "child watch fires once on a child's creation",
+    [child],
+    [create(`${t}/x/d`), create(`${t}/x/e`)],
+  ),
+  watchRow("child watch fires on a child's deletion", [child], [remove(`${t}/x/c`)]),
+  watchRow(
+    'child watch ignores data changes',
     [child],
     [setData(`${t}/x`, '1'), setData(`${t}/x/c`, '1')],
   ),
-  watchRow('child watch hears no grandchild', [child], [create(`${t}/x/c/d`)]),
+  watchRow('child watch ignores grandchildren', [child], [create(`${t}/x/c/d`)]),
   watchRow(
-    'child watch hears the deletion of its znode',
+    'child watch fires on the deletion of its znode',
     [child],
     [remove(`${t}/x/c`), remove(`${t}/x`)],
   ),
   watchRow(
-    'child watch on what is not there is none',
+    'getChildren on a missing znode sets no watch',
     [getChildren(`${t}/n`, true)],
     [create(`${t}/n`)],
   ),
   watchRow('child watch of getChildren2', [getChildren2(`${t}/x`, true)], [create(`${t}/x/d`)]),
   watchRow(
-    'a deletion is told once to data, exist and child watch',
+    'a deletion sends one event for data, exist and child watches',
     [data, child, exist, getChildren(`${t}/x/c`, true), getData(`${t}/x/c`, true)],
     [remove(`${t}/x/c`), remove(`${t}/x`)],
   ),
@@ -137,15 +150,19 @@ const rows: readonly Row[] = [
     [getChildren(t, true)],
     [create(`${t}/s-`, { flags: createFlags.ephemeralSequential })],
   ),
-  watchRow('persistent watch hears all of its znode', [persistent], changesOfAllKinds),
-  watchRow('recursive watch hears all below, and no children', [recursive], changesOfAllKinds),
+  watchRow('persistent watch gets every event of its znode', [persistent], changesOfAllKinds),
   watchRow(
-    'recursive watch on the root of the row',
+    'recursive watch gets the events of all descendants, but no child events',
+    [recursive],
+    changesOfAllKinds,
+  ),
+  watchRow(
+    'recursive watch on the test root',
     [addWatch(t, watchModes.persistentRecursive)],
     changesOfAllKinds,
   ),
   watchRow(
-    'persistent watch on what is not there',
+    'persistent watch on a missing znode',
     [addWatch(`${t}/n`, watchModes.persistent)],
     [create(`${t}/n`), setData(`${t}/n`, '1'), create(`${t}/n/c`)],
   ),
@@ -163,7 +180,7 @@ const rows: readonly Row[] = [
     [setData(`${t}/x`, '1'), create(`${t}/x/d`)],
   ),
   {
-    name: 'the one who changes hears its own event before the reply',
+    name: 'a writer gets its own event before the reply',
     async play({ a }) {
       await a.ask(create(`${t}/x`));
       await a.ask<unknown>(
@@ -176,7 +193,7 @@ const rows: readonly Row[] = [
     },
   },
   {
-    name: 'each of two sessions hears the event',
+    name: 'each of two sessions gets the event',
     async play({ a, b, c }) {
       await a.ask(create(`${t}/x`));
       await b.ask(data);
@@ -187,7 +204,7 @@ const rows: readonly Row[] = [
     },
   },
   {
-    name: 'the ephemerals of a session that closes are told',
+    name: 'closing a session fires the watches on its ephemerals',
     async play({ a, b }) {
       await a.ask(create(`${t}/e1`, { flags: createFlags.ephemeral }));
       await b.ask<unknown>(getData(`${t}/e1`, true), getChildren(t, true));
@@ -210,7 +227,7 @@ const rows: readonly Row[] = [
     (_a, since) => [setWatches(since, everything)],
   ),
   {
-    name: 'setWatches after changes of what may not be read any more',
+    name: 'setWatches after changes to a znode that is no longer readable',
     async play({ a, b }) {
       await a.ask(create(`${t}/x`, { data: 'x' }), create(`${t}/x/c`));
       const since = a.lastZxid;
@@ -223,21 +240,25 @@ const rows: readonly Row[] = [
       await b.ask<unknown>(setData(`${t}/x`, '2'), create(`${t}/x/e`));
     },
   },
-  comeBack('setWatches sets what did not fire', [], (_a, since) => [
+  comeBack('setWatches restores the watches that did not fire', [], (_a, since) => [
     setWatches(since, { data: [t], exist: [`${t}/y`], child: [t] }),
   ]),
-  comeBack('setWatches of nothing', [], (_a, since) => [setWatches(since, {})]),
+  comeBack('empty setWatches', [], (_a, since) => [setWatches(since, {})]),
   comeBack(
     'setWatches2 fires at once like setWatches',
     [setData(`${t}/x`, '1'), create(`${t}/n`), create(`${t}/x/d`)],
     (_a, since) => [setWatches2(since, everything)],
   ),
-  comeBack('setWatches2 sets persistent watches without a word', [setData(t, '1')], (_a, since) => [
-    setWatches2(since, { persistent: [t] }),
-  ]),
-  comeBack('setWatches2 sets recursive watches without a word', [setData(t, '1')], (_a, since) => [
-    setWatches2(since, { recursive: [t] }),
-  ]),
+  comeBack(
+    'setWatches2 restores persistent watches without firing them',
+    [setData(t, '1')],
+    (_a, since) => [setWatches2(since, { persistent: [t] })],
+  ),
+  comeBack(
+    'setWatches2 restores recursive watches without firing them',
+    [setData(t, '1')],
+    (_a, since) => [setWatches2(since, { recursive: [t] })],
+  ),
 ];
 
 function removals(): readonly Row[] {

@@ -10,52 +10,52 @@ import org.apache.zookeeper.data.Id;
 import org.apache.zookeeper.data.Stat;
 import org.apache.zookeeper.server.auth.DigestAuthenticationProvider;
 
-/** Who may do what. */
+/** ACL and authentication scenarios. */
 final class Access {
   private static final byte[] CREDENTIALS = Client.bytes("alice:secret");
 
   private Access() {}
 
-  static void isForThoseWhoAreNamed() throws Exception {
+  static void enforcesAcls() throws Exception {
     try (Client alice = Client.connected();
-        Client stranger = Client.connected()) {
+        Client other = Client.connected()) {
       alice.addAuthInfo("digest", CREDENTIALS);
-      alice.create("/access", Client.bytes("hers"), Ids.CREATOR_ALL_ACL, CreateMode.PERSISTENT);
+      alice.create("/access", Client.bytes("alices"), Ids.CREATOR_ALL_ACL, CreateMode.PERSISTENT);
       String id = DigestAuthenticationProvider.generateDigest("alice:secret");
       Check.equal(List.of(new ACL(Perms.ALL, new Id("digest", id))), alice.getACL("/access", new Stat()));
-      stranger.catchUp();
-      Check.refuses(Code.NOAUTH, () -> stranger.read("/access"));
-      Check.refuses(Code.NOAUTH, () -> stranger.setData("/access", Client.bytes(""), -1));
-      Check.refuses(Code.NOAUTH, () -> stranger.make("/access/child", ""));
-      Check.refuses(Code.NOAUTH, () -> stranger.setACL("/access", Ids.OPEN_ACL_UNSAFE, -1));
-      Check.refuses(Code.NOAUTH, () -> stranger.getACL("/access", new Stat()));
-      ACL hers = new ACL(Perms.ALL, new Id("digest", id));
+      other.syncAndWait();
+      Check.failsWith(Code.NOAUTH, () -> other.read("/access"));
+      Check.failsWith(Code.NOAUTH, () -> other.setData("/access", Client.bytes(""), -1));
+      Check.failsWith(Code.NOAUTH, () -> other.createOpen("/access/child", ""));
+      Check.failsWith(Code.NOAUTH, () -> other.setACL("/access", Ids.OPEN_ACL_UNSAFE, -1));
+      Check.failsWith(Code.NOAUTH, () -> other.getACL("/access", new Stat()));
+      ACL alices = new ACL(Perms.ALL, new Id("digest", id));
       ACL reading = new ACL(Perms.READ, Ids.ANYONE_ID_UNSAFE);
-      Check.equal(1, alice.setACL("/access", Arrays.asList(hers, reading), 0).getAversion());
-      stranger.catchUp();
-      Check.equal("hers", stranger.read("/access"));
-      Check.equal(new ACL(Perms.ALL, new Id("digest", "alice:x")), stranger.getACL("/access", new Stat()).get(0));
-      Check.refuses(Code.BADVERSION, () -> alice.setACL("/access", Arrays.asList(hers), 0));
-      stranger.addAuthInfo("digest", CREDENTIALS);
-      Check.equal("/access/child", stranger.make("/access/child", "", CreateMode.PERSISTENT));
-      Check.refuses(Code.INVALIDACL, () -> alice.create("/bad", Client.bytes(""), Arrays.asList(), CreateMode.PERSISTENT));
+      Check.equal(1, alice.setACL("/access", Arrays.asList(alices, reading), 0).getAversion());
+      other.syncAndWait();
+      Check.equal("alices", other.read("/access"));
+      Check.equal(new ACL(Perms.ALL, new Id("digest", "alice:x")), other.getACL("/access", new Stat()).get(0));
+      Check.failsWith(Code.BADVERSION, () -> alice.setACL("/access", Arrays.asList(alices), 0));
+      other.addAuthInfo("digest", CREDENTIALS);
+      Check.equal("/access/child", other.createOpen("/access/child", "", CreateMode.PERSISTENT));
+      Check.failsWith(Code.INVALIDACL, () -> alice.create("/bad", Client.bytes(""), Arrays.asList(), CreateMode.PERSISTENT));
       ACL nameless = new ACL(Perms.ALL, new Id());
-      Check.refuses(Code.INVALIDACL, () -> alice.create("/bad", Client.bytes(""), Arrays.asList(nameless), CreateMode.PERSISTENT));
-      ACL whoever = new ACL(Perms.ALL, new Id("auth", null));
-      alice.create("/access/auth", Client.bytes(""), Arrays.asList(whoever), CreateMode.PERSISTENT);
-      Check.equal(List.of(hers), alice.getACL("/access/auth", new Stat()));
+      Check.failsWith(Code.INVALIDACL, () -> alice.create("/bad", Client.bytes(""), Arrays.asList(nameless), CreateMode.PERSISTENT));
+      ACL authAcl = new ACL(Perms.ALL, new Id("auth", null));
+      alice.create("/access/auth", Client.bytes(""), Arrays.asList(authAcl), CreateMode.PERSISTENT);
+      Check.equal(List.of(alices), alice.getACL("/access/auth", new Stat()));
     }
-    try (Client nobody = Client.connected()) {
-      Check.refuses(Code.INVALIDACL, () -> nobody.create("/bad", Client.bytes(""), Ids.CREATOR_ALL_ACL, CreateMode.PERSISTENT));
+    try (Client anonymous = Client.connected()) {
+      Check.failsWith(Code.INVALIDACL, () -> anonymous.create("/bad", Client.bytes(""), Ids.CREATOR_ALL_ACL, CreateMode.PERSISTENT));
       ACL here = new ACL(Perms.ALL, new Id("ip", "127.0.0.1"));
-      nobody.create("/here", Client.bytes("near"), Arrays.asList(here), CreateMode.PERSISTENT);
-      Check.equal("near", nobody.read("/here"));
-      nobody.setACL("/here", Arrays.asList(new ACL(Perms.READ, new Id("ip", "10.0.0.0/8")), new ACL(Perms.ADMIN, Ids.ANYONE_ID_UNSAFE)), -1);
-      Check.refuses(Code.NOAUTH, () -> nobody.read("/here"));
+      anonymous.create("/here", Client.bytes("near"), Arrays.asList(here), CreateMode.PERSISTENT);
+      Check.equal("near", anonymous.read("/here"));
+      anonymous.setACL("/here", Arrays.asList(new ACL(Perms.READ, new Id("ip", "10.0.0.0/8")), new ACL(Perms.ADMIN, Ids.ANYONE_ID_UNSAFE)), -1);
+      Check.failsWith(Code.NOAUTH, () -> anonymous.read("/here"));
     }
   }
 
-  static void isToldToWhoAsks() throws Exception {
+  static void reportsIdentities() throws Exception {
     try (Client alice = Client.connected()) {
       Check.equal(List.of("ip 127.0.0.1"), names(alice));
       alice.addAuthInfo("digest", CREDENTIALS);

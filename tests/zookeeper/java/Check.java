@@ -1,12 +1,12 @@
 import java.util.Objects;
 import org.apache.zookeeper.KeeperException;
 
-/** What has to be; the exception says what is instead. */
+/** Assertions for the scenarios. */
 final class Check {
   private Check() {}
 
   interface Call {
-    void make() throws Exception;
+    void run() throws Exception;
   }
 
   static void equal(Object expected, Object actual) {
@@ -14,17 +14,17 @@ final class Check {
       throw new AssertionError("expected " + expected + ", got " + actual);
   }
 
-  static void that(String what, boolean holds) {
-    if (!holds) throw new AssertionError(what);
+  static void that(String message, boolean condition) {
+    if (!condition) throw new AssertionError(message);
   }
 
-  static void refuses(KeeperException.Code code, Call call) throws Exception {
+  static void failsWith(KeeperException.Code code, Call call) throws Exception {
     try {
-      call.make();
-    } catch (KeeperException refusal) {
-      equal(code, refusal.code());
+      call.run();
+    } catch (KeeperException error) {
+      equal(code, error.code());
       return;
     }
-    throw new AssertionError("expected " + code + ", but it was done");
+    throw new AssertionError("expected " + code + ", but the call succeeded");
   }
 }

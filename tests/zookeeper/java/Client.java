@@ -11,48 +11,48 @@ import org.apache.zookeeper.Watcher;
 import org.apache.zookeeper.ZooDefs.Ids;
 import org.apache.zookeeper.ZooKeeper;
 
-/** ZooKeeper's own client, connected, with what its watches tell in a queue. */
+/** A connected ZooKeeper client that queues its watch events. */
 final class Client extends ZooKeeper {
   static final int TIMEOUT_MS = 6000;
-  private static final int PATIENCE_S = 60;
+  private static final int WAIT_SECONDS = 60;
 
-  private final Told told;
+  private final EventQueue eventQueue;
 
-  private Client(String servers, Told told) throws IOException {
-    super(servers, TIMEOUT_MS, told);
-    this.told = told;
+  private Client(String servers, EventQueue eventQueue) throws IOException {
+    super(servers, TIMEOUT_MS, eventQueue);
+    this.eventQueue = eventQueue;
   }
 
   static Client connected() throws Exception {
     return connected("");
   }
 
-  /** Below this path, which has to be there for anything to be done. */
+  /** Connects with a chroot, which must already exist. */
   static Client connected(String chroot) throws Exception {
-    Client client = new Client(Host.servers() + chroot, new Told());
+    Client client = new Client(ScenarioRunner.servers() + chroot, new EventQueue());
     client.expectState(Watcher.Event.KeeperState.SyncConnected);
     return client;
   }
 
-  /** The next thing that a watch tells, as "NodeCreated /path". */
+  /** Returns the next watch event, such as "NodeCreated /path". */
   String nextEvent() throws InterruptedException {
-    return next(told.events);
+    return next(eventQueue.events);
   }
 
-  /** Waits for the connection's state; others before it are passed over. */
+  /** Waits for a connection state, and skips the states before it. */
   void expectState(Watcher.Event.KeeperState state) throws InterruptedException {
-    while (!next(told.states).equals(state.toString())) {}
+    while (!next(eventQueue.states).equals(state.toString())) {}
   }
 
   int memberPort() {
     return ((InetSocketAddress) testableRemoteSocketAddress()).getPort();
   }
 
-  void make(String path, String data) throws Exception {
-    make(path, data, CreateMode.PERSISTENT);
+  void createOpen(String path, String data) throws Exception {
+    createOpen(path, data, CreateMode.PERSISTENT);
   }
 
-  String make(String path, String data, CreateMode mode) throws Exception {
+  String createOpen(String path, String data, CreateMode mode) throws Exception {
     return create(path, bytes(data), Ids.OPEN_ACL_UNSAFE, mode);
   }
 
@@ -60,16 +60,16 @@ final class Client extends ZooKeeper {
     return text(getData(path, false, null));
   }
 
-  /** Until its member has everything that was written before: other members may be behind. */
-  void catchUp() throws Exception {
+  /** Calls sync and waits, because this client's member may lag behind the leader. */
+  void syncAndWait() throws Exception {
     CompletableFuture<Integer> code = new CompletableFuture<>();
     sync("/", (result, path, context) -> code.complete(result), null);
-    Check.equal(0, code.get(PATIENCE_S, TimeUnit.SECONDS));
+    Check.equal(0, code.get(WAIT_SECONDS, TimeUnit.SECONDS));
   }
 
-  /** Writes an event into the queue like the default watcher of the session. */
+  /** Returns the session's default watcher, which queues events for nextEvent. */
   Watcher watcher() {
-    return told;
+    return eventQueue;
   }
 
   static byte[] bytes(String text) {
@@ -81,12 +81,12 @@ final class Client extends ZooKeeper {
   }
 
   private static String next(BlockingQueue<String> queue) throws InterruptedException {
-    String next = queue.poll(PATIENCE_S, TimeUnit.SECONDS);
-    if (next == null) throw new AssertionError("nothing was told");
+    String next = queue.poll(WAIT_SECONDS, TimeUnit.SECONDS);
+    if (next == null) throw new AssertionError("timed out waiting for an event");
     return next;
   }
 
-  private static final class Told implements Watcher {
+  private static final class EventQueue implements Watcher {
     private final BlockingQueue<String> events = new LinkedBlockingQueue<>();
     private final BlockingQueue<String> states = new LinkedBlockingQueue<>();
 

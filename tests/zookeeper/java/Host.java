@@ -6,15 +6,16 @@ import java.io.StringWriter;
 import java.lang.reflect.InvocationTargetException;
 
 /**
- * Carries out scenarios by name ("Tree answersAsAsked"), one for each line that it reads, and says "passed" or
- * "failed" with the reason in one line. While one runs it may ask its parent for something: a line "please kill
- * PORT" or "please pause PATH" (this process, until the znode is gone), answered by one line when it is done.
+ * Reads scenario names such as "Tree supportsChroot" from stdin, one per line, runs each, and prints "passed" or
+ * "failed" with the stack trace on one line. A scenario may request a fault from the parent process by printing
+ * "inject kill PORT" or "inject pause PATH" (pauses this JVM until the znode is deleted). The parent replies with one
+ * line when it is done.
  */
-public final class Host {
+public final class ScenarioRunner {
   private static final BufferedReader input = new BufferedReader(new InputStreamReader(System.in));
   private static String servers;
 
-  private Host() {}
+  private ScenarioRunner() {}
 
   public static void main(String[] arguments) throws IOException {
     servers = arguments[0];
@@ -29,17 +30,17 @@ public final class Host {
         System.out.println("failed " + oneLine(failure));
       }
     }
-    // Sessions that a failed scenario has left open have threads of their own.
+    // Sessions left open by a failed scenario would keep the JVM alive.
     System.exit(0);
   }
 
-  /** As clients take it: HOST:PORT,HOST:PORT,… */
+  /** Returns the connect string: HOST:PORT,HOST:PORT,… */
   static String servers() {
     return servers;
   }
 
-  static void please(String wish) throws IOException {
-    System.out.println("please " + wish);
+  static void injectFault(String fault) throws IOException {
+    System.out.println("inject " + fault);
     input.readLine();
   }
 

@@ -13,15 +13,15 @@ import org.apache.zookeeper.OpResult;
 import org.apache.zookeeper.ZooDefs.Ids;
 import org.apache.zookeeper.data.Stat;
 
-/** What the tree of znodes answers. */
+/** Scenarios for reading and writing znodes. */
 final class Tree {
   private Tree() {}
 
   static void createsReadsWritesAndDeletes() throws Exception {
     try (Client client = Client.connected()) {
-      Check.equal("/tree", client.make("/tree", "first", CreateMode.PERSISTENT));
-      Check.refuses(Code.NODEEXISTS, () -> client.make("/tree", ""));
-      Check.refuses(Code.NONODE, () -> client.make("/none/child", ""));
+      Check.equal("/tree", client.createOpen("/tree", "first", CreateMode.PERSISTENT));
+      Check.failsWith(Code.NODEEXISTS, () -> client.createOpen("/tree", ""));
+      Check.failsWith(Code.NONODE, () -> client.createOpen("/none/child", ""));
       Stat read = new Stat();
       Check.equal("first", Client.text(client.getData("/tree", false, read)));
       Check.equal(0, read.getVersion());
@@ -30,21 +30,21 @@ final class Tree {
       Stat written = client.setData("/tree", Client.bytes("second"), 0);
       Check.equal(1, written.getVersion());
       Check.that("a change has a higher zxid", written.getMzxid() > read.getMzxid());
-      Check.refuses(Code.BADVERSION, () -> client.setData("/tree", Client.bytes("third"), 0));
-      client.make("/tree/child", "");
-      Check.refuses(Code.NOTEMPTY, () -> client.delete("/tree", -1));
+      Check.failsWith(Code.BADVERSION, () -> client.setData("/tree", Client.bytes("third"), 0));
+      client.createOpen("/tree/child", "");
+      Check.failsWith(Code.NOTEMPTY, () -> client.delete("/tree", -1));
       Stat parent = new Stat();
       Check.equal(List.of("child"), client.getChildren("/tree", false, parent));
       Check.equal(1, parent.getNumChildren());
       Check.equal(1, parent.getCversion());
       Check.equal(1, client.getAllChildrenNumber("/tree"));
-      Check.refuses(Code.BADVERSION, () -> client.delete("/tree/child", 7));
+      Check.failsWith(Code.BADVERSION, () -> client.delete("/tree/child", 7));
       client.delete("/tree/child", 0);
       client.delete("/tree", -1);
       Check.equal(null, client.exists("/tree", false));
-      Check.refuses(Code.NONODE, () -> client.read("/tree"));
-      Check.refuses(Code.NONODE, () -> client.delete("/tree", -1));
-      Check.equal("", client.make("/tree", "", CreateMode.PERSISTENT).replace("/tree", ""));
+      Check.failsWith(Code.NONODE, () -> client.read("/tree"));
+      Check.failsWith(Code.NONODE, () -> client.delete("/tree", -1));
+      Check.equal("", client.createOpen("/tree", "", CreateMode.PERSISTENT).replace("/tree", ""));
       Check.equal(0, client.getData("/tree", false, null).length);
       client.delete("/tree", -1);
     }
@@ -52,15 +52,15 @@ final class Tree {
 
   static void createsEveryKindOfZnode() throws Exception {
     try (Client client = Client.connected()) {
-      client.make("/kinds", "");
-      Check.equal("/kinds/s-0000000000", client.make("/kinds/s-", "", CreateMode.PERSISTENT_SEQUENTIAL));
-      Check.equal("/kinds/s-0000000001", client.make("/kinds/s-", "", CreateMode.EPHEMERAL_SEQUENTIAL));
+      client.createOpen("/kinds", "");
+      Check.equal("/kinds/s-0000000000", client.createOpen("/kinds/s-", "", CreateMode.PERSISTENT_SEQUENTIAL));
+      Check.equal("/kinds/s-0000000001", client.createOpen("/kinds/s-", "", CreateMode.EPHEMERAL_SEQUENTIAL));
       Stat stat = new Stat();
       client.create("/kinds/e", Client.bytes("1234"), Ids.OPEN_ACL_UNSAFE, CreateMode.EPHEMERAL, stat);
       Check.equal(client.getSessionId(), stat.getEphemeralOwner());
       Check.equal(4, stat.getDataLength());
-      Check.refuses(Code.NOCHILDRENFOREPHEMERALS, () -> client.make("/kinds/e/child", ""));
-      client.make("/kinds/c", "", CreateMode.CONTAINER);
+      Check.failsWith(Code.NOCHILDRENFOREPHEMERALS, () -> client.createOpen("/kinds/e/child", ""));
+      client.createOpen("/kinds/c", "", CreateMode.CONTAINER);
       client.create("/kinds/t", Client.bytes(""), Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT_WITH_TTL, stat, 3_600_000);
       Check.equal(0L, stat.getEphemeralOwner());
       List<String> own = client.getEphemerals("/kinds");
@@ -71,30 +71,30 @@ final class Tree {
       Check.equal(5, client.getAllChildrenNumber("/kinds"));
     }
     try (Client later = Client.connected()) {
-      later.catchUp();
+      later.syncAndWait();
       Check.equal(
           new TreeSet<>(List.of("s-0000000000", "c", "t")),
           new TreeSet<>(later.getChildren("/kinds", false)));
     }
   }
 
-  static void livesBelowAChroot() throws Exception {
+  static void supportsChroot() throws Exception {
     try (Client outside = Client.connected()) {
-      outside.make("/house", "");
-      try (Client inside = Client.connected("/house")) {
-        Check.equal("/room-0000000000", inside.make("/room-", "", CreateMode.PERSISTENT_SEQUENTIAL));
+      outside.createOpen("/chroot", "");
+      try (Client inside = Client.connected("/chroot")) {
+        Check.equal("/node-0000000000", inside.createOpen("/node-", "", CreateMode.PERSISTENT_SEQUENTIAL));
         inside.getData("/", true, null);
-        outside.setData("/house", Client.bytes("painted"), -1);
+        outside.setData("/chroot", Client.bytes("changed"), -1);
         Check.equal("NodeDataChanged /", inside.nextEvent());
       }
-      outside.catchUp();
-      Check.equal(List.of("room-0000000000"), outside.getChildren("/house", false));
+      outside.syncAndWait();
+      Check.equal(List.of("node-0000000000"), outside.getChildren("/chroot", false));
     }
   }
 
-  static void doesAllOrNothing() throws Exception {
+  static void appliesMultiAtomically() throws Exception {
     try (Client client = Client.connected()) {
-      client.make("/multi", "");
+      client.createOpen("/multi", "");
       List<OpResult> done =
           client.multi(
               List.of(
@@ -109,7 +109,7 @@ final class Tree {
       Check.equal(1, written.getVersion());
       Check.equal(written.getCzxid(), written.getMzxid());
       Check.equal(List.of("a"), client.getChildren("/multi", false));
-      Check.equal(Arrays.asList(0, Code.BADVERSION.intValue(), -2), codesOfFailing(client));
+      Check.equal(Arrays.asList(0, Code.BADVERSION.intValue(), -2), runFailingMulti(client));
       Check.equal(List.of("a"), client.getChildren("/multi", false));
       client.transaction().create("/multi/b", Client.bytes(""), Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT).delete("/multi/a", 1).commit();
       Check.equal(List.of("b"), client.getChildren("/multi", false));
@@ -121,7 +121,7 @@ final class Tree {
     }
   }
 
-  private static List<Integer> codesOfFailing(Client client) throws Exception {
+  private static List<Integer> runFailingMulti(Client client) throws Exception {
     List<Integer> codes = new ArrayList<>();
     try {
       client.multi(
@@ -129,28 +129,28 @@ final class Tree {
               Op.create("/multi/c", Client.bytes(""), Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT),
               Op.check("/multi/a", 0),
               Op.delete("/multi/a", -1)));
-    } catch (org.apache.zookeeper.KeeperException refusal) {
-      Check.equal(Code.BADVERSION, refusal.code());
-      for (OpResult result : refusal.getResults()) codes.add(((OpResult.ErrorResult) result).getErr());
+    } catch (org.apache.zookeeper.KeeperException error) {
+      Check.equal(Code.BADVERSION, error.code());
+      for (OpResult result : error.getResults()) codes.add(((OpResult.ErrorResult) result).getErr());
     }
     return codes;
   }
 
-  static void answersPipelinedRequestsInTheirOrder() throws Exception {
+  static void answersPipelinedRequestsInOrder() throws Exception {
     int count = 2000;
     BlockingQueue<String> answered = new LinkedBlockingQueue<>();
     try (Client client = Client.connected()) {
-      client.make("/pipeline", "");
+      client.createOpen("/pipeline", "");
       for (int number = 0; number < count; number += 1) {
         String path = "/pipeline/" + number;
-        client.create(path, Client.bytes(path), Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT, (code, asked, context, name) -> answered.add(code + " " + name), null);
-        client.getData(path, false, (code, asked, context, data, stat) -> answered.add(code + " " + Client.text(data)), null);
+        client.create(path, Client.bytes(path), Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT, (code, requestPath, context, name) -> answered.add(code + " " + name), null);
+        client.getData(path, false, (code, requestPath, context, data, stat) -> answered.add(code + " " + Client.text(data)), null);
       }
       for (int number = 0; number < 2 * count; number += 1)
         Check.equal("0 /pipeline/" + number / 2, answered.poll(60, TimeUnit.SECONDS));
     }
     try (Client other = Client.connected()) {
-      other.catchUp();
+      other.syncAndWait();
       Check.equal(count, other.getAllChildrenNumber("/pipeline"));
     }
   }

@@ -2,49 +2,49 @@ import org.apache.zookeeper.AddWatchMode;
 import org.apache.zookeeper.KeeperException.Code;
 import org.apache.zookeeper.Watcher.WatcherType;
 
-/** What watches tell, and that they tell nothing else: each scenario goes on to an event that must be the next. */
+/** Watch scenarios. To show that an event is not sent, a scenario triggers another one that must arrive next. */
 final class Watches {
   private Watches() {}
 
-  static void tellOnce() throws Exception {
+  static void fireOnce() throws Exception {
     try (Client watching = Client.connected();
-        Client acting = Client.connected()) {
+        Client writer = Client.connected()) {
       Check.equal(null, watching.exists("/once", true));
-      acting.make("/once", "");
+      writer.createOpen("/once", "");
       Check.equal("NodeCreated /once", watching.nextEvent());
       watching.getData("/once", true, null);
       watching.getChildren("/once", true);
-      acting.make("/once/child", "");
+      writer.createOpen("/once/child", "");
       Check.equal("NodeChildrenChanged /once", watching.nextEvent());
-      acting.make("/once/other", "");
-      acting.setData("/once", Client.bytes("new"), -1);
+      writer.createOpen("/once/other", "");
+      writer.setData("/once", Client.bytes("new"), -1);
       Check.equal("NodeDataChanged /once", watching.nextEvent());
-      acting.setData("/once", Client.bytes("newer"), -1);
-      acting.delete("/once/child", -1);
-      acting.delete("/once/other", -1);
-      watching.catchUp();
+      writer.setData("/once", Client.bytes("newer"), -1);
+      writer.delete("/once/child", -1);
+      writer.delete("/once/other", -1);
+      watching.syncAndWait();
       Check.equal("newer", Client.text(watching.getData("/once", true, null)));
       watching.getChildren("/once", true);
-      acting.delete("/once", -1);
+      writer.delete("/once", -1);
       Check.equal("NodeDeleted /once", watching.nextEvent());
       Check.equal(null, watching.exists("/once", true));
-      acting.make("/once", "");
+      writer.createOpen("/once", "");
       Check.equal("NodeCreated /once", watching.nextEvent());
     }
   }
 
-  static void stay() throws Exception {
+  static void persist() throws Exception {
     try (Client watching = Client.connected();
-        Client acting = Client.connected()) {
+        Client writer = Client.connected()) {
       watching.addWatch("/stay", watching.watcher(), AddWatchMode.PERSISTENT);
-      acting.make("/stay", "");
-      acting.setData("/stay", Client.bytes("1"), -1);
-      acting.setData("/stay", Client.bytes("2"), -1);
-      acting.make("/stay/child", "");
-      acting.make("/stay/child/grandchild", "");
-      acting.delete("/stay/child/grandchild", -1);
-      acting.delete("/stay/child", -1);
-      acting.delete("/stay", -1);
+      writer.createOpen("/stay", "");
+      writer.setData("/stay", Client.bytes("1"), -1);
+      writer.setData("/stay", Client.bytes("2"), -1);
+      writer.createOpen("/stay/child", "");
+      writer.createOpen("/stay/child/grandchild", "");
+      writer.delete("/stay/child/grandchild", -1);
+      writer.delete("/stay/child", -1);
+      writer.delete("/stay", -1);
       Check.equal("NodeCreated /stay", watching.nextEvent());
       Check.equal("NodeDataChanged /stay", watching.nextEvent());
       Check.equal("NodeDataChanged /stay", watching.nextEvent());
@@ -54,17 +54,17 @@ final class Watches {
     }
   }
 
-  static void tellOfAllBelow() throws Exception {
+  static void coverSubtrees() throws Exception {
     try (Client watching = Client.connected();
-        Client acting = Client.connected()) {
+        Client writer = Client.connected()) {
       watching.addWatch("/below", AddWatchMode.PERSISTENT_RECURSIVE);
-      acting.make("/below", "");
-      acting.make("/below/child", "");
-      acting.make("/below/child/grandchild", "");
-      acting.make("/belowstairs", "");
-      acting.setData("/below/child/grandchild", Client.bytes("1"), -1);
-      acting.delete("/below/child/grandchild", -1);
-      acting.delete("/below/child", -1);
+      writer.createOpen("/below", "");
+      writer.createOpen("/below/child", "");
+      writer.createOpen("/below/child/grandchild", "");
+      writer.createOpen("/belowstairs", "");
+      writer.setData("/below/child/grandchild", Client.bytes("1"), -1);
+      writer.delete("/below/child/grandchild", -1);
+      writer.delete("/below/child", -1);
       Check.equal("NodeCreated /below", watching.nextEvent());
       Check.equal("NodeCreated /below/child", watching.nextEvent());
       Check.equal("NodeCreated /below/child/grandchild", watching.nextEvent());
@@ -74,25 +74,25 @@ final class Watches {
     }
   }
 
-  static void canBeTakenAway() throws Exception {
+  static void canBeRemoved() throws Exception {
     try (Client watching = Client.connected();
-        Client acting = Client.connected()) {
-      acting.make("/away", "");
-      watching.catchUp();
+        Client writer = Client.connected()) {
+      writer.createOpen("/away", "");
+      watching.syncAndWait();
       watching.getData("/away", true, null);
       watching.getChildren("/away", true);
       watching.removeAllWatches("/away", WatcherType.Data, false);
       Check.equal("DataWatchRemoved /away", watching.nextEvent());
-      acting.setData("/away", Client.bytes("unseen"), -1);
-      acting.make("/away/child", "");
+      writer.setData("/away", Client.bytes("unseen"), -1);
+      writer.createOpen("/away/child", "");
       Check.equal("NodeChildrenChanged /away", watching.nextEvent());
-      Check.refuses(Code.NOWATCHER, () -> watching.removeAllWatches("/away", WatcherType.Any, false));
+      Check.failsWith(Code.NOWATCHER, () -> watching.removeAllWatches("/away", WatcherType.Any, false));
       watching.addWatch("/away", watching.watcher(), AddWatchMode.PERSISTENT_RECURSIVE);
       watching.removeWatches("/away", watching.watcher(), WatcherType.Any, false);
       Check.equal("PersistentWatchRemoved /away", watching.nextEvent());
-      acting.make("/away/unseen", "");
+      writer.createOpen("/away/unseen", "");
       watching.exists("/away/last", true);
-      acting.make("/away/last", "");
+      writer.createOpen("/away/last", "");
       Check.equal("NodeCreated /away/last", watching.nextEvent());
     }
   }

@@ -1,4 +1,7 @@
-/** The scenarios of this directory, compiled into a temporary directory and carried out by one Java process. */
+/**
+ * Compiles the Java scenarios of this directory into a temporary directory, and runs them in one
+ * JVM.
+ */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
@@ -13,7 +16,7 @@ export class JavaHost {
   readonly #process: ChildProcessWithoutNullStreams;
   readonly #lines: AsyncIterator<string>;
   readonly #reader: Interface;
-  /** Grants a wish of a scenario: `kill PORT` or `pause PATH`. */
+  /** Injects a fault that a scenario requests: `kill PORT` or `pause PATH`. */
   readonly #grant: (wish: string) => Promise<void>;
 
   private constructor(
@@ -38,18 +41,21 @@ export class JavaHost {
     }
     const child = spawn('java', [
       ...['-Xmx256m', '-Dfile.encoding=UTF-8'],
-      ...['-cp', `${directory}:${classPath}`, 'Host', servers],
+      ...['-cp', `${directory}:${classPath}`, 'ScenarioRunner', servers],
     ]);
     child.stderr.pipe(process.stderr);
     return new JavaHost(directory, child, grant);
   }
 
-  /** "Tree createsEveryKindOfZnode". Rejects with the stack of what failed there. */
+  /**
+   * Runs a scenario such as "Tree createsEveryKindOfZnode". Rejects with the Java stack trace if it
+   * fails.
+   */
   async carryOut(scenario: string): Promise<void> {
     this.#process.stdin.write(`${scenario}\n`);
     for (;;) {
       const { value, done } = await this.#lines.next();
-      if (done) throw new Error(`Java ended in ${scenario}`);
+      if (done) throw new Error(`the JVM exited during ${scenario}`);
       const [word, ...rest] = value.split(' ');
       if (word === 'passed') return;
       if (word === 'failed') throw new Error(rest.join(' ').replaceAll('|', '\n'));
@@ -82,5 +88,5 @@ async function compile(directory: string): Promise<void> {
     ...sources,
   ]);
   const [complaints, [code]] = await Promise.all([text(compiler.stderr), once(compiler, 'exit')]);
-  if (code !== 0) throw new Error(`javac ended with ${code}: ${complaints}`);
+  if (code !== 0) throw new Error(`javac exited with ${code}: ${complaints}`);
 }

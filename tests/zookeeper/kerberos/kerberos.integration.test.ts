@@ -1,6 +1,6 @@
 /**
- * ZooKeeper's own Java client with tickets of a real KDC, as its users have it, and a member of ours that has a key in
- * a keytab.
+ * Tests Kerberos authentication: ZooKeeper's Java client with tickets from a real KDC, against a
+ * coord with a keytab.
  */
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -18,7 +18,7 @@ import { REALM, type Realm, startRealm } from './realm.ts';
 
 const SERVER = `zookeeper/localhost@${REALM}`;
 const OTHER = `zookeeper/other@${REALM}`;
-/** Of the packet by which a client proves itself. */
+/** Opcode of SASL packets. */
 const SASL = 102;
 
 const missing = foreignClientsMissing ?? kerberosMissing;
@@ -55,7 +55,7 @@ describe.skipIf(missing !== undefined)('Kerberos', () => {
 
   interface Client {
     readonly port?: number;
-    /** Whom it believes to speak to. */
+    /** The server principal that the client requests a ticket for. */
     readonly server?: string;
   }
 
@@ -70,23 +70,23 @@ describe.skipIf(missing !== undefined)('Kerberos', () => {
       'zookeeper.server.principal': server,
     });
 
-  it('a client is known as its principal', async () => {
+  it('a client is identified by its principal', async () => {
     expect(await shell('alice', ['whoami'])).toMatch(/^sasl: alice@EXAMPLE\.COM$/m);
   }, 120_000);
 
-  it('it owns what it makes for itself, which nobody else may read but a super user', async () => {
+  it('a znode with a sasl ACL is readable only by its owner and a super user', async () => {
     await shell('alice', ['create', '/own', 'mine', `sasl:alice@${REALM}:cdrwa`]);
     expect(await shell('alice', ['get', '/own'])).toMatch(/^mine$/m);
     expect(await shell('bob', ['get', '/own'])).toContain('Insufficient permission : /own');
     expect(await shell('root', ['get', '/own'])).toMatch(/^mine$/m);
   }, 120_000);
 
-  it('a ticket for another service proves nothing', async () => {
+  it('a ticket for another service is rejected', async () => {
     const said = await shell('alice', ['get', '/'], { server: OTHER });
     expect(said).toContain('KeeperErrorCode = AuthFailed for /');
   }, 120_000);
 
-  it('a token proves nothing the second time, and neither does half an exchange', async () => {
+  it('replayed, partial and invalid tokens are rejected', async () => {
     const tap = await tapped(cluster.zookeeperAddresses[0]!.port);
     expect(await shell('alice', ['whoami'], { port: tap.port })).toContain('sasl: alice');
     tap.close();
@@ -105,7 +105,7 @@ describe.skipIf(missing !== undefined)('Kerberos', () => {
     return { error, end: (await session.connection.next(10_000)).kind };
   }
 
-  it('many who prove nothing and leave do no harm', async () => {
+  it('many failed and abandoned logins do not crash the coord', async () => {
     for (let round = 0; round < 20; round++)
       await Promise.all(
         Array.from({ length: 10 }, async (_, index) => {
@@ -115,13 +115,13 @@ describe.skipIf(missing !== undefined)('Kerberos', () => {
       );
     const session = await openSession(cluster.zookeeperAddresses[0]!);
     expect(await session.ask(exists('/'))).toMatchObject({ error: -124 });
-    expect(cluster.deaths).toEqual([]);
+    expect(cluster.exits).toEqual([]);
   }, 120_000);
 
   it.each([
-    ['a keytab that is not there', () => '/nowhere.keytab', /\/nowhere\.keytab.*not found/],
+    ['a missing keytab', () => '/nowhere.keytab', /\/nowhere\.keytab.*not found/],
     ['a keytab without its key', () => realm.keytab(OTHER), /No key table entry found for/],
-    ['a file that is no keytab', () => realm.configPath, /Unsupported key table format/],
+    ['a file that is not a keytab', () => realm.configPath, /Unsupported key table format/],
   ])('a member does not start with %s', (_what, keytab, message) => {
     const path = join(realm.directory, 'zoo.cfg');
     writeFileSync(path, zooCfg(realm.jaas('Server', SERVER, keytab())));
@@ -129,7 +129,7 @@ describe.skipIf(missing !== undefined)('Kerberos', () => {
   });
 });
 
-/** Passes on what a client sends, and keeps its tokens. */
+/** Starts a TCP proxy that captures the SASL tokens that a client sends. */
 async function tapped(port: number) {
   const sent: Buffer[] = [];
   const server = createServer((near) => {

@@ -1,23 +1,26 @@
-/** MIT's KDC, and the library by which a coord understands its tickets, from Debian's packages. */
-import { which } from '../../../supervisor/nats/nats-server.ts';
+/** Installs MIT's KDC, and the GSS-API library that a coord needs, from Debian packages. */
+import { which } from '../../../supervisor/core/programs.ts';
 import { installPackages } from '../../support/packages.ts';
 
-/** The KDC brings the library with it. */
+/** The KDC package depends on the library. */
 const packages = ['krb5-kdc', 'krb5-admin-server'];
 const programs = ['kdb5_util', 'kadmin.local', 'krb5kdc'];
 
 const areInstalled = () => programs.every((program) => which(program) !== undefined);
 
-/** False where they are not there and cannot be had; in CI that is an error. */
+/** Returns false if Kerberos is missing and cannot be installed. In CI, throws instead. */
 export async function ensureKerberos(progress: (what: string) => void): Promise<boolean> {
   if (areInstalled() || (await installPackages(packages, areInstalled, progress))) return true;
-  if (process.env.CI) throw new Error('CI is set, and Kerberos is not here.');
+  if (process.env.CI) throw new Error('Kerberos is required in CI, but could not be installed.');
   return false;
 }
 
-/** Why tests with it are skipped here; undefined where they are not. In CI they never are. */
+/**
+ * The reason for skipping the Kerberos tests, or undefined if they can run. They are never skipped
+ * in CI.
+ */
 export const kerberosMissing =
   areInstalled() || process.env.CI
     ? undefined
-    : 'the tests of Kerberos are skipped: it is not here, and there is no right to install it ' +
+    : 'skipping the Kerberos tests: Kerberos is not installed, and installing it needs root ' +
       `("sudo apt-get install ${packages.join(' ')}")`;

@@ -1,28 +1,31 @@
-/** A Kerberos realm of a test's own: MIT's KDC on a port of loopback, with its data in a temporary directory. */
+/**
+ * A private Kerberos realm for a test: MIT's KDC on a loopback port, with its data in a temporary
+ * directory.
+ */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { which } from '../../../supervisor/nats/nats-server.ts';
-import { freePort } from '../../support/nats-server.ts';
+import { which } from '../../../supervisor/core/programs.ts';
+import { reservePort } from '../../support/nats-server.ts';
 
 export const REALM = 'EXAMPLE.COM';
 
 export interface Realm {
   readonly directory: string;
-  /** The krb5.conf of its clients and services. */
+  /** The krb5.conf for the realm's clients and services. */
   readonly configPath: string;
-  /** A new file with the keys of principals, which are made if they are not there. */
+  /** Writes a new keytab for the principals, creating them if needed. Returns its path. */
   keytab(...principals: readonly string[]): string;
-  /** A JAAS file with one section, by which a process of Java is `principal`. */
+  /** Writes a JAAS file with one section that logs in as `principal`. Returns its path. */
   jaas(section: 'Client' | 'Server', principal: string, keytab: string): string;
   stop(): Promise<void>;
 }
 
 export async function startRealm(): Promise<Realm> {
   const directory = mkdtempSync(join(tmpdir(), 'mesozoo-kerberos-'));
-  const address = `127.0.0.1:${await freePort()}`;
+  const address = `127.0.0.1:${await reservePort()}`;
   const file = (name: string, text: string) => {
     const path = join(directory, name);
     writeFileSync(path, text);
@@ -59,18 +62,18 @@ export async function startRealm(): Promise<Realm> {
       input,
       encoding: 'utf8',
     });
-    if (status !== 0) throw error ?? new Error(`${program} ended with ${status}: ${stderr}`);
+    if (status !== 0) throw error ?? new Error(`${program} exited with ${status}: ${stderr}`);
   };
   run('kdb5_util', ['create', '-s', '-r', REALM, '-P', 'of this test']);
   const kdc = spawn(which('krb5kdc') ?? 'krb5kdc', ['-n', '-r', REALM], {
     env,
     stdio: ['ignore', 'ignore', 'pipe'],
   });
-  // It says so once it listens.
+  // The KDC writes to stderr once it is listening.
   await Promise.race([
     once(kdc.stderr, 'data'),
     once(kdc, 'exit').then(([code]) => {
-      throw new Error(`krb5kdc ended with ${code}`);
+      throw new Error(`krb5kdc exited with ${code}`);
     }),
   ]);
   let files = 0;

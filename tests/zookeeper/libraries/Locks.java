@@ -6,9 +6,9 @@ import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.retry.RetryForever;
 
 /**
- * Two clients and one lock of Curator: says "waits" when the first holds it and the second stands in line. The first lets
- * go as soon as it hears that its connection is suspended. Says then for how long nobody held the lock, by the one clock of
- * both; less than nothing where both held it.
+ * Two Curator clients contend for one lock. Prints "waits" once the first holds it and the second is queued. The first
+ * counts as having released the lock when its connection is suspended. Then prints how long the lock was free, measured
+ * on one clock; a negative time means that both clients held it.
  */
 public final class Locks {
   private Locks() {}
@@ -18,20 +18,20 @@ public final class Locks {
     CuratorFramework first = client(arguments[0], arguments[3]);
     CuratorFramework second = client(arguments[1], arguments[3]);
     new InterProcessMutex(first, path).acquire();
-    CompletableFuture<Long> outNs = new CompletableFuture<>();
+    CompletableFuture<Long> releasedNs = new CompletableFuture<>();
     first.getConnectionStateListenable().addListener((client, state) -> {
-      if (!state.isConnected()) outNs.complete(System.nanoTime());
+      if (!state.isConnected()) releasedNs.complete(System.nanoTime());
     });
     InterProcessMutex next = new InterProcessMutex(second, path);
-    FutureTask<Long> inNs = new FutureTask<>(() -> {
+    FutureTask<Long> acquiredNs = new FutureTask<>(() -> {
       next.acquire();
       return System.nanoTime();
     });
-    new Thread(inNs).start();
-    // On a busy machine the first may have lost its session by now.
-    while (next.getParticipantNodes().size() < 2 && !inNs.isDone()) Thread.sleep(10);
+    new Thread(acquiredNs).start();
+    // On a busy host, the first client may already have lost its session.
+    while (next.getParticipantNodes().size() < 2 && !acquiredNs.isDone()) Thread.sleep(10);
     System.out.println("waits");
-    System.out.println("free for " + (inNs.get() - outNs.get()) / 1e6 + " ms");
+    System.out.println("free for " + (acquiredNs.get() - releasedNs.get()) / 1e6 + " ms");
     System.exit(0);
   }
 
@@ -43,7 +43,7 @@ public final class Locks {
             .sessionTimeoutMs(timeout)
             .connectionTimeoutMs(timeout)
             .retryPolicy(new RetryForever(100))
-            // It would find the other servers, and keep its lock there.
+            // The tracker would discover the other servers, and the client would keep its lock through them.
             .ensembleTracker(false)
             .build();
     client.start();

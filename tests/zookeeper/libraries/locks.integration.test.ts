@@ -1,6 +1,6 @@
 /**
- * Locks of Curator and kazoo, held by a client whose coord loses the others: the holder must have heard that its
- * connection is gone before the next one is let in.
+ * Tests mutual exclusion of Curator and kazoo locks when the holder's coord is partitioned from the
+ * others. The holder must learn of its disconnection before the next client acquires the lock.
  */
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
@@ -11,21 +11,24 @@ import { Interactive } from '../support/interactive.ts';
 
 const LIMIT_MS = 120_000;
 const here = import.meta.dirname;
-// Java compiles it first: without the slower of its compilers that takes half the time.
+// Java compiles the source on each run. Disabling the optimizing JIT halves that time.
 const java = ['java', '-XX:TieredStopAtLevel=1', '-cp', curatorClassPath] as const;
 const programs = {
   Curator: [...java, join(here, 'Locks.java')],
   kazoo: [python, join(here, 'locks.py')],
 } as const;
 
-/** From when the first client has let go to when the second was let in; negative where both held the lock. */
+/**
+ * Returns the time from the first client's release to the second's acquisition. It is negative if
+ * both held the lock.
+ */
 async function freeForMs(program: Interactive): Promise<number> {
   await program.until('free for ');
   return Number(await program.until(' ms'));
 }
 
 describe.skipIf(foreignClientsMissing !== undefined)(
-  'a lock whose holder is at a coord that',
+  "a lock never has two holders when the holder's coord",
   () => {
     let cluster: TestCluster;
     let running: Interactive[] = [];
@@ -33,24 +36,24 @@ describe.skipIf(foreignClientsMissing !== undefined)(
       cluster = await startCluster({ masters: 1, agents: 0, relays: true });
     }, LIMIT_MS);
     afterEach(async () => {
-      for (const relay of cluster.relays) relay.mend();
+      for (const relay of cluster.relays) relay.heal();
       await Promise.all(running.map((program) => program.stop()));
     });
     afterAll(() => cluster?.stop());
 
     it.each([
-      ['follows, and is cut off', 'follows', 'silence'],
-      ['follows, and hears the others, but is not heard', 'follows', 'mute'],
-      ['leads, and is cut off', 'leads', 'silence'],
+      ['is a partitioned follower', 'follows', 'silence'],
+      ['is a follower that can receive but not send', 'follows', 'mute'],
+      ['is a partitioned leader', 'leads', 'silence'],
     ] as const)(
       '%s',
       async (_what, role, cut) => {
-        await cluster.untilWell();
+        await cluster.waitUntilHealthy();
         const leader = Number((await cluster.leadingCoord()).slice(-1));
         const victim = role === 'leads' ? leader : (leader % 3) + 1;
         const servers = cluster.zookeeperAddresses.map(({ host, port }) => `${host}:${port}`);
         const [holders] = servers.splice(victim - 1, 1);
-        // Where sessions are shortest there is the least time between two holders.
+        // The shortest session timeout leaves the smallest gap between two holders.
         const timeoutMs = String(limits.sessionTimeoutMinMs);
         running = Object.entries(programs).map(([name, [program, ...args]]) => {
           const path = `/${role}-${cut}-${name}`;

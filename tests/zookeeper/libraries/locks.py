@@ -1,4 +1,4 @@
-"""Two clients and one lock of kazoo: says what Locks.java says."""
+"""Two kazoo clients contend for one lock. The output is the same as that of Locks.java."""
 
 import os
 import sys
@@ -8,7 +8,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from kazoo.client import KazooClient, KazooState
 
 first_servers, second_servers, path, timeout_ms = sys.argv[1:]
-out_ns = Future()
+released_ns = Future()
 
 
 def client(servers):
@@ -17,25 +17,25 @@ def client(servers):
     return one
 
 
-def told(state):
-    if state != KazooState.CONNECTED and not out_ns.done():
-        out_ns.set_result(time.monotonic_ns())
+def on_state_change(state):
+    if state != KazooState.CONNECTED and not released_ns.done():
+        released_ns.set_result(time.monotonic_ns())
 
 
-def take():
+def acquire_next():
     next_lock.acquire()
     return time.monotonic_ns()
 
 
 first, second = client(first_servers), client(second_servers)
 first.Lock(path).acquire()
-first.add_listener(told)
+first.add_listener(on_state_change)
 next_lock = second.Lock(path)
-in_ns = ThreadPoolExecutor().submit(take)
-# On a busy machine the first may have lost its session by now.
-while len(next_lock.contenders()) < 2 and not in_ns.done():
+acquired_ns = ThreadPoolExecutor().submit(acquire_next)
+# On a busy host, the first client may already have lost its session.
+while len(next_lock.contenders()) < 2 and not acquired_ns.done():
     time.sleep(0.01)
 print("waits", flush=True)
-print("free for", (in_ns.result() - out_ns.result()) / 1e6, "ms", flush=True)
-# Without a word to a server that does not answer.
+print("free for", (acquired_ns.result() - released_ns.result()) / 1e6, "ms", flush=True)
+# Exit without closing the sessions, because one server does not respond.
 os._exit(0)

@@ -1,4 +1,7 @@
-/** Patroni keeps PostgreSQL available: by its own module for ZooKeeper its members agree on who leads. */
+/**
+ * Runs the leader election of Patroni, a PostgreSQL high-availability manager, through its own
+ * ZooKeeper module.
+ */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startCluster, type TestCluster } from '../../cluster/harness.ts';
@@ -7,13 +10,13 @@ import { Interactive } from '../support/interactive.ts';
 
 const LIMIT_MS = 120_000;
 
-/** The next one that a member sees. */
+/** Waits for the next leader that a member reports. */
 async function leaderOf(member: Interactive): Promise<string> {
   await member.until('leader: ');
   return await member.until('\n');
 }
 
-describe.skipIf(foreignClientsMissing !== undefined)('members of Patroni', () => {
+describe.skipIf(foreignClientsMissing !== undefined)('Patroni members', () => {
   let cluster: TestCluster;
   const members: Interactive[] = [];
   beforeAll(async () => {
@@ -34,11 +37,11 @@ describe.skipIf(foreignClientsMissing !== undefined)('members of Patroni', () =>
 
   async function areAllBack(): Promise<boolean> {
     const states = await cluster.coordStates();
-    return states.filter(({ isOffered }) => isOffered).length === 3;
+    return states.filter(({ isServing }) => isServing).length === 3;
   }
 
   it(
-    'keep their leader whichever coord dies, and agree on another one when it dies itself',
+    'keep their leader when any coord dies, and elect a new one when the leader dies',
     async () => {
       const first = start('first');
       expect(await leaderOf(first)).toBe('first');

@@ -1,6 +1,6 @@
 """
-One member of a PostgreSQL cluster, without the PostgreSQL: what Patroni's loop asks of ZooKeeper, by Patroni's own
-module for it. Says who leads, each time that it changes; a leader that cannot keep its place ends, as PostgreSQL would.
+One member of a Patroni cluster, without PostgreSQL. Makes the ZooKeeper calls of Patroni's main loop through Patroni's
+own module, and prints the leader whenever it changes. A leader that cannot renew its lock exits, as PostgreSQL would.
 """
 
 import sys
@@ -11,7 +11,7 @@ name, servers = sys.argv[1:]
 dcs = get_dcs({
     "name": name,
     "scope": "test",
-    # The ttl must hold for a loop and two retries.
+    # The ttl must cover one loop and two retries.
     "ttl": 9,
     "loop_wait": 1,
     "retry_timeout": 4,
@@ -29,7 +29,7 @@ while True:
     elif leader == name:
         log_position += 1
         if not dcs.update_leader(log_position):
-            sys.exit("could not keep its place")
+            sys.exit("could not renew the leader lock")
     if leader and leader != known:
         known = leader
         print("leader:", leader, flush=True)

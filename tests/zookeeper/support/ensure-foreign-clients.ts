@@ -1,6 +1,6 @@
 /**
- * For scripts: makes sure of ZooKeeper's own clients, and of a Kerberos for them; or says in one line why the tests
- * that need one are skipped.
+ * Setup step of `npm test`: installs the ZooKeeper clients and Kerberos, or prints why their tests
+ * will be skipped.
  */
 
 import { ensureKerberos, kerberosMissing } from '../kerberos/programs.ts';
@@ -10,9 +10,7 @@ try {
   const progress = (what: string) => console.log(`${what} …`);
   const present = await ensureForeignClients(progress);
   console.log(
-    present
-      ? "ZooKeeper's own clients in Java and C, Curator, kazoo and Patroni"
-      : foreignClientsMissing,
+    present ? "ZooKeeper's Java and C clients, Curator, kazoo and Patroni" : foreignClientsMissing,
   );
   console.log((await ensureKerberos(progress)) ? 'Kerberos' : kerberosMissing);
 } catch (error) {

@@ -1,15 +1,17 @@
-/** ZooKeeper's own clients in Java and C, and what people build on clients, from Debian's packages. */
+/**
+ * Installs ZooKeeper's Java and C clients, and libraries built on ZooKeeper, from Debian packages.
+ */
 import { existsSync } from 'node:fs';
-import { which } from '../../../supervisor/nats/nats-server.ts';
+import { which } from '../../../supervisor/core/programs.ts';
 import { installPackages } from '../../support/packages.ts';
 
-/** Its manifest names what it needs; it shall log nothing. */
+/** The jar's manifest lists its dependencies. slf4j-nop turns logging off. */
 export const classPath = '/usr/share/java/zookeeper.jar:/usr/share/java/slf4j-nop.jar';
-/** Where Debian keeps what its C library is shown with: no user's PATH looks there. */
+/** Debian installs the C client's sample programs here, outside PATH. */
 export const programsOfC = '/usr/lib/zookeeper/bin';
-/** With ZooKeeper's client. */
+/** Includes ZooKeeper's client. */
 export const curatorClassPath = `${classPath}:/usr/share/java/curator-recipes.jar`;
-/** Debian's own, whatever else there is: kazoo and Patroni are installed for this one. */
+/** Debian's Python, for which kazoo and Patroni are installed. */
 export const python = '/usr/bin/python3';
 const pythonPackages = '/usr/lib/python3/dist-packages';
 
@@ -26,16 +28,20 @@ function areInstalled(): boolean {
   return which('java') !== undefined && which('javac') !== undefined && files.every(existsSync);
 }
 
-/** False where they are not there and cannot be had; in CI that is an error. */
+/** Returns false if the clients are missing and cannot be installed. In CI, throws instead. */
 export async function ensureForeignClients(progress: (what: string) => void): Promise<boolean> {
   if (areInstalled() || (await installPackages(packages, areInstalled, progress))) return true;
-  if (process.env.CI) throw new Error("CI is set, and ZooKeeper's own clients are not here.");
+  if (process.env.CI)
+    throw new Error('The ZooKeeper clients are required in CI, but could not be installed.');
   return false;
 }
 
-/** Why tests with them are skipped here; undefined where they are not. In CI they never are. */
+/**
+ * The reason for skipping the client tests, or undefined if they can run. They are never skipped in
+ * CI.
+ */
 export const foreignClientsMissing =
   areInstalled() || process.env.CI
     ? undefined
-    : "the tests of ZooKeeper's own clients are skipped: they are not here, and there is no right to install them " +
+    : 'skipping the ZooKeeper client tests: the clients are not installed, and installing them needs root ' +
       `("sudo apt-get install ${packages.join(' ')}")`;

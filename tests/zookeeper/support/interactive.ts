@@ -1,4 +1,7 @@
-/** A program that is typed to, with what it writes on both of its outputs, in one order as on a terminal. */
+/**
+ * Drives an interactive program through stdin, and reads its stdout and stderr merged as on a
+ * terminal.
+ */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 
@@ -6,18 +9,18 @@ const PATIENCE_MS = 60_000;
 
 export class Interactive {
   readonly #process: ChildProcessWithoutNullStreams;
-  /** Written, and not yet handed out. */
+  /** Output that has not been consumed yet. */
   #written = '';
   #wake: () => void = () => undefined;
 
   constructor(program: string, args: readonly string[]) {
-    // One pipe for both: what is written to one after the other arrives so.
+    // One pipe for both streams preserves the order of their output.
     this.#process = spawn('/bin/sh', ['-c', 'exec "$0" "$@" 2>&1', program, ...args]);
     this.#process.stdout.setEncoding('utf8').on('data', (text: string) => {
       this.#written += text;
       this.#wake();
     });
-    // Told by what is waited for in vain.
+    // A failed write surfaces when `until` does not see the expected output.
     this.#process.stdin.on('error', () => undefined);
     this.#process.on('exit', () => this.#wake());
   }
@@ -26,7 +29,7 @@ export class Interactive {
     this.#process.stdin.write(`${line}\n`);
   }
 
-  /** What is written up to and without this text, which is passed over. */
+  /** Waits for `text`, and consumes the output through it. Returns the output before it. */
   async until(text: string): Promise<string> {
     const untilMs = performance.now() + PATIENCE_MS;
     for (;;) {
@@ -38,12 +41,12 @@ export class Interactive {
       }
       const leftMs = untilMs - performance.now();
       if (leftMs <= 0 || this.#hasEnded)
-        throw new Error(`"${text}" was not written, but:\n${this.#written}`);
+        throw new Error(`expected "${text}", but the output was:\n${this.#written}`);
       await this.#news(leftMs);
     }
   }
 
-  /** Resolves when it has ended by itself, with its exit code. */
+  /** Waits for the program to exit, and returns its exit code. */
   async ended(): Promise<number | null> {
     if (!this.#hasEnded) await once(this.#process, 'exit');
     return this.#process.exitCode;

@@ -1,11 +1,11 @@
-/** ZooKeeper's own shell, which is its Java client: one command, unchanged, with the system properties of a user. */
+/** Runs one command in ZooKeeper's unmodified Java shell, with the given system properties. */
 import { spawn } from 'node:child_process';
 import { text } from 'node:stream/consumers';
 
-/** Every jar of Debian: the client brings none, and with TLS it needs Netty. */
+/** All of Debian's jars, because TLS needs Netty and the client does not bundle it. */
 const CLASS_PATH = '/usr/share/java/zookeeper.jar:/usr/share/java/*';
 
-/** What the shell has written, to the terminal and to its log. */
+/** Returns the shell's output and log. */
 export async function javaShell(
   server: string,
   command: readonly string[],

@@ -1,4 +1,7 @@
-/** ZooKeeper's own shell, unchanged, against an ensemble of ours (or the server that MESOZOO_ZOOKEEPER names). */
+/**
+ * Runs ZooKeeper's unmodified shell against a mesozoo ensemble, or against the server in
+ * MESOZOO_ZOOKEEPER.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startOurs, type TriedServer } from '../ours.ts';
 import { foreignClientsMissing } from './foreign-clients.ts';
@@ -19,13 +22,13 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's shell", () => 
     await server?.stop();
   });
 
-  /** Each command with its whole answer. */
+  /** Runs each command, and checks its complete output. */
   async function converse(...turns: readonly (readonly [string, ...string[]])[]): Promise<void> {
     for (const [command, ...answer] of turns)
       expect([command, ...(await shell.ask(command))]).toEqual([command, ...answer]);
   }
 
-  it('says its version', async () => {
+  it('prints its version', async () => {
     expect(await shell.ask('version')).toEqual([
       expect.stringMatching(/^ZooKeeper CLI version: 3\./),
     ]);
@@ -68,7 +71,7 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's shell", () => 
   );
 
   it(
-    'shows what is known of a znode',
+    "shows a znode's stat",
     async () => {
       await converse(['create -e /shell/stat 12345', 'Created /shell/stat'], ['set /shell/stat 1']);
       const stat = await shell.ask('stat /shell/stat');
@@ -121,7 +124,7 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's shell", () => 
   );
 
   it(
-    'counts what quotas are set for',
+    'sets quotas and shows their usage',
     async () => {
       const limits = 'absolute path is /zookeeper/quota/shell/quota/zookeeper_limits';
       const none = 'byteHardLimit=-1;countHardLimit=-1';
@@ -154,7 +157,7 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's shell", () => 
   );
 
   it(
-    'lets in whom an ACL names',
+    'enforces ACLs',
     async () => {
       const alice = "'digest,'alice:aYXlLOpEooaV1cRAvUL1fp9Qt7E=";
       await converse(
@@ -178,7 +181,7 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's shell", () => 
   );
 
   it(
-    'leaves in peace',
+    'exits cleanly',
     async () => {
       expect(await shell.quit()).toBe(0);
     },

@@ -1,10 +1,10 @@
-/** ZooKeeper's own shell (zkCli.sh), typed to line by line. */
+/** Drives ZooKeeper's shell (zkCli.sh) line by line. */
 import { classPath } from './foreign-clients.ts';
 import { Interactive } from './interactive.ts';
 
 export class Shell {
   readonly #program: Interactive;
-  /** Told by watches among the answers. */
+  /** Watch events that appeared in the output of commands. */
   readonly #told: string[] = [];
   #asked = 0;
 
@@ -15,10 +15,10 @@ export class Shell {
     ]);
   }
 
-  /** The lines that answer a command, without what watches tell meanwhile. */
+  /** Runs a command, and returns its output lines without watch events. */
   async ask(command: string): Promise<string[]> {
     this.#asked += 1;
-    // There is no prompt without a terminal: a question whose answer is known marks the end.
+    // There is no prompt without a terminal, so a command with known output marks the end.
     const end = `/the-end-of-answer-${this.#asked}`;
     this.#program.type(command);
     this.#program.type(`ls ${end}`);
@@ -29,7 +29,7 @@ export class Shell {
     });
   }
 
-  /** Waits until a watch tells it: "NodeCreated", "/path". */
+  /** Waits for a watch event, such as "NodeCreated" on "/path". */
   async untilTold(type: string, path: string): Promise<void> {
     const event = `type:${type} path:${path}`;
     const at = this.#told.findIndex((line) => line.endsWith(event));
@@ -37,9 +37,9 @@ export class Shell {
     else await this.#program.until(`${event}\n`);
   }
 
-  /** Its exit code. */
+  /** Returns the shell's exit code. */
   quit(): Promise<number | null> {
-    // It ends with 1 when the last command has failed.
+    // The shell exits with 1 if its last command failed, so run one that succeeds.
     this.#program.type('version');
     this.#program.type('quit');
     return this.#program.ended();

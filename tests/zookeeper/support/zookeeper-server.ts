@@ -1,37 +1,37 @@
 /**
- * A real ZooKeeper for tests: a standalone server on loopback, in a temporary directory, with the settings that ours is
- * compared under. It is that of Debian's package, 3.8.0, or the one on the class path MESOZOO_ZOOKEEPER_NEWER: then 3.9.7.
+ * Starts a real ZooKeeper server on loopback, in a temporary directory, with the settings of the
+ * conformance tests. Uses Debian's 3.8.0, or 3.9.7 from the class path in MESOZOO_ZOOKEEPER_NEWER.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePort } from '../../support/nats-server.ts';
+import { reservePort } from '../../support/nats-server.ts';
 import { type Address, SilenceError, WireConnection } from '../wire/connection.ts';
 
 const HELLO_AGAIN_AFTER_MS = 2000;
 const JAR = '/usr/share/java/zookeeper.jar';
 export const newerClassPath = process.env.MESOZOO_ZOOKEEPER_NEWER;
-/** Of user "super" with password "secret". */
+/** The digest of user "super" with password "secret". */
 const superDigest = 'super:lK75jTNcA+U9vtVEw5vB51mj/w4=';
 
 /**
- * Lines of the zoo.cfg that ZooKeeper and ours are started with to be compared: `generous` allows what can be allowed,
- * `plain` is ZooKeeper's default.
+ * The zoo.cfg lines of each server profile, for both ZooKeeper and mesozoo. `permissive` enables
+ * the optional features, and `plain` uses ZooKeeper's defaults.
  */
 export const settingsOf = {
-  generous: [
+  permissive: [
     ...['extendedTypesEnabled=true', 'reconfigEnabled=true', 'enforceQuota=true'],
     `DigestAuthenticationProvider.superDigest=${superDigest}`,
   ],
   plain: [],
-  /** An ensemble of one, whose members can be changed. */
+  /** A reconfigurable ensemble with one member. */
   ensemble: ['reconfigEnabled=true', `DigestAuthenticationProvider.superDigest=${superDigest}`],
 } as const;
 export type ServerKind = keyof typeof settingsOf;
 
-/** What both kinds have. */
+/** Settings of all profiles. */
 export const commonSettings: readonly string[] = [
   ...['tickTime=2000', 'maxClientCnxns=0', '4lw.commands.whitelist=*'],
 ];
@@ -47,7 +47,7 @@ export function isZooKeeperInstalled(): boolean {
 
 export async function startZooKeeper(kind: ServerKind): Promise<ZooKeeperServer> {
   const directory = mkdtempSync(join(tmpdir(), 'mesozoo-zookeeper-'));
-  const address = { host: '127.0.0.1', port: await freePort() };
+  const address = { host: '127.0.0.1', port: await reservePort() };
   const settings = join(directory, 'zoo.cfg');
   writeFileSync(settings, zooCfg(kind, directory, address));
   if (kind === 'ensemble') await writeEnsemble(directory, settings, address);
@@ -88,10 +88,13 @@ function zooCfg(kind: ServerKind, directory: string, { host, port }: Address): s
   ].join('\n');
 }
 
-/** The one server stands in a file of its own, which the server writes again at each change. */
+/**
+ * Writes the single member to a dynamic configuration file, which the server rewrites on each
+ * reconfig.
+ */
 async function writeEnsemble(directory: string, settings: string, { host, port }: Address) {
   const members = join(directory, 'members.cfg');
-  const ports = `${await freePort()}:${await freePort()}`;
+  const ports = `${await reservePort()}:${await reservePort()}`;
   writeFileSync(members, `server.1=${host}:${ports}:participant;${host}:${port}\n`);
   writeFileSync(join(directory, 'myid'), '1\n');
   const text = readFileSync(settings, 'utf8').replace(/^clientPort.*\n/gm, '');
@@ -101,15 +104,16 @@ async function writeEnsemble(directory: string, settings: string, { host, port }
 
 async function untilAnswers(child: ChildProcess, address: Address): Promise<void> {
   for (;;) {
-    if (child.exitCode !== null) throw new Error(`ZooKeeper ended with ${child.exitCode}`);
+    if (child.exitCode !== null) throw new Error(`ZooKeeper exited with ${child.exitCode}`);
     if (await answers(address)) return;
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
 }
 
 /**
- * Opens a session and leaves it at that; false when nobody listens or the server is not serving yet. One that is
- * still starting may take a connection and forget the hello, so that another has to be tried.
+ * Tries to open a session. Returns false if the server is not listening or not serving yet. A
+ * starting server may accept a connection and never answer the handshake, so the caller must retry
+ * with a new one.
  */
 async function answers(address: Address): Promise<boolean> {
   const connection = await WireConnection.open(address).catch(() => undefined);

@@ -1,6 +1,6 @@
 /**
- * One TCP connection that speaks ZooKeeper's protocol and hides nothing: what arrives is handed out in its order,
- * replies beside notifications, the end of the connection last. It does not ping, reconnect or check anything.
+ * A raw TCP connection that speaks ZooKeeper's protocol. Delivers replies, notifications and the
+ * close in order of arrival. It does not ping, reconnect or validate anything.
  */
 import { connect, type Socket } from 'node:net';
 import { frame, JuteReader, JuteWriter } from './jute.ts';
@@ -17,7 +17,7 @@ export interface Hello {
   readonly timeoutMs?: number;
   readonly sessionId?: bigint;
   readonly password?: Buffer;
-  /** Absent: the last field of the record is left out, as old clients do. */
+  /** If absent, the field is omitted from the record, as old clients do. */
   readonly readOnly?: boolean;
 }
 
@@ -26,7 +26,7 @@ export interface Welcome {
   readonly timeoutMs: number;
   readonly sessionId: bigint;
   readonly password: Buffer;
-  /** undefined: the field is not in the record. */
+  /** Undefined if the record omits the field. */
   readonly readOnly: boolean | undefined;
 }
 
@@ -34,7 +34,7 @@ export type Incoming =
   | { readonly kind: 'welcome'; readonly welcome: Welcome }
   | {
       readonly kind: 'reply';
-      /** undefined: nothing was asked. */
+      /** Undefined if no request was pending. */
       readonly request: Request | undefined;
       readonly expectedXid: number | undefined;
       readonly xid: number;
@@ -50,11 +50,11 @@ export type Incoming =
       readonly state: number;
       readonly path: string | null;
     }
-  /** A frame that is not what was asked for. */
+  /** A frame that could not be decoded. */
   | { readonly kind: 'garbled'; readonly problem: string; readonly payload: Buffer }
   | { readonly kind: 'closed' };
 
-/** Nothing came, and the connection stayed open. */
+/** Nothing arrived in time, and the connection is still open. */
 export class SilenceError extends Error {}
 
 const PASSWORD_BYTES = 16;
@@ -72,7 +72,7 @@ export class WireConnection {
   private constructor(socket: Socket) {
     this.#socket = socket;
     socket.on('data', (bytes) => this.#receive(bytes));
-    // A reset is an end like any other: 'close' follows.
+    // A reset needs no handling of its own, because 'close' follows.
     socket.on('error', () => undefined);
     socket.on('close', () => this.#hand({ kind: 'closed' }));
   }
@@ -81,7 +81,7 @@ export class WireConnection {
     return WireConnection.over(connect(address.port, address.host), 'connect');
   }
 
-  /** Once the socket says that it is ready. */
+  /** Wraps a socket once it has emitted `readyEvent`. */
   static over(socket: Socket, readyEvent: 'connect' | 'secureConnect'): Promise<WireConnection> {
     socket.setNoDelay(true);
     return new Promise((resolve, reject) => {
@@ -104,7 +104,7 @@ export class WireConnection {
     this.sendBytes(frame(writer.bytes()));
   }
 
-  /** All in one piece, so that the server finds them together. */
+  /** Sends the requests in one write, so that the server receives them together. */
   send(...requests: readonly Request[]): void {
     this.sendBytes(Buffer.concat(requests.map((request) => this.#encode(request))));
   }
@@ -113,14 +113,16 @@ export class WireConnection {
     this.#socket.write(bytes);
   }
 
-  /** The next thing that arrives; rejects with `SilenceError` when nothing does. */
+  /**
+   * Returns the next incoming message. Rejects with `SilenceError` if none arrives in time.
+   */
   async next(withinMs: number): Promise<Incoming> {
     const untilMs = performance.now() + withinMs;
     for (;;) {
       const incoming = this.#arrived.shift();
       if (incoming) return incoming;
       const leftMs = untilMs - performance.now();
-      if (leftMs <= 0) throw new SilenceError(`nothing came within ${withinMs} ms`);
+      if (leftMs <= 0) throw new SilenceError(`nothing received within ${withinMs} ms`);
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, leftMs);
         this.#wake = () => {
@@ -131,7 +133,7 @@ export class WireConnection {
     }
   }
 
-  /** Without a word to the server: the session lives on there. */
+  /** Closes the socket without closing the session. */
   drop(): void {
     this.#socket.destroy();
   }
@@ -191,7 +193,10 @@ export class WireConnection {
     };
   }
 
-  /** By its xid; a reply under a xid that nobody waits for is taken for that to the oldest request. */
+  /**
+   * Removes the pending request with this xid. A reply with an unknown xid is matched to the oldest
+   * request.
+   */
   #takeAsked(xid: number): { request: Request; xid: number } | undefined {
     const place = this.#asked.findIndex((asked) => asked.xid === xid);
     return this.#asked.splice(Math.max(place, 0), 1)[0];

@@ -1,7 +1,7 @@
 /**
- * Jute, ZooKeeper's own serialization: big-endian, fields in order, no tags; strings and buffers are a length and
- * bytes (-1 = null), vectors a count and items (-1 = null). Written apart from the gateway's codec on purpose: a
- * mistake that both ends share would be seen by no test.
+ * Jute, ZooKeeper's serialization format: big-endian fields in order, without tags. Strings and
+ * buffers are a length and bytes, and vectors a count and items; -1 means null. This codec is
+ * deliberately independent of the coord's, because no test would catch a bug that both ends share.
  */
 export class JuteWriter {
   readonly #pieces: Buffer[] = [];
@@ -59,7 +59,7 @@ export class JuteReader {
     this.#bytes = bytes;
   }
 
-  /** Bytes that nobody has read: 0 after a record that was understood. */
+  /** Number of unread bytes. It is 0 after a record has been read completely. */
   get left(): number {
     return this.#bytes.length - this.#at;
   }
@@ -91,14 +91,15 @@ export class JuteReader {
   }
 
   #take(length: number): Buffer {
-    if (length > this.left) throw new RangeError(`${length} bytes wanted, ${this.left} left`);
+    if (length > this.left)
+      throw new RangeError(`need ${length} bytes, but only ${this.left} remain`);
     const taken = this.#bytes.subarray(this.#at, this.#at + length);
     this.#at += length;
     return taken;
   }
 }
 
-/** A frame as it travels: its length, then the payload. */
+/** Prefixes a payload with its length. */
 export function frame(payload: Buffer): Buffer {
   return new JuteWriter().buffer(payload).bytes();
 }

@@ -1,4 +1,7 @@
-/** multi and multiRead: several requests in one, each under a header (type, done, error), the last header done. */
+/**
+ * Encodes multi and multiRead. Each operation has a header (type, done, error), and a header with
+ * `done` set ends the list.
+ */
 import { type JuteReader, JuteWriter } from './jute.ts';
 import {
   check,
@@ -16,9 +19,14 @@ import {
 const LAST = { type: -1, done: true, error: -1 };
 
 export type MultiResult =
-  /** The type is the header's: a server may answer a create2 with a create's result. */
+  /**
+   * `type` comes from the header, because a server may answer create2 with the result of a create.
+   */
   | { readonly type: number; readonly reply: unknown }
-  /** The header's error beside the body's: they are the same number in all known answers, and shown if not. */
+  /**
+   * The error codes of the body and the header. They are equal in all known replies; both are kept
+   * to expose a mismatch.
+   */
   | { readonly error: number; readonly headerError: number };
 
 const readersByType = new Map(

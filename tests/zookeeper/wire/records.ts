@@ -1,4 +1,4 @@
-/** The records that several requests share, as plain objects, and the numbers that have names. */
+/** Records and constants shared by several ZooKeeper requests. */
 import type { JuteReader, JuteWriter } from './jute.ts';
 
 export interface Stat {

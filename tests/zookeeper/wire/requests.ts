@@ -1,6 +1,7 @@
 /**
- * Every request that clients send, as a value: its opcode, its fields for the eye, its bytes, and how the body of its
- * reply is read. Nothing is checked, so that wrong requests can be made as well as right ones.
+ * Builders for every client request. A request has an opcode, fields for the transcript, an encoded
+ * body, and a decoder for its reply. Nothing is validated, so that tests can build invalid
+ * requests.
  */
 import { type JuteReader, JuteWriter } from './jute.ts';
 import {
@@ -18,9 +19,9 @@ export interface Request<Reply = unknown> {
   readonly opcode: number;
   readonly fields: Readonly<Record<string, unknown>>;
   readonly body: Buffer;
-  /** Of a reply without an error. */
+  /** Decodes the body of a successful reply. */
   readonly read: (reader: JuteReader) => Reply;
-  /** When it is not the connection's next. */
+  /** Overrides the connection's next xid. */
   readonly xid?: number;
 }
 
@@ -42,7 +43,7 @@ function request<Reply>(
 const readPath = (reader: JuteReader) => ({ path: reader.string() });
 const readPathAndStat = (reader: JuteReader) => ({ path: reader.string(), stat: readStat(reader) });
 const readStatAlone = (reader: JuteReader): { stat: Stat } => ({ stat: readStat(reader) });
-/** No order is promised. */
+/** Sorted, because the server guarantees no order. */
 const readNames = (reader: JuteReader) => reader.vector(() => reader.string())?.sort() ?? null;
 
 export function text(data: Buffer | null): string | null {
@@ -94,10 +95,10 @@ export const createContainer = (path: string, options: CreateOptions = {}) =>
 export const createTtl = (path: string, ttlMs: bigint, options: CreateOptions = {}) =>
   creation('createTtl', 21, path, { flags: createFlags.ttl, ...options, ttlMs }, readPathAndStat);
 
-/** `name` without a reply's body: delete, check, deleteContainer. */
+/** Builds a request with a path and a version, whose reply has no body. */
 const versioned = (name: string, opcode: number) => (path: string, version: number) =>
   request(name, opcode, { path, version }, (w) => w.string(path).int(version), nothing);
-/** "delete" is a word of the language. */
+/** The delete request. `delete` is a reserved word. */
 export const remove = (path: string, version = -1) => versioned('delete', 2)(path, version);
 export const check = (path: string, version = -1) => versioned('check', 13)(path, version);
 export const deleteContainer = (path: string) =>
@@ -258,7 +259,7 @@ export const auth = (scheme: string, credentials: string) => ({
   ),
   xid: -4,
 });
-/** Any opcode with any body, for what no client would send. */
+/** Builds a request with any opcode and body, for malformed input. */
 export const bare = (opcode: number, body: Buffer = Buffer.alloc(0), name = 'bare'): Request => ({
   ...request(name, opcode, { opcode, body: body.toString('hex') }, (w) => w.raw(body), nothing),
 });

@@ -1,4 +1,7 @@
-/** With mesos-framework: two instances of a service, each killed when it runs. Argument: the port of a master. */
+/**
+ * Uses mesos-framework to launch two instances of a service, and kills each once it runs. Argument:
+ * a master's port.
+ */
 const { userInfo } = require('node:os');
 const { Mesos, Scheduler } = require('mesos-framework');
 
@@ -7,7 +10,7 @@ const scheduler = new Scheduler({
   port: process.argv[2],
   user: userInfo().username,
   frameworkName: 'sleepers',
-  // Its 10 seconds are less than those between two heartbeats.
+  // The default of 10 seconds is shorter than the heartbeat interval.
   masterConnectionTimeout: 120,
   logging: { level: 'error', path: '.', fileName: 'framework.log' },
   tasks: {

@@ -1,27 +1,30 @@
-/** What differs on purpose for those who ask an agent. */
-import type { Purpose } from './purpose.ts';
+/** Intentional differences in the agent API. */
+import type { IntentionalDifference } from './difference.ts';
 
-export const agentPurposes: readonly Purpose[] = [
+export const agentDifferences: readonly IntentionalDifference[] = [
   {
-    what: "An agent's `flags` are those of Mesos that say something true of it, with its own values.",
-    why: 'It has other options, and a flag that does nothing would mislead.',
-    lines:
+    behaviour:
+      "An agent's `flags` list only the Mesos flags that apply to it, with its own values.",
+    reason: 'The agent has different options, and a flag without effect would be misleading.',
+    pattern:
       /\/slave\(\d\)\/(state|flags) body\.flags\.((?!(hostname|port|work_dir|resources):)\w+: missing|(work_dir|zk_session_timeout): Mesos )/,
   },
   {
-    what: 'The executor of a command task has the resources of the task, without 0.1 cpus and 32 MB more, and ends with it.',
-    why: 'No process stands for it: the agent runs the command itself.',
-    lines:
+    behaviour:
+      "The executor of a command task has exactly the task's resources (Mesos adds 0.1 cpus and 32 MB), and ends with the task.",
+    reason: 'There is no executor process: the agent runs the command itself.',
+    pattern:
       /\/slave\(\d\)\/.*((resources\.cpus|cpus_soft_limit): Mesos 0\.2, ours 0\.1|resources\.mem: Mesos 64, ours 32|limit_bytes: Mesos 67108864, ours 33554432|\.(executors\[[^\]]+\]: missing|completed_executors\[[^\]]+\]: surplus) \{"id":"ended".*|completed_executors\[.*resources\.(mem: Mesos 32|cpus: Mesos 0\.1), ours 0)$/,
   },
   {
-    what: "An executor's `directory` has another form. `/files/…` also knows the sandbox by the paths that Mesos would give it.",
-    why: 'It says where the sandbox really lies.',
-    lines: /\/slave\(\d\)\/state .*\]\.directory: Mesos /,
+    behaviour:
+      "An executor's `directory` has a different layout. `/files/…` also accepts the sandbox paths that Mesos would use.",
+    reason: 'The field shows the real location of the sandbox.',
+    pattern: /\/slave\(\d\)\/state .*\]\.directory: Mesos /,
   },
   {
-    what: 'An agent does not claim the capability RESOURCE_PROVIDER.',
-    why: 'It has no providers of storage (CSI).',
-    lines: /\.capabilities\[RESOURCE_PROVIDER\]: missing/,
+    behaviour: 'Agents do not advertise the RESOURCE_PROVIDER capability.',
+    reason: 'Storage resource providers (CSI) are not supported.',
+    pattern: /\.capabilities\[RESOURCE_PROVIDER\]: missing/,
   },
 ];

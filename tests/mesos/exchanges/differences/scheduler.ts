@@ -1,15 +1,17 @@
-/** What differs on purpose for frameworks. */
-import type { Purpose } from './purpose.ts';
+/** Intentional differences in the scheduler API. */
+import type { IntentionalDifference } from './difference.ts';
 
-export const schedulerPurposes: readonly Purpose[] = [
+export const schedulerDifferences: readonly IntentionalDifference[] = [
   {
-    what: 'A HEARTBEAT follows each OFFERS at once, and any other event within half a second.',
-    why: 'mesos-compose and avmesos read an event only when the next one begins.',
-    lines: /\/api\/v1\/scheduler\S* HEARTBEAT: surplus \d+$/,
+    behaviour:
+      'A HEARTBEAT follows each OFFERS event immediately, and any other event within half a second.',
+    reason: 'mesos-compose and avmesos process an event only when the next one begins.',
+    pattern: /\/api\/v1\/scheduler\S* HEARTBEAT: surplus \d+$/,
   },
   {
-    what: 'Each status of a task in a group has its address and its pid.',
-    why: 'Mesos has them only while the container happens to run; traefik and mesos-compose need the address.',
-    lines: /^task-group .*\.container_status\.(network_infos|executor_pid): surplus /,
+    behaviour: 'Every status of a task in a task group includes its IP address and pid.',
+    reason:
+      'Mesos includes them only while the container is running, but traefik and mesos-compose need the address.',
+    pattern: /^task-group .*\.container_status\.(network_infos|executor_pid): surplus /,
   },
 ];

@@ -1,42 +1,45 @@
-/** All that differs from Mesos on purpose. */
-import { agentPurposes } from './agent.ts';
-import { operatorPurposes } from './operator.ts';
-import type { Purpose } from './purpose.ts';
-import { schedulerPurposes } from './scheduler.ts';
+/** All intentional differences from Mesos. */
+import { agentDifferences } from './agent.ts';
+import type { IntentionalDifference } from './difference.ts';
+import { operatorDifferences } from './operator.ts';
+import { schedulerDifferences } from './scheduler.ts';
 
-export const purposes: readonly Purpose[] = [
+export const intentionalDifferences: readonly IntentionalDifference[] = [
   {
-    what: '`GET /` answers 200, with a list of the endpoints.',
-    why: 'avmesos takes a master for dead that does not. The recorded one ran without its web page.',
-    lines: / GET \/ status: Mesos 404, ours 200 /,
+    behaviour: '`GET /` returns 200 with a list of endpoints.',
+    reason:
+      'avmesos considers a master dead otherwise. The recorded master ran without its web UI.',
+    pattern: / GET \/ status: Mesos 404, ours 200 /,
   },
   {
-    what: '`build_user` is `mesozoo`.',
-    why: 'Clients compare the version, so that is 1.11.0; this tells people what really answers.',
-    lines:
+    behaviour: '`build_user` is `mesozoo`.',
+    reason:
+      'Clients check the version, so it is reported as 1.11.0. This field identifies the actual server.',
+    pattern:
       /\.build_user: Mesos "\w+", ours "mesozoo"$|\/version\?jsonp=\w+ body: .*ours "\w+\(\{.*mesozoo.*\}\)"$/,
   },
   {
-    what: 'Agents have attributes that nobody gave them: `cgroups`, `limits.…`, `docker`, `sandbox`, `gpu`.',
-    why: 'They say what a machine can do, so that constraints can ask for it.',
-    lines:
+    behaviour:
+      'Agents have automatic attributes: `cgroups`, `limits.…`, `docker`, `sandbox`, `gpu`.',
+    reason: "They describe the host's capabilities, so that constraints can select on them.",
+    pattern:
       /\.attributes(\.(cgroups|limits\.\w+|docker|sandbox|gpu): surplus |: surplus \[\{"name":"cgroups")/,
   },
-  ...schedulerPurposes,
-  ...operatorPurposes,
-  ...agentPurposes,
+  ...schedulerDifferences,
+  ...operatorDifferences,
+  ...agentDifferences,
 ];
 
-/** docs/reference/mesos-differences.md */
-export function differencesPage(): string {
+/** Renders docs/reference/mesos-differences.md. */
+export function renderDifferencesPage(): string {
   return [
-    '# What differs from Mesos on purpose',
+    '# Intentional differences from Mesos',
     '',
-    'Written from `tests/mesos/exchanges/differences/` by `npx vitest run tests/mesos/exchanges --update`. In all else that is compared, [the recorded exchanges](../../tests/mesos/exchanges/README.md) with Apache Mesos 1.11.0 come out alike. What they do not touch is in [the guide](../guides/mesos-api.md).',
+    "Generated from `tests/mesos/exchanges/differences/` by `npx vitest run tests/mesos/exchanges --update`. Apart from these differences, mesozoo's responses match [the exchanges recorded](../../tests/mesos/exchanges/README.md) from Apache Mesos 1.11.0. [The Mesos API guide](../guides/mesos-api.md) covers what the recordings do not.",
     '',
-    '| here | why |',
+    '| Difference | Reason |',
     '| --- | --- |',
-    ...purposes.map(({ what, why }) => `| ${what} | ${why} |`),
+    ...intentionalDifferences.map(({ behaviour, reason }) => `| ${behaviour} | ${reason} |`),
     '',
   ].join('\n');
 }

@@ -1,14 +1,14 @@
-/** The same stage of real processes, on real sockets and in real time. */
-import { ask, pause, startCluster } from '../../cluster/harness.ts';
+/** A replay target with real processes, real sockets and real time. */
+import { pause, requestJson, startCluster } from '../../cluster/harness.ts';
 import { sendTo } from '../real-request.ts';
-import { LOOK_MS, type Stage } from './stages.ts';
+import { POLL_INTERVAL_MS, type ReplayTarget } from './target.ts';
 
-export async function realStage(): Promise<Stage> {
+export async function startRealTarget(): Promise<ReplayTarget> {
   const cluster = await startCluster({
     coords: 1,
     masters: 1,
     agents: 2,
-    pages: true,
+    http: true,
     taskPorts: '31000-32000',
     env: {
       MESOZOO_CPUS: '2',
@@ -18,14 +18,14 @@ export async function realStage(): Promise<Stage> {
       MESOZOO_HOSTNAME: 'localhost',
     },
   });
-  const { masters, agents } = cluster.pagePorts;
-  const state = await ask(await cluster.client(), 'mz.cluster.state', {}, 30_000);
+  const { masters, agents } = cluster.httpPorts;
+  const state = await requestJson(await cluster.client(), 'mz.cluster.state', {}, 30_000);
   return {
     agentIds: (state.agents as { agentId: string }[]).map(({ agentId }) => agentId).sort(),
     send: (request, agent = 0) => sendTo(agents[agent - 1] ?? masters[0]!, request),
-    async wait(ms, enough) {
+    async wait(ms, isDone) {
       const untilMs = performance.now() + ms;
-      while (performance.now() < untilMs && !enough?.()) await pause(LOOK_MS);
+      while (performance.now() < untilMs && !isDone?.()) await pause(POLL_INTERVAL_MS);
     },
     close: () => cluster.stop(),
   };

@@ -1,16 +1,25 @@
-/** Calls with odd values and damaged bytes, in any order, while clients leave and commands and tasks end. */
+/**
+ * Fuzzes the agent API with unusual values and corrupt bytes, while clients disconnect and commands
+ * and tasks exit.
+ */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeMessage, PROTOBUF_TYPE } from '../../../protocol/mesos/codec/codec.ts';
 import { enums } from '../../../protocol/mesos/schema/agent.ts';
-import type { Answer, Json, Request } from '../answer.ts';
-import { attachInput, call, resized, typed } from './calls.ts';
-import { DoorWorld, idOf } from './door-world.ts';
+import type { Json, Request, TestResponse } from '../http-response.ts';
+import { AgentApiWorld, toContainerId } from './api-world.ts';
+import { attachInput, call, resizeCall, stdinCall } from './calls.ts';
 
-const nested = { value: 'n', parent: idOf('plain.1') };
-const ids = [nested, nested, nested.parent, idOf('terminal.1'), { value: 'm', parent: nested }];
+const nested = { value: 'n', parent: toContainerId('plain.1') };
+const ids = [
+  nested,
+  nested,
+  nested.parent,
+  toContainerId('terminal.1'),
+  { value: 'm', parent: nested },
+];
 const types = Object.keys(enums['agent.Call.Type']).filter((type) => !/_PROVIDER_/.test(type));
-/** What any of the calls needs: each ignores the rest. */
+/** The fields of all call types together. Each call ignores those that it does not need. */
 const payload = {
   command: {
     value: 'sh',
@@ -26,7 +35,7 @@ const payload = {
   duration: { nanoseconds: 1 },
   show_nested: true,
 };
-const oddValues = [
+const edgeValues = [
   undefined,
   null,
   '',
@@ -53,61 +62,61 @@ const step = fc.record({
     fc.constantFrom(...types.filter((type) => /LAUNCH|ATTACH/.test(type))),
   ),
   id: fc.constantFrom(...ids),
-  form: fc.constantFrom('sound', 'odd', 'odd', 'damaged'),
+  form: fc.constantFrom('valid', 'odd', 'odd', 'damaged'),
   place: fc.nat(1000),
-  odd: fc.constantFrom<unknown>(...oddValues),
+  odd: fc.constantFrom<unknown>(...edgeValues),
   afterwards: fc.nat(20),
 });
 type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never;
 
-function mutated(message: unknown, { form, place, odd }: Step): Json {
+function mutate(message: unknown, { form, place, odd }: Step): Json {
   if (form !== 'odd') return message;
-  const placesIn = (value: Json): [Json, string][] =>
+  const listFields = (value: Json): [Json, string][] =>
     typeof value === 'object'
-      ? Object.keys(value).flatMap((key) => [[value, key], ...placesIn(value[key])])
+      ? Object.keys(value).flatMap((key) => [[value, key], ...listFields(value[key])])
       : [];
   const copy = structuredClone(message);
-  const places = placesIn(copy);
-  const [holder, key] = places[place % places.length]!;
-  holder[key] = odd;
+  const fields = listFields(copy);
+  const [parent, key] = fields[place % fields.length]!;
+  parent[key] = odd;
   return copy;
 }
 
-function requestOf(step: Step): Request {
+function buildRequest(step: Step): Request {
   const { type, id, form, place } = step;
   if (type === 'ATTACH_CONTAINER_INPUT')
     return attachInput(
       id,
-      ...[typed('a'), resized(1, 1), typed('')].map((each) => mutated(each, step)),
+      ...[stdinCall('a'), resizeCall(1, 1), stdinCall('')].map((each) => mutate(each, step)),
     );
   const { path, body } = call(type, { container_id: id, ...payload });
-  if (form !== 'damaged') return { path, body: mutated(body, step) };
+  if (form !== 'damaged') return { path, body: mutate(body, step) };
   const bytes = Buffer.from(encodeMessage('agent.Call', body as Json, PROTOBUF_TYPE));
   bytes[place % (2 * bytes.length)] = place;
   return { path, body: bytes, headers: { 'Content-Type': PROTOBUF_TYPE, Accept: PROTOBUF_TYPE } };
 }
 
-test('the agent lives on, answers each call once, and runs nothing as another account', () => {
+test('the agent survives, responds once to each call, and runs nothing under another account', () => {
   let commands = 0;
   const property = fc.property(fc.array(step, { minLength: 40, maxLength: 40 }), (steps) => {
-    const world = new DoorWorld();
+    const world = new AgentApiWorld();
     const { processes } = world;
-    const answers: Answer[] = [];
+    const responses: TestResponse[] = [];
     for (const each of steps) {
-      answers.push(world.ask(requestOf(each)));
-      if (each.afterwards < 4) answers.pop()!.leave();
+      responses.push(world.request(buildRequest(each)));
+      if (each.afterwards < 4) responses.pop()!.disconnect();
       if (each.afterwards === 4) processes.execs.at(-1)?.exit({ failure: 'no room' });
       if (each.afterwards === 5) processes.end('terminal.1', { kind: 'vanished' });
       world.run(each.afterwards);
     }
-    for (const inside of processes.execs) {
-      expect(inside.spec.user).toBe('anna');
-      inside.exit({ exitCode: 0 });
+    for (const exec of processes.execs) {
+      expect(exec.spec.user).toBe('anna');
+      exec.exit({ exitCode: 0 });
     }
     for (const sandbox of processes.running())
       processes.end(sandbox, { kind: 'exited', exitCode: 0 });
     world.run(2000);
-    expect(answers.filter(({ isEnded }) => !isEnded)).toEqual([]);
+    expect(responses.filter(({ isEnded }) => !isEnded)).toEqual([]);
     commands += processes.execs.length;
   });
   fc.assert(property, { seed: 18, numRuns: 100 });

@@ -1,4 +1,7 @@
-/** An agent with fake processes, asked at its HTTP door. It runs `plain.1`, and `terminal.1` in a terminal. */
+/**
+ * Fixture for the agent's HTTP API: an agent with fake processes. It runs the attempts `plain.1`
+ * and, in a terminal, `terminal.1`.
+ */
 
 import type { AgentOptions } from '../../../actors/agent/model/options.ts';
 import { AgentWorld } from '../../../actors/agent/testing/world.ts';
@@ -13,28 +16,29 @@ import { getBodyChunks } from '../../../actors/shared/http/responses.ts';
 import { deriveContainerId } from '../../../actors/shared/scheduler/container-status.ts';
 import { assert } from '../../../protocol/core/errors.ts';
 import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { Answer, completed, type Request } from '../answer.ts';
+import { normalizeRequest, type Request, TestResponse } from '../http-response.ts';
 
-type Door = Parameters<Http['listen']>[1];
+type HttpHandler = Parameters<Http['listen']>[1];
 
-export const idOf = (attemptId: string) => deriveContainerId({ attemptId: attemptId as AttemptId });
+export const toContainerId = (attemptId: string) =>
+  deriveContainerId({ attemptId: attemptId as AttemptId });
 
-/** With what the network would do in the test's hands. */
-class Asked extends Answer {
+/** A response whose flow control is driven by the test instead of by a socket. */
+class ControlledResponse extends TestResponse {
   waitingBytes = 0;
   isPaused = false;
   upload: HttpUploadHandlers | undefined;
   stream: HttpStreamHandlers | undefined;
 }
 
-export class DoorWorld extends AgentWorld {
+export class AgentApiWorld extends AgentWorld {
   peerAddress = '127.0.0.1';
-  private door: Door | undefined;
+  private httpHandler: HttpHandler | undefined;
 
   constructor(http: Partial<AgentOptions['http']> = {}) {
     super({ http: { host: '0.0.0.0', port: 5051, ...http }, account: { name: 'root', uid: 0 } });
     const listen: Http['listen'] = (_, handler) => {
-      this.door = handler;
+      this.httpHandler = handler;
       return { close: () => undefined };
     };
     this.morePorts = { http: { listen } };
@@ -50,33 +54,33 @@ export class DoorWorld extends AgentWorld {
     this.run(20);
   }
 
-  ask(request: Request): Asked {
-    return askDoor(this.door!, request, () => this.run(0), this.peerAddress);
+  request(request: Request): ControlledResponse {
+    return callHandler(this.httpHandler!, request, () => this.run(0), this.peerAddress);
   }
 }
 
-/** An upload stays open behind its body. */
-export function askDoor(
-  door: Door,
+/** Calls an HTTP handler directly. A streaming upload stays open after its body is delivered. */
+export function callHandler(
+  httpHandler: HttpHandler,
   request: Request,
   settle: () => void,
   peerAddress = '127.0.0.1',
-): Asked {
-  const { method, path, headers, body } = completed(request);
+): ControlledResponse {
+  const { method, path, headers, body } = normalizeRequest(request);
   const { pathname, searchParams } = new URL(path, 'http://localhost');
-  const asked: Asked = new Asked(() => {
-    if (!asked.isEnded) {
-      asked.stream?.gone();
-      asked.upload?.end(false);
+  const response: ControlledResponse = new ControlledResponse(() => {
+    if (!response.isEnded) {
+      response.stream?.gone();
+      response.upload?.end(false);
     }
     settle();
   });
   const upload = {
-    read: (handlers: HttpUploadHandlers) => Object.assign(asked, { upload: handlers }),
-    pause: () => Object.assign(asked, { isPaused: true }),
-    resume: () => Object.assign(asked, { isPaused: false }),
+    read: (handlers: HttpUploadHandlers) => Object.assign(response, { upload: handlers }),
+    pause: () => Object.assign(response, { isPaused: true }),
+    resume: () => Object.assign(response, { isPaused: false }),
   };
-  door(
+  httpHandler(
     {
       method,
       path: pathname,
@@ -91,36 +95,36 @@ export function askDoor(
         ownPort: 5051,
       },
     },
-    replyTo(asked),
+    createReply(response),
   );
   settle();
-  asked.upload?.data(body);
+  response.upload?.data(body);
   settle();
-  return asked;
+  return response;
 }
 
-function replyTo(asked: Asked): HttpReply {
+function createReply(response: ControlledResponse): HttpReply {
   const begin = ({ status, contentType, headers }: HttpHead) => {
-    assert(asked.status === undefined, 'a request is answered once');
-    Object.assign(asked, { status, headers: { ...headers, 'content-type': contentType } });
+    assert(response.status === undefined, 'a request must get only one response');
+    Object.assign(response, { status, headers: { ...headers, 'content-type': contentType } });
   };
-  const write = (bytes: Uint8Array) => asked.chunks.push({ afterMs: 0, bytes });
-  const end = () => Object.assign(asked, { isEnded: true });
-  const reply: HttpReply = (answer) => {
-    begin(answer);
-    getBodyChunks(answer).forEach(write);
+  const write = (bytes: Uint8Array) => response.chunks.push({ afterMs: 0, bytes });
+  const end = () => Object.assign(response, { isEnded: true });
+  const reply: HttpReply = (result) => {
+    begin(result);
+    getBodyChunks(result).forEach(write);
     end();
   };
   reply.stream = (head, handlers) => {
     begin(head);
-    asked.stream = handlers;
+    response.stream = handlers;
     return {
       get waitingBytes() {
-        return asked.waitingBytes;
+        return response.waitingBytes;
       },
       write,
       end,
-      abort: () => Object.assign(asked, { isClosed: true }),
+      abort: () => Object.assign(response, { isClosed: true }),
     };
   };
   return reply;

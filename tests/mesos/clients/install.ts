@@ -1,4 +1,7 @@
-/** Clients of Mesos from their registries, pinned by the files beside this one. Each function resolves with a directory. */
+/**
+ * Installs third-party Mesos clients at the versions pinned in this directory. Each `ensure…`
+ * function resolves with a directory.
+ */
 import { execFile, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { userInfo } from 'node:os';
@@ -6,26 +9,29 @@ import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { ensureVirtualenv } from '../../support/python.ts';
 
-type Progress = (what: string) => void;
+type Progress = (message: string) => void;
 
 const here = import.meta.dirname;
-const versionOf = (program: string, word: string) =>
-  spawnSync(program, [word], { encoding: 'utf8' }).stdout ?? '';
+const readVersion = (program: string, flag: string) =>
+  spawnSync(program, [flag], { encoding: 'utf8' }).stdout ?? '';
 
 const go = ['go', '/usr/local/go/bin/go'].find(
-  (go) => Number(/go1\.(\d+)/.exec(versionOf(go, 'version'))?.[1]) >= 24,
+  (go) => Number(/go1\.(\d+)/.exec(readVersion(go, 'version'))?.[1]) >= 24,
 );
 const pyenv = process.env.PYENV_ROOT ?? join(userInfo().homedir, '.pyenv');
-/** pymesos needs http-parser, which no later Python compiles. */
+/** pymesos needs http-parser, which does not compile with Python later than 3.10. */
 const python = [...globSync(`${pyenv}/versions/3.10.*/bin/python`), 'python3.10'].find((python) =>
-  versionOf(python, '--version').startsWith('Python 3.10.'),
+  readVersion(python, '--version').startsWith('Python 3.10.'),
 );
 
-/** Why tests are skipped here; undefined where they are not. */
+/** The reason for skipping a client's tests, or undefined if they can run. */
 export const goMissing = go ? undefined : 'the tests of mesos-go need Go 1.24 or later';
 export const pythonMissing = python ? undefined : 'the tests of pymesos need Python 3.10';
 
-/** In which `node_modules` lies. They stay out of our own lock file: what they depend on is ten years old. */
+/**
+ * Resolves with the parent of `node_modules`. These clients have their own lock file, because their
+ * dependencies are ten years old.
+ */
 export function ensureNpmClients(progress: Progress): Promise<string> {
   return ensureBuilt(
     'npm',
@@ -35,18 +41,26 @@ export function ensureNpmClients(progress: Progress): Promise<string> {
   );
 }
 
-/** Of `msh`, `example-scheduler` and `example-executor`. */
+/** Resolves with the directory of `msh`, `example-scheduler` and `example-executor`. */
 export function ensureMesosGo(progress: Progress): Promise<string> {
-  const quickly = ['-buildvcs=false', '-gcflags=all=-N -l -dwarf=false', '-ldflags=-s -w'];
-  return ensureBuilt('go', 'go.mod', [go!, 'build', ...quickly, '-o', './', 'tool'], progress);
+  const fastBuildFlags = ['-buildvcs=false', '-gcflags=all=-N -l -dwarf=false', '-ldflags=-s -w'];
+  return ensureBuilt(
+    'go',
+    'go.mod',
+    [go!, 'build', ...fastBuildFlags, '-o', './', 'tool'],
+    progress,
+  );
 }
 
-/** Of a `python` that has it. */
+/** Resolves with the directory of a `python` that has pymesos installed. */
 export function ensurePymesos(progress: Progress): Promise<string> {
   return ensureVirtualenv('pymesos', join(here, 'requirements.txt'), progress, python);
 }
 
-/** Runs the command in a copy of the directory `name`, unless that was done for the same `pins`. */
+/**
+ * Runs the command in a copy of the directory `name`, unless the lock file `pins` is unchanged
+ * since the last build.
+ */
 async function ensureBuilt(
   name: string,
   pins: string,
@@ -54,14 +68,14 @@ async function ensureBuilt(
   progress: Progress,
 ): Promise<string> {
   const directory = resolve(here, '../../../node_modules/.cache', `mesos-${name}`);
-  const [wanted, built] = [
+  const [pinned, built] = [
     readFileSync(join(here, name, pins), 'utf8'),
     join(directory, 'built.txt'),
   ];
-  if (existsSync(built) && readFileSync(built, 'utf8') === wanted) return directory;
-  progress(`Installing clients of Mesos with ${name} into ${directory}`);
+  if (existsSync(built) && readFileSync(built, 'utf8') === pinned) return directory;
+  progress(`Installing Mesos clients with ${name} into ${directory}`);
   cpSync(join(here, name), directory, { recursive: true });
   await promisify(execFile)(program!, args, { cwd: directory });
-  writeFileSync(built, wanted);
+  writeFileSync(built, pinned);
   return directory;
 }

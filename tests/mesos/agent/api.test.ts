@@ -2,37 +2,37 @@ import { beforeEach, expect, test } from 'vitest';
 import { launchMessage } from '../../../actors/agent/testing/world.ts';
 import type { AttemptId } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import { attachInput, call, outputOf, resized, typed } from './calls.ts';
-import { DoorWorld, idOf } from './door-world.ts';
+import { AgentApiWorld, toContainerId } from './api-world.ts';
+import { attachInput, call, readOutput, resizeCall, stdinCall } from './calls.ts';
 
-const [plain, terminal] = [idOf('plain.1'), idOf('terminal.1')];
+const [plain, terminal] = [toContainerId('plain.1'), toContainerId('terminal.1')];
 const nested = { value: 'n', parent: plain };
-const MUCH = 1024 * 1024;
+const BACKLOG_BYTES = 1024 * 1024;
 
-let world: DoorWorld;
+let world: AgentApiWorld;
 beforeEach(() => {
-  world = new DoorWorld();
+  world = new AgentApiWorld();
 });
 
-const about = (type: string, container_id: object, more = {}) =>
-  world.ask(call(type, { container_id, ...more }));
+const callContainer = (type: string, container_id: object, more = {}) =>
+  world.request(call(type, { container_id, ...more }));
 const sessionCall = (more = {}) =>
   call('LAUNCH_NESTED_CONTAINER_SESSION', {
     container_id: nested,
     command: { value: 'cat' },
     ...more,
   });
-const session = (more = {}) => world.ask(sessionCall(more));
+const session = (more = {}) => world.request(sessionCall(more));
 const command = () => world.processes.execs.at(-1)!;
-const figures = () => world.ask({ path: '/metrics/snapshot' }).json;
+const readMetrics = () => world.request({ path: '/metrics/snapshot' }).json;
 
-test('a session runs as its task does, and its end is kept until it is removed', () => {
+test("a session runs as its task's user, and its exit status is kept until it is removed", () => {
   const headers = {
     'Content-Type': 'application/json',
     Accept: 'application/json, application/recordio',
     'Message-Accept': 'application/json',
   };
-  const output = world.ask({ ...sessionCall(), headers });
+  const output = world.request({ ...sessionCall(), headers });
   expect(output.headers).toEqual({
     'content-type': 'application/recordio',
     'Message-Content-Type': 'application/json',
@@ -42,53 +42,55 @@ test('a session runs as its task does, and its end is kept until it is removed',
     user: 'anna',
     argv: ['/bin/sh', '-c', 'cat'],
   });
-  expect([session().status, about('REMOVE_CONTAINER', nested).status]).toEqual([202, 500]);
-  const early = about('WAIT_NESTED_CONTAINER', nested);
+  expect([session().status, callContainer('REMOVE_CONTAINER', nested).status]).toEqual([202, 500]);
+  const early = callContainer('WAIT_NESTED_CONTAINER', nested);
   command().handlers.output('stderr', Buffer.from('oh'));
   command().exit({ exitCode: 3 });
   world.run(0);
-  expect([outputOf(output, 'STDERR'), output.isEnded]).toEqual(['oh', true]);
+  expect([readOutput(output, 'STDERR'), output.isEnded]).toEqual(['oh', true]);
   expect(early.json.wait_nested_container).toEqual({ exit_status: 768 });
-  expect(about('WAIT_CONTAINER', nested).json.wait_container).toEqual({ exit_status: 768 });
-  expect(about('KILL_CONTAINER', nested).status).toBe(404);
-  expect(about('REMOVE_CONTAINER', nested).status).toBe(200);
-  expect(about('WAIT_CONTAINER', nested).text).toBe(`Container ${plain.value}.n cannot be found`);
+  expect(callContainer('WAIT_CONTAINER', nested).json.wait_container).toEqual({ exit_status: 768 });
+  expect(callContainer('KILL_CONTAINER', nested).status).toBe(404);
+  expect(callContainer('REMOVE_CONTAINER', nested).status).toBe(200);
+  expect(callContainer('WAIT_CONTAINER', nested).text).toBe(
+    `Container ${plain.value}.n cannot be found`,
+  );
 });
 
-test('a session dies with its connection, and what is nested in it too', () => {
+test('closing the connection kills a session and the containers nested in it', () => {
   const output = session();
   const below = { value: 'below', parent: nested };
   session({ container_id: below });
   world.run(30_000);
   expect(output.events('CONTROL')).toHaveLength(1);
-  output.leave();
-  expect(about('WAIT_CONTAINER', below).json.wait_container).toEqual({ exit_status: 9 });
+  output.disconnect();
+  expect(callContainer('WAIT_CONTAINER', below).json.wait_container).toEqual({ exit_status: 9 });
 });
 
-test('one that is killed while it starts has been killed, and has not failed', () => {
+test('a session killed during startup is reported as killed, not failed', () => {
   const output = session();
   command().destroy = () => command().exit({ failure: 'its cgroup is gone' });
-  output.leave();
-  expect(about('WAIT_CONTAINER', nested).json.wait_container).toEqual({ exit_status: 9 });
+  output.disconnect();
+  expect(callContainer('WAIT_CONTAINER', nested).json.wait_container).toEqual({ exit_status: 9 });
 });
 
-test('one client writes at a time, and only empty data end the input', () => {
+test('only one client writes at a time, and only an empty record closes the input', () => {
   session();
-  const first = world.ask(attachInput(nested, typed('a')));
-  expect(world.ask(attachInput(nested, typed('x'))).status).toBe(409);
-  first.leave();
-  const second = world.ask(attachInput(nested, typed('b'), typed('')));
+  const first = world.request(attachInput(nested, stdinCall('a')));
+  expect(world.request(attachInput(nested, stdinCall('x'))).status).toBe(409);
+  first.disconnect();
+  const second = world.request(attachInput(nested, stdinCall('b'), stdinCall('')));
   expect(command().input).toBe('ab<end>');
   command().exit({ exitCode: 0 });
   world.run(1001);
   expect(second.status).toBe(200);
 });
 
-test('who does not read holds up who writes, in both directions', () => {
+test('backpressure applies to both input and output', () => {
   const output = session();
-  output.waitingBytes = command().waitingBytes = MUCH;
+  output.waitingBytes = command().waitingBytes = BACKLOG_BYTES;
   command().handlers.output('stdout', Buffer.from('a'));
-  const input = world.ask(attachInput(nested, typed('b')));
+  const input = world.request(attachInput(nested, stdinCall('b')));
   expect([command().isPaused, input.isPaused]).toEqual([true, true]);
   output.waitingBytes = command().waitingBytes = 0;
   output.stream!.drained!();
@@ -97,24 +99,30 @@ test('who does not read holds up who writes, in both directions', () => {
   expect([command().isPaused, input.isPaused]).toEqual([false, false]);
 });
 
-test("a task's terminal is read by each at his pace, typed into, and left open", () => {
+test("a task's terminal accepts input, stays open, and is read by each client at its own rate", () => {
   world.restart();
   world.processes.write('terminal.1', 'stdout', '$ ');
   const [first, slow] = [
-    about('ATTACH_CONTAINER_OUTPUT', terminal),
-    about('ATTACH_CONTAINER_OUTPUT', terminal),
+    callContainer('ATTACH_CONTAINER_OUTPUT', terminal),
+    callContainer('ATTACH_CONTAINER_OUTPUT', terminal),
   ];
-  slow.waitingBytes = MUCH;
-  world.ask(attachInput(terminal, resized(0, 0), resized(100, 30), typed('ls'), typed(''))).leave();
+  slow.waitingBytes = BACKLOG_BYTES;
+  world
+    .request(
+      attachInput(terminal, resizeCall(0, 0), resizeCall(100, 30), stdinCall('ls'), stdinCall('')),
+    )
+    .disconnect();
   expect(world.processes.pipes.get('terminal.1')).toMatchObject({ written: 'ls', state: 'open' });
   expect(world.processes.sizes).toEqual(['100x30']);
   world.processes.write('terminal.1', 'stdout', 'bye');
-  about('KILL_CONTAINER', terminal, { signal: 15 });
-  expect([outputOf(first), first.isEnded, slow.isEnded]).toEqual(['$ bye', true, false]);
+  callContainer('KILL_CONTAINER', terminal, { signal: 15 });
+  expect([readOutput(first), first.isEnded, slow.isEnded]).toEqual(['$ bye', true, false]);
   slow.waitingBytes = 0;
   slow.stream!.drained!();
-  expect(about('WAIT_CONTAINER', terminal).json.wait_container).toEqual({ exit_status: 15 });
-  expect([outputOf(slow), slow.isEnded]).toEqual(['bye', true]);
+  expect(callContainer('WAIT_CONTAINER', terminal).json.wait_container).toEqual({
+    exit_status: 15,
+  });
+  expect([readOutput(slow), slow.isEnded]).toEqual(['bye', true]);
 });
 
 test.each([
@@ -136,35 +144,37 @@ test.each([
   ],
   [500, 'I/O switchboard', call('ATTACH_CONTAINER_OUTPUT', { container_id: plain })],
   [400, 'Signal -1', call('KILL_CONTAINER', { container_id: plain, signal: -1 })],
-  [415, 'application/recordio', { path: '/api/v1', body: typed('a') }],
+  [415, 'application/recordio', { path: '/api/v1', body: stdinCall('a') }],
   [400, 'decode length', { ...attachInput(terminal), body: 'x\n' }],
   [400, 'Negative offset', { path: '/files/read?path=/a&offset=-2' }],
-])('refused with %i, and nothing runs: %s', (status, words, request) => {
-  const answer = world.ask(request);
-  expect([answer.status, answer.text]).toEqual([status, expect.stringContaining(words)]);
+])('rejects with %i and runs nothing: %s', (status, message, request) => {
+  const response = world.request(request);
+  expect([response.status, response.text]).toEqual([status, expect.stringContaining(message)]);
   expect(world.processes.execs).toEqual([]);
 });
 
-test('commands, streams and what is remembered have bounds', () => {
-  const named = (index: number) => ({ ...nested, value: `n${index}` });
+test('commands, streams and completed containers are limited', () => {
+  const nestedId = (index: number) => ({ ...nested, value: `n${index}` });
   for (let index = 0; index <= limits.completedPerAgent; index++)
-    session({ container_id: named(index) }).leave();
-  expect([0, 1].map((index) => about('WAIT_CONTAINER', named(index)).status)).toEqual([404, 200]);
+    session({ container_id: nestedId(index) }).disconnect();
+  expect([0, 1].map((index) => callContainer('WAIT_CONTAINER', nestedId(index)).status)).toEqual([
+    404, 200,
+  ]);
   const open = Array.from({ length: limits.execsPerAgent }, (_, index) =>
-    session({ container_id: named(index) }),
+    session({ container_id: nestedId(index) }),
   );
   expect(session().status).toBe(503);
   while (open.length <= limits.streamsPerAgent)
-    open.push(about('ATTACH_CONTAINER_OUTPUT', terminal));
+    open.push(callContainer('ATTACH_CONTAINER_OUTPUT', terminal));
   expect(open.slice(-2).map(({ status }) => status)).toEqual([200, 503]);
-  open[0]!.leave();
+  open[0]!.disconnect();
   expect(session().status).toBe(200);
   for (let index = 0; index <= limits.completedPerAgent; index++)
     world.launch(`t${index}.1`, { executor: 'noop' });
-  expect(world.ask({ path: '/state' }).json.frameworks[0].completed_executors).toHaveLength(
+  expect(world.request({ path: '/state' }).json.frameworks[0].completed_executors).toHaveLength(
     limits.completedPerAgent,
   );
-  expect(figures()['slave/tasks_finished']).toBe(limits.completedPerAgent + 1);
+  expect(readMetrics()['slave/tasks_finished']).toBe(limits.completedPerAgent + 1);
 }, 120_000);
 
 test('the tasks of a group are nested in the container of their executor, also after a restart', () => {
@@ -175,20 +185,20 @@ test('the tasks of a group are nested in the container of their executor, also a
     world.sendFromMaster({ ...launchMessage(id), membership, origin: { role: 'web', framework } });
   world.run(50);
   world.restart();
-  expect(world.ask({ path: '/state' }).json.frameworks[1]).toMatchObject({
+  expect(world.request({ path: '/state' }).json.frameworks[1]).toMatchObject({
     name: 'pods',
     executors: [
       { id: 'pod', role: 'web', resources: { cpus: 2 }, tasks: [{ id: 'a.1' }, { id: 'b.1' }] },
     ],
   });
-  expect(figures()).toMatchObject({
+  expect(readMetrics()).toMatchObject({
     'slave/tasks_running': 4,
     'slave/executors_running': 3,
     'slave/cpus_percent': 1,
   });
-  const parent = world.ask({ path: '/containers?show_nested=true' }).json.at(-1)
+  const parent = world.request({ path: '/containers?show_nested=true' }).json.at(-1)
     .status.container_id;
-  expect(parent).toEqual({ ...idOf('b.1'), parent: idOf('pod.1') });
+  expect(parent).toEqual({ ...toContainerId('b.1'), parent: toContainerId('pod.1') });
   session({ container_id: { value: 'n', parent } });
   expect(command().spec.sandbox).toBe('b.1');
 });
@@ -200,21 +210,21 @@ const reads = [
   call('GET_STATE'),
 ];
 
-test('no answer has command or environment of a submitted task, or the secret of the cluster', () => {
-  for (const request of reads) expect(world.ask(request).text).not.toContain('secret');
+test("no response contains a submitted task's command or environment, or the cluster secret", () => {
+  for (const request of reads) expect(world.request(request).text).not.toContain('secret');
 });
 
 test.each([
   ['without the password', { credentials: [{ principal: 'a', secret: 'b' }] }, '127.0.0.1'],
-  ['from another machine, where there are no passwords', {}, '192.0.2.1'],
-])('nobody reads, types or runs anything %s', (_, http, peerAddress) => {
-  world = Object.assign(new DoorWorld(http), { peerAddress });
+  ['from another host when no passwords are configured', {}, '192.0.2.1'],
+])('rejects reads, input and commands %s', (_, http, peerAddress) => {
+  world = Object.assign(new AgentApiWorld(http), { peerAddress });
   for (const request of [
     ...reads,
     sessionCall(),
-    attachInput(terminal, typed('a')),
+    attachInput(terminal, stdinCall('a')),
     { path: '/files/download?path=/a' },
   ])
-    expect([401, 403]).toContain(world.ask(request).status);
+    expect([401, 403]).toContain(world.request(request).status);
   expect([world.processes.execs.length, world.processes.pipes.size]).toEqual([0, 0]);
 });

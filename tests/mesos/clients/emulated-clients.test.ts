@@ -1,13 +1,14 @@
 /**
- * Stands in for mesos-compose, mesos-dns and traefik's provider, which no registry has: asks what they ask, as they ask
- * it, and expects what they cannot do without. Their Docker containers are in tests/executors/.
+ * Emulates mesos-compose, mesos-dns and the traefik provider, which no package registry has. Sends
+ * the same requests as they do, and checks the fields that they depend on. Docker containers are
+ * tested in tests/executors/.
  */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { fromJson } from '../../../protocol/mesos/codec/json-reader.ts';
-import type { Answer, Json } from '../answer.ts';
+import type { Json, TestResponse } from '../http-response.ts';
 import { type Server, VirtualCluster } from '../virtual-cluster.ts';
 
-/** They send credentials even where they have none. */
+/** These clients send an Authorization header even if they have no credentials. */
 const headers = {
   Authorization: `Basic ${btoa(':')}`,
   'Content-Type': 'application/json',
@@ -28,7 +29,7 @@ let cluster: VirtualCluster;
 let compose: Compose;
 
 class Compose {
-  readonly stream: Answer;
+  readonly stream: TestResponse;
   readonly id: Json;
   private eventsRead = 0;
 
@@ -60,7 +61,7 @@ class Compose {
     this.id = this.next('SUBSCRIBED', 2000).framework_id;
   }
 
-  /** It has an event only when the next one begins. */
+  /** Waits for an event. Like mesos-compose, it sees an event only when the next one begins. */
   next(type: string, withinMs = 20_000): Json {
     const find = () =>
       this.stream
@@ -80,11 +81,11 @@ class Compose {
     expect({ type, status, text }).toEqual({ type, status: 202, text: '' });
   }
 
-  acknowledgeUntil(wanted: string): void {
+  acknowledgeUntil(target: string): void {
     for (;;) {
       const { state, message, uuid, task_id, agent_id } = this.next('UPDATE').status;
       if (uuid !== undefined) this.call('ACKNOWLEDGE', { uuid, task_id, agent_id });
-      if (state === wanted) return;
+      if (state === target) return;
       expect(state, message).toMatch(/STARTING|RUNNING/);
     }
   }
@@ -114,8 +115,8 @@ class Compose {
   }
 }
 
-function post(call: object, more = {}): Answer {
-  return cluster.ask({
+function post(call: object, more = {}): TestResponse {
+  return cluster.request({
     path: '/api/v1/scheduler',
     headers: { ...headers, ...more },
     body: JSON.stringify(call, null, 2),
@@ -123,8 +124,8 @@ function post(call: object, more = {}): Answer {
 }
 
 const read = (method: string, path: string, server?: Server) =>
-  cluster.ask({ method, path, headers }, server).json;
-const statusOf = (task: Json, state: string) =>
+  cluster.request({ method, path, headers }, server).json;
+const findStatus = (task: Json, state: string) =>
   task.statuses.find((status: Json) => status.state === state);
 
 beforeEach(() => {
@@ -151,7 +152,7 @@ describe.each(['the first', 'the next'])('under %s leader', (which) => {
       'POST',
       `/tasks/?task_id=${TASK_ID}&framework_id=${compose.id.value}`,
     ).tasks;
-    expect(statusOf(task, 'TASK_RUNNING').container_status).toMatchObject(networks);
+    expect(findStatus(task, 'TASK_RUNNING').container_status).toMatchObject(networks);
     const agent = read('POST', `/slaves/${task.slave_id}`).slaves.find(
       ({ id }: Json) => id === task.slave_id,
     );
@@ -169,13 +170,13 @@ describe.each(['the first', 'the next'])('under %s leader', (which) => {
     expect(compose.stream.text).toMatch(/^[\n -~]*$/);
   });
 
-  test('mesos-dns has what it makes records of', () => {
+  test('mesos-dns gets the fields that it needs for DNS records', () => {
     const { leader, slaves, frameworks } = read('GET', '/master/state');
     expect(leader).toBe(`master@127.0.0.1:${cluster.leader.port}`);
     expect(slaves.map(({ pid }: Json) => pid).sort()).toEqual(
       cluster.agents.map(({ port }) => `slave(1)@127.0.0.1:${port}`),
     );
-    // What follows the last dash tells the agents apart in the names of records.
+    // mesos-dns uses the part after the last dash to distinguish agents in record names.
     expect(new Set(slaves.map(({ id }: Json) => /-([a-z\d]+)$/i.exec(id)![1])).size).toBe(2);
     for (const framework of frameworks) expect(framework).not.toHaveProperty('pid');
     const [task] = frameworks.find(({ name }: Json) => name === 'mc').tasks;
@@ -185,16 +186,16 @@ describe.each(['the first', 'the next'])('under %s leader', (which) => {
       discovery,
       resources: { ports: '[31000-31000]' },
     });
-    expect(statusOf(task, 'TASK_RUNNING')).toMatchObject({
+    expect(findStatus(task, 'TASK_RUNNING')).toMatchObject({
       timestamp: expect.any(Number),
       container_status: networks,
     });
   });
 
-  test('traefik has what it makes a route of', () => {
+  test('traefik gets the fields that it needs for a route', () => {
     const [task] = read('GET', '/tasks?order=asc&limit=-1').tasks;
     expect(task).toMatchObject({ state: 'TASK_RUNNING', labels, discovery });
-    expect(statusOf(task, 'TASK_STARTING').container_status).toMatchObject(networks);
+    expect(findStatus(task, 'TASK_STARTING').container_status).toMatchObject(networks);
     const { hostname, port } = read('GET', '/slaves/').slaves.find(
       ({ id }: Json) => id === task.slave_id,
     );
@@ -204,7 +205,7 @@ describe.each(['the first', 'the next'])('under %s leader', (which) => {
   });
 });
 
-test('a task may take a whole offer, with all its ports, as simple frameworks let it', () => {
+test('a task may use a whole offer with all its ports, as in simple frameworks', () => {
   compose.call('REVIVE');
   const { id, agent_id, resources } = compose
     .next('OFFERS')

@@ -1,4 +1,7 @@
-/** What all routes have in common: the way to the leader, the end of a term, passwords. */
+/**
+ * Behaviour common to all HTTP routes: redirects to the leader, loss of leadership, and
+ * authentication.
+ */
 import { expect, test } from 'vitest';
 import { VirtualCluster } from './virtual-cluster.ts';
 
@@ -6,43 +9,43 @@ const path = '/api/v1/scheduler';
 const framework_info = { user: 'root', name: 'a', failover_timeout: 600 };
 const subscription = { path, body: { type: 'SUBSCRIBE', subscribe: { framework_info } } };
 
-function twoMasters() {
+function startTwoMasters() {
   const cluster = new VirtualCluster({ masters: 2, agents: 1 });
   const { leader } = cluster;
   return { cluster, leader, other: cluster.masters.find((master) => master !== leader)! };
 }
 
-test('a master that does not lead redirects, under the name by which it was asked', () => {
-  const { cluster, leader, other } = twoMasters();
+test('a standby redirects to the leader, and keeps the host name of the request', () => {
+  const { cluster, leader, other } = startTwoMasters();
   const headers = { Host: `box:${other.port}` };
   const target = `/master${path}/a%20%3F?b=c%26d&e=f`;
-  expect(cluster.ask({ path: target, headers }, other)).toMatchObject({
+  expect(cluster.request({ path: target, headers }, other)).toMatchObject({
     status: 307,
     headers: { location: `//box:${leader.port}${target}` },
   });
   for (const master of cluster.masters)
-    expect(cluster.ask({ path: '/redirect' }, master).headers.location).toBe(
+    expect(cluster.request({ path: '/redirect' }, master).headers.location).toBe(
       `//localhost:${leader.port}`,
     );
   const statuses = ['/', '/health', '/version', '/none'].map(
-    (path) => cluster.ask({ path }, other).status,
+    (path) => cluster.request({ path }, other).status,
   );
   expect(statuses).toEqual([200, 200, 200, 404]);
 });
 
-test('one that is started again leads nobody in a circle, but to the next leader', () => {
-  const { cluster, leader, other } = twoMasters();
+test('a restarted master redirects to the new leader, not to itself', () => {
+  const { cluster, leader, other } = startTwoMasters();
   leader.process.crash('process');
   leader.process.start();
   cluster.run(500);
-  expect(cluster.ask(subscription, leader).headers.location).toBe(
+  expect(cluster.request(subscription, leader).headers.location).toBe(
     `//localhost:${other.port}${path}`,
   );
 });
 
-test('one that has stood still ends its streams, and leads to the next leader', () => {
-  const { cluster, leader, other } = twoMasters();
-  const stream = cluster.ask(subscription);
+test('a leader that was paused ends its streams, and redirects to the new leader', () => {
+  const { cluster, leader, other } = startTwoMasters();
+  const stream = cluster.request(subscription);
   leader.process.pause();
   expect(cluster.leader).toBe(other);
   const late = cluster.send(subscription, leader);
@@ -50,38 +53,38 @@ test('one that has stood still ends its streams, and leads to the next leader', 
   leader.process.resume();
   cluster.run(10_000);
   expect([stream.isEnded, late.isEnded, late.isStream]).toEqual([true, true, false]);
-  expect(cluster.ask(subscription, leader).headers.location).toBe(
+  expect(cluster.request(subscription, leader).headers.location).toBe(
     `//localhost:${other.port}${path}`,
   );
 });
 
-test('a request waits for a leader that has not heard the quorum for a moment, but not for ever', () => {
+test('a request waits while the leader is briefly cut off from the quorum, then times out', () => {
   const cluster = new VirtualCluster({ agents: 0 });
   const { leader, coord } = cluster;
-  const askWhileUnsure = () => {
+  const sendWhileCutOff = () => {
     coord.process.pause();
     cluster.until(() => !leader.process.actor!.state().endsWith('serving'));
-    const answer = cluster.send(subscription, leader);
+    const response = cluster.send(subscription, leader);
     cluster.run(10);
-    return answer;
+    return response;
   };
-  const first = askWhileUnsure();
+  const first = sendWhileCutOff();
   coord.process.resume();
   cluster.run(1000);
-  const second = askWhileUnsure();
+  const second = sendWhileCutOff();
   cluster.run(6000);
   expect([first.status, second.status]).toEqual([200, 503]);
 });
 
 test.each([
-  [202, 'the write is decided', (cluster: VirtualCluster) => cluster.coord.process.resume()],
-  [503, 'the term ends', (cluster: VirtualCluster) => cluster.masters[0]!.process.stop()],
-])('an answer waits for its write, and is %i when %s', (status, _, goOn) => {
+  [202, 'the write commits', (cluster: VirtualCluster) => cluster.coord.process.resume()],
+  [503, 'leadership ends', (cluster: VirtualCluster) => cluster.masters[0]!.process.stop()],
+])('a response waits for its write, and is %i when %s', (status, _, proceed) => {
   const cluster = new VirtualCluster({ agents: 0 });
-  const stream = cluster.ask(subscription);
+  const stream = cluster.request(subscription);
   cluster.run(100);
   cluster.coord.process.pause();
-  const answer = cluster.send({
+  const response = cluster.send({
     path,
     headers: {
       'Content-Type': 'application/json',
@@ -90,31 +93,31 @@ test.each([
     body: { type: 'TEARDOWN', framework_id: stream.events()[0].subscribed.framework_id },
   });
   cluster.run(300);
-  expect(answer.status).toBeUndefined();
-  goOn(cluster);
-  cluster.until(() => answer.hasCome);
-  expect(answer.status).toBe(status);
+  expect(response.status).toBeUndefined();
+  proceed(cluster);
+  cluster.until(() => response.hasArrived);
+  expect(response.status).toBe(status);
 });
 
-test('where passwords are set, only these of all routes are answered without one', () => {
+test('with passwords configured, only the listed routes are public', () => {
   const http = { host: '127.0.0.1', port: 0, credentials: [{ principal: 'anna', secret: 'a' }] };
   const cluster = new VirtualCluster({ masters: 2, agents: 1, master: { http }, agent: { http } });
   const open = [...cluster.masters, ...cluster.agents].map((server) =>
     cluster
-      .ask({ path: '/help' }, server)
+      .request({ path: '/help' }, server)
       .text.match(/(?<=href=")[^"]+/g)!
-      .filter((path) => cluster.ask({ path }, server).status !== 401),
+      .filter((path) => cluster.request({ path }, server).status !== 401),
   );
-  const ofMaster = ['/', '/health', '/help', '/redirect', '/version'];
-  // Executors, and those who fetch files, bring proofs of their own.
+  const masterRoutes = ['/', '/health', '/help', '/redirect', '/version'];
+  // The executor API and `/files` have their own authentication.
   expect(open).toEqual([
-    ofMaster,
-    ofMaster,
+    masterRoutes,
+    masterRoutes,
     ['/', '/api/v1/executor', '/files', '/health', '/help', '/version'],
   ]);
-  expect(cluster.ask(subscription).headers['www-authenticate']).toBe(
+  expect(cluster.request(subscription).headers['www-authenticate']).toBe(
     'Basic realm="mesos-master-scheduler"',
   );
   const headers = { 'Content-Type': 'application/json', Authorization: `Basic ${btoa('anna:a')}` };
-  expect(cluster.ask({ ...subscription, headers }).status).toBe(200);
+  expect(cluster.request({ ...subscription, headers }).status).toBe(200);
 });

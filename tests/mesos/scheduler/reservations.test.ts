@@ -1,27 +1,30 @@
-/** Reservations and volumes: frameworks and operators have the same rules, and the next leader reads what they have made. */
+/**
+ * Reservations and volumes: the same rules apply to frameworks and operators, and the results
+ * survive a failover.
+ */
 import { describe, expect, test } from 'vitest';
-import type { Json } from '../answer.ts';
-import { operated, reserved, volume } from '../operator/calls.ts';
+import type { Json } from '../http-response.ts';
+import { reserved, startOperatorCluster, volume } from '../operator/calls.ts';
 import { failOver, HttpFramework, scalars } from './frameworks.ts';
 
-const callOf = {
+const operatorCalls = {
   RESERVE: 'RESERVE_RESOURCES',
   UNRESERVE: 'UNRESERVE_RESOURCES',
   CREATE: 'CREATE_VOLUMES',
   DESTROY: 'DESTROY_VOLUMES',
 };
 
-function started(who: string, info: object = {}) {
+function setUp(caller: string, info: object = {}) {
   const total = { cpus: 2, mem: 1024, disk: 4096, gpus: 0, ports: [[1, 65_535]] } as const;
-  const operator = operated({ agent: { total } });
+  const operator = startOperatorCluster({ agent: { total } });
   const { cluster, call, agent_id } = operator;
   const framework = new HttpFramework(cluster, 'web', info);
-  /** Gives the refusal, or nothing. */
-  const operate = (type: keyof typeof callOf, entries: Json[]): string => {
+  /** Returns the error message, or an empty string on success. */
+  const operate = (type: keyof typeof operatorCalls, entries: Json[]): string => {
     const payload = { [type.endsWith('RESERVE') ? 'resources' : 'volumes']: entries };
-    if (who === 'an operator') return call(callOf[type], { agent_id, ...payload }).text;
+    if (caller === 'an operator') return call(operatorCalls[type], { agent_id, ...payload }).text;
     framework.accept(framework.offers, { type, id: { value: 'o' }, [type.toLowerCase()]: payload });
-    const { status } = framework.heard('UPDATE_OPERATION_STATUS').at(-1);
+    const { status } = framework.received('UPDATE_OPERATION_STATUS').at(-1);
     if (status.uuid)
       framework.call('ACKNOWLEDGE_OPERATION_STATUS', { ...status, uuid: status.uuid.value });
     return status.message ?? '';
@@ -39,9 +42,9 @@ function everyOtherPort(first: number): Json[] {
   return ports(numbers.map((port) => ({ begin: port, end: port })));
 }
 
-describe.each(['a framework', 'an operator'])('%s', (who) => {
-  test('reserves more ranges than one call can name, and the next leader has them and the volumes', () => {
-    const { cluster, framework, get, operate } = started(who);
+describe.each(['a framework', 'an operator'])('%s', (caller) => {
+  test('reserves more ranges than fit in one call, and they survive a failover with the volumes', () => {
+    const { cluster, framework, get, operate } = setUp(caller);
     expect(operate('RESERVE', [...reserved({ disk: 10 }), ...everyOtherPort(10_000)])).toBe('');
     expect(operate('RESERVE', everyOtherPort(20_000))).toBe('');
     expect(operate('CREATE', [volume(10)])).toBe('');
@@ -51,16 +54,16 @@ describe.each(['a framework', 'an operator'])('%s', (who) => {
     expect(operate('DESTROY', [volume(10)])).toBe('');
   });
 
-  test('cannot cut a reservation into more ranges than its znode holds', () => {
-    const { operate } = started(who);
+  test('cannot split a reservation into more ranges than its znode holds', () => {
+    const { operate } = setUp(caller);
     expect(operate('RESERVE', ports([{ begin: 1, end: 65_535 }]))).toBe('');
-    const refusals = [1, 2, 3, 4, 5].map((at) => operate('UNRESERVE', everyOtherPort(at * 10_000)));
-    expect(refusals).toEqual(['', '', '', '', expect.stringContaining('bytes together')]);
+    const errors = [1, 2, 3, 4, 5].map((at) => operate('UNRESERVE', everyOtherPort(at * 10_000)));
+    expect(errors).toEqual(['', '', '', '', expect.stringContaining('bytes together')]);
     expect(operate('UNRESERVE', everyOtherPort(10_001))).toBe('');
   });
 
-  test('is refused in the words of Mesos', () => {
-    const { operate } = started(who);
+  test('gets the error messages of Mesos', () => {
+    const { operate } = setUp(caller);
     const isStatic = /\(STATIC,web\)\]\):1 is not dynamically reserved$/;
     expect(operate('RESERVE', scalars({ cpus: 1 }, { role: 'web' }))).toMatch(isStatic);
     expect(operate('UNRESERVE', scalars({ cpus: 1 }))).toMatch(/:1 is not dynamically reserved$/);
@@ -76,8 +79,8 @@ describe.each(['a framework', 'an operator'])('%s', (who) => {
   });
 });
 
-test('a framework makes nothing in the name of another principal', () => {
-  const { operate } = started('a framework', { principal: 'anna' });
+test('a framework cannot reserve or create volumes as another principal', () => {
+  const { operate } = setUp('a framework', { principal: 'anna' });
   const by = (principal?: string) =>
     scalars({ disk: 10 }, { reservations: [{ type: 'DYNAMIC', role: 'web', principal }] });
   const volumeBy = (principal: string) => [

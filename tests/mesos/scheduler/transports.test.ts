@@ -1,6 +1,6 @@
-/** One master behind all doors: HTTP, NATS and task requests. */
+/** One master serves HTTP frameworks, NATS frameworks and submitted tasks together. */
 import { describe, expect, test } from 'vitest';
-import type { Json } from '../answer.ts';
+import type { Json } from '../http-response.ts';
 import { VirtualCluster } from '../virtual-cluster.ts';
 import {
   type Framework,
@@ -14,15 +14,15 @@ import {
   task,
 } from './frameworks.ts';
 
-const cpusIn = ({ resources }: Json) =>
+const countCpus = ({ resources }: Json) =>
   resources.find(({ name }: Json) => name === 'cpus')?.scalar.value ?? 0;
 
-test('all three share by the weights of their roles, and go on under the next leader', () => {
+test('all three share resources by role weight, before and after a failover', () => {
   const total = { cpus: 6, mem: 65_536, disk: 0, gpus: 0, ports: [] };
-  const master = { policy: 'drf', offers: { least: [{ cpus: 0.5 }] } } as const;
+  const master = { policy: 'drf', offers: { minAllocatable: [{ cpus: 0.5 }] } } as const;
   const cluster = new VirtualCluster({ masters: 2, agents: 1, agent: { total }, master });
   for (const [role, weight] of Object.entries({ http: 3, nats: 2, jobs: 1 }))
-    cluster.askNats('mz.role.set', { role, weight });
+    cluster.requestNats('mz.role.set', { role, weight });
   const frameworks = [new HttpFramework(cluster, 'http'), new NatsFramework(cluster, 'nats')];
   const jobs = Array.from({ length: 12 }, () => submit(cluster, 0.5, { queue: 'jobs' }));
   let count = 0;
@@ -35,11 +35,11 @@ test('all three share by the weights of their roles, and go on under the next le
       }
   };
   const running = (framework: Framework) => {
-    const before = framework.heard('UPDATE').length;
+    const before = framework.received('UPDATE').length;
     framework.call('RECONCILE', { tasks: [] });
     framework.run();
     return framework
-      .heard('UPDATE')
+      .received('UPDATE')
       .slice(before)
       .filter(({ status }) => status.state === 'TASK_RUNNING').length;
   };
@@ -53,9 +53,10 @@ test('all three share by the weights of their roles, and go on under the next le
   expect(shares()).toEqual([6, 4, 2]);
   frameworks.shift()!.call('TEARDOWN');
   compete();
-  // Not by the weights: it comes free bit by bit, and an offer counts as used while it waits.
-  const [ofNats, ofJobs] = shares() as [number, number];
-  expect([ofNats > 4, ofJobs > 2, ofNats + ofJobs]).toEqual([true, true, 12]);
+  // The split does not follow the weights: resources are freed gradually, and an outstanding offer
+  // counts as allocated.
+  const [natsShare, jobsShare] = shares() as [number, number];
+  expect([natsShare > 4, jobsShare > 2, natsShare + jobsShare]).toEqual([true, true, 12]);
 });
 
 describe.each([
@@ -70,12 +71,12 @@ describe.each([
 
   test('shares the maximum of its role with submitted tasks', () => {
     const cluster = new VirtualCluster({ agents: 1 });
-    cluster.askNats('mz.role.set', { role: 'db', maximum: 'cpus=1.5' });
+    cluster.requestNats('mz.role.set', { role: 'db', maximum: 'cpus=1.5' });
     submit(cluster, 1, { queue: 'db' });
-    expect(new Kind(cluster, 'db').offers.map(cpusIn)).toEqual([0.5]);
+    expect(new Kind(cluster, 'db').offers.map(countCpus)).toEqual([0.5]);
   });
 
-  test('launches a group that ends as a whole, under the next leader', () => {
+  test('launches a task group that is killed as a whole after a failover', () => {
     const cluster = new VirtualCluster({ masters: 2, agents: 1 });
     const framework = new Kind(cluster, 'db');
     const [offer] = framework.offers;
@@ -88,39 +89,42 @@ describe.each([
       'TASK_RUNNING',
       'TASK_KILLED',
     ]);
-    expect(framework.heard('FAILURE')).toMatchObject([{ executor_id: { value: 'pod' } }]);
+    expect(framework.received('FAILURE')).toMatchObject([{ executor_id: { value: 'pod' } }]);
   });
 
-  test('creates a volume, is told so until it acknowledges that, and destroys it', () => {
+  test('creates a volume, gets the status until it acknowledges it, and destroys the volume', () => {
     const cluster = new VirtualCluster({ masters: 3, agents: 1 });
     const framework = new Kind(cluster, 'db');
     const disk = { persistence: { id: 'data' }, volume: { container_path: 'data', mode: 'RW' } };
     const volumes = scalars({ disk: 100 }, { reservations, disk });
     const offered = () =>
       framework.offers.flatMap(({ resources }) => resources).filter((one) => one.disk);
-    const told = () => framework.heard('UPDATE_OPERATION_STATUS').map(({ status }) => status);
+    const operationStatuses = () =>
+      framework.received('UPDATE_OPERATION_STATUS').map(({ status }) => status);
     framework.accept(framework.offers, reserve, {
       type: 'CREATE',
       id: { value: 'make' },
       create: { volumes },
     });
-    expect(told()).toMatchObject([{ state: 'OPERATION_FINISHED', converted_resources: volumes }]);
-    const [status] = told();
+    expect(operationStatuses()).toMatchObject([
+      { state: 'OPERATION_FINISHED', converted_resources: volumes },
+    ]);
+    const [status] = operationStatuses();
     framework.run(10_000);
-    expect(told()).toEqual([status, status]);
+    expect(operationStatuses()).toEqual([status, status]);
     failOver(cluster, framework);
     framework.call('RECONCILE_OPERATIONS', {});
     framework.call('ACKNOWLEDGE_OPERATION_STATUS', { ...status, uuid: status.uuid.value });
     framework.run();
     failOver(cluster, framework);
-    expect(told().slice(2)).toEqual([status, { ...status, uuid: undefined }]);
+    expect(operationStatuses().slice(2)).toEqual([status, { ...status, uuid: undefined }]);
     expect(offered()).toMatchObject(volumes);
     framework.accept(framework.offers, { type: 'DESTROY', destroy: { volumes: offered() } });
     expect(framework.offers).toHaveLength(1);
     expect(offered()).toEqual([]);
   });
 
-  test('is offered what its constraints allow, as it has last said them', () => {
+  test('gets only offers that match its latest constraints', () => {
     const cluster = new VirtualCluster({ agents: 1, agent: { attributes: { rack: 'r12' } } });
     const on = (attribute_name: string, predicate: object) => ({
       selector: { attribute_name },
@@ -151,36 +155,39 @@ describe.each([
     }
   });
 
-  test('is offered no less than its offer filters name', () => {
-    const least = { quantities: [{ quantities: { cpus: { value: 2 } } }] };
-    const offer_filters = { db: { min_allocatable_resources: least } };
+  test('gets no offer below the minimum in its offer filters', () => {
+    const minAllocatable = { quantities: [{ quantities: { cpus: { value: 2 } } }] };
+    const offer_filters = { db: { min_allocatable_resources: minAllocatable } };
     const framework = new Kind(new VirtualCluster({ agents: 1 }), 'db', { offer_filters });
     framework.accept(framework.offers, launch(task('a', framework.offers[0])));
     expect(framework.offers).toEqual([]);
   });
 
-  test('is asked before the maintenance of a machine, and operators see its answer', () => {
+  test('gets an inverse offer before maintenance, and operators see its response', () => {
     const cluster = new VirtualCluster({ agents: 1 });
     const framework = new Kind(cluster, 'db');
     const unavailability = { start: { nanoseconds: 4e18 } };
     const plan = (...windows: object[]) => {
-      cluster.ask({ path: '/maintenance/schedule', body: { windows } });
+      cluster.request({ path: '/maintenance/schedule', body: { windows } });
       framework.run(2_000);
     };
-    const asked = () => framework.heard('INVERSE_OFFERS').flatMap((event) => event.inverse_offers);
+    const inverseOffers = () =>
+      framework.received('INVERSE_OFFERS').flatMap((event) => event.inverse_offers);
     plan({ machine_ids: [{ hostname: 'localhost' }], unavailability });
     expect(framework.offers).toMatchObject([{ unavailability }]);
-    framework.call('DECLINE_INVERSE_OFFERS', { inverse_offer_ids: [asked()[0].id] });
+    framework.call('DECLINE_INVERSE_OFFERS', { inverse_offer_ids: [inverseOffers()[0].id] });
     framework.run(4_000);
-    expect(asked()).toMatchObject([{ unavailability }]);
-    expect(cluster.ask({ path: '/maintenance/status' }).text).toContain('"DECLINE"');
+    expect(inverseOffers()).toMatchObject([{ unavailability }]);
+    expect(cluster.request({ path: '/maintenance/status' }).text).toContain('"DECLINE"');
     framework.run(3_000);
     plan();
-    expect(framework.heard('RESCIND_INVERSE_OFFER')).toEqual([{ inverse_offer_id: asked()[1].id }]);
+    expect(framework.received('RESCIND_INVERSE_OFFER')).toEqual([
+      { inverse_offer_id: inverseOffers()[1].id },
+    ]);
   });
 });
 
-test('a framework moves from one door to the other with its tasks', () => {
+test('a framework moves from HTTP to NATS with its tasks', () => {
   const cluster = new VirtualCluster({ agents: 1 });
   const first = new HttpFramework(cluster, 'db');
   first.accept(first.offers, launch(task('a', first.offers[0])));
@@ -190,14 +197,14 @@ test('a framework moves from one door to the other with its tasks', () => {
   expect(first.call('TEARDOWN').status).toBe(403);
   second.call('KILL', { task_id: { value: 'a' } });
   second.run();
-  expect(second.last('a').state).toBe('TASK_KILLED');
+  expect(second.lastStatus('a').state).toBe('TASK_KILLED');
 });
 
-test('a framework keeps its principal over NATS, and so can come back over HTTP', () => {
+test('a framework keeps its principal over NATS, so it can resubscribe over HTTP', () => {
   const cluster = new VirtualCluster({ agents: 1 });
   const web = new HttpFramework(cluster, 'web', { principal: 'anna' });
-  expect(new NatsFramework(cluster, 'web').heard('SUBSCRIBED')).toHaveLength(1);
+  expect(new NatsFramework(cluster, 'web').received('SUBSCRIBED')).toHaveLength(1);
   web.subscribe();
   web.run();
-  expect(web.heard('SUBSCRIBED')).toHaveLength(2);
+  expect(web.received('SUBSCRIBED')).toHaveLength(2);
 });

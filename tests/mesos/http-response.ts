@@ -1,55 +1,58 @@
-/** A request over HTTP and what has come of its answer so far: the same under the virtual clock and on real sockets. */
+/**
+ * An HTTP request and the part of its response received so far, for both simulated and real
+ * connections.
+ */
 import { RecordReader } from '../../protocol/mesos/codec/recordio.ts';
 
-// biome-ignore lint/suspicious/noExplicitAny: what a foreign client sees has no type of ours
+// biome-ignore lint/suspicious/noExplicitAny: third-party clients see untyped JSON
 export type Json = any;
 
 export interface Request {
-  /** Without one POST where there is a body, else GET. */
+  /** Default: POST if there is a body, otherwise GET. */
   readonly method?: string;
-  /** With its query. */
+  /** Includes the query string. */
   readonly path: string;
-  /** Without any, a body is announced as JSON. */
+  /** Default: a JSON content type if there is a body. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** Text and bytes are sent as they are, all else as JSON. */
+  /** Strings and bytes are sent unchanged. Anything else is encoded as JSON. */
   readonly body?: unknown;
 }
 
-export function completed({ method, path, headers, body }: Request) {
-  const isWritten = typeof body === 'string' || body instanceof Uint8Array;
+export function normalizeRequest({ method, path, headers, body }: Request) {
+  const isRaw = typeof body === 'string' || body instanceof Uint8Array;
   return {
     path,
     method: method ?? (body === undefined ? 'GET' : 'POST'),
     headers: headers ?? (body === undefined ? {} : { 'Content-Type': 'application/json' }),
-    body: Buffer.from(isWritten ? body : (JSON.stringify(body) ?? '')),
+    body: Buffer.from(isRaw ? body : (JSON.stringify(body) ?? '')),
   };
 }
 
-export class Answer {
+export class TestResponse {
   status: number | undefined;
-  /** Names in small letters. */
+  /** Header names are in lower case. */
   headers: Readonly<Record<string, string>> = {};
-  /** `afterMs` counts from the request on. */
+  /** `afterMs` is the time since the request was sent. */
   readonly chunks: { readonly afterMs: number; readonly bytes: Uint8Array }[] = [];
-  /** The server has ended it in good order. */
+  /** The server has completed the response normally. */
   isEnded = false;
-  /** Its connection is gone. */
+  /** The connection is closed. */
   isClosed = false;
-  readonly leave: () => void;
+  readonly disconnect: () => void;
   private readonly reader = new RecordReader(2 ** 30);
-  private readonly read: { readonly afterMs: number; readonly event: Json }[] = [];
+  private readonly parsed: { readonly afterMs: number; readonly event: Json }[] = [];
   private chunksRead = 0;
 
-  constructor(leave: () => void) {
-    this.leave = leave;
+  constructor(disconnect: () => void) {
+    this.disconnect = disconnect;
   }
 
   get isStream(): boolean {
     return this.headers['transfer-encoding'] === 'chunked';
   }
 
-  /** It is whole, a stream that has begun, or will never come. */
-  get hasCome(): boolean {
+  /** True once the response is complete, a stream has started, or the connection has closed. */
+  get hasArrived(): boolean {
     return this.isEnded || this.isStream || this.isClosed;
   }
 
@@ -65,16 +68,16 @@ export class Answer {
     return JSON.parse(this.text);
   }
 
-  /** Of a stream of JSON in RecordIO. */
+  /** Parses the body as a RecordIO stream of JSON events. */
   get records(): readonly { readonly afterMs: number; readonly event: Json }[] {
     for (const { afterMs, bytes } of this.chunks.slice(this.chunksRead))
       for (const record of this.reader.push(bytes))
-        this.read.push({ afterMs, event: JSON.parse(Buffer.from(record).toString()) });
+        this.parsed.push({ afterMs, event: JSON.parse(Buffer.from(record).toString()) });
     this.chunksRead = this.chunks.length;
-    return this.read;
+    return this.parsed;
   }
 
-  /** All of such a stream, or those of one type. */
+  /** Returns the events received so far, optionally only those of one type. */
   events(type?: string): Json[] {
     const all = this.records.map(({ event }) => event);
     return type === undefined ? all : all.filter((event) => event.type === type);
