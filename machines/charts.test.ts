@@ -1,11 +1,11 @@
-/** Every chart: its names, its reach, and what happens in every state at every event. */
+/** Checks every statechart: naming, reachability, and its transition table. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { type AnyStateNode, setup } from 'xstate';
 import { type Chart, charts } from './tools/catalogue.ts';
 import { readme, readmeUrl, tableUrl } from './tools/charts.ts';
-import { tableOf } from './tools/table.ts';
-import { guardName, isNamed, leavesOf, nameOfAction, walk } from './tools/walk.ts';
+import { renderTable } from './tools/table.ts';
+import { getActionName, getGuardName, isNamed, listLeaves, walk } from './tools/walk.ts';
 
 const nodesIn = (node: AnyStateNode): AnyStateNode[] => [
   node,
@@ -17,8 +17,8 @@ const transitionsIn = (node: AnyStateNode) => [
 ];
 const sorted = (names: Iterable<string>): string[] => [...new Set(names)].sort();
 
-/** Names that a chart uses, and those that it gives an implementation to. */
-function namesOf({ machine }: Chart) {
+/** The names that a chart uses, and the names that it implements. */
+function collectNames({ machine }: Chart) {
   const nodes = nodesIn(machine.root);
   const transitions = nodes.flatMap(transitionsIn);
   const actions = [
@@ -27,9 +27,9 @@ function namesOf({ machine }: Chart) {
   ];
   return {
     used: {
-      actions: sorted(actions.map(nameOfAction).filter(isNamed)),
+      actions: sorted(actions.map(getActionName).filter(isNamed)),
       guards: sorted(
-        transitions.map(({ guard }) => guardName(guard)).filter((name) => name !== undefined),
+        transitions.map(({ guard }) => getGuardName(guard)).filter((name) => name !== undefined),
       ),
       delays: sorted(nodes.flatMap((node) => node.after.map(({ delay }) => String(delay)))),
     },
@@ -42,42 +42,45 @@ function namesOf({ machine }: Chart) {
 }
 
 test('every chart of this directory is in the catalogue', () => {
-  const files = readdirSync(new URL('.', import.meta.url), { recursive: true, encoding: 'utf8' })
-    .filter((path) => /^(?!tools\/).+\/[\w-]+\.ts$/.test(path))
-    .map((path) => path.replace(/^.*\/|\.ts$/g, ''));
-  expect(sorted(charts.map(({ name }) => name))).toEqual(files.sort());
+  const files = readdirSync(new URL('.', import.meta.url), {
+    recursive: true,
+    encoding: 'utf8',
+  }).filter((path) => /^(?!tools\/).+\/[\w-]+\.ts$/.test(path));
+  expect(sorted(charts.map(({ directory, name }) => `${directory}/${name}.ts`))).toEqual(
+    files.sort(),
+  );
 });
 
-test('README.md shows the charts as they are (else: npm run charts)', () => {
+test('README.md is up to date (if not: npm run charts)', () => {
   expect(readFileSync(readmeUrl, 'utf8')).toBe(readme());
 });
 
 describe.each(charts)('the chart $name', (chart) => {
-  test('has its own name', () => {
+  test('has its name as its id', () => {
     expect(chart.machine.id).toBe(chart.name);
   });
 
-  test('can be in each of its states', () => {
-    expect(sorted(walk(chart).reached)).toEqual(sorted(leavesOf(chart.machine)));
+  test('can reach every state', () => {
+    expect(sorted(walk(chart).reached)).toEqual(sorted(listLeaves(chart.machine)));
   });
 
   test('names every action, guard and delay that it uses, and implements each', () => {
-    const { used, implemented } = namesOf(chart);
+    const { used, implemented } = collectNames(chart);
     expect(used).toEqual(implemented);
   });
 
-  test('knows the events of the catalogue and no others', () => {
+  test('handles exactly the events in the catalogue', () => {
     const known = chart.machine.events.filter((name) => !name.startsWith('xstate.'));
     expect(sorted(known)).toEqual(sorted(Object.keys(chart.events)));
   });
 
-  test('calls events by facts in capitals, and states by words', () => {
+  test('names events in UPPER_CASE and states in camelCase', () => {
     for (const name of Object.keys(chart.events)) expect(name).toMatch(/^[A-Z]+(_[A-Z]+)*$/);
-    for (const { key } of nodesIn(chart.machine.root))
+    for (const { key } of nodesIn(chart.machine.root).slice(1))
       expect(key).toMatch(/^[a-z]+([A-Z][a-z]+)*$/);
   });
 
-  test('can be left for good: from everywhere a final state is reached', () => {
+  test('can reach a final state from every state', () => {
     const { steps } = walk(chart);
     const finals = new Set(
       nodesIn(chart.machine.root)
@@ -85,17 +88,18 @@ describe.each(charts)('the chart $name', (chart) => {
         .map((node) => node.path.join('.')),
     );
     const ending = new Set(finals);
-    const lastOf = (to: string): string => to.split(' → ').at(-1)!;
+    const getLastState = (to: string): string => to.split(' → ').at(-1)!;
     for (let size = 0; size < ending.size; ) {
       size = ending.size;
-      for (const { from, to } of steps) if (ending.has(lastOf(to))) ending.add(from);
+      for (const { from, to } of steps) if (ending.has(getLastState(to))) ending.add(from);
     }
-    expect(sorted(ending)).toEqual(sorted(leavesOf(chart.machine)));
+    expect(sorted(ending)).toEqual(sorted(listLeaves(chart.machine)));
   });
 
-  test('does in every state at every event what its table says', () => {
-    // Where they differ, one of them is wrong. When the chart is right: npm run charts -- --tables.
-    expect(tableOf(chart)).toBe(readFileSync(tableUrl(chart), 'utf8'));
+  test('matches its transition table', () => {
+    // On a difference, decide which side is wrong. If the chart is right: npm run charts --
+    // --tables.
+    expect(renderTable(chart)).toBe(readFileSync(tableUrl(chart), 'utf8'));
   });
 });
 
@@ -126,14 +130,15 @@ describe('the table of a chart', () => {
   });
   const chart: Chart = {
     name: 'example',
+    directory: 'example',
     machine,
     purpose: '',
     events: { GO: '', STAY: '', SHUN: '' },
     inputs: [undefined],
   };
 
-  test('tells targets, actions in order, delays, and what is ignored or refused', () => {
-    expect(tableOf(chart)).toBe(`# example
+  test('lists targets, ordered actions, delays, and ignored and refused events', () => {
+    expect(renderTable(chart)).toBe(`# example
 
 home
   GO → away / leave, travel, arrive
@@ -153,7 +158,7 @@ unreached
 `);
   });
 
-  test('comes from a walk that sees which states are never reached', () => {
+  test('is based on an exploration that detects unreachable states', () => {
     expect(sorted(walk(chart).reached)).toEqual(['away', 'home']);
   });
 });

@@ -1,27 +1,28 @@
 /**
- * Many seeds, over several operating-system processes: each is given seeds one by one, as it asks for them, and
- * answers with what became of them. A seed's result does not depend on which process ran it.
+ * Runs many seeds in parallel child processes. Each worker gets its next seed when it returns a
+ * result. A seed's result does not depend on the worker that ran it.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import type { InjectedBug } from '../actors/core/injected-bugs.ts';
-import { type ProfileName, profileOfSeed } from './faults/profiles.ts';
+import type { ProfileName } from './faults/profile.ts';
+import { getDefaultProfile } from './faults/profiles.ts';
 import type { RunOptions, RunResult } from './run.ts';
 
 export interface CampaignOptions {
   readonly from: number;
   readonly seeds: number;
-  /** Without it the seed picks. */
+  /** By default the seed selects the profile. */
   readonly profile?: ProfileName;
   readonly injectedBugs?: InjectedBug;
   readonly jobs?: number;
-  /** Ends the campaign when it says true. */
+  /** Returning true ends the campaign. */
   readonly onResult?: (result: RunResult) => boolean | undefined;
 }
 
 export interface CampaignResult {
-  /** In the order of the seeds. */
+  /** Sorted by seed. */
   readonly results: readonly RunResult[];
   readonly failed: readonly RunResult[];
 }
@@ -30,22 +31,22 @@ export async function campaign(options: CampaignOptions): Promise<CampaignResult
   const results: RunResult[] = [];
   let next = options.from;
   const end = options.from + options.seeds;
-  let enough = false;
-  const take = (): Omit<RunOptions, 'print'> | undefined => {
-    if (next >= end || enough) return undefined;
+  let shouldStop = false;
+  const nextSeed = (): Omit<RunOptions, 'print'> | undefined => {
+    if (next >= end || shouldStop) return undefined;
     const seed = next++;
     return {
       seed,
-      profile: options.profile ?? profileOfSeed(seed),
+      profile: options.profile ?? getDefaultProfile(seed),
       ...(options.injectedBugs !== undefined && { injectedBugs: options.injectedBugs }),
     };
   };
   const jobs = Math.min(options.jobs ?? availableParallelism(), options.seeds);
   await Promise.all(
     Array.from({ length: jobs }, () =>
-      work(take, (result) => {
+      runWorker(nextSeed, (result) => {
         results.push(result);
-        if (options.onResult?.(result) === true) enough = true;
+        if (options.onResult?.(result) === true) shouldStop = true;
       }),
     ),
   );
@@ -53,12 +54,12 @@ export async function campaign(options: CampaignOptions): Promise<CampaignResult
   return { results, failed: results.filter((result) => result.violations.length > 0) };
 }
 
-/** One child process, until there is nothing left to take. */
-function work(
-  take: () => Omit<RunOptions, 'print'> | undefined,
-  done: (result: RunResult) => void,
+/** Feeds seeds to one child process until none are left. */
+function runWorker(
+  nextSeed: () => Omit<RunOptions, 'print'> | undefined,
+  onResult: (result: RunResult) => void,
 ): Promise<void> {
-  const first = take();
+  const first = nextSeed();
   if (first === undefined) return Promise.resolve();
   return new Promise((resolve, reject) => {
     const child: ChildProcess = fork(fileURLToPath(new URL('./worker.ts', import.meta.url)), [], {
@@ -66,8 +67,8 @@ function work(
     });
     let running = first;
     child.on('message', (message) => {
-      done(message as RunResult);
-      const following = take();
+      onResult(message as RunResult);
+      const following = nextSeed();
       if (following === undefined) {
         child.disconnect();
         return;
@@ -81,7 +82,7 @@ function work(
       else
         reject(
           new Error(
-            `seed ${running.seed} (${running.profile}) ended its process: ${signal ?? code}`,
+            `the worker exited during seed ${running.seed} (${running.profile}): ${signal ?? code}`,
           ),
         );
     });

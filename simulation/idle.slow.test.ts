@@ -1,4 +1,7 @@
-/** A cluster in which nothing happens (decision 53): what it still does, and that faults find it no worse prepared. */
+/**
+ * Tests an idle cluster (decision 53): its background activity, and that quiescence does not slow
+ * down failover.
+ */
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { leaseRemainingMs } from '../actors/client/session/lease.ts';
 import { SessionClient } from '../actors/client/session/session-client.ts';
@@ -6,24 +9,24 @@ import { CLUSTER, Cluster, type Member, subjects } from '../actors/coord/testing
 import type { HostedPorts } from '../actors/core/host.ts';
 import type { Actor } from '../actors/ports/actor.ts';
 import { taskBuckets } from '../protocol/znodes/paths.ts';
-import { SimulatedClock } from './clock.ts';
+import { SimulatedClock } from './core/clock.ts';
 import { makeAgentNode } from './nodes/agent.ts';
 import { makeMasterNode } from './nodes/master.ts';
 import * as nodes from './nodes/node.ts';
-import { SimulatedProcess } from './process.ts';
+import { SimulatedProcess } from './world/process.ts';
 
 const SEEDS = Array.from({ length: Number(process.env.IDLE_SEEDS ?? 12) }, (_, index) => index + 1);
 
 afterEach(() => vi.restoreAllMocks());
 
-/** At some moment of a lull. */
+/** Runs the cluster up to a random moment of quiescence. */
 function comeToRest(cluster: Cluster): void {
   cluster.run(5000 + cluster.world.random.fork('rest').between(0, 1000));
 }
 
-/** As `npm start` makes it: on one machine, so with one wall clock. */
+/** Starts a cluster as `npm start` does: on one host, and so with one wall clock. */
 function startAll(seed: number) {
-  vi.spyOn(nodes, 'clockErrorOf').mockReturnValue({ rate: 1, wallOffsetMs: 0 });
+  vi.spyOn(nodes, 'drawClockError').mockReturnValue({ rate: 1, wallOffsetMs: 0 });
   const cluster = new Cluster({ seed, systemDigest: nodes.SYSTEM_DIGEST }).ready();
   const masters = [1, 2].map((number) => makeMasterNode(cluster.world, number, new Set()).process);
   const agent = makeAgentNode({
@@ -44,8 +47,8 @@ function startAll(seed: number) {
       name: 'one',
       command: 'true',
     });
-    const stateOf = () => client.requestWithRetry(subjects.task('get'), { taskId }).state;
-    cluster.until('a task has run', () => stateOf() === 'TASK_FINISHED');
+    const getState = () => client.requestWithRetry(subjects.task('get'), { taskId }).state;
+    cluster.until('a task has run', () => getState() === 'TASK_FINISHED');
   };
   runTask();
   comeToRest(cluster);
@@ -61,7 +64,7 @@ class Sleeper implements Actor {
     this.client = new SessionClient(ports, { cluster: CLUSTER, timeoutMs, reopen: false });
   }
 
-  /** A lock that it had would be held still. */
+  /** Whether the session's lease is valid, so that a lock would still be held. */
   get isCertain(): boolean {
     return this.certainMs > 0;
   }
@@ -75,7 +78,7 @@ class Sleeper implements Actor {
   }
 
   endTurn(): void {
-    // Nothing is gathered.
+    // Nothing is batched.
   }
 
   stop(done: () => void): void {
@@ -83,7 +86,10 @@ class Sleeper implements Actor {
   }
 }
 
-/** A quorum with one client, which asks for nothing: with the shortest session on the beat, or with a master's on the slow one. */
+/**
+ * Starts a quorum with one idle client. It has the shortest session timeout, which keeps the normal
+ * heartbeat, or a master's, which allows the slow one.
+ */
 function startSleeper(seed: number, timeoutMs = seed % 2 === 0 ? 2000 : 2400) {
   const cluster = new Cluster({ seed }).ready();
   const { world } = cluster;
@@ -91,7 +97,7 @@ function startSleeper(seed: number, timeoutMs = seed % 2 === 0 ? 2000 : 2400) {
     world,
     name: 'sleeper',
     inboxPrefix: '_INBOX',
-    clockError: nodes.clockErrorOf(world, 'sleeper'),
+    clockError: nodes.drawClockError(world, 'sleeper'),
     create: (ports) => new Sleeper(ports, timeoutMs),
   });
   process.start();
@@ -100,8 +106,8 @@ function startSleeper(seed: number, timeoutMs = seed % 2 === 0 ? 2000 : 2400) {
   return { cluster, sleeper, holder: cluster.member(sleeper.client.member!) };
 }
 
-/** Most messages where both masters' sessions are held by followers. */
-test.each([1, 2, 3])('an idle cluster says little and seldom wakes, seed %i', (seed) => {
+/** The message rate is highest when followers own both masters' sessions. */
+test.each([1, 2, 3])('an idle cluster sends few messages and fires few timers, seed %i', (seed) => {
   let timers = 0;
   const { after } = SimulatedClock.prototype;
   vi.spyOn(SimulatedClock.prototype, 'after').mockImplementation(function (
@@ -122,8 +128,8 @@ test.each([1, 2, 3])('an idle cluster says little and seldom wakes, seed %i', (s
   expect(timers / 60).toBeLessThan(10);
 });
 
-describe('in a lull', () => {
-  test('the leader does not go through the system tree again and again', () => {
+describe('during quiescence', () => {
+  test('the leader does not rescan the system znodes', () => {
     const { cluster } = startSleeper(1);
     const looks = vi.spyOn(cluster.leader()!.process.actor!.tree(), 'exists');
     cluster.run(10_000);
@@ -135,7 +141,7 @@ describe('in a lull', () => {
     const client = cluster.client();
     cluster.leader()!.process.crash('process');
     const killedMs = cluster.world.nowMs;
-    // Until NATS has seen its connection end.
+    // Wait until NATS has noticed the closed connection.
     cluster.run(5);
     expect(client.request(subjects.znode('create'), { path: '/a' }).error).toBeUndefined();
     expect(cluster.world.nowMs - killedMs).toBeLessThan(200);
@@ -151,7 +157,7 @@ describe('in a lull', () => {
   });
 
   test.each(SEEDS)(
-    'its agents find the next master in time though a coord died too, seed %i',
+    'agents find the next master in time although a coord died too, seed %i',
     (seed) => {
       const { cluster, leading, runTask } = startAll(seed);
       const followers = cluster.members.filter((member) => member !== cluster.leader());
@@ -164,8 +170,8 @@ describe('in a lull', () => {
     },
   );
 
-  test.each(['process', 'machine'] as const)(
-    'nearly every short lock outlasts the death of the leading %s',
+  test.each(['process', 'host'] as const)(
+    "nearly every short lease survives a crash of the leader's %s",
     (death) => {
       const lost = SEEDS.filter((seed) => {
         const { cluster, sleeper } = startSleeper(seed);
@@ -177,7 +183,7 @@ describe('in a lull', () => {
     },
   );
 
-  test('the first ping after it is confirmed at once, so that the time for an election is left', () => {
+  test('the first ping after waking is confirmed at once, so the lease leaves time for an election', () => {
     for (const seed of SEEDS) {
       const { cluster, sleeper } = startSleeper(seed, 2400);
       cluster.client().request(subjects.znode('create'), { path: '/a' });
@@ -195,23 +201,26 @@ describe('in a lull', () => {
       world.server.block(holder, other);
       world.server.block(other, holder);
     },
-    'is not heard': ({ world }, holder, other) => world.server.block(holder, other),
-    'hears nothing': ({ world }, holder, other) => world.server.block(other, holder),
+    'cannot send': ({ world }, holder, other) => world.server.block(holder, other),
+    'cannot receive': ({ world }, holder, other) => world.server.block(other, holder),
   };
-  test.each(Object.keys(cuts))('who is with a coord that %s lets go in time', (cut) => {
-    for (const seed of SEEDS) {
-      const { cluster, sleeper, holder } = startSleeper(seed);
-      const session = sleeper.client.session!;
-      const others = cluster.members.filter((member) => member !== holder);
-      for (const { process } of others) {
-        cuts[cut]!(cluster, holder.process.name, process.name);
-        cluster.world.server.block('sleeper', process.name);
+  test.each(Object.keys(cuts))(
+    'a client whose coord %s loses its lease before its session expires',
+    (cut) => {
+      for (const seed of SEEDS) {
+        const { cluster, sleeper, holder } = startSleeper(seed);
+        const session = sleeper.client.session!;
+        const others = cluster.members.filter((member) => member !== holder);
+        for (const { process } of others) {
+          cuts[cut]!(cluster, holder.process.name, process.name);
+          cluster.world.server.block('sleeper', process.name);
+        }
+        const isGoneAt = ({ process }: Member) =>
+          process.actor!.tree().session(session) === undefined;
+        cluster.until('the lease has expired', () => !sleeper.isCertain);
+        cluster.run(100);
+        expect(others.some(isGoneAt), `seed ${seed}`).toBe(false);
       }
-      const isGoneAt = ({ process }: Member) =>
-        process.actor!.tree().session(session) === undefined;
-      cluster.until('it is no longer certain', () => !sleeper.isCertain);
-      cluster.run(100);
-      expect(others.some(isGoneAt), `seed ${seed}`).toBe(false);
-    }
-  });
+    },
+  );
 });

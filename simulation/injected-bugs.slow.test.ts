@@ -1,17 +1,18 @@
 /**
- * A checker counts only after a bug made it fail. Each injected bug is found within the stated number of seeds, by the
- * checker that should see it; checkers for which no bug is injected are shown a doctored history (checkers.test.ts).
+ * Validates the checkers by fault injection: each injected bug must be found by the expected
+ * checker within the given number of seeds. Checkers without an injected bug are tested with
+ * hand-made histories (checkers.test.ts).
  */
 import { describe, expect, test } from 'vitest';
 import type { InjectedBug } from '../actors/core/injected-bugs.ts';
 import { campaign } from './campaign.ts';
-import type { ProfileName } from './faults/profiles.ts';
-import type { CheckerName } from './violations.ts';
+import type { CheckerName } from './core/violations.ts';
+import type { ProfileName } from './faults/profile.ts';
 
 interface Row {
   readonly bug: InjectedBug;
   readonly profile: ProfileName;
-  /** Found within so many. */
+  /** Maximum number of seeds. */
   readonly seeds: number;
   readonly checker: CheckerName;
 }
@@ -26,7 +27,7 @@ const rows: readonly Row[] = [
   },
   { bug: 'ballots-not-compared', profile: 'duel', seeds: 250, checker: 'actor-crash' },
   {
-    bug: 'decided-mark-under-another-ballot',
+    bug: 'commit-index-under-another-ballot',
     profile: 'duel',
     seeds: 60,
     checker: 'one-value-per-slot',
@@ -42,10 +43,10 @@ const rows: readonly Row[] = [
   { bug: 'wiped-disk-votes', profile: 'wipes', seeds: 100, checker: 'one-value-per-slot' },
   { bug: 'observer-votes', profile: 'observers', seeds: 150, checker: 'one-value-per-slot' },
   {
-    bug: 'old-epoch-obeyed',
+    bug: 'stale-epoch-accepted',
     profile: 'late',
     seeds: 100,
-    checker: 'old-epoch-without-effect',
+    checker: 'epoch-fencing',
   },
   {
     bug: 'update-forgotten-before-acknowledgement',
@@ -53,22 +54,32 @@ const rows: readonly Row[] = [
     seeds: 40,
     checker: 'one-final-state',
   },
-  { bug: 'resource-freed-twice', profile: 'cluster', seeds: 10, checker: 'resources-once' },
+  { bug: 'resource-freed-twice', profile: 'cluster', seeds: 10, checker: 'no-overcommit' },
   {
     bug: 'launch-forgotten-before-acknowledgement',
     profile: 'frameworks',
     seeds: 10,
-    checker: 'launch-kept',
+    checker: 'launch-retained',
   },
   { bug: 'status-skipped', profile: 'frameworks', seeds: 20, checker: 'statuses-in-order' },
   { bug: 'read-overtakes-write', profile: 'zookeeper', seeds: 10, checker: 'reply-order' },
   { bug: 'event-after-answer', profile: 'zookeeper', seeds: 10, checker: 'watch-before-reply' },
-  { bug: 'own-word-for-majority', profile: 'locks', seeds: 20, checker: 'held-by-one' },
+  {
+    bug: 'session-confirmed-without-majority',
+    profile: 'locks',
+    seeds: 20,
+    checker: 'mutual-exclusion',
+  },
   { bug: 'operators-not-recovered', profile: 'day', seeds: 12, checker: 'drained-agent-idle' },
-  { bug: 'operators-not-recovered', profile: 'day', seeds: 12, checker: 'role-within-bounds' },
-  { bug: 'answered-before-written', profile: 'day', seeds: 12, checker: 'operators-obeyed' },
-  { bug: 'kind-not-told', profile: 'day', seeds: 12, checker: 'kept-apart' },
-  { bug: 'room-not-told', profile: 'day', seeds: 12, checker: 'room-used' },
+  { bug: 'operators-not-recovered', profile: 'day', seeds: 12, checker: 'role-within-quota' },
+  {
+    bug: 'answered-before-written',
+    profile: 'day',
+    seeds: 12,
+    checker: 'operator-commands-durable',
+  },
+  { bug: 'class-not-notified', profile: 'day', seeds: 12, checker: 'anti-affinity' },
+  { bug: 'capacity-not-notified', profile: 'day', seeds: 12, checker: 'work-conserving' },
   { bug: 'offer-not-returned', profile: 'frameworks', seeds: 20, checker: 'liveness' },
 ];
 

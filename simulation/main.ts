@@ -1,11 +1,13 @@
 /**
- * `npm run simulate -- --seed N` repeats one seed and prints its trace; `--seeds N` runs many and tells which failed.
- * Exits with 1 when something was found.
+ * Entry point of the deterministic simulation. `npm run simulate -- --seed N` runs one seed and
+ * prints its trace; `--seeds N` runs many and lists those that failed. Exits with 1 if an invariant
+ * was violated.
  */
 import { parseArgs } from 'node:util';
 import type { InjectedBug } from '../actors/core/injected-bugs.ts';
 import { campaign } from './campaign.ts';
-import { type ProfileName, profileOfSeed, profiles } from './faults/profiles.ts';
+import type { ProfileName } from './faults/profile.ts';
+import { getDefaultProfile, profiles } from './faults/profiles.ts';
 import { type RunResult, run } from './run.ts';
 
 const HELP = `npm run simulate -- [options]
@@ -30,7 +32,7 @@ const { values } = parseArgs({
     seeds: { type: 'string' },
     from: { type: 'string', default: '1' },
     profile: { type: 'string' },
-    injectedBugs: { type: 'string' },
+    'inject-bug': { type: 'string' },
     jobs: { type: 'string' },
     quiet: { type: 'boolean', default: false },
     help: { type: 'boolean', short: 'h', default: false },
@@ -39,28 +41,28 @@ const { values } = parseArgs({
 
 const print = (line: string) => process.stdout.write(`${line}\n`);
 
-function wrong(text: string): never {
+function exitWithUsage(text: string): never {
   process.stderr.write(`${text}\n\n${HELP}`);
   process.exit(2);
 }
 
-function wholeNumber(name: string, text: string): number {
+function parseInteger(name: string, text: string): number {
   const number = Number(text);
   return Number.isSafeInteger(number) && number >= 0
     ? number
-    : wrong(`--${name} takes a whole number, not ${text}`);
+    : exitWithUsage(`--${name} takes a whole number, not ${text}`);
 }
 
 if (values.profile !== undefined && !(values.profile in profiles))
-  wrong(`there is no profile ${values.profile}`);
+  exitWithUsage(`unknown profile ${values.profile}`);
 const chosen = {
   ...(values.profile !== undefined && { profile: values.profile as ProfileName }),
-  ...(values.injectedBugs !== undefined && { injectedBugs: values.injectedBugs as InjectedBug }),
+  ...(values['inject-bug'] !== undefined && { injectedBugs: values['inject-bug'] as InjectedBug }),
 };
 
-function commandOf(result: RunResult): string {
+function formatCommand(result: RunResult): string {
   const injectedBugs =
-    values.injectedBugs === undefined ? '' : ` --inject-bug ${values.injectedBugs}`;
+    values['inject-bug'] === undefined ? '' : ` --inject-bug ${values['inject-bug']}`;
   return `npm run simulate -- --seed ${result.seed} --profile ${result.profile}${injectedBugs}`;
 }
 
@@ -78,16 +80,16 @@ function describe(result: RunResult): string {
 }
 
 function runOne(seed: number): void {
-  const profile = chosen.profile ?? profileOfSeed(seed);
+  const profile = chosen.profile ?? getDefaultProfile(seed);
   print(`seed ${seed}, profile ${profile}`);
   const startedMs = performance.now();
   const result = run({ ...chosen, seed, profile, ...(!values.quiet && { print }) });
   print(`${describe(result)}; ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
   if (result.violations.length === 0) {
-    print('nothing found');
+    print('no violations');
     return;
   }
-  print(`FOUND ${result.violations.length}:`);
+  print(`VIOLATIONS (${result.violations.length}):`);
   printViolations(result);
   process.exitCode = 1;
 }
@@ -101,10 +103,12 @@ async function runMany(seeds: number, from: number): Promise<void> {
     ...chosen,
     from,
     seeds,
-    ...(values.jobs !== undefined && { jobs: wholeNumber('jobs', values.jobs) }),
+    ...(values.jobs !== undefined && { jobs: parseInteger('jobs', values.jobs) }),
     onResult: (result) => {
       if (result.violations.length > 0) {
-        print(`seed ${result.seed} ${result.profile}: FOUND; repeat it with: ${commandOf(result)}`);
+        print(
+          `seed ${result.seed} ${result.profile}: FAILED; reproduce with: ${formatCommand(result)}`,
+        );
         printViolations(result);
       } else if (!values.quiet) print(`seed ${result.seed} ${result.profile}: ${describe(result)}`);
       return undefined;
@@ -114,12 +118,12 @@ async function runMany(seeds: number, from: number): Promise<void> {
   print(
     `${results.length} seeds in ${seconds.toFixed(1)} s (${(results.length / seconds).toFixed(1)} a second), ${failed.length} with violations`,
   );
-  for (const result of failed) print(`  ${commandOf(result)}`);
+  for (const result of failed) print(`  ${formatCommand(result)}`);
   if (failed.length > 0) process.exitCode = 1;
 }
 
 if (values.help) print(HELP);
-else if (values.seed !== undefined) runOne(wholeNumber('seed', values.seed));
+else if (values.seed !== undefined) runOne(parseInteger('seed', values.seed));
 else if (values.seeds !== undefined)
-  await runMany(wholeNumber('seeds', values.seeds), wholeNumber('from', values.from));
-else wrong('give --seed or --seeds');
+  await runMany(parseInteger('seeds', values.seeds), parseInteger('from', values.from));
+else exitWithUsage('--seed or --seeds is required');

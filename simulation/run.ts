@@ -1,18 +1,22 @@
 /**
- * One seed: builds the world, lets faults happen under load, puts everything right, waits for the good end that must
- * then come, and asks every checker.
+ * Runs one seed of the deterministic simulation: builds the cluster, injects faults under load (the
+ * fault phase), heals them, waits until all workloads complete (the recovery phase), and runs the
+ * final checks.
  */
+
+import type { CoordLimits } from '../actors/coord/config/limits.ts';
 import { type InjectedBug, NO_INJECTED_BUGS } from '../actors/core/injected-bugs.ts';
 import { decode } from '../protocol/core/codec.ts';
-import { Truth } from './checkers/truth.ts';
 import { SessionOrderChecker } from './checkers/znodes/session-order.ts';
-import { Hours } from './faults/hours.ts';
+import type { Violation } from './core/violations.ts';
 import { FaultInjector } from './faults/injector.ts';
-import { type ProfileName, profiles } from './faults/profiles.ts';
+import { LoadCycle } from './faults/load-cycle.ts';
+import type { ProfileName } from './faults/profile.ts';
+import { profiles } from './faults/profiles.ts';
 import type { Message } from './network/server.ts';
-import { type CoordNode, coordStatus, makeCoordNode } from './nodes/coord.ts';
+import { type CoordNode, getCoordStatus, makeCoordNode } from './nodes/coord.ts';
 import { CLUSTER, type ClusterNode } from './nodes/node.ts';
-import type { Violation } from './violations.ts';
+import { LogOracle } from './oracles/log-oracle.ts';
 import { FrameworkWorkload } from './workload/frameworks/frameworks.ts';
 import { ServiceWorkload } from './workload/frameworks/service.ts';
 import { OperatorsWorkload } from './workload/operators.ts';
@@ -21,13 +25,13 @@ import type { Workload } from './workload/workload.ts';
 import { LocksWorkload } from './workload/znodes/locks.ts';
 import { ObserversWorkload } from './workload/znodes/observers.ts';
 import { ZnodeWorkload } from './workload/znodes/znodes.ts';
-import { World } from './world.ts';
+import { World } from './world/world.ts';
 
 export interface RunOptions {
   readonly seed: number;
   readonly profile: ProfileName;
   readonly injectedBugs?: InjectedBug;
-  /** Gets the trace line by line. */
+  /** Receives the trace line by line. */
   readonly print?: (line: string) => void;
 }
 
@@ -41,13 +45,13 @@ export interface RunResult {
   readonly slots: number;
   readonly operations: number;
   readonly tasks: number;
-  /** Tasks of the framework from outside. */
+  /** Number of tasks of the external framework. */
   readonly launches: number;
   readonly faults: Readonly<Record<string, number>>;
 }
 
-/** Between two looks at whether all is done. */
-const LOOK_MS = 50;
+/** Interval at which the recovery phase polls for completion. */
+const POLL_MS = 50;
 
 export function run(options: RunOptions): RunResult {
   const simulation = new Simulation(options);
@@ -58,7 +62,7 @@ export function run(options: RunOptions): RunResult {
 class Simulation {
   private readonly options: RunOptions;
   private readonly world: World;
-  private readonly truth: Truth;
+  private readonly logOracle: LogOracle;
   private readonly coords: readonly CoordNode[];
   private readonly workloads: Workload[] = [];
   private readonly nodes: readonly ClusterNode[];
@@ -72,7 +76,7 @@ class Simulation {
     const profile = profiles[options.profile];
     this.world = new World({
       seed: options.seed,
-      isLoose,
+      isUnreliable,
       describe,
       ...(options.print && { print: options.print }),
     });
@@ -82,27 +86,30 @@ class Simulation {
       options.injectedBugs === undefined
         ? NO_INJECTED_BUGS
         : new Set<InjectedBug>([options.injectedBugs]);
-    this.truth = new Truth(world.violations);
+    this.logOracle = new LogOracle(world.violations);
     const sessionOrder = new SessionOrderChecker(world.violations);
-    this.truth.onSlot((slot) => sessionOrder.slot(slot));
+    this.logOracle.onSlot((slot) => sessionOrder.slot(slot));
     const members = random.pick(profile.coords);
     const { znodeClients, zookeeperClients = 0 } = profile;
-    const chosen = {
+    // The type annotations make a renamed limit a compile error instead of an ignored key.
+    const randomLimits: Partial<CoordLimits> = {
       segmentBytes: random.pick([2000, 20_000, 1_000_000]),
-      aheadBytes: 3000,
+      preallocateBytes: 3000,
       snapshotSlots: random.pick([10, 50, 200, 100_000]),
       snapshotChunkBytes: random.pick([100, 2000, 256 * 1024]),
       keptSlots: random.pick([1, 20, 4096]),
       memoryBytes: 2048,
-      crowdOperations: world.random.fork('crowd').pick([2, 16]),
+      concurrentWritersMin: world.random.fork('crowd').pick([2, 16]),
     };
-    // A day is long, and about others: the coords do not make a snapshot every second.
-    const bounds = profile.day === undefined ? chosen : { snapshotSlots: 50, keptSlots: 10 };
+    // The `day` profile is long and tests the scheduler, so it avoids the cost of very frequent
+    // snapshots.
+    const limits: Partial<CoordLimits> =
+      profile.day === undefined ? randomLimits : { snapshotSlots: 50, keptSlots: 10 };
     this.coords = Array.from({ length: members + (profile.observers ?? 0) }, (_, index) =>
       makeCoordNode({
         world,
-        truth: this.truth,
-        bounds,
+        logOracle: this.logOracle,
+        limits,
         member: index + 1,
         members,
         injectedBugs,
@@ -114,7 +121,7 @@ class Simulation {
     const observers = this.coords.slice(members);
     if (observers.length > 0)
       this.workloads.push(new ObserversWorkload({ world, members: voters, observers }));
-    this.znodes = new ZnodeWorkload(world, this.truth, {
+    this.znodes = new ZnodeWorkload(world, this.logOracle, {
       znodeClients,
       zookeeperClients,
       servers: this.coords.map(({ name }) => name),
@@ -123,11 +130,11 @@ class Simulation {
     const locks =
       profile.locks === undefined ? undefined : new LocksWorkload({ world, ...profile.locks });
     if (locks !== undefined) this.workloads.push(locks);
-    const hours = new Hours(() => world.nowMs, profile.day);
+    const loadCycle = new LoadCycle(() => world.nowMs, profile.day);
     const scheduling =
       profile.taskClients === 0
         ? undefined
-        : new TaskWorkload({ world, truth: this.truth, profile, hours, injectedBugs });
+        : new TaskWorkload({ world, logOracle: this.logOracle, profile, loadCycle, injectedBugs });
     if (scheduling !== undefined) this.workloads.push(scheduling);
     const framework =
       scheduling === undefined || profile.framework !== true
@@ -150,8 +157,8 @@ class Simulation {
         ? undefined
         : new OperatorsWorkload({
             world,
-            truth: this.truth,
-            hours,
+            logOracle: this.logOracle,
+            loadCycle,
             agents: scheduling.agents,
             agentTotal: AGENT,
           });
@@ -169,9 +176,9 @@ class Simulation {
     this.framework = framework;
     this.injector = new FaultInjector({
       world,
-      truth: this.truth,
+      logOracle: this.logOracle,
       profile,
-      hours,
+      loadCycle,
       coords: voters,
       observers,
       nodes: this.nodes,
@@ -184,13 +191,13 @@ class Simulation {
     const random = world.random.fork('plan');
     for (const node of this.nodes)
       world.scheduler.after(random.between(0, 300_000), () => node.process.start());
-    world.runForMs(random.between(100, 2000), () => this.isOver);
+    world.runForMs(random.between(100, 2000), () => this.hasViolation);
     this.injector.start();
-    world.runForMs(random.between(...profile.activeMs), () => this.isOver);
+    world.runForMs(random.between(...profile.faultPhaseMs), () => this.hasViolation);
     this.injector.heal();
     for (const workload of this.workloads) workload.stopIssuing();
-    this.waitForTheEnd(profile.quietMs);
-    if (this.isOver) return;
+    this.awaitCompletion(profile.recoveryMs);
+    if (this.hasViolation) return;
     for (const workload of this.workloads) workload.check();
   }
 
@@ -202,7 +209,7 @@ class Simulation {
       traceHash: this.world.trace.hash(),
       steps: this.world.scheduler.steps,
       virtualMs: Math.round(this.world.nowMs),
-      slots: this.truth.lastSlot,
+      slots: this.logOracle.lastSlot,
       operations: this.znodes.history.entries.length,
       tasks: this.tasks?.records.acknowledged.length ?? 0,
       launches: this.framework?.records.tasks.size ?? 0,
@@ -210,40 +217,43 @@ class Simulation {
     };
   }
 
-  private get isOver(): boolean {
+  private get hasViolation(): boolean {
     return this.world.violations.any;
   }
 
-  private waitForTheEnd(quietMs: number): void {
+  private awaitCompletion(quietMs: number): void {
     const { world } = this;
     const endMs = world.nowMs + quietMs;
     const done = () => this.workloads.every((workload) => workload.isDone()) && this.coordsAgree();
-    while (!this.isOver && world.nowMs < endMs) {
+    while (!this.hasViolation && world.nowMs < endMs) {
       for (const workload of this.workloads) workload.probe();
       if (done()) return;
-      world.runForMs(LOOK_MS, () => this.isOver);
+      world.runForMs(POLL_MS, () => this.hasViolation);
     }
-    if (this.isOver) return;
-    // What did not come to an end may say more than that: a task without a final state, for example.
+    if (this.hasViolation) return;
+    // The checks of an incomplete workload may give a more precise finding, such as a task without
+    // a final state.
     for (const workload of this.workloads) if (!workload.isDone()) workload.check();
     const missing = this.workloads
       .filter((workload) => !workload.isDone())
-      .map((workload) => workload.missing());
+      .map((workload) => workload.describeIncomplete());
     if (!this.coordsAgree()) missing.push(`coords at different slots: ${this.describeCoords()}`);
     world.violations.report(
       'liveness',
-      `${quietMs} ms after everything was put right, this is missing: ${missing.join('; ')} [${this.describeCoords()}]`,
+      `still incomplete ${quietMs} ms after all faults were healed: ${missing.join('; ')} [${this.describeCoords()}]`,
     );
   }
 
-  /** All have applied everything; Truth has compared the trees by then. */
+  /**
+   * Whether all coords have applied the last slot. The log oracle has compared their trees by then.
+   */
   private coordsAgree(): boolean {
     return this.coords.every((node) => {
-      const status = coordStatus(node);
+      const status = getCoordStatus(node);
       return (
         status !== undefined &&
         ['following', 'leading', 'observing'].includes(status.role) &&
-        status.slot === this.truth.lastSlot
+        status.slot === this.logOracle.lastSlot
       );
     });
   }
@@ -251,22 +261,25 @@ class Simulation {
   private describeCoords(): string {
     return this.coords
       .map((node) => {
-        const status = coordStatus(node);
+        const status = getCoordStatus(node);
         return status === undefined
           ? `${node.name} dead`
-          : `${node.name} ${status.role} at slot ${status.slot} of ${this.truth.lastSlot}`;
+          : `${node.name} ${status.role} at slot ${status.slot} of ${this.logOracle.lastSlot}`;
       })
       .join(', ');
   }
 }
 
-/** Messages between actors are matched by ballot, slot, epoch, attempt and update: they may come anyhow. */
-function isLoose(subject: string): boolean {
+/**
+ * Messages between actors carry a ballot, slot, epoch, attempt or update id, so their protocols
+ * tolerate loss, duplication and reordering.
+ */
+function isUnreliable(subject: string): boolean {
   const [cluster, kind] = subject.split('.', 2);
   return cluster === CLUSTER && (kind === 'quorum' || kind === 'master' || kind === 'agent');
 }
 
-/** For readers of a trace: the payload as far as it is our own MessagePack or JSON. */
+/** Formats a MessagePack or JSON payload for the printed trace. */
 function describe({ payload }: Message): string {
   try {
     return JSON.stringify(decode(payload).value, (_, value) =>

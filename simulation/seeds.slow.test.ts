@@ -1,6 +1,6 @@
 /**
- * Eighty seeds, each profile in turn: nothing may be found. A failing seed is printed with the command that repeats it;
- * `npm run simulate -- --seeds 1000` looks further.
+ * Runs eighty seeds across the profiles and expects no violation. A failing seed is printed with
+ * the command that reproduces it. `npm run simulate -- --seeds 1000` runs more.
  */
 import { expect, test } from 'vitest';
 import { campaign } from './campaign.ts';
@@ -24,10 +24,13 @@ test(`${SEEDS} seeds find nothing`, { timeout: 1_200_000 }, async () => {
   ).toEqual([]);
 });
 
-/** Two holders of one lock are a matter of moments: it takes more seeds than the rotation gives. Days are long. */
+/**
+ * Lock violations have narrow time windows and need more seeds than the rotation gives them. `day`
+ * and `restarts` are not in the rotation.
+ */
 test.each([
   { profile: 'locks', seeds: 200 },
-  { profile: 'patience', seeds: 12 },
+  { profile: 'long-sessions', seeds: 12 },
   { profile: 'day', seeds: 6 },
   { profile: 'restarts', seeds: 5 },
 ] as const)('$seeds seeds of $profile find nothing', { timeout: 1_200_000 }, async (options) => {
@@ -35,18 +38,24 @@ test.each([
   expect(failed.map(({ seed, violations: [first] }) => `${seed}: ${first?.text}`)).toEqual([]);
 });
 
-/** Beyond those above: each found a fault that no test had. */
+/** Regression seeds: each exposed a bug that no other test had found. */
 test.each([
-  // Another instance came while this one's record was being written, and it was taken for rejected, for ever.
+  // A second instance subscribed while the first one's record was being written, and was treated as
+  // permanently rejected.
   { seed: 5013, profile: 'frameworks' },
-  // A crash had left zeros behind the mark of a record in the agent's journal: they were read as an empty one.
+  // A crash left zeros after a record's marker in the agent's journal, and they were read as an
+  // empty record.
   { seed: 6116, profile: 'cluster' },
-] as const)('seed $seed of $profile finds nothing any more', { timeout: 600_000 }, (options) => {
-  expect(run(options).violations).toEqual([]);
-});
+] as const)(
+  'regression: seed $seed of $profile has no violation',
+  { timeout: 600_000 },
+  (options) => {
+    expect(run(options).violations).toEqual([]);
+  },
+);
 
 test.each(['quorum', 'cluster', 'late', 'frameworks', 'zookeeper'] as const)(
-  'the same seed has the same trace, whoever reads it: %s',
+  'a seed has the same trace whether or not it is printed: %s',
   { timeout: 600_000 },
   (profile) => {
     let lines = 0;

@@ -1,4 +1,4 @@
-/** A child of a campaign: runs the seeds that it is sent and answers with their results. */
+/** A campaign's worker process: runs each seed that it receives and returns the result. */
 import { type RunOptions, run } from './run.ts';
 
 process.on('message', (options) => {

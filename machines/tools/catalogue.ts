@@ -1,201 +1,310 @@
-/** All charts of machines/: what each is for, what its events mean, and what a walk through it needs. */
+/**
+ * Catalogue of all statecharts in machines/: their purpose, the meaning of their events, and sample
+ * inputs for exploring them.
+ */
+
 import type { AnyStateMachine, EventObject } from 'xstate';
 import { agentMachine } from '../agent/agent.ts';
 import { attemptMachine } from '../agent/attempt.ts';
 import { executorMachine } from '../agent/executor.ts';
 import { healthMachine } from '../agent/health.ts';
+import { contenderMachine } from '../quorum/contender.ts';
 import { coordinatorMachine } from '../quorum/coordinator.ts';
+import { quiescenceMachine } from '../quorum/quiescence.ts';
+import { sessionMachine } from '../quorum/session.ts';
+import { agentStatusMachine } from '../scheduling/agent-status.ts';
 import { frameworkMachine } from '../scheduling/framework.ts';
 import { launchMachine } from '../scheduling/launch.ts';
 import { masterMachine } from '../scheduling/master.ts';
 import { subscriptionMachine } from '../scheduling/subscription.ts';
 import { taskMachine } from '../scheduling/task.ts';
+import { childMachine } from '../supervisor/child.ts';
+import { hostMachine } from '../supervisor/host.ts';
 
 export interface Chart {
-  /** The file in machines/ and the machine's id. */
+  /** The machine's id and the base name of its file. */
   readonly name: string;
+  /** The subdirectory of machines/ that contains the file. */
+  readonly directory: string;
   readonly machine: AnyStateMachine;
-  /** One sentence for who has not seen it yet. */
+  /** A short description for the README. */
   readonly purpose: string;
-  /** What each event says has happened. */
+  /** The meaning of each event. */
   readonly events: Readonly<Record<string, string>>;
-  /** Payloads that lead to different places; events that are not named here carry none. */
+  /**
+   * Sample payloads that cover the different transitions. Events that are not listed have no
+   * payload.
+   */
   readonly samples?: Readonly<Record<string, readonly Omit<EventObject, 'type'>[]>>;
-  /** Where walks begin. */
+  /** Machine inputs from which the exploration starts. */
   readonly inputs: readonly unknown[];
 }
+
+const sampleRound = { ballot: 1, startedMs: 0, intervalMs: 1000, deadlineMs: 1000 };
 
 export const charts: readonly Chart[] = [
   {
     name: 'coordinator',
+    directory: 'quorum',
     machine: coordinatorMachine,
     purpose:
-      'The role of one member of the quorum: it recovers, catches up where its disk may not vote yet, observes while no vote of it counts, follows a leader, and stands for election when it hears none.',
+      'The role of one quorum member. It recovers its log, catches up if its disk may not vote yet, observes while it is not a voter, follows a leader, and runs for election when the leader is silent.',
     events: {
-      RECOVERED: 'the log was read; `mayVote` is false for a disk that is new or lost something',
-      ADMITTED: 'a decided configuration names this disk, and everything up to it is on it',
-      RETIRED: 'a decided configuration has this member as an observer, or not at all',
-      LEADER_LOST: 'no word from a leader for an election timeout',
+      RECOVERED: 'the log has been read; `mayVote` is false if the disk is new or has lost data',
+      ADMITTED:
+        'a committed configuration names this disk, and the disk has the log up to that configuration',
+      RETIRED: 'a committed configuration lists this member as an observer, or omits it',
+      LEADER_LOST: 'no message from a leader has arrived within the election timeout',
       PRE_VOTE_WON: 'a majority would follow this member',
       ELECTED: 'a majority has promised this member’s ballot',
-      SUPERSEDED: 'somebody leads, or has been promised, a greater ballot',
+      SUPERSEDED: 'another member leads with, or has been promised, a higher ballot',
       ELECTION_TIMED_OUT: 'no majority answered the pre-vote or the prepare in time',
-      MAJORITY_LOST: 'the leader’s majority is silent, or the leader is no member any more',
-      HANDED_OVER: 'the leader leaves the lead to the others, which are clearly quicker',
-      STOPPED: 'the process ends',
+      MAJORITY_LOST: 'the leader has lost contact with its majority, or is no longer a member',
+      LEADERSHIP_TRANSFERRED: 'the leader steps down because the other members are clearly faster',
+      STOPPED: 'the process stops',
     },
     samples: { RECOVERED: [{ mayVote: true }, { mayVote: false }] },
     inputs: [undefined],
   },
   {
+    name: 'quiescence',
+    directory: 'quorum',
+    machine: quiescenceMachine,
+    purpose:
+      'The idle mode of one quorum member: while no requests arrive, the leader sends about one round of heartbeats per second and the other members sleep in between. Any request wakes all members.',
+    events: {
+      ROUND_STARTED: 'the leader is idle and starts a round of heartbeats',
+      ROUND_ANNOUNCED: 'the leader has announced how long the next round may take',
+      ROUND_CONFIRMED: 'a majority has acknowledged the round’s heartbeat',
+      QUIESCE_RECEIVED: 'an idle follower or observer has received the leader’s announcement',
+      DEADLINE_MOVED:
+        'session reports need an earlier round, or a heartbeat has arrived and its announcement is due',
+      WOKEN: 'a request or a probe has arrived, or an expected message is overdue',
+      STOPPED: 'the process stops',
+    },
+    samples: {
+      ROUND_STARTED: [{ round: sampleRound }],
+      QUIESCE_RECEIVED: [{ round: sampleRound }],
+      DEADLINE_MOVED: [{ deadlineMs: 500 }],
+      WOKEN: [{ nowMs: 700 }],
+    },
+    inputs: [undefined],
+  },
+  {
+    name: 'session',
+    directory: 'quorum',
+    machine: sessionMachine,
+    purpose:
+      'A client’s session with the quorum: it is attached to one coord, suspended while the client looks for another, and expired only when the quorum says so.',
+    events: {
+      ATTACHED: 'a coord has opened or attached the session, and is now its owner',
+      OWNER_LOST:
+        'the owner is unreachable, is cut off from the quorum, or no longer owns the session',
+      EXPIRED: 'the quorum has rejected an attach because the session has ended',
+      REOPENED: 'the client opens a new session in place of the expired one',
+      CLOSE_REQUESTED: 'the application has called `close`',
+      CLOSE_SENT: 'the client has asked the quorum to close the session',
+      CLOSED: 'the session has ended, or the client has stopped waiting for that',
+    },
+    inputs: [undefined],
+  },
+  {
+    name: 'contender',
+    directory: 'quorum',
+    machine: contenderMachine,
+    purpose:
+      'A contender for a lock, a semaphore lease or a leadership: it creates an ephemeral sequential znode, waits until no other znode blocks it, and holds the lock until it leaves or its session may have expired.',
+    events: {
+      NODE_CREATED: 'the contender’s znode exists',
+      ACQUIRED: 'no znode blocks the contender, and its session lease is long enough',
+      LEAVE_REQUESTED: 'the application releases the lock or stops waiting',
+      NODE_GONE: 'the znode has been deleted, or was never created',
+      LOST: 'the session has ended or may have, another client has deleted the znode, or a request has failed permanently',
+    },
+    inputs: [undefined],
+  },
+  {
     name: 'master',
+    directory: 'scheduling',
     machine: masterMachine,
     purpose:
-      'A master: it contends for the lead with an ephemeral sequential znode, recovers from the tree, leads, and throws everything of a leadership away when its session or its znode is gone.',
+      'A master: it runs for election with an ephemeral sequential znode, recovers its state, leads, and discards the leadership when its session or its candidate znode is lost.',
     events: {
-      SESSION_CONNECTED: 'a coord holds the master’s session',
+      SESSION_CONNECTED: 'the master’s session is established',
       SESSION_EXPIRED: 'the quorum has ended the session, and with it the candidate’s znode',
       ELECTED: 'the candidate’s znode is the lowest',
-      RECOVERED: 'tasks, agents and frameworks are read from the tree',
-      QUORUM_SILENT: 'the quorum was not heard for so long that another master may lead',
-      QUORUM_HEARD: 'the quorum answers again, in the same session',
-      DEPOSED: 'the candidate’s znode is gone, or a write of this leadership was refused',
-      STOPPED: 'the process ends',
+      RECOVERED: 'tasks, agents and frameworks have been read from the znodes',
+      QUORUM_LOST:
+        'the quorum has been unreachable for so long that another master may have been elected',
+      QUORUM_RESTORED: 'the quorum answers again, in the same session',
+      DEPOSED: 'the candidate’s znode is gone, or a write of this leadership has failed',
+      STOPPED: 'the process stops',
     },
     inputs: [undefined],
   },
   {
     name: 'agent',
+    directory: 'agent',
     machine: agentMachine,
     purpose:
-      'An agent towards the masters: it finds again what it ran, looks for the leader, registers, and registers again whenever the leader has changed or fallen silent; its tasks run on meanwhile.',
+      'An agent’s relation to the masters. It recovers its attempts, detects the leader, registers, and reregisters whenever the leader changes or falls silent. Its tasks keep running meanwhile.',
     events: {
-      RECOVERED: 'the journal is read and every attempt in it has been found again',
-      LEADER_DETECTED: 'a master leads that the agent is not registered with',
+      RECOVERED: 'the journal has been read and all its attempts have been recovered',
+      LEADER_DETECTED: 'the agent is not registered with the current leader',
       LEADER_LOST: 'no master leads',
       REGISTERED: 'the leader has registered the agent, and its epoch is on disk',
-      PINGS_MISSED: 'the leader was not heard for the time that it promised to be heard in',
-      REGISTRATION_ASKED: 'the leader does not know this agent',
-      STOP_ASKED: 'the process is to end',
-      DRAINED: 'no attempt runs, and what could be acknowledged in time has been',
+      PINGS_MISSED: 'no ping from the leader has arrived within the announced timeout',
+      REREGISTRATION_REQUESTED: 'the leader does not know this agent',
+      STOP_REQUESTED: 'the agent has been asked to shut down',
+      DRAINED: 'no attempt is running, and the status updates are acknowledged or have timed out',
+    },
+    inputs: [undefined],
+  },
+  {
+    name: 'agent-status',
+    directory: 'scheduling',
+    machine: agentStatusMachine,
+    purpose:
+      'An agent as the leading master sees it: it registers, is offered to frameworks unless it is drained or stopping, becomes unreachable when it misses pings, and is finally removed.',
+    events: {
+      REGISTERED: 'the agent has registered with this leader, for the first time or again',
+      EPOCH_ACCEPTED: 'the agent has stored the leader’s epoch',
+      DRAINED: 'an operator has drained the agent',
+      UNDRAINED: 'an operator has undrained the agent',
+      STOP_ANNOUNCED: 'the agent is shutting down and rejects launches',
+      RESTART_ANNOUNCED: 'the agent is shutting down, leaves its tasks running and will be back',
+      CONTACT_LOST: 'the ping timeout has expired, or the agent has exited while it had tasks',
+      MASS_FAILURE_DETECTED: 'contact was lost with many agents at once, this one included',
+      LEFT: 'the agent has exited and has no tasks',
+      REMOVED: 'the removal timeout has expired, or the agent’s host is down for maintenance',
+      MARKED_GONE: 'an operator has marked the agent as permanently gone',
     },
     inputs: [undefined],
   },
   {
     name: 'task',
+    directory: 'scheduling',
     machine: taskMachine,
     purpose:
-      'A task, from its request to its one final state, in Mesos’ states with blocked and queued before staging; the leading master runs it, the tree holds its snapshot.',
+      'A task from its submission to its final state. It has Mesos’ states, plus blocked and queued before staging. The leading master runs the chart and stores its snapshot in a znode.',
     events: {
-      DEPENDENCIES_FINISHED: 'every task in `dependsOn` has ended as it was to',
-      DEPENDENCY_FAILED: 'a task in `dependsOn` has ended otherwise than it was to',
-      POSTPONED: 'no dependency holds it up, but the time of its begin has not come',
-      BEGIN_REACHED: 'that time has come',
-      REQUEUE_REQUESTED: 'somebody wants it to start again, under the same id',
+      DEPENDENCIES_FINISHED: 'every task in `dependsOn` has ended in the required state',
+      DEPENDENCY_FAILED: 'a task in `dependsOn` has ended in a state other than the required one',
+      POSTPONED: 'no dependency blocks the task, but its start time is in the future',
+      BEGIN_REACHED: 'the task’s start time has been reached',
+      REQUEUE_REQUESTED: 'a user has requested that the task run again under the same id',
       AGENT_LOST:
-        'the attempt went with its machine, and the task may be requeued: it is given back',
-      LAUNCHED: 'the allocator has found an agent, and the decision is in the tree',
-      RETRY_DUE: 'the delay before the next attempt is over',
-      KILL_REQUESTED: 'somebody wants the task ended',
-      HELD: 'somebody wants it to wait',
-      RELEASED: 'it may start',
+        'the attempt was lost with its host and the task may be requeued; the attempt does not count against its retries',
+      LAUNCHED: 'the allocator has placed the task on an agent, and the launch is committed',
+      RETRY_DUE: 'the delay before the next attempt has elapsed',
+      KILL_REQUESTED: 'a kill has been requested',
+      HELD: 'a user has put the task on hold',
+      RELEASED: 'the hold has been released',
       ATTEMPT_STAGING: 'the agent is back and has not started the attempt yet',
       ATTEMPT_STARTING: 'the agent is starting the attempt',
-      ATTEMPT_RUNNING: 'the attempt’s process runs',
-      ATTEMPT_FINISHED: 'it exited with 0',
-      ATTEMPT_FAILED: 'it exited with something else, or could not be launched',
-      ATTEMPT_KILLED: 'it was ended by the agent',
-      ATTEMPT_LOST: 'nobody can say how it ended, or it was given up with its agent',
+      ATTEMPT_RUNNING: 'the attempt’s process is running',
+      ATTEMPT_FINISHED: 'the process has exited with 0',
+      ATTEMPT_FAILED: 'the process has exited with another code, or could not be launched',
+      ATTEMPT_KILLED: 'the agent has killed the process',
+      ATTEMPT_LOST: 'the attempt’s outcome is unknown, or it was abandoned with its agent',
       ATTEMPT_REFUSED:
-        'its agent did not take the launch, so it never ran: the attempt is given back',
+        'the agent has rejected the launch; the attempt does not count against the task’s retries',
       ATTEMPT_DRAINED:
-        'it was ended because its agent is drained or others were owed its resources: the attempt is given back',
-      AGENT_UNREACHABLE: 'the agent was not heard for too long',
+        'the attempt was killed by a drain or by preemption; it does not count against the task’s retries',
+      AGENT_UNREACHABLE: 'the agent has missed its pings',
     },
     inputs: [{ attempts: 2 }],
   },
   {
     name: 'launch',
+    directory: 'scheduling',
     machine: launchMachine,
     purpose:
-      'A launched task as the leading master holds it for its framework, from the accepted offer until the framework has acknowledged how it ended.',
+      'A launched task as the leading master sees it, from the accepted offer until the framework acknowledges the terminal status.',
     events: {
-      KILL_REQUESTED: 'the framework wants it ended or is torn down, or its agent is drained',
-      ATTEMPT_STAGING: 'the agent is back and has not started it yet',
-      ATTEMPT_STARTING: 'the agent is starting it',
-      ATTEMPT_RUNNING: 'its process runs',
-      ATTEMPT_FINISHED: 'it exited with 0',
-      ATTEMPT_FAILED: 'it exited with something else, or could not be launched',
-      ATTEMPT_KILLED: 'it was ended by the agent',
+      KILL_REQUESTED:
+        'the framework has requested a kill or is torn down, or the task is drained or preempted',
+      ATTEMPT_STAGING: 'the agent is back and has not started the attempt yet',
+      ATTEMPT_STARTING: 'the agent is starting the attempt',
+      ATTEMPT_RUNNING: 'the attempt’s process is running',
+      ATTEMPT_FINISHED: 'the process has exited with 0',
+      ATTEMPT_FAILED: 'the process has exited with another code, or could not be launched',
+      ATTEMPT_KILLED: 'the agent has killed the process',
       ATTEMPT_LOST:
-        'nobody can say how it ended, it was given up with its agent, or the agent refused it',
-      AGENT_UNREACHABLE: 'the agent was not heard for too long',
+        'the outcome is unknown, the agent was removed, or the agent rejected the launch',
+      AGENT_UNREACHABLE: 'the agent has missed its pings',
       END_ACKNOWLEDGED: 'the framework has acknowledged the last of its statuses',
     },
     inputs: [undefined],
   },
   {
     name: 'executor',
+    directory: 'agent',
     machine: executorMachine,
-    purpose:
-      'A custom executor, as its agent speaks with it: from the start of its program to its end.',
+    purpose: 'A custom executor as its agent sees it, from the start of its process to its exit.',
     events: {
-      STARTED: 'its process runs',
-      ADOPTED: 'the agent has started again, and found its process',
-      SUBSCRIBED: 'it has called SUBSCRIBE',
-      DISCONNECTED: 'the stream of its events has broken',
-      SHUTDOWN_ASKED: 'its framework, a drain or the end of the cluster wants it ended',
-      EXITED: 'its process is gone, or could not be started',
+      STARTED: 'the executor’s process is running',
+      ADOPTED: 'the agent has restarted and recovered the executor’s process',
+      SUBSCRIBED: 'the executor has called SUBSCRIBE',
+      DISCONNECTED: 'the executor’s event stream has broken',
+      SHUTDOWN_REQUESTED:
+        'the framework, a drain or the cluster’s shutdown requires the executor to stop',
+      EXITED: 'the executor’s process has exited, or could not be started',
     },
     inputs: [undefined],
   },
   {
     name: 'attempt',
+    directory: 'agent',
     machine: attemptMachine,
     purpose:
-      'One try of a task, as its agent lives through it: from the durable note that it is to run to the acknowledgement of its last status update.',
+      'One attempt of a task on its agent, from the checkpoint of its launch to the acknowledgement of its last status update.',
     events: {
-      CHECKPOINTED: 'the order is on disk',
-      REFUSED: 'it is not to run here: it does not fit, or nobody knows it',
-      STARTED: 'its process runs',
-      LAUNCH_FAILED: 'its process could not be started',
-      KILL_ASKED: 'an order, the task’s deadline or the agent’s own stop wants it ended',
-      GIVEN_UP: 'its task was decided without it: ended too, and nothing more is said of it',
-      EXITED: 'its process is gone',
-      ACKNOWLEDGED: 'its last update is in the tree',
+      CHECKPOINTED: 'the launch has been written to disk',
+      REFUSED: 'the agent rejects the attempt: it does not fit, or it is unknown',
+      STARTED: 'the attempt’s process is running',
+      LAUNCH_FAILED: 'the process could not be started',
+      KILL_REQUESTED: 'the master, the task’s deadline or the agent’s shutdown requires a kill',
+      ABANDONED:
+        'the master has given up on this attempt; it is killed without further status updates',
+      EXITED: 'the process has exited',
+      ACKNOWLEDGED: 'the master has committed the last status update',
     },
     samples: {
-      KILL_ASKED: [{ graceMs: 3000 }, { graceMs: 100 }],
-      GIVEN_UP: [{ graceMs: 3000 }, { graceMs: 100 }],
+      KILL_REQUESTED: [{ graceMs: 3000 }, { graceMs: 100 }],
+      ABANDONED: [{ graceMs: 3000 }, { graceMs: 100 }],
     },
     inputs: [{ attemptId: 'task.1', graceMs: 3000 }],
   },
   {
     name: 'health',
+    directory: 'agent',
     machine: healthMachine,
     purpose:
-      'The health of an attempt that has a health check: failures do not count while it starts, and after too many in a row its agent kills it.',
+      'The health of an attempt with a health check. Failures during the grace period are ignored; after too many consecutive failures the agent kills the attempt.',
     events: {
       PASSED: 'a check has succeeded',
       FAILED: 'a check has failed, or timed out',
-      STOPPED: 'the attempt is over, or being ended for another reason',
+      STOPPED: 'the attempt has ended, or is being killed for another reason',
     },
     inputs: [1, 3].map((failuresMax) => ({ graceMs: 10_000, failuresMax })),
   },
   {
     name: 'framework',
+    directory: 'scheduling',
     machine: frameworkMachine,
     purpose:
       'A framework as the master sees it, with Mesos’ subscription, suppression and failover: resources are offered to one that is subscribed and not suppressed.',
     events: {
       SUBSCRIBE_RECEIVED: 'an instance of the framework wants to subscribe',
-      SUBSCRIBED: 'the subscription is recorded, and the framework has been told',
-      RECOVERED: 'a new leader has found it in the tree',
-      UPDATED: 'the framework has described itself anew',
+      SUBSCRIBED: 'the subscription is committed',
+      RECOVERED: 'a new leader has recovered the framework from its znode',
+      UPDATED: 'the framework has called UPDATE_FRAMEWORK',
       SUPPRESSED: 'the framework wants no offers for now',
-      REVIVED: 'it wants offers again',
-      DISCONNECTED: 'its connection is gone',
-      TORN_DOWN: 'it, or an operator, wants it ended with all its tasks',
+      REVIVED: 'the framework wants offers again',
+      DISCONNECTED: 'the framework’s connection has closed',
+      TORN_DOWN:
+        'the framework or an operator has requested its teardown, which kills all its tasks',
     },
     samples: {
       SUBSCRIBE_RECEIVED: [{ failoverTimeoutMs: 1000 }],
@@ -205,20 +314,54 @@ export const charts: readonly Chart[] = [
   },
   {
     name: 'subscription',
+    directory: 'scheduling',
     machine: subscriptionMachine,
     purpose:
-      'A framework’s subscription as the framework lives through it: subscribed again whenever the leading master changes, the connection breaks or an event is lost, until the framework is over for good.',
+      'A subscription as the framework sees it: the framework resubscribes whenever the leading master changes, the connection breaks or an event is lost, until it is closed or torn down.',
     events: {
       OPENED: 'the framework wants to be subscribed',
       CONNECTED: 'there is a connection to NATS',
-      DISCONNECTED: 'the connection to NATS is gone: what was under way may be lost',
-      SUBSCRIBED: 'the master has answered, and its event SUBSCRIBED is here',
-      PUT_OFF: 'nobody leads, or the leader has no time now',
-      REJECTED: 'the master does not take such a framework',
-      LOST: 'an event or an answer is missing, or the master does not know the subscription',
+      DISCONNECTED: 'the connection to NATS is lost, and with it perhaps messages in flight',
+      SUBSCRIBED: 'the master has replied, and the SUBSCRIBED event has arrived',
+      DEFERRED: 'there is no leader, or it is overloaded',
+      REJECTED: 'the master has rejected the subscription as invalid',
+      LOST: 'an event or a reply is missing, or the master does not know the subscription',
       DISMISSED: 'the master has ended the subscription: another instance took its place',
-      TORN_DOWN: 'the framework is ended: its id can never subscribe again',
-      CLOSED: 'the framework’s process leaves',
+      TORN_DOWN: 'the framework is torn down: its id can never subscribe again',
+      CLOSED: 'the framework’s process is shutting down',
+    },
+    inputs: [undefined],
+  },
+  {
+    name: 'child',
+    directory: 'supervisor',
+    machine: childMachine,
+    purpose:
+      'A process that the supervisor keeps running. It is restarted with exponential backoff after an unexpected exit, and stopped with a signal followed by SIGKILL.',
+    events: {
+      START_REQUESTED: 'the cluster starts, a coord was added, or the process is being restarted',
+      STOP_REQUESTED: 'the cluster stops, a coord was removed, or the process is being restarted',
+      EXITED: 'the process has exited or could not be spawned; `isFatal` if a restart cannot help',
+      REMOVED: 'the process is no longer part of the cluster',
+    },
+    samples: {
+      STOP_REQUESTED: [{ signal: 'SIGTERM', graceMs: 5000 }],
+      EXITED: [{ isFatal: false }, { isFatal: true }],
+    },
+    inputs: [undefined],
+  },
+  {
+    name: 'host',
+    directory: 'supervisor',
+    machine: hostMachine,
+    purpose:
+      'A host’s membership in the cluster, as a supervisor sees it. A joined host is up or away, depending on its agents; a leaving host is decommissioned and then removed.',
+    events: {
+      REGISTERED: 'the host is in the host registry',
+      AGENT_REACHABLE: 'the leading master reaches an agent of the host, or the host has no agents',
+      AGENTS_UNREACHABLE: 'the leading master reaches none of the host’s agents',
+      LEAVE_REQUESTED: '`mesozoo leave` has marked the host as leaving in the registry',
+      REMOVED: 'the host is no longer in the registry, so its key is revoked',
     },
     inputs: [undefined],
   },

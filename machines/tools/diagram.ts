@@ -1,83 +1,96 @@
 /**
- * A chart as a Mermaid stateDiagram-v2. Mermaid draws no arrow between inner states of different outer ones: such an
- * arrow goes between the outer states, and its label says where inside it begins and ends.
+ * Renders a statechart as a Mermaid stateDiagram-v2. Mermaid cannot draw an arrow between the
+ * children of different compound states, so such an arrow connects the compound states, and its
+ * label names the real source and target.
  */
 import type { AnyStateMachine, AnyTransitionDefinition, AnyStateNode as Node } from 'xstate';
-import { eventName, guardName, initialLeafOf, isNamed, nameOfAction } from './walk.ts';
+import { getActionName, getEventName, getGuardName, getInitialLeaf, isNamed } from './walk.ts';
 
-export function diagramOf(machine: AnyStateMachine): string {
-  return `${['stateDiagram-v2', ...inside(machine.root, 1)].join('\n')}\n`;
+export function renderDiagram(machine: AnyStateMachine): string {
+  return `${['stateDiagram-v2', ...renderChildren(machine.root, 1)].join('\n')}\n`;
 }
 
-/** What the drawing cannot show, in sentences: arrows from every state, and what outer states do. */
-export function remarksOn(machine: AnyStateMachine): string[] {
-  const everywhere = transitionsOf(machine.root).map(
-    (taken) =>
-      `From every state but the final ones, ${triggerOf(taken)} leads to ${targetsOf(taken)[0]!.path.join('.')}.`,
+/**
+ * Describes what the diagram cannot show: transitions of the root, and the actions of compound
+ * states.
+ */
+export function listRemarks(machine: AnyStateMachine): string[] {
+  const everywhere = listTransitions(machine.root).map(
+    (transition) =>
+      `From every state but the final ones, ${formatTrigger(transition)} leads to ${getTargets(transition)[0]!.path.join('.')}.`,
   );
-  const outer = descendants(machine.root)
-    .filter((node) => innerOf(node).length > 0 && notes(node).length > 0)
-    .map((node) => `Of ${node.path.join('.')} as a whole: ${notes(node).join('; ')}.`);
-  return [...everywhere, ...outer];
+  const parent = descendants(machine.root)
+    .filter((node) => getChildren(node).length > 0 && listNotes(node).length > 0)
+    .map((node) => `In all of ${node.path.join('.')}: ${listNotes(node).join('; ')}.`);
+  return [...everywhere, ...parent];
 }
 
-function inside(outer: Node, depth: number): string[] {
+function renderChildren(parent: Node, depth: number): string[] {
   const indent = '  '.repeat(depth);
-  const lines = [`${indent}[*] --> ${idOf(initialOf(outer))}`];
-  for (const node of innerOf(outer)) {
-    const named = node.key === idOf(node) ? idOf(node) : `state "${node.key}" as ${idOf(node)}`;
-    if (innerOf(node).length > 0) {
-      lines.push(`${indent}state "${node.key}" as ${idOf(node)} {`);
-      lines.push(...inside(node, depth + 1), `${indent}}`);
+  const lines = [`${indent}[*] --> ${getMermaidId(getInitial(parent))}`];
+  for (const node of getChildren(parent)) {
+    const named =
+      node.key === getMermaidId(node)
+        ? getMermaidId(node)
+        : `state "${node.key}" as ${getMermaidId(node)}`;
+    if (getChildren(node).length > 0) {
+      lines.push(`${indent}state "${node.key}" as ${getMermaidId(node)} {`);
+      lines.push(...renderChildren(node, depth + 1), `${indent}}`);
     } else {
       lines.push(indent + named);
-      lines.push(...notes(node).map((note) => `${indent}${idOf(node)} : ${note}`));
+      lines.push(...listNotes(node).map((note) => `${indent}${getMermaidId(node)} : ${note}`));
     }
   }
-  for (const [ends, labels] of arrowsWithin(outer))
+  for (const [ends, labels] of arrowsWithin(parent))
     lines.push(`${indent}${ends} : ${labels.join(', ')}`);
-  for (const node of innerOf(outer))
-    if (node.type === 'final') lines.push(`${indent}${idOf(node)} --> [*]`);
+  for (const node of getChildren(parent))
+    if (node.type === 'final') lines.push(`${indent}${getMermaidId(node)} --> [*]`);
   return lines;
 }
 
-/** What happens in a state without leaving it. */
-function notes(node: Node): string[] {
-  const quiet = transitionsOf(node).filter(
+/** Lists a state's entry and exit actions and its targetless transitions. */
+function listNotes(node: Node): string[] {
+  const quiet = listTransitions(node).filter(
     ({ target, actions }) => target === undefined && actions.length > 0,
   );
   return [
     ...list('entry', node.entry),
     ...list('exit', node.exit),
     ...quiet.map(
-      (taken) =>
-        `${triggerOf(taken)} / ${taken.actions.map(nameOfAction).filter(isNamed).join(', ')}`,
+      (transition) =>
+        `${formatTrigger(transition)} / ${transition.actions.map(getActionName).filter(isNamed).join(', ')}`,
     ),
   ];
 }
 
 function list(word: string, actions: readonly unknown[]): string[] {
-  const names = actions.map(nameOfAction).filter(isNamed);
+  const names = actions.map(getActionName).filter(isNamed);
   return names.length === 0 ? [] : [`${word} / ${names.join(', ')}`];
 }
 
-/** Arrows whose nearest common outer state is this one: their ends, and the labels of all between the same ends. */
-function arrowsWithin(outer: Node): Map<string, string[]> {
+/**
+ * Collects the transitions whose least common ancestor is this state, with their labels grouped by
+ * source and target.
+ */
+function arrowsWithin(parent: Node): Map<string, string[]> {
   const arrows = new Map<string, string[]>();
-  for (const source of descendants(outer))
-    for (const taken of transitionsOf(source))
-      for (const target of targetsOf(taken)) {
-        if (commonOuter(source, target) !== outer) continue;
-        const from = childTowards(outer, source);
-        const to = childTowards(outer, target);
-        const ends = `${idOf(from)} --> ${idOf(to)}`;
-        arrows.set(ends, [...(arrows.get(ends) ?? []), labelOf(taken, source, from, target, to)]);
+  for (const source of descendants(parent))
+    for (const transition of listTransitions(source))
+      for (const target of getTargets(transition)) {
+        if (findCommonAncestor(source, target) !== parent) continue;
+        const from = childTowards(parent, source);
+        const to = childTowards(parent, target);
+        const ends = `${getMermaidId(from)} --> ${getMermaidId(to)}`;
+        arrows.set(ends, [
+          ...(arrows.get(ends) ?? []),
+          formatLabel(transition, source, from, target, to),
+        ]);
       }
   return arrows;
 }
 
-function labelOf(
-  taken: AnyTransitionDefinition,
+function formatLabel(
+  transition: AnyTransitionDefinition,
   source: Node,
   from: Node,
   target: Node,
@@ -85,55 +98,57 @@ function labelOf(
 ): string {
   const where = [
     ...(from === source ? [] : [`from ${relative(from, source)}`]),
-    ...(to === target || target === initialLeafOf(to) ? [] : [`to ${relative(to, target)}`]),
+    ...(to === target || target === getInitialLeaf(to) ? [] : [`to ${relative(to, target)}`]),
   ];
-  return [triggerOf(taken), ...(where.length === 0 ? [] : [`(${where.join(', ')})`])].join(' ');
+  return [formatTrigger(transition), ...(where.length === 0 ? [] : [`(${where.join(', ')})`])].join(
+    ' ',
+  );
 }
 
-function triggerOf(taken: AnyTransitionDefinition): string {
-  const guard = guardName(taken.guard);
-  const name = taken.eventType === '' ? 'at once' : eventName(taken.eventType);
+function formatTrigger(transition: AnyTransitionDefinition): string {
+  const guard = getGuardName(transition.guard);
+  const name = transition.eventType === '' ? 'at once' : getEventName(transition.eventType);
   return guard === undefined ? name : `${name} [${guard}]`;
 }
 
-function transitionsOf(node: Node): AnyTransitionDefinition[] {
+function listTransitions(node: Node): AnyTransitionDefinition[] {
   return [...[...node.transitions.values()].flat(), ...(node.always ?? [])];
 }
 
-function targetsOf(taken: AnyTransitionDefinition): readonly Node[] {
-  return (taken.target ?? []) as readonly Node[];
+function getTargets(transition: AnyTransitionDefinition): readonly Node[] {
+  return (transition.target ?? []) as readonly Node[];
 }
 
-function innerOf(node: Node): Node[] {
+function getChildren(node: Node): Node[] {
   return Object.values(node.states);
 }
 
 function descendants(node: Node): Node[] {
-  return innerOf(node).flatMap((inner) => [inner, ...descendants(inner)]);
+  return getChildren(node).flatMap((inner) => [inner, ...descendants(inner)]);
 }
 
-function outersOf(node: Node): Node[] {
-  return node.parent === undefined ? [] : [node.parent, ...outersOf(node.parent)];
+function listAncestors(node: Node): Node[] {
+  return node.parent === undefined ? [] : [node.parent, ...listAncestors(node.parent)];
 }
 
-/** A state that is its own target is drawn where it stands. */
-function commonOuter(source: Node, target: Node): Node | undefined {
-  const ofTarget = outersOf(target);
-  return outersOf(source).find((outer) => ofTarget.includes(outer));
+/** The least common proper ancestor, so that a self-transition is drawn in the state's parent. */
+function findCommonAncestor(source: Node, target: Node): Node | undefined {
+  const ofTarget = listAncestors(target);
+  return listAncestors(source).find((parent) => ofTarget.includes(parent));
 }
 
-function childTowards(outer: Node, node: Node): Node {
-  return [node, ...outersOf(node)].find((child) => child.parent === outer)!;
+function childTowards(parent: Node, node: Node): Node {
+  return [node, ...listAncestors(node)].find((child) => child.parent === parent)!;
 }
 
-function relative(outer: Node, inner: Node): string {
-  return inner.path.slice(outer.path.length).join('.');
+function relative(parent: Node, inner: Node): string {
+  return inner.path.slice(parent.path.length).join('.');
 }
 
-function initialOf(node: Node): Node {
+function getInitial(node: Node): Node {
   return (node.initial.target as readonly Node[])[0]!;
 }
 
-function idOf(node: Node): string {
+function getMermaidId(node: Node): string {
   return node.path.join('_');
 }

@@ -1,6 +1,6 @@
 /**
- * Walks a chart through everything that can happen to it: from each situation that can be reached (state and context)
- * every event with every sample payload, and every delay that is running there.
+ * Explores a statechart exhaustively: from every reachable snapshot (state and context), it applies
+ * every event with every sample payload, and every active delay.
  */
 import {
   type AnyMachineSnapshot,
@@ -13,71 +13,74 @@ import {
 } from 'xstate';
 import type { Chart } from './catalogue.ts';
 
-/** What an event, or a delay that has passed, does in one situation. */
+/** The effect of one event or elapsed delay on one snapshot. */
 export interface Step {
-  /** Of the innermost state, as a path: `active.running`. */
+  /** Path of the source leaf state, such as `active.running`. */
   readonly from: string;
   /** Name of the event, or `after <delay>`. */
   readonly event: string;
   /**
-   * `refused`: no transition; `ignored`: the chart says that nothing happens. Both are impossible to `send` and are
-   * not taken by `offer` (actors/core/lifecycle.ts). `stays`: actions only. Otherwise the innermost state that follows,
-   * or two, where the first is left at once.
+   * The target leaf state, or two states if the first is transient. Otherwise `stays` (actions
+   * only), `refused` (no transition) or `ignored` (an empty transition). For the last two, `send`
+   * throws and `offer` does nothing (actors/core/lifecycle.ts).
    */
   readonly to: string;
-  /** Entered again although it was there already. */
+  /** The transition re-enters its source state. */
   readonly again: boolean;
-  /** The guard that held, where the chart chooses. */
+  /** The guard that selected the transition, if any. */
   readonly guard: string | undefined;
-  /** Names in the order in which they are carried out: exits, of the transition, entries. */
+  /** Action names in execution order: exit, transition, entry. */
   readonly actions: readonly string[];
 }
 
 export interface Walk {
   readonly steps: readonly Step[];
-  /** Innermost states that were reached. */
+  /** The reachable leaf states. */
   readonly reached: ReadonlySet<string>;
 }
 
-const SITUATIONS_MAX = 10_000;
+const SNAPSHOTS_MAX = 10_000;
 
 export function walk(chart: Chart): Walk {
   const { machine } = chart;
   const waiting = chart.inputs.map((input) => initialTransition(machine, input as never)[0]);
-  const seen = new Set(waiting.map(situationOf));
+  const seen = new Set(waiting.map(toSnapshotKey));
   const reached = new Set<string>();
   const steps: Step[] = [];
   for (let snapshot = waiting.shift(); snapshot !== undefined; snapshot = waiting.shift()) {
-    reached.add(pathOf(snapshot));
+    reached.add(getLeafPath(snapshot));
     if (snapshot.status !== 'active') continue;
-    for (const event of eventsIn(chart, snapshot)) {
-      const { step, next } = take(machine, snapshot, event);
+    for (const event of listEvents(chart, snapshot)) {
+      const { step, next } = applyEvent(machine, snapshot, event);
       steps.push(step);
-      const situation = situationOf(next);
-      if (seen.has(situation)) continue;
-      seen.add(situation);
-      if (seen.size > SITUATIONS_MAX) throw new Error(`${chart.name} has no end of situations`);
+      const key = toSnapshotKey(next);
+      if (seen.has(key)) continue;
+      seen.add(key);
+      if (seen.size > SNAPSHOTS_MAX)
+        throw new Error(
+          `${chart.name} has too many reachable snapshots; its context may be unbounded`,
+        );
       waiting.push(next);
     }
   }
   return { steps, reached };
 }
 
-function situationOf(snapshot: AnyMachineSnapshot): string {
+function toSnapshotKey(snapshot: AnyMachineSnapshot): string {
   return JSON.stringify([snapshot.value, snapshot.context]);
 }
 
-function eventsIn(chart: Chart, snapshot: AnyMachineSnapshot): EventObject[] {
+function listEvents(chart: Chart, snapshot: AnyMachineSnapshot): EventObject[] {
   const plain = Object.keys(chart.events).flatMap((type) =>
     (chart.samples?.[type] ?? [{}]).map((payload) => ({ type, ...payload })),
   );
-  const delayed = nodesOf(snapshot)
+  const delayed = getActiveNodes(snapshot)
     .flatMap((node) => node.after)
     .map(({ eventType }) => ({ type: eventType }));
   return [...plain, ...delayed];
 }
 
-function take(
+function applyEvent(
   machine: AnyStateMachine,
   snapshot: AnyMachineSnapshot,
   event: EventObject,
@@ -85,40 +88,44 @@ function take(
   const [taken] = machine.getTransitionData(snapshot, event) ?? [];
   const [next, done] = transition(machine, snapshot, event);
   const step = {
-    from: pathOf(snapshot),
-    event: eventName(event.type),
-    to: outcomeOf(taken, next),
-    again: taken?.reenter === true && pathOf(next) === pathOf(snapshot),
-    guard: guardName(taken?.guard),
+    from: getLeafPath(snapshot),
+    event: getEventName(event.type),
+    to: describeTarget(taken, next),
+    again: taken?.reenter === true && getLeafPath(next) === getLeafPath(snapshot),
+    guard: getGuardName(taken?.guard),
     actions:
       taken === undefined
         ? []
-        : inOrder(
+        : orderActions(
             done.map(({ type }) => type).filter(isNamed),
-            taken.actions.map(nameOfAction).filter(isNamed),
-            exitsOf(snapshot, next, taken),
+            taken.actions.map(getActionName).filter(isNamed),
+            countExitActions(snapshot, next, taken),
           ),
   };
   return { step, next };
 }
 
-function outcomeOf(taken: AnyTransitionDefinition | undefined, next: AnyMachineSnapshot): string {
+function describeTarget(
+  taken: AnyTransitionDefinition | undefined,
+  next: AnyMachineSnapshot,
+): string {
   if (taken === undefined) return 'refused';
   if (taken.target === undefined) return taken.actions.length > 0 ? 'stays' : 'ignored';
   const [target] = taken.target as readonly AnyStateNode[];
-  const leaf = initialLeafOf(target!).path.join('.');
-  return leaf === pathOf(next) ? leaf : `${leaf} → ${pathOf(next)}`;
+  const leaf = getInitialLeaf(target!).path.join('.');
+  return leaf === getLeafPath(next) ? leaf : `${leaf} → ${getLeafPath(next)}`;
 }
 
-export function initialLeafOf(node: AnyStateNode): AnyStateNode {
+export function getInitialLeaf(node: AnyStateNode): AnyStateNode {
   if (Object.keys(node.states).length === 0) return node;
-  return initialLeafOf((node.initial.target as readonly AnyStateNode[])[0]!);
+  return getInitialLeaf((node.initial.target as readonly AnyStateNode[])[0]!);
 }
 
 /**
- * Actions that only assign are not among those that were done: they are put in where they happened, after the exits.
+ * XState does not report `assign` actions as executed, so they are inserted after the exit actions,
+ * where they ran.
  */
-function inOrder(
+function orderActions(
   done: readonly string[],
   ofTransition: readonly string[],
   exits: number,
@@ -128,56 +135,59 @@ function inOrder(
   return [...done.slice(0, exits), ...ofTransition, ...rest.slice(custom)];
 }
 
-function exitsOf(
+function countExitActions(
   before: AnyMachineSnapshot,
   after: AnyMachineSnapshot,
   taken: AnyTransitionDefinition,
 ): number {
-  const stay = new Set(nodesOf(after));
+  const stay = new Set(getActiveNodes(after));
   const again = new Set(taken.reenter ? taken.target : []);
-  return nodesOf(before)
+  return getActiveNodes(before)
     .filter((node) => !stay.has(node) || again.has(node))
-    .flatMap((node) => node.exit.map(nameOfAction))
+    .flatMap((node) => node.exit.map(getActionName))
     .filter(isNamed).length;
 }
 
-/** Delays are named as the chart names them: `xstate.after.killGrace.attempt.killing` is `after killGrace`. */
-export function eventName(type: string): string {
+/**
+ * Shortens XState's delay events: `xstate.after.killGrace.attempt.killing` becomes `after
+ * killGrace`.
+ */
+export function getEventName(type: string): string {
   const delay = /^xstate\.after\.([^.]+)\./.exec(type);
   return delay === null ? type : `after ${delay[1]}`;
 }
 
-export function guardName(guard: unknown): string | undefined {
+export function getGuardName(guard: unknown): string | undefined {
   if (guard === undefined) return undefined;
   if (typeof guard === 'string') return guard;
   return (guard as { readonly type?: string }).type ?? 'a guard without a name';
 }
 
-export function nameOfAction(action: unknown): string {
+export function getActionName(action: unknown): string {
   if (typeof action === 'string') return action;
   return (action as { readonly type?: string }).type ?? 'an action without a name';
 }
 
-/** XState's own actions, for delays, are none of the chart's. */
+/** False for the internal actions with which XState implements delays. */
 export function isNamed(name: string): boolean {
   return !name.startsWith('xstate.');
 }
 
 // `_nodes` is how XState itself finds the active states of a snapshot.
-function nodesOf(snapshot: AnyMachineSnapshot): readonly AnyStateNode[] {
+function getActiveNodes(snapshot: AnyMachineSnapshot): readonly AnyStateNode[] {
   return snapshot._nodes;
 }
 
-/** The innermost state's path below the machine: charts have no parallel states. */
-export function pathOf(snapshot: AnyMachineSnapshot): string {
-  const innermost = nodesOf(snapshot).reduce((deepest, node) =>
+/** The path of the active leaf state. There is only one, because no chart has parallel states. */
+export function getLeafPath(snapshot: AnyMachineSnapshot): string {
+  const innermost = getActiveNodes(snapshot).reduce((deepest, node) =>
     node.path.length > deepest.path.length ? node : deepest,
   );
   return innermost.path.join('.');
 }
 
-/** All innermost states, in the order of the chart. */
-export function leavesOf(machine: AnyStateMachine): string[] {
+/** All leaf states, in definition order. */
+export function listLeaves(machine: AnyStateMachine): string[] {
   const leaves: string[] = [];
   const visit = (node: AnyStateNode): void => {
     const inner = Object.values(node.states) as AnyStateNode[];

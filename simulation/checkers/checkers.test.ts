@@ -1,18 +1,19 @@
 /**
- * Checkers that no injected bug makes fail are shown a history with the flaw that they are for; each also passes the
- * same history without it. The others: simulation/injected-bugs.slow.test.ts.
+ * Tests the checkers that no injected bug triggers. Each gets a hand-made history with the flaw
+ * that it must detect, and the same history without it. simulation/injected-bugs.slow.test.ts
+ * covers the other checkers.
  */
 import { describe, expect, test } from 'vitest';
+import { Trace } from '../core/trace.ts';
+import { Violations } from '../core/violations.ts';
+import { LogOracle, type TreeChange } from '../oracles/log-oracle.ts';
+import { ProcessOracle } from '../oracles/process-oracle.ts';
+import type { TaskOracle } from '../oracles/task-oracle.ts';
 import type { VirtualProcess } from '../processes/processes.ts';
-import { Trace } from '../trace.ts';
-import { Violations } from '../violations.ts';
-import { type FinalTree, History, type HistoryEntry } from '../workload/history.ts';
-import { type TaskRecord, TaskRecords } from '../workload/task-records.ts';
-import { EpochChecker } from './epochs.ts';
-import { ProcessTruth } from './process-truth.ts';
-import type { TaskTruth } from './task-truth.ts';
+import { type TaskRecord, TaskRecords } from '../records/task-records.ts';
+import { type FinalTree, History, type HistoryEntry } from '../records/znode-history.ts';
+import { EpochChecker } from './epoch-fencing.ts';
 import { checkTasks } from './tasks.ts';
-import { type TreeChange, Truth } from './truth.ts';
 import { checkAcknowledgedWrites } from './znodes/acknowledged-writes.ts';
 import { checkClientOrder } from './znodes/client-order.ts';
 import { ReplyOrderChecker } from './znodes/reply-order.ts';
@@ -52,9 +53,9 @@ describe('equal-trees and one-value-per-slot', () => {
     ['another value', slot('b', '1'), ['one-value-per-slot']],
   ])('%s at the second member', (_, second, expected) => {
     const found = violations();
-    const truth = new Truth(found);
-    truth.applied('coord1', slot('a', '1'));
-    truth.applied('coord2', second);
+    const logOracle = new LogOracle(found);
+    logOracle.applied('coord1', slot('a', '1'));
+    logOracle.applied('coord2', second);
     expect(names(found)).toEqual(expected);
   });
 });
@@ -62,10 +63,10 @@ describe('equal-trees and one-value-per-slot', () => {
 describe('reply-order', () => {
   test.each([
     ['in order', [1, 1, 10], [2, 2, 10], []],
-    ['one that overtook another', [2, 3, 10], [3, 2, 11], ['reply-order', 'reply-order']],
-    ['one that nobody asked for', [1, 1, 10], [undefined, 2, 10], ['reply-order']],
+    ['a reply that overtook another', [2, 3, 10], [3, 2, 11], ['reply-order', 'reply-order']],
+    ['a reply without a request', [1, 1, 10], [undefined, 2, 10], ['reply-order']],
     ['a zxid that goes back', [1, 1, 10], [2, 2, 9], ['reply-order']],
-    ['a refusal without a zxid', [1, 1, 10], [2, 2, -1], []],
+    ['a rejection without a zxid', [1, 1, 10], [2, 2, -1], []],
   ] as const)('%s', (_, first, second, expected) => {
     const found = violations();
     const checker = new ReplyOrderChecker(found);
@@ -74,7 +75,7 @@ describe('reply-order', () => {
     expect(names(found)).toEqual(expected);
   });
 
-  test('another session begins anew', () => {
+  test('a new session may start at a lower zxid', () => {
     const found = violations();
     const checker = new ReplyOrderChecker(found);
     checker.reply('c.1', 1, 1, 10);
@@ -119,7 +120,7 @@ describe('acknowledged-writes-present', () => {
       'two creates were given one name',
       history(created, { ...created, written: 'y' }),
       tree({ '/w/q/n-1': ['y', 0] }),
-      // The first one's node has also other data.
+      // The first create's znode also has the wrong data.
       2,
     ],
     [
@@ -144,13 +145,13 @@ describe('acknowledged-writes-present', () => {
       1,
     ],
     [
-      'a refused write has happened',
+      'a rejected write took effect',
       history({ written: 'x', outcome: 'failed' }),
       tree({ '/w/r0': ['x', 4] }),
       1,
     ],
     [
-      'a multi happened in half',
+      'a multi was applied partially',
       history(),
       tree({ '/w/pair-a': ['x', 1], '/w/pair-b': ['y', 0] }),
       1,
@@ -165,7 +166,7 @@ describe('acknowledged-writes-present', () => {
 describe('linearizable-reads and session-order', () => {
   test.each([
     [
-      'a read as new as it must be',
+      'an up-to-date linearizable read',
       { operation: 'get', linearizable: true, version: 5, versionBefore: 5 },
       [],
     ],
@@ -194,8 +195,8 @@ describe('linearizable-reads and session-order', () => {
 });
 
 describe('watch-before-reply', () => {
-  const armed = { operation: 'get', watch: true, zxid: 10, answeredAt: 1 } as const;
-  const reply = { operation: 'get', path: '/w/r1', zxid: 12, answeredAt: 3 } as const;
+  const armed = { operation: 'get', watch: true, zxid: 10, repliedAt: 1 } as const;
+  const reply = { operation: 'get', path: '/w/r1', zxid: 12, repliedAt: 3 } as const;
   const change: TreeChange = { type: 'dataChanged', path: '/w/r0', zxid: 11, slot: 5 };
   const event = (at: number) => ({
     client: 'c',
@@ -220,7 +221,7 @@ describe('watch-before-reply', () => {
 
 const total = { cpus: 4, mem: 1000, disk: 0, gpus: 0, ports: [] };
 const process = (more: Partial<VirtualProcess> = {}): VirtualProcess => ({
-  machine: 'agent1',
+  hostname: 'agent1',
   sandbox: 't.1',
   identity: { pid: 1, startedAt: '1' },
   spec: { sandbox: 't.1', argv: [], env: { SIM_KEY: 'k', SIM_CPUS: '3', SIM_MEM: '10' } },
@@ -228,16 +229,16 @@ const process = (more: Partial<VirtualProcess> = {}): VirtualProcess => ({
   ...more,
 });
 
-describe('no-second-live-attempt and resources-once on the machines', () => {
+describe('no-second-live-attempt and no-overcommit on the hosts', () => {
   test.each([
-    ['two attempts on two machines', process({ machine: 'agent2', sandbox: 't.2' }), []],
-    ['one attempt started twice', process({ machine: 'agent2' }), ['no-second-live-attempt']],
-    ['more cpus than there are', process({ sandbox: 't.2' }), ['resources-once']],
+    ['two attempts on two hosts', process({ hostname: 'agent2', sandbox: 't.2' }), []],
+    ['one attempt started twice', process({ hostname: 'agent2' }), ['no-second-live-attempt']],
+    ['more cpus than there are', process({ sandbox: 't.2' }), ['no-overcommit']],
   ])('%s', (_, second, expected) => {
     const found = violations();
-    const truth = new ProcessTruth(found, total);
-    truth.started(process());
-    truth.started(second);
+    const logOracle = new ProcessOracle(found, total);
+    logOracle.started(process());
+    logOracle.started(second);
     expect(names(found)).toEqual(expected);
   });
 });
@@ -251,7 +252,7 @@ describe('tasks', () => {
     exitCode: 0,
     taskId: 't',
     refused: undefined,
-    killAsked: false,
+    isKillRequested: false,
     killed: false,
     state: 'TASK_FINISHED',
     reason: undefined,
@@ -261,9 +262,9 @@ describe('tasks', () => {
     ...more,
   });
   test.each([
-    ['finished, and it was so', 'TASK_FINISHED', record(), [ended()], []],
+    ['correctly reported as finished', 'TASK_FINISHED', record(), [ended()], []],
     ['finished, but nothing ran', 'TASK_FINISHED', record(), [], ['one-final-state']],
-    ['not in the tree', undefined, record(), [ended()], ['one-final-state']],
+    ['missing from the znodes', undefined, record(), [ended()], ['one-final-state']],
     [
       'not ended',
       'TASK_RUNNING',
@@ -275,25 +276,25 @@ describe('tasks', () => {
       'finished, and still running elsewhere',
       'TASK_FINISHED',
       record({ request: { name: 'k', retry: { attempts: 2 } } }),
-      [ended(), process({ sandbox: 't.2', machine: 'agent2' })],
+      [ended(), process({ sandbox: 't.2', hostname: 'agent2' })],
       ['no-second-live-attempt'],
     ],
     [
-      'tried too often',
+      'too many attempts',
       'TASK_FINISHED',
       record(),
       [ended(), ended({ sandbox: 't.2' })],
       ['no-second-live-attempt'],
     ],
     [
-      'killed by nobody',
+      'killed without a request',
       'TASK_KILLED',
       record({ state: 'TASK_KILLED' }),
       [ended()],
       ['one-final-state'],
     ],
     [
-      'tried once more, since one try was taken back',
+      'one extra attempt after a preemption',
       'TASK_FINISHED',
       record({ taskId: 'preempted' }),
       [ended(), ended({ sandbox: 't.2' })],
@@ -303,20 +304,20 @@ describe('tasks', () => {
     const found = violations();
     const records = new TaskRecords();
     records.byKey.set(made.key, made);
-    const processes = new ProcessTruth(found, { ...total, cpus: 100 });
+    const processes = new ProcessOracle(found, { ...total, cpus: 100 });
     for (const each of runs) processes.started(each);
-    const takenBackOf = (taskId: string) => (taskId === 'preempted' ? 1 : 0);
-    const truth = { stateOf: () => state, takenBackOf } as unknown as TaskTruth;
-    checkTasks(records, truth, processes, found);
+    const countRequeues = (taskId: string) => (taskId === 'preempted' ? 1 : 0);
+    const logOracle = { getState: () => state, countRequeues } as unknown as TaskOracle;
+    checkTasks(records, logOracle, processes, found);
     expect(names(found)).toEqual(expected);
   });
 });
 
-test('old-epoch-without-effect: an attempt that was ordered in an old epoch only', () => {
+test('epoch-fencing: an attempt that was launched only in an old epoch', () => {
   const found = violations();
   const checker = new EpochChecker(found, {
     cluster: 'mz',
-    runOf: () => 1,
+    getRun: () => 1,
     after: (_, run) => run(),
   });
   const text = (value: object) => new TextEncoder().encode(JSON.stringify(value));
@@ -333,7 +334,7 @@ test('old-epoch-without-effect: an attempt that was ordered in an old epoch only
     'mz.agent.to.a',
     text({ type: 'launch', epoch: 10, attemptId: 't.1' }),
   );
-  expect(names(found)).toEqual(['old-epoch-without-effect']);
+  expect(names(found)).toEqual(['epoch-fencing']);
   checker.started(process());
   expect(names(found)).toHaveLength(2);
 });

@@ -1,25 +1,26 @@
 /**
- * The checkers of what frameworks launch and are told, shown a history with each flaw that they are for, and the same
- * one without it. Some of the flaws are injected as bugs as well (simulation/injected-bugs.slow.test.ts).
+ * Tests the checkers of frameworks' launches and status updates. Each gets a history with the flaw
+ * that it must detect, and the same history without it. Some flaws are also injected bugs
+ * (simulation/injected-bugs.slow.test.ts).
  */
 import { describe, expect, test } from 'vitest';
 import { encodeEntry } from '../../actors/coord/znodes/codec/entry-codec.ts';
 import { encodeOperation } from '../../actors/coord/znodes/codec/operation-codec.ts';
 import type { LaunchNode } from '../../actors/master/model/launch.ts';
-import type { TaskStatus } from '../../protocol/frameworks/framework-api.ts';
+import type { TaskStatus } from '../../protocol/frameworks/framework-events.ts';
 import {
   NOTHING,
   type Resources,
   type StandardResources,
 } from '../../protocol/resources/resources.ts';
 import type { Operation, ZnodeOperation } from '../../protocol/znodes/operations.ts';
+import { Trace } from '../core/trace.ts';
+import { Violations } from '../core/violations.ts';
+import { LaunchOracle } from '../oracles/launch-oracle.ts';
+import type { AppliedSlot } from '../oracles/log-oracle.ts';
 import type { VirtualProcess } from '../processes/processes.ts';
-import { Trace } from '../trace.ts';
-import { Violations } from '../violations.ts';
-import { FrameworkRecords } from '../workload/frameworks/framework-records.ts';
+import { FrameworkRecords } from '../records/framework-records.ts';
 import { checkDismissals, checkFrameworkTasks } from './framework-tasks.ts';
-import { LaunchTruth } from './launch-truth.ts';
-import type { AppliedSlot } from './truth.ts';
 
 const total: Resources = { ...NOTHING, cpus: 4, mem: 1000, ports: [[31_000, 31_001]] };
 const phases = {
@@ -48,11 +49,11 @@ const unknown: TaskStatus = {
   timestamp: 1,
 };
 
-/** A tree in which the framework `f` launches, told write by write. */
+/** Feeds the launch oracle with the znode writes of framework `f`. */
 class History {
   readonly violations = new Violations(new Trace(() => 0), () => 0);
   nowMs = 0;
-  readonly tree = new LaunchTruth(this.violations, total, () => this.nowMs);
+  readonly tree = new LaunchOracle(this.violations, total, () => this.nowMs);
   readonly records = new FrameworkRecords('f', () => this.nowMs);
   private slots = 0;
 
@@ -99,18 +100,18 @@ class History {
   }
 }
 
-describe('launches in the tree', () => {
+describe('launches', () => {
   const held = (resources: Partial<StandardResources>) => ({
     resources: { ...NOTHING, ...resources },
   });
   test.each([
     ['that fit', { cpus: 3 }, { cpus: 1 }, []],
-    ['that take more than there is', { cpus: 3 }, { cpus: 2 }, ['resources-once']],
+    ['that overcommit the agent', { cpus: 3 }, { cpus: 2 }, ['no-overcommit']],
     [
       'that have the same port',
       { cpus: 1, ports: [[31_000, 31_000] as const] },
       { cpus: 1, ports: [[31_000, 31_001] as const] },
-      ['resources-once'],
+      ['no-overcommit'],
     ],
   ])('%s', (_, first, second, expected) => {
     const history = new History();
@@ -119,7 +120,7 @@ describe('launches in the tree', () => {
     expect(history.found()).toEqual(expected);
   });
 
-  test('one that has ended holds nothing, one that is gone neither', () => {
+  test('free their resources when they end or are deleted', () => {
     const history = new History();
     for (const attempt of ['x.1', 'y.1', 'z.1']) {
       history.write('create', attempt, 'TASK_RUNNING', held({ cpus: 4 }));
@@ -129,27 +130,27 @@ describe('launches in the tree', () => {
     expect(history.found()).toEqual([]);
   });
 
-  test('one leaves its end', () => {
+  test('must not change their terminal state', () => {
     const history = new History();
     history.write('create', 'x.1', 'TASK_FINISHED');
     history.write('set', 'x.1', 'TASK_FINISHED');
     expect(history.found()).toEqual([]);
     history.write('set', 'x.1', 'TASK_KILLED');
-    expect(history.found()).toEqual(['launch-kept']);
+    expect(history.found()).toEqual(['launch-retained']);
   });
 
-  test('one comes back under the same attempt', () => {
+  test('must not be created again under the same attempt id', () => {
     const history = new History();
     history.write('create', 'x.1', 'TASK_FINISHED');
     history.remove('x.1');
     history.write('create', 'x.1', 'TASK_RUNNING');
-    expect(history.found()).toEqual(['launch-kept']);
+    expect(history.found()).toEqual(['launch-retained']);
   });
 });
 
-describe('what a framework was told', () => {
+describe('the statuses that a framework received', () => {
   const process = (more: Partial<VirtualProcess> = {}): VirtualProcess => ({
-    machine: 'agent1',
+    hostname: 'agent1',
     sandbox: 'x.1',
     identity: { pid: 1, startedAt: '1' },
     spec: { sandbox: 'x.1', argv: [], env: { SIM_KEY: 't', SIM_CPUS: '1', SIM_MEM: '10' } },
@@ -163,7 +164,7 @@ describe('what a framework was told', () => {
     readonly told?: readonly TaskStatus[];
     readonly runs?: readonly VirtualProcess[];
     readonly launches?: number;
-    /** Undefined: never. */
+    /** Undefined if the terminal status is never acknowledged. */
     readonly acknowledgedAtMs?: number | undefined;
     readonly deletedAtMs?: number;
     readonly tornDownAtMs?: number;
@@ -182,15 +183,15 @@ describe('what a framework was told', () => {
     if (launches > 0)
       made.write('set', 'x.1', decided.at(-1)!.state as State, { pending: decided });
     made.nowMs = 10;
-    for (const each of told) made.records.heard(each);
+    for (const each of told) made.records.recordStatus(each);
     const { acknowledgedAtMs } = 'acknowledgedAtMs' in times ? times : { acknowledgedAtMs: 20 };
     if (acknowledgedAtMs !== undefined) {
       made.nowMs = acknowledgedAtMs;
-      made.records.acknowledges(decided.at(-1)!);
+      made.records.recordAcknowledgementSent(decided.at(-1)!);
     }
     if (times.tornDownAtMs !== undefined) {
       made.nowMs = times.tornDownAtMs;
-      made.records.tearsDown();
+      made.records.recordTeardown();
     }
     made.nowMs = times.deletedAtMs ?? 30;
     if (launches > 0) made.remove('x.1');
@@ -200,12 +201,12 @@ describe('what a framework was told', () => {
   }
 
   test.each<[string, Told, readonly string[]]>([
-    ['all of it, and it was so', {}, []],
-    ['a repeat and an answer besides', { told: [running, running, finished, finished] }, []],
+    ['complete and correct', {}, []],
+    ['with duplicates', { told: [running, running, finished, finished] }, []],
     ['one that was skipped', { told: [finished] }, ['statuses-in-order']],
     ['the wrong order', { told: [finished, running] }, ['statuses-in-order']],
     [
-      'one that was not decided',
+      'one that was never committed',
       { told: [running, status('TASK_RUNNING', { uuid: 'another' }), finished] },
       ['statuses-in-order'],
     ],
@@ -216,7 +217,7 @@ describe('what a framework was told', () => {
     ],
     ['no end', { told: [running] }, ['statuses-in-order', 'one-final-state']],
     [
-      'another end in an answer',
+      'a different terminal state in a reconciliation reply',
       {
         told: [
           running,
@@ -227,38 +228,46 @@ describe('what a framework was told', () => {
       ['one-final-state'],
     ],
     [
-      'that it is unknown, and it was there',
+      'unknown, although the launch existed',
       { told: [running, finished, unknown] },
       ['one-final-state'],
     ],
     [
-      'that it is unknown, and it was gone',
+      'unknown, after the launch was deleted too early',
       { told: [running, finished, unknown], deletedAtMs: 10 },
-      ['launch-kept'],
+      ['launch-retained'],
     ],
-    ['that it is unknown, and it was', { told: [unknown], launches: 0, runs: [] }, []],
-    ['that it is unknown, and it ran', { told: [unknown], launches: 0 }, ['one-final-state']],
+    ['unknown, and never launched', { told: [unknown], launches: 0, runs: [] }, []],
+    ['unknown, although a process ran', { told: [unknown], launches: 0 }, ['one-final-state']],
     [
-      'a launch that is gone before the end was acknowledged',
+      'a launch deleted without an acknowledgement',
       { acknowledgedAtMs: undefined },
-      ['launch-kept'],
+      ['launch-retained'],
     ],
-    ['a launch that is gone a moment too soon', { acknowledgedAtMs: 31 }, ['launch-kept']],
     [
-      'nothing more once it was torn down',
+      'a launch deleted just before the acknowledgement',
+      { acknowledgedAtMs: 31 },
+      ['launch-retained'],
+    ],
+    [
+      'no further statuses after a teardown',
       { told: [running], acknowledgedAtMs: undefined, tornDownAtMs: 25 },
       [],
     ],
     ['a finish that did not happen', { runs: [] }, ['one-final-state']],
-    ['killed by nobody', { decided: [running, status('TASK_KILLED')] }, ['one-final-state']],
-    ['one launch of two', { launches: 2 }, ['launch-kept']],
     [
-      'one start of two',
+      'killed without a request',
+      { decided: [running, status('TASK_KILLED')] },
+      ['one-final-state'],
+    ],
+    ['a task launched twice', { launches: 2 }, ['launch-retained']],
+    [
+      'a process started twice',
       { runs: [process(), process({ sandbox: 'x.2' })] },
       ['no-second-live-attempt'],
     ],
     [
-      'an end while it runs',
+      'a terminal state while the process runs',
       {
         decided: [running, { ...finished, state: 'TASK_LOST' }],
         runs: [process({ end: undefined } as never)],
@@ -273,7 +282,7 @@ describe('what a framework was told', () => {
 test.each([
   ['nobody', 1, [], []],
   ['another instance', 2, ['Framework failed over'], []],
-  ['nobody else', 1, ['Framework failed over'], ['subscription-kept']],
+  ['an instance that does not exist', 1, ['Framework failed over'], ['no-spurious-failover']],
 ] as const)('a subscription ended by %s', (_, instances, dismissals, expected) => {
   const history = new History();
   history.records.dismissals.push(...dismissals);

@@ -1,88 +1,88 @@
 /**
- * What became of each acknowledged task, compared with what really ran: one final state, a true one, told truly, and
- * nothing left running of a task that has ended.
+ * Compares each acknowledged task with the processes that really ran: it has exactly one final
+ * state, that state is true and was reported correctly, and none of its processes is still running.
  */
-import { dependenciesOf } from '../../protocol/tasks/task-request.ts';
+import { normalizeDependencies } from '../../protocol/tasks/task-request.ts';
 import { isFinal } from '../../protocol/tasks/task-states.ts';
+import type { Violations } from '../core/violations.ts';
+import type { ProcessOracle } from '../oracles/process-oracle.ts';
+import type { TaskOracle } from '../oracles/task-oracle.ts';
 import type { VirtualProcess } from '../processes/processes.ts';
-import type { Violations } from '../violations.ts';
-import type { TaskRecord, TaskRecords } from '../workload/task-records.ts';
-import { falseEnd } from './ends.ts';
-import type { ProcessTruth } from './process-truth.ts';
-import type { TaskTruth } from './task-truth.ts';
+import type { TaskRecord, TaskRecords } from '../records/task-records.ts';
+import { validateTerminalState } from './terminal-state.ts';
 
 export function checkTasks(
   records: TaskRecords,
-  tree: TaskTruth,
-  processes: ProcessTruth,
+  oracle: TaskOracle,
+  processes: ProcessOracle,
   violations: Violations,
 ): void {
   for (const text of records.contradictions) violations.report('one-final-state', text);
   const byId = new Map<string, TaskRecord>();
   for (const record of records.acknowledged) {
     byId.set(record.taskId!, record);
-    checkTask(record, tree, processes.byKey.get(record.key) ?? [], violations);
+    checkTask(record, oracle, processes.byKey.get(record.key) ?? [], violations);
   }
   checkDependencies(records, byId, processes, violations);
   for (const { taskId, state } of records.finalEvents) {
-    const true_ = tree.stateOf(taskId);
-    if (true_ !== state)
+    const actual = oracle.getState(taskId);
+    if (actual !== state)
       violations.report(
         'one-final-state',
-        `task ${taskId} was told to be ${state} and is ${true_}`,
+        `task ${taskId} was reported as ${state} but is ${actual}`,
       );
   }
 }
 
 function checkTask(
   record: TaskRecord,
-  tree: TaskTruth,
+  oracle: TaskOracle,
   runs: readonly VirtualProcess[],
   violations: Violations,
 ): void {
-  const what = `task ${record.taskId} (${record.key})`;
-  const state = tree.stateOf(record.taskId!);
-  const final = (text: string) => violations.report('one-final-state', `${what} ${text}`);
-  if (state === undefined) final('was acknowledged, but the tree does not have it');
-  else if (!isFinal(state)) final(`was acknowledged and has not ended: ${state}`);
-  else if (record.state !== state) final(`is ${state}, but get told ${record.state}`);
+  const label = `task ${record.taskId} (${record.key})`;
+  const state = oracle.getState(record.taskId!);
+  const final = (text: string) => violations.report('one-final-state', `${label} ${text}`);
+  if (state === undefined) final('was acknowledged but has no znode');
+  else if (!isFinal(state)) final(`was acknowledged but has not ended: ${state}`);
+  else if (record.state !== state) final(`is ${state}, but get returned ${record.state}`);
   const attempts =
     (record.request.retry?.attempts ?? 1) +
-    tree.takenBackOf(record.taskId!, record.request.requeue !== false);
+    oracle.countRequeues(record.taskId!, record.request.requeue !== false);
   if (runs.length > attempts)
     violations.report(
       'no-second-live-attempt',
-      `${what} was started ${runs.length} times, but has ${attempts} attempts`,
+      `${label} was started ${runs.length} times, but is allowed ${attempts} attempts`,
     );
   const live = runs.filter((run) => run.end === undefined);
   if (state !== undefined && isFinal(state) && live.length > 0)
     violations.report(
       'no-second-live-attempt',
-      `${what} is ${state}, but ${live.map((run) => `${run.sandbox} on ${run.machine}`).join(', ')} still runs`,
+      `${label} is ${state}, but ${live.map((run) => `${run.sandbox} on ${run.hostname}`).join(', ')} still runs`,
     );
-  const problem = falseEnd(
+  const contradiction = validateTerminalState(
     {
       state,
       reason: record.reason,
       exitCode: record.taskExitCode,
-      mayBeKilled: record.killAsked || record.request.timeoutSeconds !== undefined,
+      mayBeKilled: record.isKillRequested || record.request.timeoutSeconds !== undefined,
     },
     runs,
   );
-  if (problem !== undefined) final(problem);
+  if (contradiction !== undefined) final(contradiction);
   if (state === 'TASK_ERROR' && (record.request.dependsOn ?? []).length === 0)
-    final('ended in an error, but depends on nothing');
+    final('ended in TASK_ERROR but has no dependencies');
 }
 
-/** A task starts only after everything that it depends on has finished. */
+/** A task must start only after all its dependencies have finished. */
 function checkDependencies(
   records: TaskRecords,
   byId: ReadonlyMap<string, TaskRecord>,
-  processes: ProcessTruth,
+  processes: ProcessOracle,
   violations: Violations,
 ): void {
   for (const record of records.acknowledged)
-    for (const { taskId: dependency, when } of dependenciesOf(record.request)) {
+    for (const { taskId: dependency, when } of normalizeDependencies(record.request)) {
       if (when !== 'finished') continue;
       const first = processes.byKey.get(record.key)?.[0];
       const key = byId.get(dependency)?.key;

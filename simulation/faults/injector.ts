@@ -1,27 +1,28 @@
 /**
- * Lets things go wrong at random moments, each kind at its own mean interval, and puts them right again; `heal` puts
- * everything right at once. It never takes more than a minority of the disks: what the system promises ends there.
+ * Injects faults at random times, each kind with its own mean interval, and repairs each after a
+ * while; `heal` repairs all at once. It never damages more than a minority of the coords' disks,
+ * because the system's guarantees end there.
  */
 import { MesozooError } from '../../protocol/core/errors.ts';
-import type { Truth } from '../checkers/truth.ts';
-import { GOOD_DISK } from '../disk.ts';
+import type { SeededRandom } from '../core/random.ts';
 import { GOOD_NETWORK, type NetworkSettings } from '../network/settings.ts';
-import { type CoordNode, coordStatus, isHurt } from '../nodes/coord.ts';
+import { type CoordNode, getCoordStatus, isDamaged } from '../nodes/coord.ts';
 import type { ClusterNode } from '../nodes/node.ts';
-import type { SeededRandom } from '../random.ts';
-import type { World } from '../world.ts';
-import type { Hours } from './hours.ts';
-import { type FaultKind, faultKinds, type Profile } from './profiles.ts';
+import type { LogOracle } from '../oracles/log-oracle.ts';
+import { GOOD_DISK } from '../world/disk.ts';
+import type { World } from '../world/world.ts';
+import type { LoadCycle } from './load-cycle.ts';
+import { type FaultKind, faultKinds, type Profile } from './profile.ts';
 
 export interface InjectorOptions {
   readonly world: World;
-  readonly truth: Truth;
+  readonly logOracle: LogOracle;
   readonly profile: Profile;
-  readonly hours: Hours;
-  /** Those that vote. */
+  readonly loadCycle: LoadCycle;
+  /** The voting members. */
   readonly coords: readonly CoordNode[];
   readonly observers: readonly CoordNode[];
-  /** All of them, coords too. */
+  /** All nodes, including the coords. */
   readonly nodes: readonly ClusterNode[];
 }
 
@@ -41,7 +42,7 @@ export class FaultInjector {
       crashProcess: () => this.crash(this.pickServer(), 'process'),
       stopCoord: () => this.stop(this.pick(this.options.coords)),
       stopAgent: () => this.stop(this.pick(this.all('agent'))),
-      crashMachine: () => this.crash(this.pickServer(), 'machine'),
+      crashMachine: () => this.crash(this.pickServer(), 'host'),
       crashInTurn: () => this.crashInTurn(this.pickServer()),
       crashAllCoords: () => this.crashAllCoords(),
       crashClient: () => this.crash(this.pick(this.all('client')), 'process'),
@@ -65,9 +66,9 @@ export class FaultInjector {
   }
 
   start(): void {
-    const { world, profile, hours } = this.options;
+    const { world, profile, loadCycle } = this.options;
     world.server.settings = this.network;
-    hours.begin();
+    loadCycle.begin();
     for (const kind of faultKinds) {
       const meanMs = profile.everyMs[kind];
       const random = this.random.fork(`when ${kind}`);
@@ -75,7 +76,7 @@ export class FaultInjector {
       const next = () =>
         world.scheduler.after(-Math.log(1 - random.next()) * meanMs * 1000, () => {
           if (!this.active) return;
-          if (hours.quietForMs > 0) {
+          if (loadCycle.quietForMs > 0) {
             next();
             return;
           }
@@ -89,10 +90,10 @@ export class FaultInjector {
     this.supervise();
   }
 
-  /** Nothing is wrong any more, and nothing will be. */
+  /** Repairs all faults and stops injecting new ones. */
   heal(): void {
     this.active = false;
-    this.options.hours.end();
+    this.options.loadCycle.end();
     const { world, nodes } = this.options;
     world.trace.record('faults', 'heal');
     world.server.settings = GOOD_NETWORK;
@@ -103,7 +104,7 @@ export class FaultInjector {
         node.disk.settings = GOOD_DISK;
         node.disk.failNext = undefined;
       }
-      node.process.forgetCrash();
+      node.process.cancelCrash();
       node.process.resume();
       node.process.start();
     }
@@ -124,24 +125,24 @@ export class FaultInjector {
     return this.pick(this.options.nodes.filter((node) => node.kind !== 'client'));
   }
 
-  /** One whose disk may be lost as well. */
+  /** Picks a coord whose disk can be lost while a majority of the disks stays intact. */
   private pickExpendableCoord(): CoordNode | undefined {
     const { coords } = this.options;
-    const hurt = coords.filter((node) => isHurt(node)).length;
+    const damaged = coords.filter((node) => isDamaged(node)).length;
     const minority = Math.floor((coords.length - 1) / 2);
-    if (hurt >= minority) return undefined;
-    return this.pick(coords.filter((node) => !isHurt(node)));
+    if (damaged >= minority) return undefined;
+    return this.pick(coords.filter((node) => !isDamaged(node)));
   }
 
   // ── What ────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  private crash(node: ClusterNode | undefined, what: 'process' | 'machine'): void {
+  private crash(node: ClusterNode | undefined, kind: 'process' | 'host'): void {
     if (node === undefined) return;
-    node.process.crash(what);
+    node.process.crash(kind);
     this.restartLater(node);
   }
 
-  /** In good order, as an operator does it. */
+  /** Graceful shutdown, as by an operator. */
   private stop(node: ClusterNode | undefined): void {
     if (node === undefined) return;
     this.options.world.trace.record(node.name, 'stop');
@@ -153,14 +154,14 @@ export class FaultInjector {
 
   private crashInTurn(node: ClusterNode | undefined): void {
     node?.process.crashAfterCalls(
-      this.random.chance(0.5) ? 'process' : 'machine',
-      this.random.whole(1, 30),
+      this.random.chance(0.5) ? 'process' : 'host',
+      this.random.integer(1, 30),
       () => this.restartLater(node),
     );
   }
 
   private crashAllCoords(): void {
-    for (const node of this.options.coords) this.crash(node, 'machine');
+    for (const node of this.options.coords) this.crash(node, 'host');
   }
 
   private pause(node: ClusterNode | undefined): void {
@@ -184,7 +185,7 @@ export class FaultInjector {
 
   private leader(): CoordNode | undefined {
     return this.options.coords.find(
-      (node) => node.process.isRunning && coordStatus(node)?.role === 'leading',
+      (node) => node.process.isRunning && getCoordStatus(node)?.role === 'leading',
     );
   }
 
@@ -198,13 +199,16 @@ export class FaultInjector {
     this.cutOff([leader], others, this.random.pick(['both', 'out', 'in'] as const));
   }
 
-  /** Of a lock, together with the coord that its session is at, which goes on answering it; that one may still hear the others. */
+  /**
+   * Partitions a lock holder and its session's coord from all other nodes. The coord keeps
+   * answering the client, and its own partition may be one-way.
+   */
   private isolateHolder(): void {
     const { nodes, profile, world } = this.options;
     const client = this.pick(
-      this.all('client').filter((node) => node.holdsThrough?.() !== undefined),
+      this.all('client').filter((node) => node.lockSessionOwner?.() !== undefined),
     );
-    const coord = nodes.find(({ name }) => name === client?.holdsThrough?.());
+    const coord = nodes.find(({ name }) => name === client?.lockSessionOwner?.());
     if (client === undefined || coord === undefined) return;
     world.trace.record('faults', 'isolated', `${client.name} ${coord.name}`);
     const others = nodes.filter((node) => node !== client && node !== coord);
@@ -213,7 +217,10 @@ export class FaultInjector {
     this.cutOff([coord], others, this.random.pick(['both', 'out', 'in'] as const), forMs);
   }
 
-  /** It goes on being slow when it leads no more. */
+  /**
+   * Slows the leader down by network delay or by repeated pauses. It stays slow after it has lost
+   * the leadership.
+   */
   private slowLeader(): void {
     const leader = this.leader();
     if (leader === undefined) return;
@@ -224,16 +231,21 @@ export class FaultInjector {
       this.later(forMs, () => world.server.delay(leader.name, 0));
     } else {
       const runMs = this.random.between(1, 10);
-      this.standStill(leader, runMs, this.random.between(50, 500), world.nowMs + forMs);
+      this.pauseRepeatedly(leader, runMs, this.random.between(50, 500), world.nowMs + forMs);
     }
   }
 
-  private standStill(node: ClusterNode, runMs: number, stillMs: number, untilMs: number): void {
+  private pauseRepeatedly(
+    node: ClusterNode,
+    runMs: number,
+    pauseMs: number,
+    untilMs: number,
+  ): void {
     if (this.options.world.nowMs >= untilMs) return;
     node.process.pause();
-    this.later(stillMs, () => {
+    this.later(pauseMs, () => {
       node.process.resume();
-      this.later(runMs, () => this.standStill(node, runMs, stillMs, untilMs));
+      this.later(runMs, () => this.pauseRepeatedly(node, runMs, pauseMs, untilMs));
     });
   }
 
@@ -279,14 +291,14 @@ export class FaultInjector {
     node.disk.failNext = this.random.chance(0.5) ? 'DISK_FULL' : 'DISK_FAILED';
   }
 
-  /** What an observer has, nobody needs. */
+  /** An observer's disk can always be wiped, because no majority depends on it. */
   private wipeDisk(): void {
     const { observers } = this.options;
     const isObserver = observers.length > 0 && this.random.chance(0.5);
     const node = isObserver ? this.pick(observers) : this.pickExpendableCoord();
     if (node === undefined) return;
-    node.hurtUntilSlot = this.options.truth.lastSlot;
-    node.process.crash('machine');
+    node.damagedUntilSlot = this.options.logOracle.lastSlot;
+    node.process.crash('host');
     node.disk.wipe();
     node.wiped = true;
     this.options.world.trace.record(node.name, 'wiped');
@@ -296,8 +308,8 @@ export class FaultInjector {
   private rotDisk(): void {
     const node = this.pickExpendableCoord();
     if (node === undefined) return;
-    node.hurtUntilSlot = this.options.truth.lastSlot;
-    node.process.crash('machine');
+    node.damagedUntilSlot = this.options.logOracle.lastSlot;
+    node.process.crash('host');
     const where = node.disk.rot();
     this.options.world.trace.record(node.name, 'rot', JSON.stringify(where));
     this.restartLater(node);
@@ -333,25 +345,31 @@ export class FaultInjector {
     );
   }
 
-  /** Starts again what has ended by itself (a disk that failed it, for example), in quiet times as well. */
+  /**
+   * Restarts processes that have exited by themselves, after a disk failure for example. Keeps
+   * running after `heal`.
+   */
   private supervise(): void {
     this.options.world.scheduler.after(500_000, () => {
       for (const node of this.options.nodes) {
         if (node.process.isAlive || node.process.failure === undefined) continue;
-        this.remedy(node);
+        this.wipeIfLogDamaged(node);
         node.process.start();
       }
       this.supervise();
     });
   }
-  /** What the message of a member that cannot tell whose data it has asks the operator to do. */
-  private remedy({ process, disk, name }: ClusterNode): void {
+  /**
+   * Wipes the disk of a coord that exited with LOG_DAMAGED, as its error message advises the
+   * operator to do.
+   */
+  private wipeIfLogDamaged({ process, disk, name }: ClusterNode): void {
     const { failure } = process;
     if (!(failure instanceof MesozooError) || failure.code !== 'LOG_DAMAGED') return;
     const { coords, observers } = this.options;
     const coord = [...coords, ...observers].find((node) => node.name === name);
     if (coord === undefined || disk === undefined) return;
-    this.options.world.trace.record(name, 'emptied by the operator');
+    this.options.world.trace.record(name, 'wiped by the operator');
     disk.wipe();
     coord.wiped = true;
   }

@@ -1,6 +1,7 @@
 /**
- * One client's connection to the simulated server: the transport port of one process. What is sent travels in order;
- * a connection that breaks loses what was under way, reconnects for ever, and subscribes again.
+ * A client's connection to the simulated NATS server; it implements the Transport port. Messages
+ * travel in order. A broken connection loses the messages in flight, reconnects indefinitely and
+ * resubscribes.
  */
 import type {
   Delivery,
@@ -10,17 +11,17 @@ import type {
   Transport,
 } from '../../actors/ports/actor.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
-import type { Death, Life } from '../life.ts';
-import type { SeededRandom } from '../random.ts';
+import type { CrashKind, Lifetime } from '../core/lifetime.ts';
+import type { SeededRandom } from '../core/random.ts';
 import {
   type Message,
   makeSubscription,
   type ServerSubscription,
   type SimulatedServer,
 } from './server.ts';
-import { networkBounds } from './settings.ts';
+import { networkLimits } from './settings.ts';
 
-/** `behind`: after what was sent before, but what is sent later does not wait for it. */
+/** `behind`: delivered after earlier messages, but later messages do not wait for it. */
 export type Order = 'in order' | 'behind' | 'any';
 
 type Sent =
@@ -32,42 +33,51 @@ type Sent =
 export class SimulatedConnection implements Transport {
   readonly inbox: string;
   readonly node: string;
-  /** What it publishes itself is not delivered to it. */
+  /** The connection does not receive its own messages. */
   readonly noEcho: boolean;
   readonly maxPayloadBytes: number;
   private readonly server: SimulatedServer;
-  private readonly life: Life;
+  private readonly lifetime: Lifetime;
   private readonly random: SeededRandom;
   private readonly subscriptions = new Set<ServerSubscription>();
-  /** What the server knows of them. */
-  readonly present = new Set<ServerSubscription>();
-  /** Those that get what is under way and nothing else, with whom to tell when there is nothing more. */
+  /** The subscriptions that the server has registered. */
+  readonly registered = new Set<ServerSubscription>();
+  /**
+   * Subscriptions that only receive messages already in flight, with their completion callbacks.
+   */
   private readonly draining = new Map<ServerSubscription, () => void>();
   private readonly connectionHandlers: ((connected: boolean) => void)[] = [];
-  /** The client's view and the server's; they differ for a while after a silent break. */
+  /**
+   * The client's and the server's view of the connection differ for a while after a silent break.
+   */
   private clientConnected = true;
   private serverConnected = true;
-  /** Grows when the connection breaks: what was sent before is void. */
+  /** Incremented when the connection breaks, which invalidates all messages in flight. */
   private generation = 0;
-  /** Whole, or what is sent later would be rounded to before it. */
+  /**
+   * Arrival time of the last message sent. Must be an integer, or rounding could reorder messages.
+   */
   private outgoingFreeUs = 0;
   private incomingFreeUs = 0;
-  /** Of a process that crashed: what would arrive later than this did not leave any more. */
+  /**
+   * The process stopped gracefully. After a crash, messages that would arrive after `outgoingEndUs`
+   * are lost.
+   */
   private isDrained = false;
   private outgoingEndUs = Number.POSITIVE_INFINITY;
   private offline: Message[] = [];
-  /** Broken, though perhaps nobody has noticed: nothing that is sent arrives. */
-  private voided = false;
-  /** What the server has sent since anything was read. */
+  /** The connection is broken and drops everything, although neither side may have noticed. */
+  private isBroken = false;
+  /** Bytes that the server has sent since the client last read. */
   private unreadBytes = 0;
 
   constructor(
     server: SimulatedServer,
-    life: Life,
+    lifetime: Lifetime,
     options: { readonly node: string; readonly inbox: string; readonly noEcho?: boolean },
   ) {
     this.server = server;
-    this.life = life;
+    this.lifetime = lifetime;
     this.node = options.node;
     this.inbox = options.inbox;
     this.noEcho = options.noEcho ?? false;
@@ -78,7 +88,7 @@ export class SimulatedConnection implements Transport {
       this.clientConnected = false;
       this.serverConnected = false;
     }
-    life.whenDead((death) => this.died(death));
+    lifetime.onDeath((death) => this.onDeath(death));
   }
 
   // ── Transport ───────────────────────────────────────────────────────────────────────────────────────────────
@@ -87,9 +97,9 @@ export class SimulatedConnection implements Transport {
     if (payload.length > this.maxPayloadBytes)
       throw new MesozooError(
         'PAYLOAD_TOO_LARGE',
-        `${payload.length} bytes to ${subject}: more than ${this.maxPayloadBytes}`,
+        `payload of ${payload.length} bytes to ${subject} exceeds the limit of ${this.maxPayloadBytes}`,
       );
-    if (!this.life.mayCall()) return;
+    if (!this.lifetime.mayCall()) return;
     const message: Message = {
       subject,
       payload: new Uint8Array(payload),
@@ -99,7 +109,7 @@ export class SimulatedConnection implements Transport {
     this.server.onSent?.(this.node, message);
     if (this.clientConnected) this.send({ kind: 'publish', message });
     else if (
-      this.offline.length < networkBounds.offlineMessages &&
+      this.offline.length < networkLimits.offlineMessages &&
       !this.random.chance(this.server.settings.offlineLossChance)
     )
       this.offline.push(message);
@@ -126,64 +136,64 @@ export class SimulatedConnection implements Transport {
   }
 
   endpoints(): readonly Endpoint[] {
-    return [...this.present].flatMap((subscription) => subscription.endpoint ?? []);
+    return [...this.registered].flatMap((subscription) => subscription.endpoint ?? []);
   }
 
   // ── For the server and the faults ───────────────────────────────────────────────────────────────────────────
 
-  /** `run` happens at the process after the delay, unless the connection breaks before. */
+  /** Calls `run` in the process after the delay, unless the connection breaks first. */
   receive(delayUs: number, order: Order, bytes: number, run: () => void): void {
     if (!this.serverConnected) return;
     this.unreadBytes = this.isRead() ? 0 : this.unreadBytes + bytes;
-    if (this.unreadBytes > networkBounds.socketBytes) this.closeUnlessRead();
-    if (this.voided) return;
+    if (this.unreadBytes > networkLimits.socketBytes) this.closeUnlessRead();
+    if (this.isBroken) return;
     const { scheduler } = this.server;
     let atUs = Math.round(scheduler.nowUs + delayUs);
     if (order !== 'any') atUs = Math.max(atUs, this.incomingFreeUs);
     if (order === 'in order') this.incomingFreeUs = atUs;
     const generation = this.generation;
     scheduler.after(atUs - scheduler.nowUs, () => {
-      if (generation === this.generation) this.life.input(run);
+      if (generation === this.generation) this.lifetime.input(run);
     });
   }
 
   /**
-   * `clean`: both sides know at once. `by server`: the process learns of it when it runs next.
-   * `silent`: neither knows for a while; what is sent is lost.
+   * Breaks the connection. `clean`: both sides notice at once. `by server`: the process notices
+   * when it next runs. `silent`: neither side notices for a while, and messages are lost.
    */
-  breakOff(how: 'clean' | 'by server' | 'silent'): void {
-    if (!this.life.isAlive || (!this.clientConnected && !this.serverConnected)) return;
+  sever(how: 'clean' | 'by server' | 'silent'): void {
+    if (!this.lifetime.isAlive || (!this.clientConnected && !this.serverConnected)) return;
     this.generation++;
     this.server.trace.record(this.node, 'cut', how);
     const broken = this.generation;
     const { scheduler } = this.server;
-    const noticeMs = how === 'silent' ? this.random.between(100, networkBounds.staleMs) : 0;
-    const serverNoticeMs = how === 'silent' ? networkBounds.serverStaleMs : 0;
-    this.voided = true;
+    const noticeMs = how === 'silent' ? this.random.between(100, networkLimits.staleMs) : 0;
+    const serverNoticeMs = how === 'silent' ? networkLimits.serverStaleMs : 0;
+    this.isBroken = true;
     scheduler.after(serverNoticeMs * 1000, () => {
-      if (broken === this.generation) this.forget();
+      if (broken === this.generation) this.unregister();
     });
     scheduler.after(noticeMs * 1000 + this.random.below(2000), () =>
-      this.life.input(() => {
+      this.lifetime.input(() => {
         if (broken !== this.generation) return;
         this.clientConnected = false;
-        for (const subscription of [...this.draining.keys()]) this.drained(subscription);
+        for (const subscription of [...this.draining.keys()]) this.finishDrain(subscription);
         for (const handler of this.connectionHandlers) handler(false);
         this.reconnectSoon();
       }),
     );
   }
 
-  /** What was sent until now leaves, whatever becomes of the process. */
+  /** Guarantees that all messages sent so far reach the server, even if the process exits. */
   drain(): void {
     this.isDrained = true;
   }
 
   reconnectSoon(): void {
-    if (!this.life.isAlive || this.clientConnected || !this.server.isUp) return;
+    if (!this.lifetime.isAlive || this.clientConnected || !this.server.isUp) return;
     const broken = this.generation;
     this.server.scheduler.after(this.random.between(20_000, 1_000_000), () =>
-      this.life.input(() => {
+      this.lifetime.input(() => {
         if (broken !== this.generation || this.clientConnected || !this.server.isUp) return;
         this.reconnect();
       }),
@@ -193,9 +203,9 @@ export class SimulatedConnection implements Transport {
   // ── Inside ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   private reconnect(): void {
-    this.forget();
+    this.unregister();
     this.generation++;
-    this.voided = false;
+    this.isBroken = false;
     this.clientConnected = true;
     this.serverConnected = true;
     this.server.trace.record(this.node, 'reconnected');
@@ -207,55 +217,60 @@ export class SimulatedConnection implements Transport {
   }
 
   private add(subscription: ServerSubscription): Subscription {
-    if (!this.life.mayCall()) return { unsubscribe: () => undefined, drain: () => undefined };
+    if (!this.lifetime.mayCall()) return { unsubscribe: () => undefined, drain: () => undefined };
     this.subscriptions.add(subscription);
     this.send({ kind: 'subscribe', subscription });
     return {
       unsubscribe: () => {
-        if (!this.life.mayCall()) return;
+        if (!this.lifetime.mayCall()) return;
         subscription.open = false;
         this.draining.delete(subscription);
         this.subscriptions.delete(subscription);
         this.send({ kind: 'unsubscribe', subscription });
       },
-      drain: (drained) => {
-        if (!this.life.mayCall()) return;
-        this.draining.set(subscription, drained);
+      drain: (finishDrain) => {
+        if (!this.lifetime.mayCall()) return;
+        this.draining.set(subscription, finishDrain);
         this.subscriptions.delete(subscription);
         if (this.clientConnected) this.send({ kind: 'drain', subscription });
         else
-          this.server.scheduler.after(0, () => this.life.input(() => this.drained(subscription)));
+          this.server.scheduler.after(0, () =>
+            this.lifetime.input(() => this.finishDrain(subscription)),
+          );
       },
     };
   }
 
   private isRead(): boolean {
-    return this.life.isAlive && !this.life.isPaused && !this.voided;
+    return this.lifetime.isAlive && !this.lifetime.isPaused && !this.isBroken;
   }
 
-  /** The server cannot write, and waits a moment. */
+  /**
+   * NATS' slow consumer handling: closes the connection if the client has not read by the write
+   * deadline.
+   */
   private closeUnlessRead(): void {
     this.unreadBytes = 0;
     const { scheduler, trace } = this.server;
     const { generation } = this;
-    scheduler.after(networkBounds.writeDeadlineMs * 1000, () => {
+    scheduler.after(networkLimits.writeDeadlineMs * 1000, () => {
       if (generation !== this.generation || this.isRead()) return;
       trace.record(this.node, 'slow consumer');
-      if (this.life.isPaused && !this.voided) this.breakOff('by server');
-      else this.forget();
+      if (this.lifetime.isPaused && !this.isBroken) this.sever('by server');
+      else this.unregister();
     });
   }
 
-  private drained(subscription: ServerSubscription): void {
-    const tell = this.draining.get(subscription);
-    if (tell === undefined) return;
+  private finishDrain(subscription: ServerSubscription): void {
+    const onDrained = this.draining.get(subscription);
+    if (onDrained === undefined) return;
     this.draining.delete(subscription);
     subscription.open = false;
-    tell();
+    onDrained();
   }
 
   private send(sent: Sent): void {
-    if (!this.clientConnected || this.voided) return;
+    if (!this.clientConnected || this.isBroken) return;
     const { scheduler } = this.server;
     const atUs = Math.max(
       Math.round(scheduler.nowUs + this.server.latencyUs(this.node)),
@@ -275,16 +290,16 @@ export class SimulatedConnection implements Transport {
         this.server.arrived(this, sent.message);
         return;
       case 'subscribe':
-        this.server.subscriptionArrived(sent.subscription);
+        this.server.addSubscription(sent.subscription);
         return;
       case 'unsubscribe':
-        this.server.subscriptionGone(sent.subscription);
+        this.server.removeSubscription(sent.subscription);
         return;
       case 'drain':
-        this.server.subscriptionGone(sent.subscription);
-        // Behind all that the server has sent before.
+        this.server.removeSubscription(sent.subscription);
+        // The confirmation arrives after all messages that the server has already sent.
         this.receive(this.server.latencyUs(this.node), 'in order', 0, () =>
-          this.drained(sent.subscription),
+          this.finishDrain(sent.subscription),
         );
         return;
       default:
@@ -292,14 +307,17 @@ export class SimulatedConnection implements Transport {
     }
   }
 
-  /** The server takes all of this connection's interest away. */
-  private forget(): void {
+  /** Removes all subscriptions of this connection from the server. */
+  private unregister(): void {
     this.serverConnected = false;
-    for (const subscription of [...this.present]) this.server.subscriptionGone(subscription);
+    for (const subscription of [...this.registered]) this.server.removeSubscription(subscription);
   }
 
-  /** The end of what it sent may never have left; the server notices at once, or late. */
-  private died(death: Death): void {
+  /**
+   * On a crash the last messages sent may be lost, and the server notices either at once or only by
+   * missed pings.
+   */
+  private onDeath(death: CrashKind): void {
     const { scheduler, settings } = this.server;
     if (!this.isDrained)
       this.outgoingEndUs = this.random.between(
@@ -307,15 +325,15 @@ export class SimulatedConnection implements Transport {
         Math.max(scheduler.nowUs, this.outgoingFreeUs) + 1,
       );
     const isNoticed = this.random.chance(settings.deathNoticeChance[death]);
-    const noticeMs = isNoticed ? 0.5 : networkBounds.serverStaleMs;
+    const noticeMs = isNoticed ? 0.5 : networkLimits.serverStaleMs;
     scheduler.after(noticeMs * 1000, () => {
-      this.forget();
+      this.unregister();
       this.server.detach(this);
     });
   }
 
-  /** Its machine runs again, and refuses what the server still sends to the former process. */
-  forgetIfDead(): void {
-    if (!this.life.isAlive) this.forget();
+  /** Called when the host is up again: it resets the connection of the dead process. */
+  unregisterIfDead(): void {
+    if (!this.lifetime.isAlive) this.unregister();
   }
 }

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { HttpStream } from '../../actors/ports/actor.ts';
 import { httpConformance } from '../../tests/conformance/http.ts';
-import { Life } from '../life.ts';
-import { World } from '../world.ts';
+import { Lifetime } from '../core/lifetime.ts';
+import { World } from '../world/world.ts';
 import type { HttpConnection } from './http.ts';
 
 const ADDRESS = { host: '127.0.0.1', port: 5050 };
@@ -12,11 +12,11 @@ httpConformance('the simulated port', async () => {
   const world = new World({ seed: 1 });
   let clients = 0;
   return {
-    http: world.http.attach('master', new Life('master')),
+    http: world.http.attach('master', new Lifetime('master')),
     address: ADDRESS,
     connect() {
       const name = `client${++clients}`;
-      const connection = world.http.dial(name, new Life(name), TARGET, () => undefined);
+      const connection = world.http.dial(name, new Lifetime(name), TARGET, () => undefined);
       return clientOver(connection);
     },
     async until(holds) {
@@ -28,7 +28,7 @@ httpConformance('the simulated port', async () => {
 
 function clientOver(connection: HttpConnection) {
   return {
-    ask(request: Parameters<HttpConnection['ask']>[0]) {
+    ask(request: Parameters<HttpConnection['request']>[0]) {
       const answer = {
         status: undefined as number | undefined,
         headers: {},
@@ -36,7 +36,7 @@ function clientOver(connection: HttpConnection) {
         text: '',
         isEnded: false,
       };
-      connection.ask(request, {
+      connection.request(request, {
         head: (status, headers) => Object.assign(answer, { status, headers }),
         data: (bytes) => {
           answer.bytes += bytes.length;
@@ -50,16 +50,16 @@ function clientOver(connection: HttpConnection) {
     },
     pause: () => connection.connection.pause(),
     resume: () => connection.connection.resume(),
-    leave: () => connection.leave(),
+    leave: () => connection.disconnect(),
   };
 }
 
-test.each(['process', 'machine'] as const)(
-  'the death of a server (%s) and that of a client are told to the other side',
+test.each(['process', 'host'] as const)(
+  'a crash of the server (%s) or of a client is reported to the other side',
   (death) => {
     for (let seed = 1; seed <= 20; seed++) {
       const world = new World({ seed });
-      const lives = { master: new Life('master'), client: new Life('client') };
+      const lives = { master: new Lifetime('master'), client: new Lifetime('client') };
       const told: string[] = [];
       const streams: HttpStream[] = [];
       world.http.attach('master', lives.master).listen(

@@ -1,6 +1,7 @@
 /**
- * HTTP between simulated processes: a request, and an answer's head, pieces and end, each travel as one frame (4 bytes
- * length, MessagePack) on a simulated TCP connection, which cuts, delays, holds back and ends as it always does.
+ * Simulated HTTP over simulated TCP, whose segmentation, delays and failures it inherits. A
+ * request, and a response's head, chunks and end, each travel as one frame: a 4-byte length
+ * followed by MessagePack.
  */
 import type {
   Http,
@@ -18,28 +19,31 @@ import type {
 import { getBodyChunks } from '../../actors/shared/http/responses.ts';
 import { pack, unpack } from '../../protocol/core/codec.ts';
 import { assert } from '../../protocol/core/errors.ts';
-import type { Life } from '../life.ts';
+import type { Lifetime } from '../core/lifetime.ts';
 import type { SimulatedTcp } from './tcp.ts';
 
-export interface AskedRequest {
+export interface OutgoingRequest {
   readonly method: string;
   readonly path: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array;
-  /** More of the body follows, by `upload` and `endUpload`: for a request of the server's `uploadType`. */
-  readonly goesOn?: boolean;
+  /**
+   * The body continues with `upload` and `endUpload`. Only for requests of the server's
+   * `uploadType`.
+   */
+  readonly isBodyStreamed?: boolean;
 }
 
-export interface AnswerHandlers {
-  /** Names in small letters. */
+export interface ResponseHandlers {
+  /** Header names are lowercase. */
   head(status: number, headers: Readonly<Record<string, string>>): void;
   data(bytes: Uint8Array): void;
   end(): void;
 }
 
 type Frame =
-  | { readonly kind: 'request'; readonly request: AskedRequest }
+  | { readonly kind: 'request'; readonly request: OutgoingRequest }
   | {
       readonly kind: 'head';
       readonly status: number;
@@ -57,23 +61,26 @@ export class SimulatedHttp {
     this.tcp = tcp;
   }
 
-  /** The port of one run of a process. No browser is simulated: `ownNames` has no effect. */
-  attach(node: string, life: Life): Http {
+  /**
+   * Returns the Http port for one run of a process. No browser is simulated, so `ownNames` has no
+   * effect.
+   */
+  attach(node: string, lifetime: Lifetime): Http {
     return {
       listen: (address, handler, failed) => {
-        const clients = new Set<ClientOfServer>();
+        const clients = new Set<ServerConnection>();
         const accept = (connection: TcpConnection): TcpHandlers => {
-          const client = new ClientOfServer({
+          const client = new ServerConnection({
             connection,
             address,
             handler,
-            over: () => clients.delete(client),
-            later: (run) => this.tcp.world.scheduler.after(0, () => life.input(run)),
+            onClosed: () => clients.delete(client),
+            later: (run) => this.tcp.world.scheduler.after(0, () => lifetime.input(run)),
           });
           clients.add(client);
           return client;
         };
-        const listener = this.tcp.attach(node, life).listen(address, accept, failed);
+        const listener = this.tcp.attach(node, lifetime).listen(address, accept, failed);
         return {
           close: () => {
             listener.close();
@@ -84,25 +91,25 @@ export class SimulatedHttp {
     };
   }
 
-  /** A connection that is kept for one request after the other. `closed` is told once, however it ended. */
+  /** Opens a keep-alive connection. `closed` is called once, however the connection ends. */
   dial(
     node: string,
-    life: Life,
+    lifetime: Lifetime,
     target: { readonly node: string; readonly port: number },
     closed: () => void,
   ): HttpConnection {
     return new HttpConnection(
-      (handlers) => this.tcp.dial(node, life, target.node, handlers, target.port),
+      (handlers) => this.tcp.dial(node, lifetime, target.node, handlers, target.port),
       closed,
     );
   }
 }
 
-/** The client's end. */
+/** The client side of a connection. */
 export class HttpConnection {
-  /** Its `pause` and `resume` make a slow reader. */
+  /** Tests simulate a slow reader with its `pause` and `resume`. */
   readonly connection: TcpConnection;
-  private answer: AnswerHandlers | undefined;
+  private response: ResponseHandlers | undefined;
 
   constructor(dial: (handlers: TcpHandlers) => TcpConnection, closed: () => void) {
     const frames = new Frames((frame) => this.receive(frame));
@@ -113,10 +120,10 @@ export class HttpConnection {
     });
   }
 
-  /** Once the former answer has ended. */
-  ask(request: AskedRequest, answer: AnswerHandlers): void {
-    assert(this.answer === undefined, 'a request waits for the end of the answer before it');
-    this.answer = answer;
+  /** Pipelining is not supported: the previous response must have ended. */
+  request(request: OutgoingRequest, response: ResponseHandlers): void {
+    assert(this.response === undefined, 'the previous response has not ended');
+    this.response = response;
     this.connection.write(framed({ kind: 'request', request }));
   }
 
@@ -128,42 +135,42 @@ export class HttpConnection {
     this.connection.write(framed({ kind: 'end' }));
   }
 
-  leave(): void {
+  disconnect(): void {
     this.connection.destroy();
   }
 
   private receive(frame: Frame): void {
-    const { answer } = this;
-    if (frame.kind === 'head') answer?.head(frame.status, frame.headers);
-    else if (frame.kind === 'data') answer?.data(frame.bytes);
+    const { response } = this;
+    if (frame.kind === 'head') response?.head(frame.status, frame.headers);
+    else if (frame.kind === 'data') response?.data(frame.bytes);
     else if (frame.kind === 'end') {
-      this.answer = undefined;
-      answer?.end();
+      this.response = undefined;
+      response?.end();
     }
   }
 }
 
-interface ClientDeps {
+interface ServerConnectionDeps {
   readonly connection: TcpConnection;
   readonly address: HttpAddress;
   readonly handler: Handler;
-  readonly over: () => void;
+  readonly onClosed: () => void;
   readonly later: (run: () => void) => void;
 }
 
-/** One client as its server has it. */
-class ClientOfServer implements TcpHandlers {
+/** The server side of a connection. */
+class ServerConnection implements TcpHandlers {
   readonly connection: TcpConnection;
-  private readonly deps: ClientDeps;
+  private readonly deps: ServerConnectionDeps;
   private readonly frames = new Frames((frame) => this.receive(frame));
-  private isOver = false;
-  /** Of the answer that is being written. */
+  private isClosed = false;
+  /** Handlers of the response that is being streamed. */
   private stream: HttpStreamHandlers | undefined;
   private upload: Upload | undefined;
-  /** Who wants to know if the client goes before its answer begins. */
+  /** Callbacks for a client that disconnects before its response starts. */
   private waiting: (() => void)[] = [];
 
-  constructor(deps: ClientDeps) {
+  constructor(deps: ServerConnectionDeps) {
     this.deps = deps;
     this.connection = deps.connection;
   }
@@ -177,14 +184,14 @@ class ClientOfServer implements TcpHandlers {
   }
 
   closed(): void {
-    this.isOver = true;
-    this.deps.over();
+    this.isClosed = true;
+    this.deps.onClosed();
     this.upload?.add(false);
-    this.tellGone();
+    this.notifyDisconnect();
   }
 
   private receive(frame: Frame): void {
-    assert(frame.kind !== 'head', 'clients send requests');
+    assert(frame.kind !== 'head', 'a client sent a response head');
     if (frame.kind !== 'request') {
       this.upload?.add(frame.kind === 'end' || new Uint8Array(frame.bytes));
       return;
@@ -197,7 +204,7 @@ class ClientOfServer implements TcpHandlers {
     const bodyBytesMax = isUpload ? undefined : address.bodyBytesMax;
     this.upload = isUpload ? new Upload(this.deps) : undefined;
     if (body.length > 0) this.upload?.add(new Uint8Array(body));
-    if (!frame.request.goesOn) this.upload?.add(true);
+    if (!frame.request.isBodyStreamed) this.upload?.add(true);
     if (bodyBytesMax !== undefined && body.length > bodyBytesMax) {
       reply({ status: 413, contentType: 'text/plain; charset=utf-8', body: '' });
       return;
@@ -211,7 +218,7 @@ class ClientOfServer implements TcpHandlers {
       upload: this.upload?.port,
       whenGone: (gone) => {
         this.waiting.push(gone);
-        if (this.isOver) this.tellGone();
+        if (this.isClosed) this.notifyDisconnect();
       },
     };
     handler(request, reply);
@@ -231,7 +238,7 @@ class ClientOfServer implements TcpHandlers {
       });
     const stream: HttpReply['stream'] = (head, handlers) => {
       this.stream = handlers;
-      if (this.isOver) this.tellGone();
+      if (this.isClosed) this.notifyDisconnect();
       begin({ ...head, headers: { ...head.headers, 'transfer-encoding': 'chunked' } });
       const isOpen = () => this.stream === handlers;
       const { connection } = this;
@@ -247,24 +254,24 @@ class ClientOfServer implements TcpHandlers {
           this.stream = undefined;
           send({ kind: 'end' });
         },
-        cutOff: () => {
+        abort: () => {
           if (!isOpen()) return;
-          this.tellGone();
+          this.notifyDisconnect();
           connection.destroy();
         },
       };
     };
-    const whole = (answer: HttpResponse) => {
-      const bytes = Buffer.concat(getBodyChunks(answer));
-      begin({ ...answer, headers: { ...answer.headers, 'content-length': `${bytes.length}` } });
+    const sendResponse = (response: HttpResponse) => {
+      const bytes = Buffer.concat(getBodyChunks(response));
+      begin({ ...response, headers: { ...response.headers, 'content-length': `${bytes.length}` } });
       send({ kind: 'data', bytes });
       send({ kind: 'end' });
     };
-    return Object.assign(whole, { stream });
+    return Object.assign(sendResponse, { stream });
   }
 
-  /** An input of its own: never inside a call. */
-  private tellGone(): void {
+  /** The callbacks run as separate inputs, never synchronously. */
+  private notifyDisconnect(): void {
     const { stream } = this;
     this.stream = undefined;
     if (stream !== undefined) this.deps.later(() => stream.gone());
@@ -272,49 +279,49 @@ class ClientOfServer implements TcpHandlers {
   }
 }
 
-/** A body that comes over time. */
+/** A streamed request body. */
 class Upload {
   readonly port: HttpUpload;
-  private readonly deps: ClientDeps;
-  /** Bytes, and at last whether they were all. */
-  private readonly untold: (Uint8Array | boolean)[] = [];
+  private readonly deps: ServerConnectionDeps;
+  /** Undelivered chunks, followed by a boolean that says whether the body was complete. */
+  private readonly pending: (Uint8Array | boolean)[] = [];
   private handlers: HttpUploadHandlers | undefined;
-  private isOver = false;
+  private isClosed = false;
 
-  constructor(deps: ClientDeps) {
+  constructor(deps: ServerConnectionDeps) {
     this.deps = deps;
     this.port = {
       read: (handlers) => {
         this.handlers = handlers;
-        deps.later(() => this.tell());
+        deps.later(() => this.deliver());
       },
-      pause: () => this.isOver || deps.connection.pause(),
+      pause: () => this.isClosed || deps.connection.pause(),
       resume: () => deps.connection.resume(),
     };
   }
 
   add(next: Uint8Array | boolean): void {
-    if (this.isOver) return;
-    this.untold.push(next);
-    this.deps.later(() => this.tell());
+    if (this.isClosed) return;
+    this.pending.push(next);
+    this.deps.later(() => this.deliver());
   }
 
   drop(): void {
-    this.isOver = true;
+    this.isClosed = true;
     this.deps.connection.resume();
   }
 
-  private tell(): void {
-    while (this.handlers !== undefined && !this.isOver && this.untold.length > 0) {
-      const next = this.untold.shift()!;
-      this.isOver = typeof next === 'boolean';
+  private deliver(): void {
+    while (this.handlers !== undefined && !this.isClosed && this.pending.length > 0) {
+      const next = this.pending.shift()!;
+      this.isClosed = typeof next === 'boolean';
       if (typeof next === 'boolean') this.handlers.end(next);
       else this.handlers.data(next);
     }
   }
 }
 
-/** Puts together again what TCP has cut. */
+/** Reassembles frames from TCP segments. */
 class Frames {
   private readonly receive: (frame: Frame) => void;
   private rest = Buffer.alloc(0);

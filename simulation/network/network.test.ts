@@ -1,18 +1,21 @@
 import { describe, expect, test } from 'vitest';
 import type { Delivery } from '../../actors/ports/actor.ts';
-import { Life } from '../life.ts';
-import { World } from '../world.ts';
+import { Lifetime } from '../core/lifetime.ts';
+import { World } from '../world/world.ts';
 import { SimulatedConnection } from './connection.ts';
-import { GOOD_NETWORK, networkBounds, PLAIN_NETWORK } from './settings.ts';
+import { GOOD_NETWORK, networkLimits, PLAIN_NETWORK } from './settings.ts';
 import { hasWildcard, isPublishable, matchesSubject } from './subjects.ts';
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 const text = (delivery: Delivery) => new TextDecoder().decode(delivery.payload);
 
 function connect(world: World, node: string) {
-  const life = new Life(node);
-  const connection = new SimulatedConnection(world.server, life, { node, inbox: `_INBOX.${node}` });
-  return { life, connection };
+  const lifetime = new Lifetime(node);
+  const connection = new SimulatedConnection(world.server, lifetime, {
+    node,
+    inbox: `_INBOX.${node}`,
+  });
+  return { lifetime, connection };
 }
 
 describe('subjects', () => {
@@ -46,7 +49,7 @@ describe('subjects', () => {
   });
 });
 
-test('messages that wait for the same late one keep their order', () => {
+test('messages delayed behind the same late message keep their order', () => {
   for (let seed = 0; seed < 200; seed++) {
     const world = new World({ seed });
     const { connection: sender } = connect(world, 'sender');
@@ -98,7 +101,7 @@ test('a queue group shares the messages, and each goes to one member', () => {
   expect(Math.min(...counts)).toBeGreaterThan(60);
 });
 
-describe('a subscription that drains', () => {
+describe('a draining subscription', () => {
   function queue(world: World) {
     const got: string[] = [];
     const workers = ['worker1', 'worker2'].map((name) => {
@@ -111,7 +114,7 @@ describe('a subscription that drains', () => {
     return { got, workers };
   }
 
-  test('gets what it was sent before, and tells when that is all', () => {
+  test('receives the messages in flight, and then reports completion', () => {
     const world = new World({ seed: 7 });
     const { connection: sender } = connect(world, 'sender');
     const { got, workers } = queue(world);
@@ -135,7 +138,7 @@ describe('a subscription that drains', () => {
     expect(got.at(-1)).toBe('last');
   });
 
-  test('has drained when its connection breaks, and when it had none', () => {
+  test('completes when its connection breaks or is already down', () => {
     const world = new World({ seed: 8 });
     const { connection } = connect(world, 'worker');
     const told: string[] = [];
@@ -144,7 +147,7 @@ describe('a subscription that drains', () => {
     );
     world.runForMs(5);
     first!.drain(() => told.push('broken'));
-    connection.breakOff('silent');
+    connection.sever('silent');
     while (connection.isConnected()) world.runForMs(1);
     second!.drain(() => told.push('was not connected'));
     third!.drain(() => told.push('unsubscribed'));
@@ -184,7 +187,7 @@ test('a partition stops one direction only, until it is healed', () => {
 });
 
 test.each(['clean', 'silent', 'by server'] as const)(
-  'a connection that breaks (%s) loses what is under way, comes back, and subscribes anew',
+  'a broken connection (%s) loses messages in flight, reconnects and resubscribes',
   (how) => {
     const world = new World({ seed: 5 });
     world.server.settings = { ...GOOD_NETWORK, offlineLossChance: 1 };
@@ -196,7 +199,7 @@ test.each(['clean', 'silent', 'by server'] as const)(
     receiver.onConnection((connected) => states.push(connected));
     world.runForMs(5);
     sender.publish('news', bytes('lost'));
-    receiver.breakOff(how);
+    receiver.sever(how);
     world.runForMs(10_000);
     sender.publish('news', bytes('seen'));
     world.runForMs(10);
@@ -204,7 +207,7 @@ test.each(['clean', 'silent', 'by server'] as const)(
   },
 );
 
-test('a restart of the server breaks every connection, and all come back', () => {
+test('a server restart breaks every connection, and all reconnect', () => {
   const world = new World({ seed: 6 });
   const a = connect(world, 'a').connection;
   const b = connect(world, 'b').connection;
@@ -230,8 +233,8 @@ test('a payload over the limit is refused', () => {
   );
 });
 
-test('a loose subject loses, repeats and disorders; any other does not', () => {
-  const world = new World({ seed: 8, isLoose: (subject) => subject === 'loose' });
+test('only unreliable subjects lose, duplicate and reorder messages', () => {
+  const world = new World({ seed: 8, isUnreliable: (subject) => subject === 'loose' });
   world.server.settings = {
     ...GOOD_NETWORK,
     lossChance: 0.2,
@@ -258,7 +261,7 @@ test('a loose subject loses, repeats and disorders; any other does not', () => {
   expect(loose).not.toEqual([...loose].sort((x, y) => Number(x) - Number(y)));
 });
 
-test('a paused process gets its messages afterwards; a dead one never', () => {
+test('a paused process receives its messages after resuming; a dead one never does', () => {
   const world = new World({ seed: 9 });
   const sender = connect(world, 'sender').connection;
   const paused = connect(world, 'paused');
@@ -267,17 +270,17 @@ test('a paused process gets its messages afterwards; a dead one never', () => {
   paused.connection.subscribe('x', () => got.push('paused'));
   dead.connection.subscribe('x', () => got.push('dead'));
   world.runForMs(5);
-  paused.life.pause();
-  dead.life.end();
+  paused.lifetime.pause();
+  dead.lifetime.end();
   sender.publish('x', bytes('1'));
   world.runForMs(50);
   expect(got).toEqual([]);
-  paused.life.resume();
+  paused.lifetime.resume();
   expect(got).toEqual(['paused']);
 });
 
 test.each([1, 2, 3, 4, 5, 6])(
-  'a killed process is missed at once, a machine without power only after unanswered pings (seed %i)',
+  'a process crash is noticed at once, a power cut only after missed pings (seed %i)',
   (seed) => {
     const world = new World({ seed });
     world.server.settings = PLAIN_NETWORK;
@@ -286,46 +289,46 @@ test.each([1, 2, 3, 4, 5, 6])(
     caller.subscribe('_INBOX.caller.>', ({ subject, status }) =>
       answers.push(`${subject} ${status}`),
     );
-    for (const death of ['process', 'machine'] as const) {
-      const { life, connection } = connect(world, death);
+    for (const death of ['process', 'host'] as const) {
+      const { lifetime, connection } = connect(world, death);
       connection.subscribe(`to.${death}`, () => undefined);
       world.runForMs(5);
-      life.end(death);
+      lifetime.end(death);
     }
     const ask = (when: string) => {
-      for (const death of ['process', 'machine'])
+      for (const death of ['process', 'host'])
         caller.publish(`to.${death}`, bytes(''), { reply: `_INBOX.caller.${death}-${when}` });
       world.runForMs(5);
     };
     world.runForMs(5);
     ask('soon');
     expect(answers).toEqual(['_INBOX.caller.process-soon 503']);
-    world.runForMs(networkBounds.serverStaleMs);
+    world.runForMs(networkLimits.serverStaleMs);
     ask('later');
     expect(answers.slice(1).sort()).toEqual([
-      '_INBOX.caller.machine-later 503',
+      '_INBOX.caller.host-later 503',
       '_INBOX.caller.process-later 503',
     ]);
   },
 );
 
 test.each(['paused', 'dead'])(
-  'the server drops the connection of a %s process when more waits than the sockets hold',
+  'the server drops a %s process as a slow consumer when its socket buffers are full',
   (how) => {
     const world = new World({ seed: 11 });
     world.server.settings = PLAIN_NETWORK;
     const caller = connect(world, 'caller').connection;
-    const { life, connection } = connect(world, 'other');
+    const { lifetime, connection } = connect(world, 'other');
     const statuses: (number | undefined)[] = [];
     caller.subscribe('_INBOX.caller', ({ status }) => statuses.push(status));
     connection.subscribe('to.other', () => undefined);
     world.runForMs(5);
-    if (how === 'paused') life.pause();
-    else life.end('machine');
+    if (how === 'paused') lifetime.pause();
+    else lifetime.end('host');
     const send = (count: number) => {
       for (let each = 0; each < count; each++)
         caller.publish('to.other', new Uint8Array(1024 * 1024), { reply: '_INBOX.caller' });
-      world.runForMs(networkBounds.writeDeadlineMs + 100);
+      world.runForMs(networkLimits.writeDeadlineMs + 100);
     };
     send(10);
     send(1);

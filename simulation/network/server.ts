@@ -1,16 +1,16 @@
 /**
- * A simulated NATS server: subjects with wildcards, queue groups, requests without a responder, connections that
- * break, and faults. Between one publisher and one subscriber messages keep their order while both stay connected,
- * but for those whose protocol takes disorder for granted (`isLoose`).
+ * A simulated NATS server with wildcard subjects, queue groups, "no responders" replies and network
+ * faults. Messages from one publisher to one subscriber stay in order while both are connected,
+ * except on subjects whose protocol tolerates reordering (`isUnreliable`).
  */
 import type { Delivery, Endpoint } from '../../actors/ports/actor.ts';
 import type { ErrorBody } from '../../protocol/core/errors.ts';
 import { limits } from '../../protocol/core/limits.ts';
-import type { SeededRandom } from '../random.ts';
-import type { Scheduler } from '../scheduler.ts';
-import type { Trace } from '../trace.ts';
+import type { SeededRandom } from '../core/random.ts';
+import type { Scheduler } from '../core/scheduler.ts';
+import type { Trace } from '../core/trace.ts';
 import type { Order, SimulatedConnection } from './connection.ts';
-import { GOOD_NETWORK, type NetworkSettings, networkBounds } from './settings.ts';
+import { GOOD_NETWORK, type NetworkSettings, networkLimits } from './settings.ts';
 import { hasWildcard, isPublishable, matchesSubject } from './subjects.ts';
 
 export interface ServerSubscription {
@@ -21,7 +21,7 @@ export interface ServerSubscription {
   readonly queue: string | undefined;
   readonly endpoint: Endpoint | undefined;
   readonly handler: (delivery: Delivery) => void;
-  /** Taken back by the client: what is still under way is not handed over. */
+  /** False once the client has unsubscribed; messages in flight are then dropped. */
   open: boolean;
 }
 
@@ -37,9 +37,9 @@ export interface ServerOptions {
   readonly random: SeededRandom;
   readonly trace: Trace;
   readonly maxPayloadBytes?: number;
-  /** Subjects whose messages may be lost, repeated and disordered at any time. */
-  readonly isLoose?: (subject: string) => boolean;
-  /** For the readers of a trace. */
+  /** Selects the subjects whose messages may be lost, duplicated and reordered at any time. */
+  readonly isUnreliable?: (subject: string) => boolean;
+  /** Formats a message for the printed trace. */
   readonly describe?: (message: Message) => string;
 }
 
@@ -49,16 +49,16 @@ export class SimulatedServer {
   readonly trace: Trace;
   readonly maxPayloadBytes: number;
   settings: NetworkSettings = GOOD_NETWORK;
-  private readonly isLoose: (subject: string) => boolean;
+  private readonly isUnreliable: (subject: string) => boolean;
   private readonly describe: (message: Message) => string;
   private readonly connections = new Set<SimulatedConnection>();
   private readonly literal = new Map<string, Set<ServerSubscription>>();
   private readonly wild = new Set<ServerSubscription>();
-  /** `from>to` of nodes between which nothing passes. */
+  /** Partitioned links, as `from>to`. */
   private readonly blocked = new Set<string>();
-  /** What a hop to or from a node takes longer. */
+  /** Extra latency per hop, by node. */
   private readonly delayedUs = new Map<string, number>();
-  private readonly answers = new Set<string>();
+  private readonly replySubjects = new Set<string>();
   private up = true;
 
   constructor(options: ServerOptions) {
@@ -66,7 +66,7 @@ export class SimulatedServer {
     this.random = options.random;
     this.trace = options.trace;
     this.maxPayloadBytes = options.maxPayloadBytes ?? limits.natsPayloadBytes;
-    this.isLoose = options.isLoose ?? (() => false);
+    this.isUnreliable = options.isUnreliable ?? (() => false);
     this.describe = options.describe ?? (() => '');
   }
 
@@ -74,17 +74,17 @@ export class SimulatedServer {
     return this.up;
   }
 
-  /** For checkers: each message as it leaves a process, and as it reaches one. */
+  /** Hooks for checkers: called when a process sends a message and when one receives it. */
   onSent: ((from: string, message: Message) => void) | undefined;
   onDelivered: ((to: string, message: Message) => void) | undefined;
 
-  /** Messages that arrived and were handed on; for statistics. */
+  /** Message counters, for statistics. */
   delivered = 0;
   lost = 0;
 
   // ── Faults ──────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Nothing passes from one node to the other, in this direction. */
+  /** Creates a one-way partition. */
   block(from: string, to: string): void {
     this.blocked.add(`${from}>${to}`);
   }
@@ -93,13 +93,13 @@ export class SimulatedServer {
     this.blocked.delete(`${from}>${to}`);
   }
 
-  /** Nothing is blocked or delayed any more. */
+  /** Removes all partitions and extra delays. */
   healPartitions(): void {
     this.blocked.clear();
     this.delayedUs.clear();
   }
 
-  /** Each message from and to this node takes so much longer; 0: as long as any other again. */
+  /** Adds latency to every message from and to the node; 0 removes it. */
   delay(node: string, extraUs: number): void {
     this.delayedUs.set(node, extraUs);
   }
@@ -108,12 +108,12 @@ export class SimulatedServer {
     return this.blocked.size > 0 && this.blocked.has(`${from}>${to}`);
   }
 
-  /** Everything under way is lost, every connection breaks. */
+  /** Stops the server: all connections break and all messages in flight are lost. */
   stop(): void {
     if (!this.up) return;
     this.up = false;
     this.trace.record('nats', 'stop');
-    for (const connection of [...this.connections]) connection.breakOff('by server');
+    for (const connection of [...this.connections]) connection.sever('by server');
   }
 
   start(): void {
@@ -127,7 +127,7 @@ export class SimulatedServer {
 
   attach(connection: SimulatedConnection): void {
     for (const former of this.connections)
-      if (former.node === connection.node) former.forgetIfDead();
+      if (former.node === connection.node) former.unregisterIfDead();
     this.connections.add(connection);
   }
 
@@ -135,10 +135,10 @@ export class SimulatedServer {
     this.connections.delete(connection);
   }
 
-  subscriptionArrived(subscription: ServerSubscription): void {
-    const { present } = subscription.connection;
-    if (!subscription.open || present.has(subscription)) return;
-    present.add(subscription);
+  addSubscription(subscription: ServerSubscription): void {
+    const { registered } = subscription.connection;
+    if (!subscription.open || registered.has(subscription)) return;
+    registered.add(subscription);
     if (subscription.wildcard) this.wild.add(subscription);
     else {
       const list = this.literal.get(subscription.subject) ?? new Set();
@@ -147,15 +147,15 @@ export class SimulatedServer {
     }
   }
 
-  subscriptionGone(subscription: ServerSubscription): void {
-    if (!subscription.connection.present.delete(subscription)) return;
+  removeSubscription(subscription: ServerSubscription): void {
+    if (!subscription.connection.registered.delete(subscription)) return;
     this.wild.delete(subscription);
     const list = this.literal.get(subscription.subject);
     list?.delete(subscription);
     if (list?.size === 0) this.literal.delete(subscription.subject);
   }
 
-  /** The delay of one hop, between this node and the server. */
+  /** Draws the latency of one hop between the node and the server. */
   latencyUs(node: string): number {
     const { latencyUs, spikeChance, spikeUs } = this.settings;
     const base = this.random.between(latencyUs[0], latencyUs[1]) + (this.delayedUs.get(node) ?? 0);
@@ -170,17 +170,18 @@ export class SimulatedServer {
       this.answerService(message);
       return;
     }
-    const answer = this.answers.delete(message.subject);
-    if (message.reply !== undefined) this.expectAnswer(message.reply);
-    const receivers = this.receiversOf(from, message);
+    const isReply = this.replySubjects.delete(message.subject);
+    if (message.reply !== undefined) this.expectReply(message.reply);
+    const receivers = this.selectReceivers(from, message);
     if (receivers.length === 0) {
       if (message.reply !== undefined && message.payload !== undefined)
         this.noResponders(from, message.reply);
       return;
     }
-    const loose = this.isLoose(message.subject);
-    const request = !loose && (answer || message.reply !== undefined);
-    for (const subscription of receivers) this.forward(from, subscription, message, loose, request);
+    const unreliable = this.isUnreliable(message.subject);
+    const request = !unreliable && (isReply || message.reply !== undefined);
+    for (const subscription of receivers)
+      this.forward(from, subscription, message, unreliable, request);
   }
 
   // ── Inside ──────────────────────────────────────────────────────────────────────────────────────────────────
@@ -189,13 +190,17 @@ export class SimulatedServer {
     from: SimulatedConnection,
     subscription: ServerSubscription,
     message: Message,
-    loose: boolean,
+    unreliable: boolean,
     request: boolean,
   ): void {
     const { settings, random } = this;
     const { node } = subscription.connection;
-    const lossChance = loose ? settings.lossChance : request ? settings.requestLossChance : 0;
-    const repeatChance = loose ? settings.repeatChance : request ? settings.requestRepeatChance : 0;
+    const lossChance = unreliable ? settings.lossChance : request ? settings.requestLossChance : 0;
+    const repeatChance = unreliable
+      ? settings.repeatChance
+      : request
+        ? settings.requestRepeatChance
+        : 0;
     if (this.isBlocked(from.node, node) || (lossChance > 0 && random.chance(lossChance))) {
       this.lost++;
       this.trace.record(
@@ -205,7 +210,7 @@ export class SimulatedServer {
       );
       return;
     }
-    const late = loose && random.chance(settings.disorderChance);
+    const late = unreliable && random.chance(settings.disorderChance);
     const deliver = (delayUs: number, order: Order) =>
       subscription.connection.receive(delayUs, order, message.payload.length, () => {
         if (!subscription.open) return;
@@ -229,50 +234,50 @@ export class SimulatedServer {
     if (random.chance(repeatChance))
       deliver(
         this.latencyUs(node) + random.between(settings.disorderUs[0], settings.disorderUs[1] + 1),
-        // A request or an answer that comes twice comes the first time in its place.
+        // The duplicate of a request or reply never overtakes the original.
         request ? 'behind' : 'any',
       );
   }
 
-  private receiversOf(from: SimulatedConnection, message: Message): ServerSubscription[] {
+  private selectReceivers(from: SimulatedConnection, message: Message): ServerSubscription[] {
     const chosen: ServerSubscription[] = [];
     const groups = new Map<string, ServerSubscription[]>();
-    const take = (subscription: ServerSubscription) => {
+    const consider = (subscription: ServerSubscription) => {
       if (from.noEcho && subscription.connection === from) return;
       if (subscription.queue === undefined) {
         chosen.push(subscription);
         return;
       }
-      // A cluster of servers that is cut in two soon sees only the queue members on its own side.
+      // A partitioned NATS cluster soon routes only to the queue members on the sender's side.
       if (this.isBlocked(from.node, subscription.connection.node)) return;
       const key = `${subscription.queue} ${subscription.subject}`;
       const group = groups.get(key);
       if (group === undefined) groups.set(key, [subscription]);
       else group.push(subscription);
     };
-    for (const subscription of this.literal.get(message.subject) ?? []) take(subscription);
+    for (const subscription of this.literal.get(message.subject) ?? []) consider(subscription);
     if (this.wild.size > 0) {
       const tokens = message.subject.split('.');
       for (const subscription of this.wild)
-        if (matchesSubject(subscription.tokens, tokens)) take(subscription);
+        if (matchesSubject(subscription.tokens, tokens)) consider(subscription);
     }
     for (const group of groups.values()) chosen.push(this.random.pick(group));
     return chosen;
   }
 
-  private expectAnswer(reply: string): void {
-    this.answers.add(reply);
-    if (this.answers.size > networkBounds.answersRemembered)
-      for (const oldest of this.answers) {
-        this.answers.delete(oldest);
+  private expectReply(reply: string): void {
+    this.replySubjects.add(reply);
+    if (this.replySubjects.size > networkLimits.replySubjectsMax)
+      for (const oldest of this.replySubjects) {
+        this.replySubjects.delete(oldest);
         break;
       }
   }
 
-  /** As NATS does it: an empty answer with the status 503. */
+  /** Like NATS, sends an empty reply with status 503. */
   private noResponders(from: SimulatedConnection, reply: string): void {
-    this.answers.delete(reply);
-    for (const subscription of this.receiversOf(from, {
+    this.replySubjects.delete(reply);
+    for (const subscription of this.selectReceivers(from, {
       subject: reply,
       payload: EMPTY,
       reply: undefined,
@@ -287,15 +292,18 @@ export class SimulatedServer {
     }
   }
 
-  /** `$SRV.PING`, `INFO` and `STATS`, as far as tests and clients look at them: which endpoints there are. */
+  /**
+   * Answers `$SRV.PING`, `INFO` and `STATS` with the list of endpoints, which is all that tests and
+   * clients read.
+   */
   private answerService(message: Message): void {
     if (message.reply === undefined) return;
-    const [, verb, wanted] = message.subject.split('.');
+    const [, verb, serviceName] = message.subject.split('.');
     for (const connection of this.connections) {
       const endpoints = connection.endpoints();
       const services = new Set(endpoints.map((endpoint) => endpoint.service));
       for (const name of services) {
-        if (wanted !== undefined && wanted !== name) continue;
+        if (serviceName !== undefined && serviceName !== name) continue;
         const body = {
           type: `io.nats.micro.v1.${verb?.toLowerCase()}_response`,
           name,

@@ -1,23 +1,35 @@
-import type { Death } from '../life.ts';
+import type { CrashKind } from '../core/lifetime.ts';
 
-/** How good or bad the simulated network is. Chances are for each message; ranges are [low, high) in microseconds. */
+/**
+ * Conditions of the simulated network. Probabilities apply per message; ranges are [low, high) in
+ * microseconds.
+ */
 export interface NetworkSettings {
-  /** Of one hop: process to server, or server to process. */
+  /** Latency of one hop: process to server, or server to process. */
   readonly latencyUs: readonly [number, number];
   readonly spikeChance: number;
   readonly spikeUs: readonly [number, number];
-  /** For messages whose protocol takes loss, repetition and disorder for granted: see `isLoose`. */
+  /**
+   * These apply to subjects whose protocol tolerates loss, duplication and reordering; see
+   * `isUnreliable`.
+   */
   readonly lossChance: number;
   readonly repeatChance: number;
   readonly disorderChance: number;
   readonly disorderUs: readonly [number, number];
-  /** For requests of clients and the answers to them; events to an inbox are lost with a connection only. */
+  /**
+   * These apply to client requests and their replies. Events to an inbox are lost only with the
+   * connection.
+   */
   readonly requestLossChance: number;
   readonly requestRepeatChance: number;
-  /** What is published while disconnected is lost, or else sent after the reconnect. */
+  /**
+   * Probability that a message published while disconnected is lost instead of sent after the
+   * reconnect.
+   */
   readonly offlineLossChance: number;
-  /** That the server notices at once how a process ended, and not only when its pings stay unanswered. */
-  readonly deathNoticeChance: Readonly<Record<Death, number>>;
+  /** Probability that the server notices a crash at once, and not only by missed pings. */
+  readonly deathNoticeChance: Readonly<Record<CrashKind, number>>;
 }
 
 export const GOOD_NETWORK: NetworkSettings = {
@@ -31,28 +43,40 @@ export const GOOD_NETWORK: NetworkSettings = {
   requestLossChance: 0,
   requestRepeatChance: 0,
   offlineLossChance: 0.5,
-  // A process may take its machine along, and a machine's neighbours may know of its end.
-  deathNoticeChance: { process: 0.7, machine: 0.7 },
+  // Both outcomes occur for both kinds: a process may take its host down, and a host's failure may
+  // be detected early.
+  deathNoticeChance: { process: 0.7, host: 0.7 },
 };
 
-/** A killed process's connections are closed by its machine; nobody closes those of a machine without power. */
+/**
+ * Predictable failure detection: a process crash is always noticed at once, and a power cut never
+ * is.
+ */
 export const PLAIN_NETWORK: NetworkSettings = {
   ...GOOD_NETWORK,
-  deathNoticeChance: { process: 1, machine: 0 },
+  deathNoticeChance: { process: 1, host: 0 },
 };
 
-/** Bounds of the server and the client library. */
-export const networkBounds = {
-  /** What the sockets between the server and a process hold that does not read. */
+/** Limits and timeouts of the NATS server and the client library. */
+export const networkLimits = {
+  /** Capacity of the socket buffers between the server and a process that does not read. */
   socketBytes: 10 * 1024 * 1024,
-  /** When more waits, the server closes the connection after so long: `write_deadline` in infra/nats.conf. */
+  /**
+   * The server closes a connection whose buffers stay full this long: `write_deadline` in
+   * infra/nats.conf.
+   */
   writeDeadlineMs: 1_000,
-  /** Messages kept by a client library while it is disconnected. */
+  /** Size of the client library's reconnect buffer. */
   offlineMessages: 5_000,
-  /** Answers that the server still recognizes as such. */
-  answersRemembered: 20_000,
-  /** A client gives up a silent server after this long, and two ends of a TCP connection each other. */
+  /** Number of reply subjects that the simulated server remembers, to recognize replies. */
+  replySubjectsMax: 20_000,
+  /**
+   * A client drops a silent server after this time. Also the timeout of a stalled TCP connection.
+   */
   staleMs: 4_000,
-  /** The server has more patience, since clients may be busy: two pings of two minutes stay unanswered. */
+  /**
+   * The server waits longer, because clients may be busy: two missed pings at an interval of two
+   * minutes.
+   */
   serverStaleMs: 360_000,
 } as const;

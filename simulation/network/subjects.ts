@@ -1,4 +1,7 @@
-/** NATS subjects: tokens between dots; in a subscription `*` stands for one token and a final `>` for one or more. */
+/**
+ * NATS subject matching: tokens are separated by dots; `*` matches one token and a final `>`
+ * matches one or more.
+ */
 export function hasWildcard(pattern: string): boolean {
   return pattern
     .split('.')
@@ -14,7 +17,7 @@ export function matchesSubject(pattern: readonly string[], subject: readonly str
   return pattern.length === subject.length;
 }
 
-/** Subjects that may be published on: not empty, no empty token, no white space, no wildcard token. */
+/** A publishable subject has no empty token, no whitespace and no wildcard. */
 export function isPublishable(subject: string): boolean {
   return (
     subject !== '' &&

@@ -1,8 +1,11 @@
-/** What the simulated TCP keeps to, over many seeds: order, nothing twice, one end told once, and held-back bytes. */
+/**
+ * Tests the simulated TCP over many seeds: order, no duplicates, a single close notification, and
+ * stalls.
+ */
 import { describe, expect, test } from 'vitest';
 import type { TcpConnection, TcpHandlers } from '../../actors/ports/actor.ts';
-import { Life } from '../life.ts';
-import { World } from '../world.ts';
+import { Lifetime } from '../core/lifetime.ts';
+import { World } from '../world/world.ts';
 
 const SEEDS = Array.from({ length: 30 }, (_, index) => index + 1);
 
@@ -25,7 +28,7 @@ class Side implements TcpHandlers {
 
 function connected(seed: number) {
   const world = new World({ seed });
-  const lives = { client: new Life('client'), coord: new Life('coord') };
+  const lives = { client: new Lifetime('client'), coord: new Lifetime('coord') };
   const [near, far] = [new Side(), new Side()];
   const accepted: TcpConnection[] = [];
   const refused: string[] = [];
@@ -45,7 +48,7 @@ const lines = Array.from({ length: 20 }, (_, index) => `line ${index};`);
 const bytes = (text: string) => new TextEncoder().encode(text);
 
 describe('simulated TCP', () => {
-  test('brings everything in its order, in pieces of its own', () => {
+  test('delivers all bytes in order, in arbitrary segments', () => {
     let segments = 0;
     for (const seed of SEEDS) {
       const { world, near, far, connection, server } = connected(seed);
@@ -60,7 +63,7 @@ describe('simulated TCP', () => {
     expect(segments).toBeGreaterThan(SEEDS.length * lines.length);
   });
 
-  test('a good end lets arrive what was written, and both ends hear of it once', () => {
+  test('a graceful close delivers all written data and notifies both ends once', () => {
     for (const seed of SEEDS) {
       const { world, near, far, connection } = connected(seed);
       for (const line of lines) connection.write(bytes(line));
@@ -72,7 +75,7 @@ describe('simulated TCP', () => {
     }
   });
 
-  test('what a process wrote before it died arrives in part, from its beginning', () => {
+  test('a crash delivers a prefix of the written data', () => {
     const lengths = new Set<number>();
     for (const seed of SEEDS) {
       const { world, lives, near, far, connection } = connected(seed);
@@ -86,7 +89,7 @@ describe('simulated TCP', () => {
     expect(lengths.size).toBeGreaterThan(2);
   });
 
-  test('a partition holds bytes back, and ends the connection when it lasts', () => {
+  test('a partition stalls the data, and closes the connection if it lasts', () => {
     const { world, near, far, connection } = connected(1);
     world.server.block('client', 'coord');
     connection.write(bytes('held back'));
@@ -101,7 +104,7 @@ describe('simulated TCP', () => {
     expect([far.text, near.closes, far.closes]).toEqual(['held back', 1, 1]);
   });
 
-  test('a reader that pauses gets the rest when it goes on', () => {
+  test('a paused reader receives the rest when it resumes', () => {
     const { world, far, connection, server } = connected(1);
     server.pause();
     connection.write(bytes('waits'));
@@ -112,15 +115,15 @@ describe('simulated TCP', () => {
     expect(far.text).toBe('waits');
   });
 
-  test.each(['clean', 'silent'] as const)('a %s break is told to both ends once', (how) => {
+  test.each(['clean', 'silent'] as const)('a %s break is reported to both ends once', (how) => {
     const { world, near, far, connection } = connected(1);
-    world.tcp.breakOff('client', how);
+    world.tcp.sever('client', how);
     connection.write(bytes('into the void'));
     world.runForMs(10_000);
     expect([far.text, near.closes, far.closes]).toEqual(['', 1, 1]);
   });
 
-  test('where nobody listens the connection is closed, and an address is had once', () => {
+  test('a connection without a listener is closed, and an address can be bound only once', () => {
     const { world, lives, refused } = connected(1);
     const lonely = new Side();
     world.tcp.dial('client', lives.client, 'nobody', lonely);

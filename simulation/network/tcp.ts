@@ -1,38 +1,41 @@
 /**
- * TCP between simulated processes: bytes arrive in their order or not at all, cut into segments anywhere, late at
- * times. A partition holds them back; a connection that is held back too long, or whose process dies, is over for both
- * ends, each of which hears of it in its own time.
+ * Simulated TCP: bytes arrive in order or not at all, split into random segments and sometimes
+ * delayed. A partition stalls them. A connection closes when it stalls for too long or when a
+ * process dies, and the two ends notice at different times.
  */
 import type { Tcp, TcpConnection, TcpHandlers } from '../../actors/ports/actor.ts';
-import type { Death, Life } from '../life.ts';
-import type { SeededRandom } from '../random.ts';
-import type { Scheduler } from '../scheduler.ts';
-import type { Trace } from '../trace.ts';
+import type { CrashKind, Lifetime } from '../core/lifetime.ts';
+import type { SeededRandom } from '../core/random.ts';
+import type { Scheduler } from '../core/scheduler.ts';
+import type { Trace } from '../core/trace.ts';
 import type { SimulatedServer } from './server.ts';
-import { networkBounds } from './settings.ts';
+import { networkLimits } from './settings.ts';
 
 export interface TcpWorld {
   readonly scheduler: Scheduler;
   readonly random: SeededRandom;
-  /** Whose latencies and partitions hold for TCP as well. */
+  /** The NATS server's latencies and partitions also apply to TCP. */
   readonly server: SimulatedServer;
   readonly trace: Trace;
 }
 
 type Accept = (connection: TcpConnection) => TcpHandlers;
-/** `end`: the other side has nothing more to say; `reset`: it is gone. Both end the connection. */
+/** `end` is a FIN and `reset` is an RST. Both close the connection. */
 type Segment = Uint8Array | 'end' | 'reset';
 
-/** Where most connect. */
+/** The default port of `dial`. */
 const ZOOKEEPER_PORT = 2181;
 const RETRANSMIT_MS = 200;
-/** Segments of one connection follow each other closely. */
+/** Gap between consecutive segments of one connection. */
 const FOLLOWING_US = [1, 60] as const;
 const PIECES_MAX = 4;
 
 export class SimulatedTcp {
   readonly world: TcpWorld;
-  private readonly listeners = new Map<string, { readonly life: Life; readonly accept: Accept }>();
+  private readonly listeners = new Map<
+    string,
+    { readonly lifetime: Lifetime; readonly accept: Accept }
+  >();
   private readonly ends = new Set<TcpEnd>();
   private ports = 40_000;
 
@@ -40,44 +43,50 @@ export class SimulatedTcp {
     this.world = world;
   }
 
-  /** The port of one run of a process. Its host is its name, whatever address it asks for. */
-  attach(node: string, life: Life): Tcp {
+  /**
+   * Returns the Tcp port for one run of a process. It listens on its node name, whatever address it
+   * requests.
+   */
+  attach(node: string, lifetime: Lifetime): Tcp {
     return {
       listen: ({ port }, accept, failed) => {
-        const place = placeOf(node, port);
-        if (this.listeners.get(place)?.life.isAlive === true) {
+        const address = formatAddress(node, port);
+        if (this.listeners.get(address)?.lifetime.isAlive === true) {
           failed('address in use');
           return { close: () => undefined };
         }
-        const listener = { life, accept };
-        this.listeners.set(place, listener);
+        const listener = { lifetime, accept };
+        this.listeners.set(address, listener);
         return {
           close: () => {
-            if (this.listeners.get(place) === listener) this.listeners.delete(place);
+            if (this.listeners.get(address) === listener) this.listeners.delete(address);
           },
         };
       },
     };
   }
 
-  /** Bytes may be written at once. A connection that does not come about is closed. */
+  /** Connects to a node. The caller may write at once; a failed connect is reported as a close. */
   dial(
     node: string,
-    life: Life,
+    lifetime: Lifetime,
     target: string,
     handlers: TcpHandlers,
     port = ZOOKEEPER_PORT,
   ): TcpConnection {
-    const near = this.makeEnd(node, life, handlers);
-    this.world.scheduler.after(this.latencyUs(), () => this.reach(near, target, port));
+    const near = this.makeEnd(node, lifetime, handlers);
+    this.world.scheduler.after(this.latencyUs(), () => this.connect(near, target, port));
     return near;
   }
 
-  /** All connections of a process: reset at once, or swallowing everything until each end notices. */
-  breakOff(node: string, how: 'clean' | 'silent'): void {
+  /**
+   * Breaks all connections of a node. `clean` resets them; `silent` drops all data until each end
+   * times out.
+   */
+  sever(node: string, how: 'clean' | 'silent'): void {
     for (const end of [...this.ends]) {
       if (end.node !== node) continue;
-      for (const one of [end, end.peer]) one?.breakOff(how);
+      for (const one of [end, end.peer]) one?.sever(how);
     }
   }
 
@@ -92,25 +101,25 @@ export class SimulatedTcp {
     this.ends.delete(end);
   }
 
-  private makeEnd(node: string, life: Life, handlers?: TcpHandlers): TcpEnd {
-    const end = new TcpEnd(this, node, life, this.ports++, handlers);
+  private makeEnd(node: string, lifetime: Lifetime, handlers?: TcpHandlers): TcpEnd {
+    const end = new TcpEnd(this, node, lifetime, this.ports++, handlers);
     this.ends.add(end);
     return end;
   }
 
-  private reach(near: TcpEnd, target: string, port: number): void {
-    if (near.isOver) return;
+  private connect(near: TcpEnd, target: string, port: number): void {
+    if (near.isClosed) return;
     const { server } = this.world;
-    const listener = this.listeners.get(placeOf(target, port));
+    const listener = this.listeners.get(formatAddress(target, port));
     const isCutOff = server.isBlocked(near.node, target) || server.isBlocked(target, near.node);
-    if (isCutOff || listener?.life.isAlive !== true) {
-      near.over();
+    if (isCutOff || listener?.lifetime.isAlive !== true) {
+      near.markClosed();
       return;
     }
     this.world.trace.record(near.node, 'connected', target);
-    const far = this.makeEnd(target, listener.life);
+    const far = this.makeEnd(target, listener.lifetime);
     near.join(far);
-    listener.life.input(() => far.accepted(listener.accept(far)));
+    listener.lifetime.input(() => far.accepted(listener.accept(far)));
     near.pump();
   }
 }
@@ -122,34 +131,34 @@ class TcpEnd implements TcpConnection {
   readonly isSecure = false;
   readonly subject = undefined;
   peer: TcpEnd | undefined;
-  isOver = false;
+  isClosed = false;
   private readonly tcp: SimulatedTcp;
-  private readonly life: Life;
+  private readonly lifetime: Lifetime;
   private handlers: TcpHandlers | undefined;
   private queue: Segment[] = [];
   private isPumping = false;
   private isSilenced = false;
-  private isHeld = false;
+  private isPaused = false;
   private hasEnded = false;
-  private heldBackMs = 0;
+  private stalledMs = 0;
 
   constructor(
     tcp: SimulatedTcp,
     node: string,
-    life: Life,
+    lifetime: Lifetime,
     remotePort: number,
     handlers: TcpHandlers | undefined,
   ) {
     this.tcp = tcp;
     this.node = node;
-    this.life = life;
+    this.lifetime = lifetime;
     this.remotePort = remotePort;
     this.handlers = handlers;
-    life.whenDead((death) => this.died(death));
+    lifetime.onDeath((death) => this.onDeath(death));
   }
 
   get waitingBytes(): number {
-    return this.queue.reduce((sum, segment) => sum + sizeOf(segment), 0);
+    return this.queue.reduce((sum, segment) => sum + segmentBytes(segment), 0);
   }
 
   join(peer: TcpEnd): void {
@@ -162,128 +171,133 @@ class TcpEnd implements TcpConnection {
   }
 
   write(bytes: Uint8Array): void {
-    if (!this.life.mayCall() || this.isOver || this.hasEnded) return;
-    this.queue.push(...this.cut(bytes));
+    if (!this.lifetime.mayCall() || this.isClosed || this.hasEnded) return;
+    this.queue.push(...this.splitIntoSegments(bytes));
     this.pump();
   }
 
   pause(): void {
-    this.isHeld = true;
+    this.isPaused = true;
   }
 
   resume(): void {
-    if (!this.isHeld) return;
-    this.isHeld = false;
+    if (!this.isPaused) return;
+    this.isPaused = false;
     this.peer?.pump();
   }
 
   end(): void {
-    if (!this.life.mayCall() || this.isOver || this.hasEnded) return;
+    if (!this.lifetime.mayCall() || this.isClosed || this.hasEnded) return;
     this.hasEnded = true;
     this.queue.push('end');
     this.pump();
   }
 
   destroy(): void {
-    if (!this.life.mayCall() || this.isOver) return;
-    this.leave([]);
+    if (!this.lifetime.mayCall() || this.isClosed) return;
+    this.reset([]);
   }
 
-  breakOff(how: 'clean' | 'silent'): void {
+  sever(how: 'clean' | 'silent'): void {
     if (how === 'clean') {
-      this.over();
+      this.markClosed();
       return;
     }
     this.isSilenced = true;
     const { scheduler, random } = this.tcp.world;
-    scheduler.after(random.between(500, networkBounds.staleMs) * 1000, () => this.over());
+    scheduler.after(random.between(500, networkLimits.staleMs) * 1000, () => this.markClosed());
   }
 
-  /** Told to its process, once. */
-  over(): void {
-    if (this.isOver) return;
-    this.isOver = true;
+  /** Closes this end and notifies its process, once. */
+  markClosed(): void {
+    if (this.isClosed) return;
+    this.isClosed = true;
     this.queue = [];
     this.tcp.forget(this);
-    this.tcp.world.trace.record(this.node, 'connection over', this.peer?.node);
-    this.life.input(() => this.handlers?.closed());
+    this.tcp.world.trace.record(this.node, 'connection closed', this.peer?.node);
+    this.lifetime.input(() => this.handlers?.closed());
   }
 
-  /** The next segment is on its way, unless one is already. */
+  /** Sends the next segment, unless one is already in flight. */
   pump(): void {
     if (this.isPumping || this.queue.length === 0 || this.peer === undefined) return;
     this.isPumping = true;
-    this.tcp.world.scheduler.after(this.tcp.latencyUs(), () => this.carry());
+    this.tcp.world.scheduler.after(this.tcp.latencyUs(), () => this.transmit());
   }
 
-  private carry(): void {
+  private transmit(): void {
     this.isPumping = false;
     const { peer } = this;
     const { scheduler, random, server, trace } = this.tcp.world;
     const segment = this.queue[0];
     if (segment === undefined || peer === undefined || this.isSilenced) return;
     if (server.isBlocked(this.node, peer.node)) {
-      this.heldBackMs += RETRANSMIT_MS;
-      if (this.heldBackMs > networkBounds.staleMs) this.giveUp(peer);
-      else this.carryAfter(RETRANSMIT_MS * 1000);
+      this.stalledMs += RETRANSMIT_MS;
+      if (this.stalledMs > networkLimits.staleMs) this.timeOut(peer);
+      else this.transmitAfter(RETRANSMIT_MS * 1000);
       return;
     }
-    this.heldBackMs = 0;
-    // Whoever reads on asks for more; an end that was reset learns of it all the same.
-    if (peer.isHeld && typeof segment !== 'string') return;
+    this.stalledMs = 0;
+    // Flow control: the peer's `resume` restarts the transfer. FIN and RST reach even a paused
+    // peer.
+    if (peer.isPaused && typeof segment !== 'string') return;
     this.queue.shift();
     const bytes = typeof segment === 'string' ? undefined : segment;
     trace.record(this.node, 'bytes', peer.node, bytes);
     peer.arrive(segment);
-    if (this.queue.length > 0) this.carryAfter(random.between(...FOLLOWING_US));
-    else if (!this.isOver) this.life.input(() => this.isOver || this.handlers?.drained());
-    if (segment === 'end' && !this.isOver) scheduler.after(this.tcp.latencyUs(), () => this.over());
+    if (this.queue.length > 0) this.transmitAfter(random.between(...FOLLOWING_US));
+    else if (!this.isClosed) this.lifetime.input(() => this.isClosed || this.handlers?.drained());
+    if (segment === 'end' && !this.isClosed)
+      scheduler.after(this.tcp.latencyUs(), () => this.markClosed());
   }
 
-  private carryAfter(delayUs: number): void {
+  private transmitAfter(delayUs: number): void {
     this.isPumping = true;
-    this.tcp.world.scheduler.after(delayUs, () => this.carry());
+    this.tcp.world.scheduler.after(delayUs, () => this.transmit());
   }
 
   private arrive(segment: Segment): void {
-    if (this.isOver) return;
-    if (typeof segment === 'string') this.over();
-    else this.life.input(() => this.isOver || this.handlers?.data(Buffer.from(segment)));
+    if (this.isClosed) return;
+    if (typeof segment === 'string') this.markClosed();
+    else this.lifetime.input(() => this.isClosed || this.handlers?.data(Buffer.from(segment)));
   }
 
-  private giveUp(peer: TcpEnd): void {
-    this.over();
-    peer.over();
+  private timeOut(peer: TcpEnd): void {
+    this.markClosed();
+    peer.markClosed();
   }
 
-  /** The system sends a part of what the process had written, and then says that it is gone: if it still runs. */
-  private died(death: Death): void {
-    if (this.isOver) return;
+  /**
+   * The kernel sends a prefix of the written data and then an RST. If the crash is silent, the peer
+   * times out instead.
+   */
+  private onDeath(death: CrashKind): void {
+    if (this.isClosed) return;
     const { random, scheduler, server } = this.tcp.world;
     const silentChance = 1 - server.settings.deathNoticeChance[death];
     const sent = this.queue.slice(0, random.below(this.queue.length + 1));
-    if (!random.chance(silentChance)) this.leave(sent);
+    if (!random.chance(silentChance)) this.reset(sent);
     else {
       const { peer } = this;
-      this.isOver = true;
+      this.isClosed = true;
       this.queue = [];
       this.tcp.forget(this);
-      scheduler.after(random.between(500, networkBounds.staleMs) * 1000, () => peer?.over());
+      scheduler.after(random.between(500, networkLimits.staleMs) * 1000, () => peer?.markClosed());
     }
   }
 
-  private leave(sent: readonly Segment[]): void {
-    this.over();
+  private reset(sent: readonly Segment[]): void {
+    this.markClosed();
     this.queue = [...sent, 'reset'];
     this.pump();
   }
 
-  private cut(bytes: Uint8Array): Uint8Array[] {
+  private splitIntoSegments(bytes: Uint8Array): Uint8Array[] {
     const { random } = this.tcp.world;
     const pieces: Uint8Array[] = [];
     let rest = bytes;
     while (rest.length > 1 && pieces.length < PIECES_MAX - 1 && random.chance(0.4)) {
-      const at = random.whole(1, rest.length - 1);
+      const at = random.integer(1, rest.length - 1);
       pieces.push(rest.subarray(0, at));
       rest = rest.subarray(at);
     }
@@ -291,8 +305,8 @@ class TcpEnd implements TcpConnection {
   }
 }
 
-const placeOf = (node: string, port: number) => `${node}:${port}`;
+const formatAddress = (node: string, port: number) => `${node}:${port}`;
 
-function sizeOf(segment: Segment): number {
+function segmentBytes(segment: Segment): number {
   return typeof segment === 'string' ? 0 : segment.length;
 }

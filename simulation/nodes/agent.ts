@@ -1,13 +1,16 @@
-/** An agent with its machine: what runs there outlives the agent, but not the machine. */
+/**
+ * A simulated agent with its host. Task processes survive a crash of the agent, but not of the
+ * host.
+ */
 import { AgentActor } from '../../actors/agent/agent.ts';
 import type { InjectedBugs } from '../../actors/core/injected-bugs.ts';
 import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
 import type { Resources } from '../../protocol/resources/resources.ts';
-import { SimulatedDisk } from '../disk.ts';
-import { isDiskFailure, SimulatedProcess } from '../process.ts';
-import { MachineProcesses, type VirtualProcess } from '../processes/processes.ts';
-import type { World } from '../world.ts';
-import { CLUSTER, type ClusterNode, clockErrorOf, SYSTEM_DIGEST } from './node.ts';
+import { HostProcesses, type VirtualProcess } from '../processes/processes.ts';
+import { SimulatedDisk } from '../world/disk.ts';
+import { isDiskFailure, SimulatedProcess } from '../world/process.ts';
+import type { World } from '../world/world.ts';
+import { CLUSTER, type ClusterNode, drawClockError, SYSTEM_DIGEST } from './node.ts';
 
 export interface AgentNodeOptions {
   readonly world: World;
@@ -19,7 +22,7 @@ export interface AgentNodeOptions {
 }
 
 export interface AgentNode extends ClusterNode<AgentActor> {
-  readonly machine: MachineProcesses;
+  readonly taskProcesses: HostProcesses;
   readonly attributes: Readonly<Record<string, string>>;
 }
 
@@ -27,8 +30,8 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
   const { world, number, total, injectedBugs, onStart, onEnd } = options;
   const name = `agent${number}`;
   const disk = new SimulatedDisk(world.scheduler, world.random.fork(`disk ${name}`));
-  const machine = new MachineProcesses({
-    machine: name,
+  const taskProcesses = new HostProcesses({
+    hostname: name,
     scheduler: world.scheduler,
     random: world.random.fork(`machine ${name}`),
     trace: world.trace,
@@ -41,15 +44,15 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
     name,
     attributes,
     disk,
-    machine,
+    taskProcesses,
     process: new SimulatedProcess<AgentActor>({
       world,
       name,
       inboxPrefix: inboxPrefixes.agent,
       disk,
-      processes: machine,
-      clockError: clockErrorOf(world, name),
-      mayFail: isDiskFailure,
+      processes: taskProcesses,
+      clockError: drawClockError(world, name),
+      isExpectedFailure: isDiskFailure,
       create: (ports) =>
         new AgentActor(ports as ConstructorParameters<typeof AgentActor>[0], {
           cluster: CLUSTER,

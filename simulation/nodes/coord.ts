@@ -1,45 +1,48 @@
-/** A member of the quorum with its disk. */
+/** A simulated coord with its disk. */
 
-import { generousSettings } from '../../actors/coord/api/zookeeper/config/settings.ts';
+import { developmentDefaults } from '../../actors/coord/api/zookeeper/config/settings.ts';
+import type { CoordLimits } from '../../actors/coord/config/limits.ts';
 import { CoordActor } from '../../actors/coord/server/coord.ts';
-import type { CoordLimits } from '../../actors/coord/server/options.ts';
 import type { InjectedBugs } from '../../actors/core/injected-bugs.ts';
 import type { MemberId } from '../../protocol/core/ids.ts';
 import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
-import type { Truth } from '../checkers/truth.ts';
-import { SimulatedDisk } from '../disk.ts';
-import { isDiskFailure, SimulatedProcess } from '../process.ts';
-import type { World } from '../world.ts';
-import { CLUSTER, type ClusterNode, clockErrorOf, SYSTEM_DIGEST } from './node.ts';
+import type { LogOracle } from '../oracles/log-oracle.ts';
+import { SimulatedDisk } from '../world/disk.ts';
+import { isDiskFailure, SimulatedProcess } from '../world/process.ts';
+import type { World } from '../world/world.ts';
+import { CLUSTER, type ClusterNode, drawClockError, SYSTEM_DIGEST } from './node.ts';
 
 export interface CoordNode extends ClusterNode<CoordActor> {
   readonly kind: 'coord';
   readonly disk: SimulatedDisk;
-  /** What it knows is worth nothing until it votes again and has applied this slot. */
-  hurtUntilSlot: number | undefined;
-  /** Its disk was emptied once: it is never bootstrapped again. */
+  /**
+   * Set when the disk is damaged. The coord counts as damaged until it votes again and has applied
+   * this slot.
+   */
+  damagedUntilSlot: number | undefined;
+  /** The disk has been wiped, so the coord must never be bootstrapped again. */
   wiped: boolean;
 }
 
 export interface CoordNodeOptions {
   readonly world: World;
-  /** Small ones let snapshots, sealed segments and forgotten entries come within seconds. */
-  readonly bounds: Partial<CoordLimits>;
-  readonly truth: Truth;
+  /** Small limits trigger snapshots, segment rotation and log compaction within seconds. */
+  readonly limits: Partial<CoordLimits>;
+  readonly logOracle: LogOracle;
   readonly member: number;
   readonly members: number;
-  /** Begins without a bootstrap, as one that joins. */
+  /** An observer starts without a bootstrap configuration, like a joining member. */
   readonly isObserver: boolean;
-  /** Whether clients of ZooKeeper connect. */
+  /** Enables the ZooKeeper API. */
   readonly hasGateway: boolean;
   readonly injectedBugs: InjectedBugs;
 }
 
-/** The port is one for all: each member is a machine of its own. */
+/** All coords use the same port, because each runs on its own host. */
 export const simulatedGateway = {
   host: '127.0.0.1',
   port: 2181,
-  settings: generousSettings,
+  settings: developmentDefaults,
   process: {
     version: '3.9.3-simulated',
     builtOn: 'simulated',
@@ -53,7 +56,7 @@ export const simulatedGateway = {
 };
 
 export function makeCoordNode(options: CoordNodeOptions): CoordNode {
-  const { world, truth, injectedBugs } = options;
+  const { world, logOracle, injectedBugs } = options;
   const member = options.member as MemberId;
   const members = Array.from({ length: options.members }, (_, index) => (index + 1) as MemberId);
   const name = `coord${member}`;
@@ -62,7 +65,7 @@ export function makeCoordNode(options: CoordNodeOptions): CoordNode {
     kind: 'coord',
     name,
     disk,
-    hurtUntilSlot: undefined,
+    damagedUntilSlot: undefined,
     wiped: false,
     process: new SimulatedProcess<CoordActor>({
       world,
@@ -72,17 +75,17 @@ export function makeCoordNode(options: CoordNodeOptions): CoordNode {
       bulk: true,
       listens: options.hasGateway,
       noEcho: true,
-      clockError: clockErrorOf(world, name),
-      mayFail: isDiskFailure,
+      clockError: drawClockError(world, name),
+      isExpectedFailure: isDiskFailure,
       create: (ports) =>
         new CoordActor(ports as ConstructorParameters<typeof CoordActor>[0], {
           cluster: CLUSTER,
           member,
           systemDigest: SYSTEM_DIGEST,
           injectedBugs,
-          limits: options.bounds,
+          limits: options.limits,
           ...(options.hasGateway && { zookeeper: simulatedGateway }),
-          observe: { applied: (slot) => truth.applied(name, slot) },
+          observe: { applied: (slot) => logOracle.applied(name, slot) },
           ...(!node.wiped &&
             !options.isObserver && { bootstrap: { clusterId: 'simulated', members } }),
         }),
@@ -91,17 +94,20 @@ export function makeCoordNode(options: CoordNodeOptions): CoordNode {
   return node;
 }
 
-/** What the member says of itself; undefined while it does not run. */
-export function coordStatus(node: CoordNode): ReturnType<CoordActor['describe']> | undefined {
+/** Returns the coord's status, or undefined while it is down. */
+export function getCoordStatus(node: CoordNode): ReturnType<CoordActor['describe']> | undefined {
   return node.process.isAlive ? node.process.actor?.describe() : undefined;
 }
 
-/** A hurt disk counts again when its member votes and knows what it knew before. */
-export function isHurt(node: CoordNode): boolean {
-  if (node.hurtUntilSlot === undefined) return false;
-  const status = coordStatus(node);
+/**
+ * A damaged coord has recovered once it votes again and has caught up with the log as of the
+ * damage.
+ */
+export function isDamaged(node: CoordNode): boolean {
+  if (node.damagedUntilSlot === undefined) return false;
+  const status = getCoordStatus(node);
   const votes =
     status !== undefined && !['recovering', 'catchingUp', 'observing'].includes(status.role);
-  if (votes && status.slot >= node.hurtUntilSlot) node.hurtUntilSlot = undefined;
-  return node.hurtUntilSlot !== undefined;
+  if (votes && status.slot >= node.damagedUntilSlot) node.damagedUntilSlot = undefined;
+  return node.damagedUntilSlot !== undefined;
 }

@@ -1,4 +1,4 @@
-/** A master. */
+/** A simulated master. */
 
 import type { InjectedBugs } from '../../actors/core/injected-bugs.ts';
 import { bundledTasks } from '../../actors/framework/tasks/tasks-framework.ts';
@@ -6,9 +6,9 @@ import { MasterActor } from '../../actors/master/master.ts';
 import { policyNames } from '../../protocol/cluster/role-api.ts';
 import type { MasterId } from '../../protocol/core/ids.ts';
 import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
-import { SimulatedProcess } from '../process.ts';
-import type { World } from '../world.ts';
-import { CLUSTER, type ClusterNode, clockErrorOf, SYSTEM_DIGEST } from './node.ts';
+import { SimulatedProcess } from '../world/process.ts';
+import type { World } from '../world/world.ts';
+import { CLUSTER, type ClusterNode, drawClockError, SYSTEM_DIGEST } from './node.ts';
 
 export function makeMasterNode(
   world: World,
@@ -23,7 +23,7 @@ export function makeMasterNode(
       world,
       name,
       inboxPrefix: inboxPrefixes.master,
-      clockError: clockErrorOf(world, name),
+      clockError: drawClockError(world, name),
       create: (ports, run) =>
         new MasterActor(ports, {
           cluster: CLUSTER,
@@ -37,8 +37,8 @@ export function makeMasterNode(
           bundled: [
             bundledTasks(ports, { cluster: CLUSTER, masterId: `${name}-${run}` as MasterId }),
           ],
-          // Often enough for a run of a few seconds.
-          timing: { readAheadMs: 2_500 },
+          // Short enough for the warm standby to scan during a run of a few seconds.
+          timing: { standbyScanMs: 2_500 },
           injectedBugs,
         }),
     }),

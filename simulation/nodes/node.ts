@@ -1,11 +1,11 @@
-/** What all nodes of a simulated cluster have in common. */
+/** Types and constants shared by all nodes of a simulated cluster. */
 import type { Actor, Ports } from '../../actors/ports/actor.ts';
 import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
-import type { ClockError } from '../clock.ts';
-import type { SimulatedDisk } from '../disk.ts';
-import type { Life } from '../life.ts';
-import { SimulatedProcess } from '../process.ts';
-import type { World } from '../world.ts';
+import type { ClockError } from '../core/clock.ts';
+import type { Lifetime } from '../core/lifetime.ts';
+import type { SimulatedDisk } from '../world/disk.ts';
+import { SimulatedProcess } from '../world/process.ts';
+import type { World } from '../world/world.ts';
 
 export const CLUSTER = 'mz';
 export const SYSTEM_DIGEST = 'system:simulated_secret';
@@ -16,14 +16,14 @@ export interface ClusterNode<A extends Actor = Actor> {
   readonly kind: NodeKind;
   readonly name: string;
   readonly process: SimulatedProcess<A>;
-  /** Where it has one: emptied or damaged disks are a fault of their own. */
+  /** Target of the disk faults, if the node has a disk. */
   readonly disk?: SimulatedDisk;
-  /** Of a client that holds a lock: the coord that its session is at. */
-  readonly holdsThrough?: () => string | undefined;
+  /** For a client that holds a lock: the name of the coord that owns its session. */
+  readonly lockSessionOwner?: () => string | undefined;
 }
 
-/** Quartz is good to 1 in 10,000; the wall clocks of neighbours differ by seconds. */
-export function clockErrorOf(world: World, name: string): ClockError {
+/** Draws a drift of up to 500 ppm and a wall-clock offset of up to three seconds. */
+export function drawClockError(world: World, name: string): ClockError {
   const random = world.random.fork(`clock ${name}`);
   return {
     rate: 1 + random.between(-0.0005, 0.0005),
@@ -31,11 +31,11 @@ export function clockErrorOf(world: World, name: string): ClockError {
   };
 }
 
-/** A process of a user: workloads. */
+/** Creates the node of a workload client. */
 export function makeClientNode<A extends Actor>(
   world: World,
   name: string,
-  create: (ports: Ports, run: number, life: Life) => A,
+  create: (ports: Ports, run: number, lifetime: Lifetime) => A,
 ): ClusterNode<A> {
   return {
     kind: 'client',
@@ -44,7 +44,7 @@ export function makeClientNode<A extends Actor>(
       world,
       name,
       inboxPrefix: inboxPrefixes.client,
-      clockError: clockErrorOf(world, name),
+      clockError: drawClockError(world, name),
       create,
     }),
   };

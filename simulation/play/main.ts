@@ -1,13 +1,14 @@
 /**
- * `npm run play -- FILE.json` plays what Mesos' allocator or YARN's CapacityScheduler has decided against ours, and prints
- * each difference. Exits with 1 when something has failed, with 2 when a file cannot be played.
+ * `npm run play -- FILE.json` replays recorded decisions of Mesos' allocator or YARN's
+ * CapacityScheduler against our allocator and prints each difference. Exits with 1 if a scenario
+ * fails, and with 2 if a file is invalid.
  */
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { play } from './play.ts';
-import { hasFailed, report, type ScenarioResult } from './results.ts';
+import { hasFailed, report, type ScenarioResult } from './report/results.ts';
 
 const HELP = `npm run play -- FILE.json...
 

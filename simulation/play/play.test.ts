@@ -1,43 +1,45 @@
-/** What Mesos and YARN have decided, against ours. A change that makes a difference shows here first. */
+/**
+ * Replays the recorded Mesos and YARN decisions. A change in scheduling behaviour shows here first.
+ */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { play } from './play.ts';
-import { hasFailed, report, type ScenarioResult } from './results.ts';
+import { hasFailed, report, type ScenarioResult } from './report/results.ts';
 
-const textOf = (name: string) =>
+const readRecording = (name: string) =>
   readFileSync(new URL(`recorded/${name}.json`, import.meta.url), 'utf8');
 
-/** Of steps that did not come out alike: how, and by what rule. */
-const othersOf = (results: readonly ScenarioResult[]) =>
+/** Lists the steps that differ from the recording, with their outcome and its reason. */
+const listDifferences = (results: readonly ScenarioResult[]) =>
   results.flatMap(({ name, steps }) =>
     steps.flatMap(({ step, outcome }) => {
       if (outcome.kind === 'passed') return [];
-      const why = 'why' in outcome ? `: ${outcome.why}` : '';
-      return [`${name}, ${step.replace(/,.*/, '')}: ${outcome.kind}${why}`];
+      const reason = 'reason' in outcome ? `: ${outcome.reason}` : '';
+      return [`${name}, ${step.replace(/,.*/, '')}: ${outcome.kind}${reason}`];
     }),
   );
 
-test('whom Mesos offers the next free agent', () => {
-  const results = play(textOf('mesos'));
+test('offers free agents in the same order as Mesos', () => {
+  const results = play(readRecording('mesos'));
   expect(results).toHaveLength(10);
-  expect(othersOf(results)).toEqual([]);
+  expect(listDifferences(results)).toEqual([]);
 });
 
-test('what the CapacityScheduler of YARN decides, but for what ours does otherwise on purpose', () => {
-  const results = play(textOf('yarn'));
+test('allocates like the CapacityScheduler of YARN, except for intended differences', () => {
+  const results = play(readRecording('yarn'));
   expect(results).toHaveLength(30);
-  expect(othersOf(results)).toMatchSnapshot();
+  expect(listDifferences(results)).toMatchSnapshot();
   expect(results.filter(hasFailed)).toEqual([]);
 });
 
-describe('what ours would not do is told', () => {
+describe('a falsified recording fails', () => {
   const failedIn = (text: string) =>
     play(text)
       .filter(hasFailed)
       .map(({ name }) => name);
 
   test('of Mesos', () => {
-    const text = textOf('mesos').replace(
+    const text = readRecording('mesos').replace(
       '"f1:a", "f2:b", "f1:a", "f1:a"',
       '"f1:a", "f2:b", "f2:b", "f1:a"',
     );
@@ -58,47 +60,47 @@ describe('what ours would not do is told', () => {
       'app-priority',
     ],
   ])('of YARN: %s', (from, to, name) => {
-    expect(textOf('yarn')).toContain(from);
-    expect(failedIn(textOf('yarn').replace(from, to))).toEqual([name]);
+    expect(readRecording('yarn')).toContain(from);
+    expect(failedIn(readRecording('yarn').replace(from, to))).toEqual([name]);
   });
 });
 
-/** Of one queue and one node, with one step. */
-const yarnOf = (step: string, queue = '"capacity":100') =>
+/** A scenario with one queue, one node and one step. */
+const yarnScenario = (step: string, queue = '"capacity":100') =>
   `[{"name":"s","queues":{"a":{${queue}}},"nodes":{"n":{"mem":1,"cpus":1}},"steps":[{${step}}]}]`;
-const mesosOf = (offer: string, more = '') =>
+const mesosScenario = (offer: string, more = '') =>
   `[{"name":"s","frameworks":[{"name":"f","roles":["a"]}],"sequence":["${offer}"]${more}}]`;
 
 test.each([
-  ['', 'it is no JSON'],
-  ['[]', 'there is no scenario in it'],
+  ['', 'invalid JSON'],
+  ['[]', 'contains no scenario'],
   ['[3]', 'scenario 1 has neither a "sequence"'],
   ['{"name":"s"}', 'scenario s has neither a "sequence"'],
-  [yarnOf('"dance":1,"then":{}'), 'scenario s: steps[0]: expected one of submit'],
-  [yarnOf('"heartbeat":["m"],"then":{}'), 'steps[0]: there is no node "m"'],
-  [yarnOf('"heartbeat":"n","then":{}'), 'steps[0].heartbeat: Invalid input'],
-  [yarnOf('"heartbeat":["n"]'), 'steps[0].then: Invalid input'],
-  [yarnOf('"submit":"x","queue":"b","user":"u","then":{}'), 'there is no queue "b"'],
-  [yarnOf('"monitor":3,"then":{}', '"capacity":"much"'), 'queues.a.capacity: expected 50'],
-  [mesosOf('g:a'), 'scenario s: there is no framework g'],
-  [mesosOf('f a'), 'sequence[0]: expected framework:role'],
-  [mesosOf('f:a', ',"resources":"much"'), 'resources: expected cpus:2;mem:1024'],
-])('a bad file is refused with the place: %s', (text, message) => {
+  [yarnScenario('"dance":1,"then":{}'), 'scenario s: steps[0]: expected one of submit'],
+  [yarnScenario('"heartbeat":["m"],"then":{}'), 'steps[0]: unknown node "m"'],
+  [yarnScenario('"heartbeat":"n","then":{}'), 'steps[0].heartbeat: Invalid input'],
+  [yarnScenario('"heartbeat":["n"]'), 'steps[0].then: Invalid input'],
+  [yarnScenario('"submit":"x","queue":"b","user":"u","then":{}'), 'unknown queue "b"'],
+  [yarnScenario('"monitor":3,"then":{}', '"capacity":"much"'), 'queues.a.capacity: expected 50'],
+  [mesosScenario('g:a'), 'scenario s: unknown framework g'],
+  [mesosScenario('f a'), 'sequence[0]: expected framework:role'],
+  [mesosScenario('f:a', ',"resources":"much"'), 'resources: expected cpus:2;mem:1024'],
+])('an invalid file is rejected with the location of the error: %s', (text, message) => {
   expect(() => play(text)).toThrow(message);
 });
 
-describe('what the recorded files do not happen to have', () => {
-  test('of Mesos: an act that only the sequence tells, ports, no number of agents', () => {
+describe('cases that the recordings do not cover', () => {
+  test('Mesos: a call noted only in the sequence, ports, and the default number of agents', () => {
     const scenario = {
       name: 's',
       resources: 'cpus:2;mem:1024;ports:[31000-32000]',
       frameworks: [{ name: 'f', roles: ['a'] }],
       sequence: ['f:a', 'f:a', '(f calls SUPPRESS)', 'nobody (it stays free)'],
     };
-    expect(othersOf(play(JSON.stringify(scenario)))).toEqual([]);
+    expect(listDifferences(play(JSON.stringify(scenario)))).toEqual([]);
   });
 
-  test('of YARN: what is refused changes nothing, -1 is no bound, sizes are rounded up', () => {
+  test('YARN: a rejected step changes nothing, -1 is unlimited, and sizes are rounded up', () => {
     const text = `{"name":"s","nodes":{"n":{"mem":6144,"cpus":8}},
       "queues":{"a":{"capacity":100,"maximum-capacity":-1,"user-limit-factor":-1}},
       "steps":[

@@ -1,15 +1,17 @@
-/** Plays a file of recorded decisions, whichever scheduler made them. */
+/** Replays a file of recorded Mesos or YARN scenarios. */
 import type { z } from 'zod';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { playMesos } from './mesos/play.ts';
 import { mesosScenario } from './mesos/scenario.ts';
-import type { ScenarioResult } from './results.ts';
+import type { ScenarioResult } from './report/results.ts';
 import { playYarn } from './yarn/play.ts';
 import { yarnScenario } from './yarn/scenario.ts';
 
-/** `text`: JSON, a list of scenarios. Throws BAD_REQUEST where it is not what it should be, with the place. */
+/**
+ * `text` is a JSON list of scenarios. Throws BAD_REQUEST with the location of any invalid field.
+ */
 export function play(text: string): readonly ScenarioResult[] {
-  const scenarios = read(text).map((scenario, index) => playerOf(scenario, index));
+  const scenarios = read(text).map((scenario, index) => prepareScenario(scenario, index));
   return scenarios.map((run) => run());
 }
 
@@ -18,38 +20,42 @@ function read(text: string): readonly unknown[] {
   try {
     value = JSON.parse(text.replace(/^\uFEFF/, ''));
   } catch (cause) {
-    throw new MesozooError('BAD_REQUEST', `it is no JSON: ${(cause as Error).message}`, { cause });
+    throw new MesozooError('BAD_REQUEST', `invalid JSON: ${(cause as Error).message}`, { cause });
   }
   const scenarios = Array.isArray(value) ? value : [value];
-  if (scenarios.length === 0) throw new MesozooError('BAD_REQUEST', 'there is no scenario in it');
+  if (scenarios.length === 0)
+    throw new MesozooError('BAD_REQUEST', 'the file contains no scenario');
   return scenarios;
 }
 
-/** All are read before the first is played. */
-function playerOf(value: unknown, index: number): () => ScenarioResult {
+/**
+ * Parses a scenario and returns a function that replays it, so that all scenarios are validated
+ * before the first runs.
+ */
+function prepareScenario(value: unknown, index: number): () => ScenarioResult {
   const has = (field: string) =>
     typeof value === 'object' && value !== null && Object.hasOwn(value, field);
-  const place = has('name')
+  const location = has('name')
     ? `scenario ${(value as { name: unknown }).name}`
     : `scenario ${index + 1}`;
   if (has('sequence')) {
-    const scenario = parsed(mesosScenario, value, place);
+    const scenario = parseScenario(mesosScenario, value, location);
     return () => playMesos(scenario);
   }
   if (has('steps')) {
-    const scenario = parsed(yarnScenario, value, place);
+    const scenario = parseScenario(yarnScenario, value, location);
     return () => playYarn(scenario);
   }
   throw new MesozooError(
     'BAD_REQUEST',
-    `${place} has neither a "sequence", as those of Mesos, nor "steps", as those of YARN`,
+    `${location} has neither a "sequence" (Mesos) nor "steps" (YARN)`,
   );
 }
 
-function parsed<Schema extends z.ZodType>(
+function parseScenario<Schema extends z.ZodType>(
   schema: Schema,
   value: unknown,
-  place: string,
+  location: string,
 ): z.output<Schema> {
   const result = schema.safeParse(value);
   if (result.success) return result.data;
@@ -57,5 +63,5 @@ function parsed<Schema extends z.ZodType>(
     const at = path.map((part) => (typeof part === 'number' ? `[${part}]` : `.${String(part)}`));
     return `${at.join('').replace(/^\./, '')}${at.length > 0 ? ': ' : ''}${message}`;
   });
-  throw new MesozooError('BAD_REQUEST', `${place}: ${issues.join('; ')}`);
+  throw new MesozooError('BAD_REQUEST', `${location}: ${issues.join('; ')}`);
 }

@@ -1,4 +1,7 @@
-/** The standard input of a virtual process: read as soon as it comes by a script that has a `cat`, else never. */
+/**
+ * Standard input of a virtual process. A script with `cat` reads it as it arrives; any other script
+ * never reads it.
+ */
 import type { Pipe, PipeHandlers } from '../../actors/ports/processes.ts';
 
 export class VirtualInput {
@@ -8,7 +11,7 @@ export class VirtualInput {
   private handlers: PipeHandlers | undefined;
   private reader: { take(bytes: Uint8Array): void; ended(): void } | undefined;
 
-  /** Undefined for the second who wants to write. */
+  /** Returns undefined if the input already has a writer. */
   open(handlers: PipeHandlers): Pipe | undefined {
     if (this.handlers !== undefined) return undefined;
     this.handlers = handlers;
@@ -40,7 +43,7 @@ export class VirtualInput {
     this.flow();
   }
 
-  /** The process has ended. */
+  /** Called when the process has ended. */
   close(): void {
     if (this.isClosed) return;
     this.isClosed = true;

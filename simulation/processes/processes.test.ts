@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { ProcessEnd, ProcessIdentity } from '../../actors/ports/processes.ts';
-import { Life } from '../life.ts';
-import { World } from '../world.ts';
-import { MachineProcesses } from './processes.ts';
+import { Lifetime } from '../core/lifetime.ts';
+import { World } from '../world/world.ts';
+import { HostProcesses } from './processes.ts';
 import { readScript } from './script.ts';
 
 describe('scripts', () => {
@@ -25,14 +25,14 @@ describe('scripts', () => {
 
 function launch(command: string, seed = 1, input?: 'stream') {
   const world = new World({ seed });
-  const machine = new MachineProcesses({
-    machine: 'm1',
+  const machine = new HostProcesses({
+    hostname: 'm1',
     scheduler: world.scheduler,
     random: world.random.fork('m1'),
     trace: world.trace,
   });
-  const life = new Life('agent');
-  const port = machine.attach(life);
+  const lifetime = new Lifetime('agent');
+  const port = machine.attach(lifetime);
   let identity: ProcessIdentity | undefined;
   port.launch(
     { sandbox: 't.1', argv: ['/bin/sh', '-c', command], env: {}, ...(input && { input }) },
@@ -43,10 +43,10 @@ function launch(command: string, seed = 1, input?: 'stream') {
   world.runForMs(20);
   const ends: ProcessEnd[] = [];
   const watch = (by = port) => by.watch('t.1', identity!, (end) => ends.push(end));
-  return { world, machine, life, port, identity: () => identity!, ends, watch };
+  return { world, machine, lifetime, port, identity: () => identity!, ends, watch };
 }
 
-test('a process runs its time, writes its output and is told to have ended once', () => {
+test('a process runs, writes its output, and its exit is reported once', () => {
   const { world, port, ends, watch, machine } = launch('echo hi; sleep 1; exit 3');
   watch();
   world.runForMs(500);
@@ -56,11 +56,11 @@ test('a process runs its time, writes its output and is told to have ended once'
   expect(new TextDecoder().decode(port.readOutput('t.1', 'stdout', 0, 100)!.bytes)).toBe('hi\n');
 });
 
-test('a process outlives its agent, whose next run learns the true end', () => {
-  const { world, machine, life, ends, watch, identity } = launch('sleep 1; exit 4');
-  life.end();
+test('a process outlives its agent, whose next run gets its exit status', () => {
+  const { world, machine, lifetime, ends, watch, identity } = launch('sleep 1; exit 4');
+  lifetime.end();
   world.runForMs(2000);
-  const next = machine.attach(new Life('agent again'));
+  const next = machine.attach(new Lifetime('agent again'));
   expect(next.find('t.1')).toEqual(identity());
   watch(next);
   world.runForMs(10);
@@ -79,7 +79,7 @@ test.each([
   expect(ends).toEqual(expected);
 });
 
-test('a process reads what the agent writes, to its end', () => {
+test('a process reads its standard input to the end', () => {
   const { world, port, ends, watch } = launch('cat; echo end', 1, 'stream');
   watch();
   const nothing = () => undefined;
@@ -98,10 +98,10 @@ test('a process reads what the agent writes, to its end', () => {
   expect(port.openInput('t.1', handlers)).toBeUndefined();
 });
 
-test('a machine that loses power loses its processes without a record', () => {
+test('a power cut ends all processes without an exit record', () => {
   const { world, machine, ends, watch } = launch('sleep 9');
-  machine.crashMachine();
-  watch(machine.attach(new Life('agent again')));
+  machine.crashHost();
+  watch(machine.attach(new Lifetime('agent again')));
   world.runForMs(10);
   expect(ends).toEqual([{ kind: 'vanished' }]);
 });

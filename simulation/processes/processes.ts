@@ -1,6 +1,7 @@
 /**
- * The virtual processes of one machine. They outlive the agent that started them, leave a record of their end for the
- * next one, and vanish with the machine. What runs is the truth that checkers compare everything else with.
+ * The virtual task processes of one host; implements the agent's Processes port. They outlive the
+ * agent that started them, leave an exit record for its next run, and vanish when the host crashes.
+ * Checkers treat them as ground logOracle.
  */
 import type {
   LaunchSpec,
@@ -11,15 +12,15 @@ import type {
   ProcessIdentity,
   ProcessUsage,
 } from '../../actors/ports/processes.ts';
-import type { Life } from '../life.ts';
-import type { SeededRandom } from '../random.ts';
-import type { Scheduler } from '../scheduler.ts';
-import type { Trace } from '../trace.ts';
+import type { Lifetime } from '../core/lifetime.ts';
+import type { SeededRandom } from '../core/random.ts';
+import type { Scheduler } from '../core/scheduler.ts';
+import type { Trace } from '../core/trace.ts';
 import { VirtualInput } from './input.ts';
 import { readScript, type Step } from './script.ts';
 
 export interface VirtualProcess {
-  readonly machine: string;
+  readonly hostname: string;
   readonly sandbox: string;
   readonly identity: ProcessIdentity;
   readonly spec: LaunchSpec;
@@ -30,7 +31,7 @@ export interface VirtualProcess {
 
 interface Running extends VirtualProcess {
   trapsTerm: boolean;
-  /** Where it was launched with one. */
+  /** Set if the process was launched with standard input. */
   readonly input: VirtualInput | undefined;
   readonly watchers: ((end: ProcessEnd) => void)[];
 }
@@ -40,28 +41,28 @@ interface Sandbox {
   process: Running | undefined;
 }
 
-export interface MachineProcessesOptions {
-  readonly machine: string;
+export interface HostProcessesOptions {
+  readonly hostname: string;
   readonly scheduler: Scheduler;
   readonly random: SeededRandom;
   readonly trace: Trace;
-  /** The truth, as it happens. */
+  /** Hooks for the process oracle. */
   readonly onStart?: (process: VirtualProcess) => void;
   readonly onEnd?: (process: VirtualProcess) => void;
 }
 
-export class MachineProcesses {
-  /** Of launches that fail although nothing is wrong with the request. */
+export class HostProcesses {
+  /** Probability that a valid launch fails. */
   launchFailureChance = 0;
-  /** Prints of the machine's directories, by their paths and those of the marks in them. */
+  /** Directory fingerprints, keyed by the path of the directory or of its marker file. */
   readonly directories = new Map<string, string>();
-  private readonly options: MachineProcessesOptions;
+  private readonly options: HostProcessesOptions;
   private readonly sandboxes = new Map<string, Sandbox>();
   private readonly live = new Map<number, Running>();
   private nextPid = 100;
   private boot = 1;
 
-  constructor(options: MachineProcessesOptions) {
+  constructor(options: HostProcessesOptions) {
     this.options = options;
   }
 
@@ -69,28 +70,31 @@ export class MachineProcesses {
     return [...this.live.values()];
   }
 
-  /** Power off: every process is gone without a record; the sandboxes' files stay. */
-  crashMachine(): void {
+  /**
+   * Simulates a power cut: all processes vanish without an exit record, and the sandbox files
+   * remain.
+   */
+  crashHost(): void {
     this.boot++;
     for (const process of [...this.live.values()]) this.finish(process, { kind: 'vanished' });
   }
 
-  attach(life: Life): ProcessesPort {
+  attach(lifetime: Lifetime): ProcessesPort {
     const { scheduler, random } = this.options;
     const soon = (run: () => void) =>
-      scheduler.after(random.between(100, 2000), () => life.input(run));
+      scheduler.after(random.between(100, 2000), () => lifetime.input(run));
     return {
       launch: (spec, started) => {
-        if (!life.mayCall()) return;
-        // The fork may happen although the agent dies before it hears of it.
+        if (!lifetime.mayCall()) return;
+        // The fork may happen even if the agent dies before it gets the result.
         scheduler.after(random.between(100, 5000), () => {
-          if (!life.isAlive && random.chance(0.5)) return;
+          if (!lifetime.isAlive && random.chance(0.5)) return;
           const result = this.launch(spec);
           soon(() => started(result));
         });
       },
       watch: (sandbox, identity, ended) => {
-        if (!life.mayCall()) return;
+        if (!lifetime.mayCall()) return;
         const process = this.sandboxes.get(sandbox)?.process;
         if (process === undefined || !isSame(process.identity, identity))
           soon(() => ended({ kind: 'vanished' }));
@@ -101,7 +105,7 @@ export class MachineProcesses {
       },
       find: (sandbox) => this.sandboxes.get(sandbox)?.process?.identity,
       signal: (identity, signal) => {
-        if (!life.mayCall()) return;
+        if (!lifetime.mayCall()) return;
         const process = this.live.get(identity.pid);
         if (process === undefined || !isSame(process.identity, identity)) return;
         if (signal === 'SIGTERM' && process.trapsTerm) return;
@@ -116,45 +120,47 @@ export class MachineProcesses {
         return { bytes: bytes.slice(offset, offset + length), size: bytes.length };
       },
       openInput: (sandbox, handlers) =>
-        life.mayCall()
-          ? this.sandboxes.get(sandbox)?.process?.input?.open(heardBy(handlers, soon))
+        lifetime.mayCall()
+          ? this.sandboxes.get(sandbox)?.process?.input?.open(delayHandlers(handlers, soon))
           : undefined,
-      // Its size is nothing that a script looks at.
+      // Scripts ignore the terminal size.
       resize: () => undefined,
       connect: (_port, handlers) => {
         // No script listens on a port.
-        if (life.mayCall()) soon(() => handlers.closed());
+        if (lifetime.mayCall()) soon(() => handlers.closed());
         return closedPipe;
       },
       probe: (_target, done) => {
-        if (life.mayCall()) soon(() => done({ refused: 'ECONNREFUSED' }));
+        if (lifetime.mayCall()) soon(() => done({ refused: 'ECONNREFUSED' }));
         return { cancel: () => undefined };
       },
       execInTask: (_spec, handlers) => {
-        // A virtual machine has no programs beside its scripts.
-        if (life.mayCall()) soon(() => handlers.ended({ exitCode: 127 }));
+        // A simulated host has no programs other than task scripts.
+        if (lifetime.mayCall()) soon(() => handlers.ended({ exitCode: 127 }));
         return { ...closedPipe, resize: () => undefined, signal: () => undefined };
       },
-      probeDirectory: ({ path, mark }, seen) => {
-        const print = this.directories.get(mark === undefined ? path : `${path}/${mark}`);
-        soon(() => seen({ print }));
+      probeDirectory: ({ path, markerFile }, seen) => {
+        const fingerprint = this.directories.get(
+          markerFile === undefined ? path : `${path}/${markerFile}`,
+        );
+        soon(() => seen({ fingerprint }));
       },
       listSandboxes: () => [...this.sandboxes.keys()].sort(),
-      // Scripts write next to nothing.
+      // Scripts use no significant disk space.
       measureSandboxes: (_, measured) => measured(new Map()),
       removeSandbox: (sandbox) => {
-        if (life.mayCall()) this.sandboxes.delete(sandbox);
+        if (lifetime.mayCall()) this.sandboxes.delete(sandbox);
       },
     };
   }
 
   private launch(spec: LaunchSpec): ProcessIdentity | { readonly failure: string } {
-    const { random, scheduler, machine } = this.options;
+    const { random, scheduler, hostname } = this.options;
     if (random.chance(this.launchFailureChance)) return { failure: 'EAGAIN: fork failed' };
     const script = readScript(spec.argv);
     const pid = this.nextPid++;
     const process: Running = {
-      machine,
+      hostname,
       sandbox: spec.sandbox,
       identity: { pid, startedAt: `${this.boot}-${Math.round(scheduler.nowMs)}` },
       spec,
@@ -168,13 +174,13 @@ export class MachineProcesses {
       process,
     });
     this.live.set(pid, process);
-    this.options.trace.record(machine, 'process starts', spec.sandbox);
+    this.options.trace.record(hostname, 'process starts', spec.sandbox);
     this.options.onStart?.(process);
-    this.carryOut(process, script.steps, 0, script.exitCode);
+    this.runSteps(process, script.steps, 0, script.exitCode);
     return process.identity;
   }
 
-  private carryOut(
+  private runSteps(
     process: Running,
     steps: readonly Step[],
     index: number,
@@ -196,7 +202,7 @@ export class MachineProcesses {
     if (step.kind === 'echo') this.write(process, new TextEncoder().encode(step.text));
     const ms = step.kind === 'sleep' ? step.ms : 0.1;
     const next = () =>
-      void scheduler.after(ms * 1000, () => this.carryOut(process, steps, index + 1, exitCode));
+      void scheduler.after(ms * 1000, () => this.runSteps(process, steps, index + 1, exitCode));
     if (step.kind !== 'cat' || process.input === undefined) next();
     else process.input.read({ take: (bytes) => this.write(process, bytes), ended: next });
   }
@@ -204,10 +210,10 @@ export class MachineProcesses {
   private write(process: Running, more: Uint8Array): void {
     const sandbox = this.sandboxes.get(process.sandbox);
     if (sandbox === undefined) return;
-    const whole = new Uint8Array(sandbox.output.stdout.length + more.length);
-    whole.set(sandbox.output.stdout);
-    whole.set(more, sandbox.output.stdout.length);
-    sandbox.output.stdout = whole;
+    const output = new Uint8Array(sandbox.output.stdout.length + more.length);
+    output.set(sandbox.output.stdout);
+    output.set(more, sandbox.output.stdout.length);
+    sandbox.output.stdout = output;
   }
 
   private finish(process: Running, end: ProcessEnd): void {
@@ -216,7 +222,7 @@ export class MachineProcesses {
     process.endedMs = this.options.scheduler.nowMs;
     this.live.delete(process.identity.pid);
     this.options.trace.record(
-      process.machine,
+      process.hostname,
       'process ends',
       `${process.sandbox} ${JSON.stringify(end)}`,
     );
@@ -236,8 +242,8 @@ export class MachineProcesses {
   }
 }
 
-/** An agent hears of everything a moment later, and of nothing after its death. */
-function heardBy(handlers: PipeHandlers, soon: (run: () => void) => void): PipeHandlers {
+/** Delivers each callback after a short delay, and none after the agent has died. */
+function delayHandlers(handlers: PipeHandlers, soon: (run: () => void) => void): PipeHandlers {
   return {
     data: (bytes) => soon(() => handlers.data(bytes)),
     ended: () => soon(() => handlers.ended()),

@@ -1,12 +1,12 @@
 /**
- * What a virtual process does: a shell command read as far as the simulation's workloads need it, `sleep SECONDS`,
- * `echo TEXT`, `cat`, `exit CODE`, `kill -9 $$`, `true`, `false` and `trap '' TERM`, joined by `;` or `&&`. A word that is
- * not known ends with 127, as a shell would.
+ * Parses the subset of shell that virtual processes run: `sleep SECONDS`, `echo TEXT`, `cat`, `exit
+ * CODE`, `kill -9 $$`, `true`, `false` and `trap '' TERM`, joined by `;` or `&&`. An unknown
+ * command exits with 127, as in a shell.
  */
 export type Step =
   | { readonly kind: 'sleep'; readonly ms: number }
   | { readonly kind: 'echo'; readonly text: string }
-  /** Writes what it reads, until its input ends. */
+  /** Copies standard input to standard output until the input ends. */
   | { readonly kind: 'cat' }
   | { readonly kind: 'killSelf' }
   | { readonly kind: 'notFound' }
@@ -20,7 +20,7 @@ export interface Script {
 export function readScript(argv: readonly string[]): Script {
   const [program, option, command] = argv;
   const shell = /(^|\/)(sh|bash)$/.test(program ?? '') && option === '-c';
-  // So a custom executor is started.
+  // Unwrap the command line with which the agent starts a custom executor.
   if (shell && /^export .*\nexec "\$@"$/.test(command ?? '')) return readScript(argv.slice(4));
   if (shell) return readCommands((command ?? '').split(/;|&&/));
   const script = readCommands([argv.join(' ')]);

@@ -1,38 +1,38 @@
 /**
- * An operator at work: sets and removes roles, changes the policy, drains agents, takes them back and gives some up. Asks
- * again until it is told that something was done.
+ * A simulated operator who sets and removes roles, changes the policy, drains and undrains agents,
+ * and marks some as gone. It retries each command until it is acknowledged.
  */
 
 import { type Outcome, RequestMultiplexer } from '../../actors/client/request-multiplexer.ts';
 import type { Actor, Ports } from '../../actors/ports/actor.ts';
 import { policyNames } from '../../protocol/cluster/role-api.ts';
 import { encode } from '../../protocol/core/codec.ts';
-import type { LeadersWord } from '../checkers/scheduling/obeyed.ts';
-import type { SeededRandom } from '../random.ts';
-import type { OperatorOrder, OperatorRecords, OrderName } from './operator-records.ts';
+import type { LeaderState } from '../checkers/scheduling/operator-commands.ts';
+import type { SeededRandom } from '../core/random.ts';
+import type { CommandName, OperatorCommand, OperatorRecords } from '../records/operator-records.ts';
 
 export interface OperatorClientOptions {
   readonly cluster: string;
   readonly records: OperatorRecords;
   readonly random: SeededRandom;
-  /** Ids of the agents that run, of which none is out of use, and of those that are drained. */
+  /** Ids of the running agents that are not under maintenance, and of the drained agents. */
   readonly agents: () => { readonly inUse: readonly string[]; readonly drained: readonly string[] };
   readonly nowMs: () => number;
-  /** Whether it lets this moment pass. */
-  readonly rests: () => boolean;
-  readonly done: (order: OperatorOrder) => void;
-  /** It was refused for good, which no request of this operator gives a reason for. */
-  readonly refused: (order: OperatorOrder, message: string) => void;
+  /** Returns true to skip the next command. */
+  readonly shouldSkip: () => boolean;
+  readonly done: (command: OperatorCommand) => void;
+  /** Called on a permanent error, which none of the operator's commands should cause. */
+  readonly refused: (command: OperatorCommand, message: string) => void;
 }
 
-const ANSWER_MS = 3_000;
+const REPLY_TIMEOUT_MS = 3_000;
 const THINK_MS = [200, 3_000] as const;
-/** Roles in which tasks wait, and those above them. */
+/** The roles that the tasks use, and their ancestors. */
 export const ROLES = ['team', 'team/a', 'team/b', 'batch', 'default'] as const;
-/** Agents that may be out of use at one time. */
+/** Maximum number of agents that are drained at the same time. */
 const DRAINED_MAX = 2;
-/** Answers that end nothing: a leader that is new does not know all agents yet. */
-const passing: ReadonlySet<string> = new Set([
+/** NO_AGENT is retried too, because a new leader does not know all agents yet. */
+const retryableCodes: ReadonlySet<string> = new Set([
   ...['TIMEOUT', 'UNAVAILABLE', 'NOT_LEADER', 'TOO_MANY_REQUESTS', 'CONNECTION_LOST', 'INTERNAL'],
   'NO_AGENT',
 ]);
@@ -42,8 +42,8 @@ export class OperatorClient implements Actor {
   private readonly options: OperatorClientOptions;
   private requests: RequestMultiplexer | undefined;
   private issuing = true;
-  private isLooking = false;
-  word: LeadersWord | undefined;
+  private isFetching = false;
+  leaderState: LeaderState | undefined;
 
   constructor(ports: Ports, options: OperatorClientOptions) {
     this.ports = ports;
@@ -52,12 +52,12 @@ export class OperatorClient implements Actor {
 
   start(): void {
     this.requests = new RequestMultiplexer(this.ports);
-    for (const order of this.options.records.open) this.send(order);
+    for (const command of this.options.records.open) this.send(command);
     this.next();
   }
 
   endTurn(): void {
-    // Everything happens as it comes: there is nothing to gather.
+    // Nothing is batched.
   }
 
   stop(done: () => void): void {
@@ -69,39 +69,47 @@ export class OperatorClient implements Actor {
     this.issuing = false;
   }
 
-  /** In the quiet time: nothing stays out of use, no bound keeps a task away for ever, and the leader is asked for all. */
+  /**
+   * Called in the recovery phase: undrains all agents, relaxes the quotas, and then fetches the
+   * leader's state.
+   */
   probe(): void {
     const { records, agents } = this.options;
     const { drained } = agents();
-    for (const agentId of drained) this.ask(`agent ${agentId}`, 'cluster.undrain', { agentId });
+    for (const agentId of drained)
+      this.sendCommand(`agent ${agentId}`, 'cluster.undrain', { agentId });
     for (const role of ROLES) {
-      const last = records.orders.get(role);
-      if (last?.name === 'role.set' && !isLoose(last.request))
-        this.ask(role, 'role.set', { ...last.request, ...LOOSE });
+      const last = records.commands.get(role);
+      if (last?.name === 'role.set' && !isRelaxed(last.request))
+        this.sendCommand(role, 'role.set', { ...last.request, ...RELAXED });
     }
     const isSettled = drained.length === 0 && records.open.length === 0;
-    if (isSettled && !this.isLooking && this.word === undefined) this.look();
+    if (isSettled && !this.isFetching && this.leaderState === undefined) this.fetchLeaderState();
   }
 
-  private look(): void {
-    this.isLooking = true;
+  private fetchLeaderState(): void {
+    this.isFetching = true;
     const found: Record<string, unknown> = {};
-    const asked = { roles: 'role.list', policy: 'policy.get', agents: 'cluster.agents' } as const;
-    let open = Object.keys(asked).length;
-    for (const [part, name] of Object.entries(asked))
+    const endpoints = {
+      roles: 'role.list',
+      policy: 'policy.get',
+      agents: 'cluster.agents',
+    } as const;
+    let open = Object.keys(endpoints).length;
+    for (const [part, name] of Object.entries(endpoints))
       this.request(name, {}, (outcome) => {
         if (outcome.kind === 'reply') found[part] = outcome.value;
         open -= 1;
         if (open > 0) return;
-        this.isLooking = false;
-        const isWhole = Object.keys(found).length === Object.keys(asked).length;
-        if (isWhole) this.word = found as unknown as LeadersWord;
+        this.isFetching = false;
+        const isComplete = Object.keys(found).length === Object.keys(endpoints).length;
+        if (isComplete) this.leaderState = found as unknown as LeaderState;
       });
   }
 
   private next(): void {
     this.ports.clock.after(this.options.random.between(...THINK_MS), () => {
-      if (this.issuing && !this.options.rests()) this.issue();
+      if (this.issuing && !this.options.shouldSkip()) this.issue();
       this.next();
     });
   }
@@ -120,70 +128,85 @@ export class OperatorClient implements Actor {
       gone: drained.length > 0 ? 0.5 : 0,
     });
     if (action === 'set')
-      this.ask(role, 'role.set', { role, ...randomSettings(random, role), force: true });
-    if (action === 'remove') this.ask(role, 'role.remove', { role });
+      this.sendCommand(role, 'role.set', { role, ...randomSettings(random, role), force: true });
+    if (action === 'remove') this.sendCommand(role, 'role.remove', { role });
     if (action === 'policy') {
       const policy = random.pick(policyNames);
-      this.ask('policy', 'policy.set', { policy, strict: policy === 'fcfs' && random.chance(0.3) });
+      this.sendCommand('policy', 'policy.set', {
+        policy,
+        strict: policy === 'fcfs' && random.chance(0.3),
+      });
     }
     if (action === 'drain') {
       const agentId = random.pick(inUse);
-      this.ask(`agent ${agentId}`, 'cluster.drain', {
+      this.sendCommand(`agent ${agentId}`, 'cluster.drain', {
         agentId,
         ...(random.chance(0.75) && { withinSeconds: random.pick([0, 3, 10]) }),
       });
     }
     if (action === 'undrain' || action === 'gone') {
       const agentId = random.pick(drained);
-      this.ask(`agent ${agentId}`, `cluster.${action}`, { agentId });
+      this.sendCommand(`agent ${agentId}`, `cluster.${action}`, { agentId });
     }
   }
 
-  private ask(about: string, name: OrderName, request: Readonly<Record<string, unknown>>): void {
+  private sendCommand(
+    target: string,
+    name: CommandName,
+    request: Readonly<Record<string, unknown>>,
+  ): void {
     const { records, nowMs } = this.options;
-    if (records.mayAsk(about, nowMs())) this.send(records.add(about, name, request));
+    if (records.maySend(target, nowMs())) this.send(records.add(target, name, request));
   }
 
-  private send(order: OperatorOrder): void {
-    this.word = undefined;
-    this.request(order.name, order.request, (outcome) => this.receive(order, outcome));
+  private send(command: OperatorCommand): void {
+    this.leaderState = undefined;
+    this.request(command.name, command.request, (outcome) => this.receive(command, outcome));
   }
 
-  private receive(order: OperatorOrder, outcome: Outcome): void {
+  private receive(command: OperatorCommand, outcome: Outcome): void {
     const { done, refused, nowMs, random } = this.options;
-    if (order.answer !== undefined) return;
+    if (command.reply !== undefined) return;
     const code = outcome.kind === 'error' ? outcome.error.code : 'TIMEOUT';
     if (outcome.kind === 'reply' || code === 'NO_ROLE') {
-      order.answer = outcome.kind === 'reply' ? outcome.value : {};
-      order.answeredAtMs = nowMs();
-      done(order);
-    } else if (passing.has(code))
-      this.ports.clock.after(random.between(100, 600), () => this.send(order));
-    else refused(order, outcome.kind === 'error' ? outcome.error.message : code);
+      command.reply = outcome.kind === 'reply' ? outcome.value : {};
+      command.repliedAtMs = nowMs();
+      done(command);
+    } else if (retryableCodes.has(code))
+      this.ports.clock.after(random.between(100, 600), () => this.send(command));
+    else refused(command, outcome.kind === 'error' ? outcome.error.message : code);
   }
 
   private request(name: string, request: object, handler: (outcome: Outcome) => void): void {
     const { cluster } = this.options;
-    this.requests?.request(`${cluster}.${name}`, encode(request, 'json'), ANSWER_MS, handler);
+    this.requests?.request(
+      `${cluster}.${name}`,
+      encode(request, 'json'),
+      REPLY_TIMEOUT_MS,
+      handler,
+    );
   }
 }
 
-/** A bound stays, and is no obstacle for long. A guarantee would be one: under `drf` it is kept from all others. */
-const LOOSE = { guarantee: null, maximum: null, tasksMax: null, tasksPerUserMax: 12 } as const;
+/**
+ * Keeps one limit, which blocks no task for long. Removes the guarantee, which `drf` would withhold
+ * from all other roles.
+ */
+const RELAXED = { guarantee: null, maximum: null, tasksMax: null, tasksPerUserMax: 12 } as const;
 
-export function isLoose(settings: Readonly<Record<string, unknown>>): boolean {
-  return Object.entries(LOOSE).every(([name, value]) => settings[name] === value);
+export function isRelaxed(settings: Readonly<Record<string, unknown>>): boolean {
+  return Object.entries(RELAXED).every(([name, value]) => settings[name] === value);
 }
 
-/** All of them each time, so that the last order says what there is. */
+/** Sets every field, so that the last command determines all of the role's settings. */
 function randomSettings(random: SeededRandom, role: string) {
-  // Below a role that has a maximum no more can be guaranteed than that.
+  // A child's guarantee must not exceed its parent's maximum.
   const guarantees = role.includes('/') ? ['cpus=1,mem=512', '50%'] : ['cpus=3,mem=2G', '25%'];
   const maxima = ['cpus=3,mem=3G', 'cpus=6', '50%'];
   return {
     weight: random.pick([null, 0.5, 2, 10]),
     guarantee: random.pick([null, ...guarantees]),
-    // The framework from outside is there, and wants to be offered a whole agent.
+    // The external framework uses the default role and must be offered a whole agent.
     maximum: role === 'default' ? null : random.pick([null, ...maxima]),
     priority: random.pick([null, -1, 5]),
     tasksMax: random.pick([null, null, 0, 2, 5]),

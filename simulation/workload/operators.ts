@@ -1,26 +1,29 @@
-/** An operator at work on the cluster, and the checkers of what roles, bounds, constraints and drained agents promise. */
+/**
+ * Workload of an operator, with the checks of quotas, constraints, guarantees and agent
+ * maintenance.
+ */
 import type { Resources } from '../../protocol/resources/resources.ts';
-import { checkLaunched } from '../checkers/scheduling/launched.ts';
-import { checkLeader, checkObeyed } from '../checkers/scheduling/obeyed.ts';
-import { Places } from '../checkers/scheduling/places.ts';
-import { LOOK_MS, SettledChecker } from '../checkers/scheduling/settled.ts';
-import { SchedulingTree } from '../checkers/scheduling/tree.ts';
-import type { Truth } from '../checkers/truth.ts';
-import type { Hours } from '../faults/hours.ts';
+import { AgentViews } from '../checkers/scheduling/agent-views.ts';
+import { checkLaunch } from '../checkers/scheduling/launch-rules.ts';
+import { checkCommandCommitted, checkLeader } from '../checkers/scheduling/operator-commands.ts';
+import { SAMPLE_INTERVAL_MS, SteadyStateChecker } from '../checkers/scheduling/steady-state.ts';
+import type { LoadCycle } from '../faults/load-cycle.ts';
 import type { AgentNode } from '../nodes/agent.ts';
 import { CLUSTER, type ClusterNode, makeClientNode } from '../nodes/node.ts';
-import type { World } from '../world.ts';
-import { isLoose, OperatorClient } from './operator-client.ts';
-import { type OperatorOrder, OperatorRecords } from './operator-records.ts';
+import type { LogOracle } from '../oracles/log-oracle.ts';
+import { SchedulingOracle } from '../oracles/scheduling-oracle.ts';
+import { type OperatorCommand, OperatorRecords } from '../records/operator-records.ts';
+import type { World } from '../world/world.ts';
+import { isRelaxed, OperatorClient } from './operator-client.ts';
 import type { Workload } from './workload.ts';
 
-/** Until a machine whose agent was given up is set up again. */
+/** Time until the host of a gone agent is replaced. */
 const REPLACED_MS = [2_000, 8_000] as const;
 
 export interface OperatorsWorkloadOptions {
   readonly world: World;
-  readonly truth: Truth;
-  readonly hours: Hours;
+  readonly logOracle: LogOracle;
+  readonly loadCycle: LoadCycle;
   readonly agents: readonly AgentNode[];
   readonly agentTotal: Resources;
 }
@@ -29,22 +32,22 @@ export class OperatorsWorkload implements Workload {
   readonly node: ClusterNode<OperatorClient>;
   private readonly options: OperatorsWorkloadOptions;
   private readonly records = new OperatorRecords();
-  private readonly tree: SchedulingTree;
-  private readonly settled: SettledChecker;
+  private readonly oracle: SchedulingOracle;
+  private readonly settled: SteadyStateChecker;
   private stopped = false;
 
   constructor(options: OperatorsWorkloadOptions) {
-    const { world, truth, agents, agentTotal } = options;
+    const { world, logOracle, agents, agentTotal } = options;
     const { violations } = world;
     this.options = options;
-    const places = new Places(agents, agentTotal);
-    const tree = new SchedulingTree(
+    const agentViews = new AgentViews(agents, agentTotal);
+    const oracle = new SchedulingOracle(
       () => world.nowMs,
-      (launch) => checkLaunched(launch, tree, places, world.nowMs, violations),
+      (launch) => checkLaunch(launch, oracle, agentViews, world.nowMs, violations),
     );
-    this.tree = tree;
-    truth.onSlot((slot) => tree.slot(slot));
-    this.settled = new SettledChecker(tree, places, agents, violations);
+    this.oracle = oracle;
+    logOracle.onSlot((slot) => oracle.slot(slot));
+    this.settled = new SteadyStateChecker(oracle, agentViews, agents, violations);
     this.watch();
     const random = world.random.fork('operator');
     this.node = makeClientNode(world, 'operator', (ports, run) => {
@@ -54,13 +57,13 @@ export class OperatorsWorkload implements Workload {
         random: random.fork(run),
         agents: () => this.agents(),
         nowMs: () => world.nowMs,
-        // What it has set is to be seen at work.
-        rests: () => options.hours.quietForMs > 0 && random.chance(0.85),
-        done: (order) => this.done(order),
+        // Change little in quiet periods, so that the checkers see the effect of the settings.
+        shouldSkip: () => options.loadCycle.quietForMs > 0 && random.chance(0.85),
+        done: (command) => this.done(command),
         refused: ({ name, request }, message) =>
           violations.report(
-            'operators-obeyed',
-            `${name} ${JSON.stringify(request)} was refused: ${message}`,
+            'operator-commands-durable',
+            `${name} ${JSON.stringify(request)} was rejected: ${message}`,
           ),
       });
       if (this.stopped) client.stopIssuing();
@@ -78,37 +81,40 @@ export class OperatorsWorkload implements Workload {
   }
 
   isDone(): boolean {
-    return this.missing() === '';
+    return this.describeIncomplete() === '';
   }
 
-  missing(): string {
+  describeIncomplete(): string {
     const { records } = this;
     if (records.open.length > 0)
-      return `the operator was not answered: ${records.open.map(({ name }) => name).join(', ')}`;
-    const isTight = ({ name, request }: OperatorOrder) => name === 'role.set' && !isLoose(request);
-    if (this.agents().drained.length > 0 || [...records.orders.values()].some(isTight))
-      return 'the operator has not put everything right';
-    return this.node.process.actor?.word === undefined ? 'the leader has not told all' : '';
+      return `unanswered operator commands: ${records.open.map(({ name }) => name).join(', ')}`;
+    const isTight = ({ name, request }: OperatorCommand) =>
+      name === 'role.set' && !isRelaxed(request);
+    if (this.agents().drained.length > 0 || [...records.commands.values()].some(isTight))
+      return 'the operator has not undrained all agents and relaxed all quotas';
+    return this.node.process.actor?.leaderState === undefined
+      ? 'the leader has not reported its state'
+      : '';
   }
 
   check(): void {
     const { violations } = this.options.world;
-    for (const order of this.records.orders.values())
-      if (order.answer !== undefined) checkObeyed(order, this.tree, violations);
-    const word = this.node.process.actor?.word;
-    if (word !== undefined) checkLeader(word, this.tree, violations);
+    for (const command of this.records.commands.values())
+      if (command.reply !== undefined) checkCommandCommitted(command, this.oracle, violations);
+    const leaderState = this.node.process.actor?.leaderState;
+    if (leaderState !== undefined) checkLeader(leaderState, this.oracle, violations);
   }
 
   private watch(): void {
-    const { world, hours } = this.options;
-    world.scheduler.after(LOOK_MS * 1000, () => {
-      this.settled.look(world.nowMs, hours.quietForMs);
+    const { world, loadCycle } = this.options;
+    world.scheduler.after(SAMPLE_INTERVAL_MS * 1000, () => {
+      this.settled.sample(world.nowMs, loadCycle.quietForMs);
       this.watch();
     });
   }
 
   private agents() {
-    const { maintained } = this.tree;
+    const { maintained } = this.oracle;
     const inUse = this.options.agents.flatMap(({ process }) => {
       const agentId = process.isRunning ? process.actor?.agentId : undefined;
       return agentId === undefined || maintained.has(agentId) ? [] : [agentId as string];
@@ -119,11 +125,11 @@ export class OperatorsWorkload implements Workload {
     return { inUse, drained };
   }
 
-  private done(order: OperatorOrder): void {
+  private done(command: OperatorCommand): void {
     const { world } = this.options;
-    checkObeyed(order, this.tree, world.violations);
-    if (order.name !== 'cluster.gone') return;
-    const { agentId } = order.request;
+    checkCommandCommitted(command, this.oracle, world.violations);
+    if (command.name !== 'cluster.gone') return;
+    const { agentId } = command.request;
     const node = this.options.agents.find(({ process }) => process.actor?.agentId === agentId);
     if (node !== undefined)
       world.scheduler.after(world.random.fork(`${agentId}`).between(...REPLACED_MS) * 1000, () =>
@@ -131,10 +137,10 @@ export class OperatorsWorkload implements Workload {
       );
   }
 
-  /** Another machine of the same name: nothing is left of the old one. */
+  /** Replaces the host with an empty one of the same name. */
   private replace({ process, disk }: AgentNode): void {
     this.options.world.trace.record(process.name, 'replaced');
-    process.crash('machine');
+    process.crash('host');
     disk?.wipe();
     process.start();
   }

@@ -1,21 +1,22 @@
 /**
- * A user of the scheduler: a bare client of the subjects, without a session. Submits tasks that depend on each other,
- * fail, are tried again, run out of time or are killed; asks again with the same idempotency key when an answer is
- * lost, and now and then without need.
+ * A user of the task API, with plain NATS requests and no session. It submits tasks that have
+ * dependencies, fail, are retried, time out or are killed. It resubmits with the same idempotency
+ * key when a reply is lost, and sometimes at random.
  */
 
 import { type Outcome, RequestMultiplexer } from '../../actors/client/request-multiplexer.ts';
 import type { Actor, Ports } from '../../actors/ports/actor.ts';
 import { decode, encode } from '../../protocol/core/codec.ts';
-import { type Subjects, subjectsOf } from '../../protocol/nats/subjects.ts';
-import type { TaskEvent, TaskRequestName, TaskView } from '../../protocol/tasks/task-api.ts';
+import { createSubjects, type Subjects } from '../../protocol/nats/subjects.ts';
+import type { TaskRequestName } from '../../protocol/tasks/task-api.ts';
 import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
 import { isFinal } from '../../protocol/tasks/task-states.ts';
-import type { SeededRandom } from '../random.ts';
-import type { TaskRecord, TaskRecords } from './task-records.ts';
+import type { TaskEvent, TaskView } from '../../protocol/tasks/task-views.ts';
+import type { SeededRandom } from '../core/random.ts';
+import { type TaskRecord, type TaskRecords, taskEnvironment } from '../records/task-records.ts';
 
-export type Habits = Readonly<Record<'submit' | 'kill' | 'repeat' | 'get', number>>;
-const USUAL: Habits = { submit: 6, kill: 1, repeat: 1, get: 1 };
+export type RequestMix = Readonly<Record<'submit' | 'kill' | 'repeat' | 'get', number>>;
+const DEFAULT_MIX: RequestMix = { submit: 6, kill: 1, repeat: 1, get: 1 };
 
 export interface TaskClientOptions {
   readonly name: string;
@@ -24,21 +25,18 @@ export interface TaskClientOptions {
   readonly random: SeededRandom;
   readonly thinkMs: readonly [number, number];
   readonly tasksMax: number;
-  /** How often it asks for what, beside each other. */
-  readonly habits?: Habits;
-  /** Whether it lets this moment pass. */
-  readonly rests?: () => boolean;
-  /** Makes something else of what it would ask for. */
+  /** Relative frequency of each request. */
+  readonly mix?: RequestMix;
+  /** Returns true to skip the next request. */
+  readonly shouldSkip?: () => boolean;
+  /** Transforms each submission before it is sent. */
   readonly vary?: (random: SeededRandom, request: SubmitInput) => SubmitInput;
   readonly run: number;
 }
 
-/** Told to the processes, so that the machines know what they carry. */
-export const taskEnvironment = { key: 'SIM_KEY', cpus: 'SIM_CPUS', mem: 'SIM_MEM' } as const;
-
-const ANSWER_MS = 3000;
-/** Answers after which the same request is sent again. */
-const passing: ReadonlySet<string> = new Set([
+const REPLY_TIMEOUT_MS = 3000;
+/** Error codes after which the request is retried. */
+const retryableCodes: ReadonlySet<string> = new Set([
   'TIMEOUT',
   'UNAVAILABLE',
   'NOT_LEADER',
@@ -54,16 +52,16 @@ export class TaskClient implements Actor {
   private requests: RequestMultiplexer | undefined;
   private issuing = true;
   private counter = 0;
-  private readonly mine: TaskRecord[] = [];
-  private readonly asking = new Set<TaskRecord>();
+  private readonly ownTasks: TaskRecord[] = [];
+  private readonly inFlight = new Set<TaskRecord>();
 
   constructor(ports: Ports, options: TaskClientOptions) {
     this.ports = ports;
     this.options = options;
-    this.subjects = subjectsOf(options.cluster);
+    this.subjects = createSubjects(options.cluster);
     const prefix = `${options.name}.`;
     for (const record of options.records.byKey.values())
-      if (record.key.startsWith(prefix)) this.mine.push(record);
+      if (record.key.startsWith(prefix)) this.ownTasks.push(record);
   }
 
   start(): void {
@@ -77,12 +75,12 @@ export class TaskClient implements Actor {
           atMs: event.atMs,
         });
     });
-    for (const record of this.mine) if (record.taskId === undefined) this.submit(record);
+    for (const record of this.ownTasks) if (record.taskId === undefined) this.submit(record);
     this.next();
   }
 
   endTurn(): void {
-    // Everything happens as it comes: there is nothing to gather.
+    // Nothing is batched.
   }
 
   stop(done: () => void): void {
@@ -94,11 +92,11 @@ export class TaskClient implements Actor {
     this.issuing = false;
   }
 
-  /** Asks after every task that has not ended yet, as far as this client knows. */
+  /** Polls every task that this client has not seen in a final state. */
   probe(): void {
-    for (const record of this.mine) {
+    for (const record of this.ownTasks) {
       if (record.state !== undefined && isFinal(record.state)) continue;
-      if (record.refused !== undefined || this.asking.has(record)) continue;
+      if (record.refused !== undefined || this.inFlight.has(record)) continue;
       if (record.taskId === undefined) this.submit(record);
       else this.get(record);
     }
@@ -107,17 +105,17 @@ export class TaskClient implements Actor {
   private next(): void {
     const { thinkMs, random } = this.options;
     this.ports.clock.after(random.between(...thinkMs), () => {
-      if (this.issuing && this.options.rests?.() !== true) this.issue();
+      if (this.issuing && this.options.shouldSkip?.() !== true) this.issue();
       this.next();
     });
   }
 
   private issue(): void {
-    const { random, tasksMax, habits = USUAL } = this.options;
-    const acknowledged = this.mine.filter((record) => record.taskId !== undefined);
+    const { random, tasksMax, mix = DEFAULT_MIX } = this.options;
+    const acknowledged = this.ownTasks.filter((record) => record.taskId !== undefined);
     const action = random.weighted({
-      ...habits,
-      submit: this.mine.length < tasksMax ? habits.submit : 0,
+      ...mix,
+      submit: this.ownTasks.length < tasksMax ? mix.submit : 0,
     });
     if (action === 'submit') this.submitNew();
     if (acknowledged.length === 0) return;
@@ -130,11 +128,11 @@ export class TaskClient implements Actor {
   private submitNew(): void {
     const { random, name, run, records } = this.options;
     const key = `${name}.${run}.${this.counter++}`;
-    const exitCode = random.chance(0.75) ? 0 : random.whole(1, 5);
+    const exitCode = random.chance(0.75) ? 0 : random.integer(1, 5);
     const seconds = random.pick([0.05, 0.3, 1, 2.5]);
     const cpus = random.pick([0.5, 1, 2, 3]);
     const mem = random.pick([64, 512, 2048]);
-    const known = this.mine.flatMap((record) => record.taskId ?? []);
+    const known = this.ownTasks.flatMap((record) => record.taskId ?? []);
     const dependsOn = random.chance(0.3) && known.length > 0 ? [random.pick(known)] : [];
     const trap = random.chance(0.1) ? "trap '' TERM; " : '';
     const plain: SubmitInput = {
@@ -161,7 +159,7 @@ export class TaskClient implements Actor {
       exitCode,
       taskId: undefined,
       refused: undefined,
-      killAsked: false,
+      isKillRequested: false,
       killed: false,
       state: undefined,
       reason: undefined,
@@ -170,14 +168,14 @@ export class TaskClient implements Actor {
       submissions: 0,
     };
     records.byKey.set(key, record);
-    this.mine.push(record);
+    this.ownTasks.push(record);
     this.submit(record);
   }
 
   private submit(record: TaskRecord): void {
     if (record.refused !== undefined) return;
     record.submissions++;
-    this.ask(record, 'submit', record.request, (value) => {
+    this.request(record, 'submit', record.request, (value) => {
       const taskId = value.taskId as string;
       if (record.taskId !== undefined && record.taskId !== taskId)
         this.options.records.contradictions.push(
@@ -188,18 +186,18 @@ export class TaskClient implements Actor {
   }
 
   private kill(record: TaskRecord): void {
-    record.killAsked = true;
-    this.ask(record, 'kill', { taskId: record.taskId }, () => {
+    record.isKillRequested = true;
+    this.request(record, 'kill', { taskId: record.taskId }, () => {
       record.killed = true;
     });
   }
 
   private get(record: TaskRecord): void {
-    this.ask(record, 'get', { taskId: record.taskId }, (value) => {
+    this.request(record, 'get', { taskId: record.taskId }, (value) => {
       const view = value as unknown as TaskView;
       if (record.state !== undefined && isFinal(record.state) && record.state !== view.state)
         this.options.records.contradictions.push(
-          `${record.key} was told to be ${record.state}, then ${view.state}`,
+          `${record.key} was reported as ${record.state}, then as ${view.state}`,
         );
       record.state = view.state;
       record.reason = view.reason;
@@ -208,19 +206,19 @@ export class TaskClient implements Actor {
     });
   }
 
-  private ask(
+  private request(
     record: TaskRecord,
     name: TaskRequestName,
     request: object,
     done: (value: Record<string, unknown>) => void,
   ): void {
-    this.asking.add(record);
+    this.inFlight.add(record);
     this.requests?.request(
       this.subjects.task(name),
       encode(request, this.options.random.chance(0.5) ? 'json' : 'msgpack'),
-      ANSWER_MS,
+      REPLY_TIMEOUT_MS,
       (outcome) => {
-        this.asking.delete(record);
+        this.inFlight.delete(record);
         this.receive(record, name, request, outcome, done);
       },
     );
@@ -238,16 +236,16 @@ export class TaskClient implements Actor {
       return;
     }
     const code = outcome.kind === 'error' ? outcome.error.code : 'TIMEOUT';
-    if (passing.has(code)) {
+    if (retryableCodes.has(code)) {
       this.ports.clock.after(this.options.random.between(100, 600), () =>
-        this.ask(record, name, request, done),
+        this.request(record, name, request, done),
       );
       return;
     }
     if (name === 'submit') record.refused = code;
     if (name === 'get' && record.taskId !== undefined)
       this.options.records.contradictions.push(
-        `${record.key} was acknowledged as ${record.taskId}, then get was answered with ${code}`,
+        `${record.key} was acknowledged as ${record.taskId}, but get then failed with ${code}`,
       );
   }
 }

@@ -1,23 +1,26 @@
-/** Masters, agents and the users of the scheduler, and the checkers of what becomes of their tasks. */
+/**
+ * Workload of submitted tasks: creates the masters, agents and task clients, and checks the tasks'
+ * outcomes.
+ */
 import type { InjectedBugs } from '../../actors/core/injected-bugs.ts';
 import type { Resources } from '../../protocol/resources/resources.ts';
 import { isFinal } from '../../protocol/tasks/task-states.ts';
-import { EpochChecker } from '../checkers/epochs.ts';
-import { LaunchTruth } from '../checkers/launch-truth.ts';
-import { ProcessTruth } from '../checkers/process-truth.ts';
-import { TaskTruth } from '../checkers/task-truth.ts';
+import { EpochChecker } from '../checkers/epoch-fencing.ts';
 import { checkTasks } from '../checkers/tasks.ts';
-import type { Truth } from '../checkers/truth.ts';
-import type { Hours } from '../faults/hours.ts';
-import type { Profile } from '../faults/profiles.ts';
+import type { SeededRandom } from '../core/random.ts';
+import type { LoadCycle } from '../faults/load-cycle.ts';
+import type { Profile } from '../faults/profile.ts';
 import { type AgentNode, makeAgentNode } from '../nodes/agent.ts';
 import { makeMasterNode } from '../nodes/master.ts';
 import { CLUSTER, type ClusterNode, makeClientNode } from '../nodes/node.ts';
-import type { SeededRandom } from '../random.ts';
-import type { World } from '../world.ts';
+import { LaunchOracle } from '../oracles/launch-oracle.ts';
+import type { LogOracle } from '../oracles/log-oracle.ts';
+import { ProcessOracle } from '../oracles/process-oracle.ts';
+import { TaskOracle } from '../oracles/task-oracle.ts';
+import { TaskRecords } from '../records/task-records.ts';
+import type { World } from '../world/world.ts';
 import { TaskClient } from './task-client.ts';
-import { TaskRecords } from './task-records.ts';
-import { variedRequest } from './varied-request.ts';
+import { varyRequest } from './varied-request.ts';
 import type { Workload } from './workload.ts';
 
 export const AGENT: Resources = {
@@ -27,51 +30,51 @@ export const AGENT: Resources = {
   gpus: 0,
   ports: [[31_000, 31_007]],
 };
-/** Between two questions of the clients after their tasks. */
+/** Interval at which the clients poll their tasks in the recovery phase. */
 const PROBE_MS = 500;
-/** What was given up may take this long to die after the last task has been decided. */
+/** Time that abandoned attempts may keep running after the last task has ended. */
 const SETTLE_MS = 30_000;
 
 export interface TaskWorkloadOptions {
   readonly world: World;
-  readonly truth: Truth;
+  readonly logOracle: LogOracle;
   readonly profile: Profile;
-  readonly hours: Hours;
+  readonly loadCycle: LoadCycle;
   readonly injectedBugs: InjectedBugs;
 }
 
 export class TaskWorkload implements Workload {
   readonly records = new TaskRecords();
   readonly nodes: readonly ClusterNode[];
-  readonly processes: ProcessTruth;
-  /** Of all frameworks. */
-  readonly launches: LaunchTruth;
+  readonly processes: ProcessOracle;
+  /** The launches of all frameworks. */
+  readonly launches: LaunchOracle;
   readonly agents: readonly AgentNode[];
-  private readonly hours: Hours;
+  private readonly loadCycle: LoadCycle;
   private readonly isDay: boolean;
   private readonly clients: readonly ClusterNode<TaskClient>[];
   private readonly world: World;
-  private readonly tree: TaskTruth;
+  private readonly taskOracle: TaskOracle;
   private stopped = false;
   private probedAtMs = 0;
   private endedAtMs: number | undefined;
 
   constructor(options: TaskWorkloadOptions) {
-    const { world, truth, profile, hours, injectedBugs } = options;
+    const { world, logOracle, profile, loadCycle, injectedBugs } = options;
     this.world = world;
     const { violations } = world;
-    this.tree = new TaskTruth(violations, AGENT);
-    this.launches = new LaunchTruth(violations, AGENT, () => world.nowMs);
-    truth.onSlot((slot) => {
-      this.tree.slot(slot);
+    this.taskOracle = new TaskOracle(violations, AGENT);
+    this.launches = new LaunchOracle(violations, AGENT, () => world.nowMs);
+    logOracle.onSlot((slot) => {
+      this.taskOracle.slot(slot);
       this.launches.slot(slot);
     });
-    this.processes = new ProcessTruth(violations, AGENT);
+    this.processes = new ProcessOracle(violations, AGENT);
     const epochs = new EpochChecker(violations, {
       cluster: CLUSTER,
-      runOf: (agent) => {
+      getRun: (agent) => {
         const process = this.agents.find(({ name }) => name === agent)?.process;
-        // One that has left only closes its session: it neither obeys nor refuses.
+        // A stopped agent is only closing its session, and neither executes nor rejects messages.
         return process?.isRunning && process.actor?.state() !== 'stopped'
           ? process.runs
           : undefined;
@@ -99,7 +102,7 @@ export class TaskWorkload implements Workload {
         }),
     );
     this.agents = agents;
-    this.hours = hours;
+    this.loadCycle = loadCycle;
     this.isDay = profile.day !== undefined;
     this.clients = numbers(profile.taskClients).map((number) => this.makeClient(number));
     this.nodes = [...masters, ...agents, ...this.clients];
@@ -119,22 +122,22 @@ export class TaskWorkload implements Workload {
   isDone(): boolean {
     if (this.waiting().length > 0) return false;
     this.endedAtMs ??= this.world.nowMs;
-    const given = this.world.nowMs - this.endedAtMs;
-    return given > SETTLE_MS || this.leftRunning().length === 0;
+    const elapsedMs = this.world.nowMs - this.endedAtMs;
+    return elapsedMs > SETTLE_MS || this.leftRunning().length === 0;
   }
 
-  missing(): string {
+  describeIncomplete(): string {
     return this.waiting()
       .map(
         ({ key, taskId, state }) =>
-          `${key} ${taskId ?? 'not acknowledged'} ${state ?? ''} (tree: ${taskId === undefined ? '' : this.tree.stateOf(taskId)})`,
+          `${key} ${taskId ?? 'not acknowledged'} ${state ?? ''} (tree: ${taskId === undefined ? '' : this.taskOracle.getState(taskId)})`,
       )
       .slice(0, 5)
       .join(', ');
   }
 
   check(): void {
-    checkTasks(this.records, this.tree, this.processes, this.world.violations);
+    checkTasks(this.records, this.taskOracle, this.processes, this.world.violations);
   }
 
   private waiting() {
@@ -144,17 +147,17 @@ export class TaskWorkload implements Workload {
   }
 
   private leftRunning() {
-    return this.records.acknowledged.filter(({ key }) => this.processes.liveOf(key).length > 0);
+    return this.records.acknowledged.filter(({ key }) => this.processes.listLive(key).length > 0);
   }
 
-  /** Much in busy hours, little in quiet ones. */
-  private ofDay(random: SeededRandom) {
+  /** Client options of the `day` profile: many requests in busy periods and few in quiet ones. */
+  private dayOptions(random: SeededRandom) {
     return {
       thinkMs: [50, 700] as const,
       tasksMax: 150,
-      habits: { submit: 12, kill: 0.5, repeat: 0.5, get: 0.5 },
-      rests: () => this.hours.quietForMs > 0 && random.chance(0.8),
-      vary: variedRequest,
+      mix: { submit: 12, kill: 0.5, repeat: 0.5, get: 0.5 },
+      shouldSkip: () => this.loadCycle.quietForMs > 0 && random.chance(0.8),
+      vary: varyRequest,
     };
   }
 
@@ -173,7 +176,7 @@ export class TaskWorkload implements Workload {
         thinkMs: [10, slowestMs],
         tasksMax,
         run,
-        ...(this.isDay && this.ofDay(random.fork(`day ${run}`))),
+        ...(this.isDay && this.dayOptions(random.fork(`day ${run}`))),
       });
       if (this.stopped) client.stopIssuing();
       return client;

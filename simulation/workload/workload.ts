@@ -1,13 +1,15 @@
-/** A kind of load on the simulated cluster, and what must be true of it in the end. */
+/** A load on the simulated cluster, with its completion condition and its final checks. */
 export interface Workload {
-  /** No new requests. */
+  /** Stops new requests. */
   stopIssuing(): void;
-  /** Called again and again in the quiet time: asks for what must work now that nothing is wrong any more. */
+  /**
+   * Called repeatedly in the recovery phase, to issue requests that must succeed without faults.
+   */
   probe(): void;
-  /** Everything that was asked for has come to an end. */
+  /** Whether all requests have completed. */
   isDone(): boolean;
-  /** What is still missing, in words. */
-  missing(): string;
-  /** After the end: compares what clients were told with what is there. */
+  /** Describes what has not completed yet. */
+  describeIncomplete(): string;
+  /** Compares the clients' records with the oracles at the end of the run. */
   check(): void;
 }

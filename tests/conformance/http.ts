@@ -1,6 +1,6 @@
 /**
- * What every Http must do, real or simulated: a table of cases that import neither the runtime nor the simulation.
- * `until` lets the world go on until something holds, and fails when it never does.
+ * Conformance suite for the Http port, shared by the real and the simulated implementation. `until`
+ * runs the environment until a condition holds, and fails if it never does.
  */
 import { beforeAll, describe, expect, it } from 'vitest';
 import type {
@@ -18,21 +18,21 @@ export interface ClientRequest {
   readonly body?: Uint8Array;
 }
 
-/** What has come of it so far. */
+/** The part of a response that has arrived so far. */
 export interface ClientAnswer {
   status: number | undefined;
-  /** Names in small letters. */
+  /** Header names are lowercase. */
   headers: Readonly<Record<string, string>>;
   bytes: number;
-  /** Of the first bytes. */
+  /** The start of the body. */
   text: string;
   isEnded: boolean;
 }
 
-/** With one connection, which it keeps. */
+/** A client with one keep-alive connection. */
 export interface HttpClient {
   ask(request: ClientRequest): ClientAnswer;
-  /** Reads nothing, until `resume`. */
+  /** Stops reading until `resume`. */
   pause(): void;
   resume(): void;
   leave(): void;
@@ -40,7 +40,7 @@ export interface HttpClient {
 
 export interface HttpUnderTest {
   readonly http: Http;
-  /** Free. */
+  /** An unused address. */
   readonly address: HttpAddress;
   connect(): HttpClient;
   until(holds: () => boolean): Promise<void>;
@@ -52,7 +52,7 @@ const UPLOAD_TYPE = 'application/recordio';
 const BODY_BYTES_MAX = 1000;
 
 export function httpConformance(name: string, create: () => Promise<HttpUnderTest>): void {
-  describe(`${name} is an Http`, () => {
+  describe(`${name} conforms to the Http port`, () => {
     let world: HttpUnderTest;
     let handler: (request: HttpRequest, reply: HttpReply) => void;
     beforeAll(async () => {
@@ -69,7 +69,7 @@ export function httpConformance(name: string, create: () => Promise<HttpUnderTes
       return answer;
     };
 
-    it('brings what was asked, and the answer with its headers', async () => {
+    it('delivers the request, and the response with its headers', async () => {
       const asked: HttpRequest[] = [];
       handler = (request, reply) => {
         asked.push(request);
@@ -92,7 +92,7 @@ export function httpConformance(name: string, create: () => Promise<HttpUnderTes
       });
     });
 
-    it('answers later, in bytes too, one request after the other on one connection', async () => {
+    it('sends delayed binary responses to consecutive requests on one connection', async () => {
       const waiting: (() => void)[] = [];
       handler = ({ path }, reply) =>
         waiting.push(() => reply({ ...PLAIN, body: text(`page ${path}`) }));
@@ -106,7 +106,7 @@ export function httpConformance(name: string, create: () => Promise<HttpUnderTes
       }
     });
 
-    it('a HEAD has no body, whole or streamed', async () => {
+    it('a response to HEAD has no body, whether buffered or streamed', async () => {
       const client = world.connect();
       handler = (_, reply) => reply({ ...PLAIN, body: 'unseen' });
       expect(await answered(client, { method: 'HEAD', path: '/' })).toMatchObject({ bytes: 0 });
@@ -118,7 +118,7 @@ export function httpConformance(name: string, create: () => Promise<HttpUnderTes
       expect(await answered(client, { method: 'HEAD', path: '/' })).toMatchObject({ bytes: 0 });
     });
 
-    it('takes a body up to its bound, answers 413 to a larger one, and goes on', async () => {
+    it('accepts a body up to the limit, responds 413 to a larger one, and keeps the connection', async () => {
       const taken: number[] = [];
       handler = ({ body }, reply) => {
         taken.push(body.length);
@@ -137,14 +137,14 @@ export function httpConformance(name: string, create: () => Promise<HttpUnderTes
       expect(taken).toEqual([BODY_BYTES_MAX, 1]);
     });
 
-    it('an answer may be in pieces, and have no type', async () => {
+    it('a response may consist of chunks and have no content type', async () => {
       handler = (_, reply) => reply({ status: 200, body: [text('one'), text(''), text('two')] });
       const answer = await answered(world.connect(), { method: 'GET', path: '/' });
       expect(answer).toMatchObject({ text: 'onetwo', headers: { 'content-length': '6' } });
       expect(answer.headers).not.toHaveProperty('content-type');
     });
 
-    it('an upload has no bound, and one that is not read leaves the connection usable', async () => {
+    it('an upload has no size limit, and an unread upload leaves the connection usable', async () => {
       const client = world.connect();
       const request = {
         method: 'POST',
@@ -164,7 +164,7 @@ export function httpConformance(name: string, create: () => Promise<HttpUnderTes
       expect((await answered(client, request)).text).toBe('5000 true');
     });
 
-    it('tells of a client that goes before its answer, and of one that is cut off', async () => {
+    it('reports a client that disconnects before its response, and an aborted stream', async () => {
       const told: string[] = [];
       const client = world.connect();
       handler = ({ whenGone }) => {
@@ -174,8 +174,8 @@ export function httpConformance(name: string, create: () => Promise<HttpUnderTes
       client.ask({ method: 'GET', path: '/' });
       await world.until(() => told.length === 1);
       handler = ({ whenGone }, reply) => {
-        whenGone?.(() => told.push('not once it is answered'));
-        reply.stream(PLAIN, { gone: () => told.push('gone') }).cutOff();
+        whenGone?.(() => told.push('must not be called after the response'));
+        reply.stream(PLAIN, { gone: () => told.push('gone') }).abort();
         told.push('cut off');
       };
       world.connect().ask({ method: 'GET', path: '/' });
@@ -183,10 +183,12 @@ export function httpConformance(name: string, create: () => Promise<HttpUnderTes
       expect(told).toEqual(['left', 'cut off', 'gone']);
     });
 
-    it('a stream brings each piece at once, and its end leaves the connection', async () => {
+    it('a stream delivers each chunk at once, and its end keeps the connection open', async () => {
       let stream: HttpStream | undefined;
       handler = (_, reply) => {
-        stream = reply.stream(PLAIN, { gone: () => expect.unreachable('nobody has gone') });
+        stream = reply.stream(PLAIN, {
+          gone: () => expect.unreachable('the client has not disconnected'),
+        });
       };
       const client = world.connect();
       const answer = client.ask({ method: 'POST', path: '/', body: text('{}') });
@@ -204,7 +206,7 @@ export function httpConformance(name: string, create: () => Promise<HttpUnderTes
       expect((await answered(client, { method: 'GET', path: '/' })).text).toBe('next');
     });
 
-    it('a client that goes is told to its stream once, and nothing happens afterwards', async () => {
+    it('a disconnect is reported to the stream once, and later writes are ignored', async () => {
       let gone = 0;
       let stream: HttpStream | undefined;
       handler = (_, reply) => {
@@ -220,7 +222,7 @@ export function httpConformance(name: string, create: () => Promise<HttpUnderTes
       expect([gone, answer.text]).toEqual([1, '']);
     });
 
-    it('one that has gone before its answer begins is told too, not inside the call', async () => {
+    it('a disconnect before the response starts is reported asynchronously', async () => {
       let reply: HttpReply | undefined;
       let gone = 0;
       handler = (_, given) => {
@@ -230,7 +232,7 @@ export function httpConformance(name: string, create: () => Promise<HttpUnderTes
       client.ask({ method: 'GET', path: '/' });
       await world.until(() => reply !== undefined);
       client.leave();
-      // Somebody else's question shows that the world has gone on.
+      // Other requests give the server time to notice the disconnect.
       const first = reply!;
       handler = (_, given) => given({ ...PLAIN, body: '' });
       for (let round = 0; round < 5; round++)
@@ -241,7 +243,7 @@ export function httpConformance(name: string, create: () => Promise<HttpUnderTes
       await world.until(() => gone > 0);
     });
 
-    it('says how much waits for a slow reader, and when it has left', async () => {
+    it('reports the bytes buffered for a slow reader, and when they have drained', async () => {
       const bytes = 16 * 1024 * 1024;
       let stream: HttpStream | undefined;
       let drained = 0;
@@ -251,7 +253,7 @@ export function httpConformance(name: string, create: () => Promise<HttpUnderTes
       const client = world.connect();
       const answer = client.ask({ method: 'GET', path: '/' });
       await world.until(() => answer.status === 200);
-      // The head may have left alone.
+      // Sending the head alone may already have triggered a drain.
       drained = 0;
       client.pause();
       stream!.write(new Uint8Array(bytes));
@@ -263,11 +265,11 @@ export function httpConformance(name: string, create: () => Promise<HttpUnderTes
       stream!.end();
     });
 
-    it('tells that its address is taken', async () => {
+    it('reports that its address is in use', async () => {
       const reasons: string[] = [];
       world.http.listen(
         world.address,
-        () => expect.unreachable('nobody asks'),
+        () => expect.unreachable('no request is expected'),
         (reason) => reasons.push(reason),
       );
       await world.until(() => reasons.length > 0);

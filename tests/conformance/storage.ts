@@ -1,6 +1,6 @@
 /**
- * What every Storage must do, real or simulated: a table of cases that import neither the runtime nor the simulation.
- * `settle` lets the storage work until all that was asked for has been answered.
+ * Conformance suite for the Storage port, shared by the real and the simulated implementation.
+ * `settle` runs the storage until all pending operations have completed.
  */
 import { describe, expect, it } from 'vitest';
 import type { Storage, StorageFailure } from '../../actors/ports/actor.ts';
@@ -8,7 +8,7 @@ import type { Storage, StorageFailure } from '../../actors/ports/actor.ts';
 export interface StorageUnderTest {
   readonly storage: Storage;
   settle(): Promise<void>;
-  /** The same files seen by a process that starts again, after everything that was answered. */
+  /** Opens the same files as a restarted process would see them, after all completed operations. */
   reopen(): Promise<Storage>;
 }
 
@@ -16,7 +16,7 @@ const text = (value: string) => new TextEncoder().encode(value);
 const read = (storage: Storage, name: string, offset?: number, length?: number) =>
   new TextDecoder().decode(storage.read(name, offset, length));
 
-/** A draft is not among what `settle` waits for. */
+/** `settle` does not wait for atomic files, so this polls. */
 async function until(settle: () => Promise<void>, isAnswered: () => boolean): Promise<void> {
   do {
     await new Promise(setImmediate);
@@ -25,7 +25,7 @@ async function until(settle: () => Promise<void>, isAnswered: () => boolean): Pr
 }
 
 export function storageConformance(name: string, create: () => Promise<StorageUnderTest>): void {
-  describe(`${name} is a Storage`, () => {
+  describe(`${name} conforms to the Storage port`, () => {
     it('has no files at first', async () => {
       const { storage } = await create();
       expect(storage.list()).toEqual([]);
@@ -43,7 +43,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       expect(storage.list()).toEqual([{ name: 'log', bytes: 7 }]);
     });
 
-    it('writes into a file, at its end, and one that is not there', async () => {
+    it('writes inside a file, at its end, and to a new file', async () => {
       const { storage, settle, reopen } = await create();
       storage.write('log', 0, [text('head'), text('....')], () => undefined);
       storage.write('log', 4, [text('1'), text('2')], () => undefined);
@@ -58,7 +58,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       expect(read(await reopen(), 'log')).toBe('head12+');
     });
 
-    it('never answers inside the call', async () => {
+    it('never calls back synchronously', async () => {
       const { storage, settle } = await create();
       const answered: string[] = [];
       storage.append('a', [text('x')], () => answered.push('append'));
@@ -71,7 +71,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       expect(answered).toEqual(['append', 'write', 'replace', 'rename', 'remove']);
     });
 
-    it('carries out calls in their order and answers each once', async () => {
+    it('executes operations in order and completes each once', async () => {
       const { storage, settle } = await create();
       const order: number[] = [];
       for (let index = 0; index < 200; index += 1)
@@ -93,7 +93,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       );
     });
 
-    it('takes calls from within an answer', async () => {
+    it('accepts operations from within a callback', async () => {
       const { storage, settle } = await create();
       storage.append('log', [text('a')], () =>
         storage.append('log', [text('b')], () =>
@@ -118,14 +118,14 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       expect(read(storage, 'file', offset, length)).toBe(expected);
     });
 
-    it('throws DISK_FAILED for reading a file that is not there', async () => {
+    it('throws DISK_FAILED when a missing file is read', async () => {
       const { storage } = await create();
       expect(() => storage.read('nothing')).toThrow(
         expect.objectContaining({ code: 'DISK_FAILED' }) as Error,
       );
     });
 
-    it('replaces a content as a whole, and appends to the new one', async () => {
+    it('replaces the whole content, and appends to the new content', async () => {
       const { storage, settle } = await create();
       storage.append('file', [text('a long old content')], () => undefined);
       storage.replace('file', text('new'), () => undefined);
@@ -135,7 +135,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       expect(storage.list()).toEqual([{ name: 'file', bytes: 5 }]);
     });
 
-    it('shows nothing of a draft until it is finished, and then it takes the place of the file', async () => {
+    it('hides an atomic file until it is finished, and then replaces the old file', async () => {
       const { storage, settle, reopen } = await create();
       const pieces = ['a'.repeat(5000), '', 'b'.repeat(3192), 'end'];
       const answers: (StorageFailure | undefined)[] = [];
@@ -153,7 +153,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       expect(read(await reopen(), 'file')).toBe(`${pieces.join('')}!`);
     });
 
-    it('finishes a draft after what was asked before, and none after a failure', async () => {
+    it('finishes an atomic file after earlier operations, and not after a failure', async () => {
       const { storage, settle } = await create();
       const answers: string[] = [];
       for (let index = 0; index < 20; index++) storage.replace('log', text('x'), () => undefined);
@@ -167,7 +167,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       expect(storage.list().map(({ name }) => name)).toEqual(['empty', 'log']);
     });
 
-    it('keeps two drafts of one name apart, and nothing of one that is abandoned', async () => {
+    it('keeps two atomic files of one name separate, and discards an abandoned one', async () => {
       const { storage, settle, reopen } = await create();
       const [first, second] = [storage.createAtomic('file'), storage.createAtomic('file')];
       let isSaved = false;
@@ -181,7 +181,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       expect(read(await reopen(), 'file')).toBe('2'.repeat(5000));
     });
 
-    it('cuts a file, and appends after the cut', async () => {
+    it('truncates a file, and appends at the new end', async () => {
       const { storage, settle } = await create();
       storage.append('file', [text('good torn')], () => undefined);
       await settle();
@@ -192,7 +192,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       expect(read(storage, 'file')).toBe('good!');
     });
 
-    it('keeps what it writes again at a cut', async () => {
+    it('preserves the range that a truncation rewrites', async () => {
       const { storage, settle } = await create();
       storage.append('file', [text('sure doubtful torn')], () => undefined);
       await settle();
@@ -203,7 +203,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       expect(read(storage, 'file')).toBe('sure doubtful!');
     });
 
-    it('cuts a file while others are written', async () => {
+    it('truncates a file while other files are written', async () => {
       const { storage, settle } = await create();
       storage.append('file', [text('good torn')], () => undefined);
       await settle();
@@ -214,7 +214,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       expect(read(storage, 'other')).toBe('x');
     });
 
-    it('removes a file; one that is not there is no failure', async () => {
+    it('removes a file; removing a missing file succeeds', async () => {
       const { storage, settle } = await create();
       const saved: (StorageFailure | undefined)[] = [];
       storage.append('file', [text('x')], () => undefined);
@@ -225,7 +225,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       expect(storage.list()).toEqual([]);
     });
 
-    it('starts a removed file anew', async () => {
+    it('creates a removed file again', async () => {
       const { storage, settle } = await create();
       storage.append('file', [text('old')], () => undefined);
       storage.remove('file', () => undefined);
@@ -234,7 +234,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       expect(read(storage, 'file')).toBe('new');
     });
 
-    it('renames over another file, and appends go to what has the name', async () => {
+    it('renames over another file, and later appends follow the name', async () => {
       const { storage, settle } = await create();
       storage.append('a', [text('A')], () => undefined);
       storage.append('b', [text('B')], () => undefined);
@@ -246,7 +246,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       expect(read(storage, 'a')).toBe('new');
     });
 
-    it('fails a rename of what is not there, and whatever follows, for any file', async () => {
+    it('fails the rename of a missing file, and all later operations on any file', async () => {
       const { storage, settle } = await create();
       const failures: (string | undefined)[] = [];
       storage.append('other', [text('x')], () => undefined);
@@ -259,7 +259,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       expect(storage.list()).toEqual([{ name: 'other', bytes: 1 }]);
     });
 
-    it('shows to a process that starts again what was answered', async () => {
+    it('shows all completed operations to a restarted process', async () => {
       const { storage, settle, reopen } = await create();
       storage.append('log', [text('kept')], () => undefined);
       storage.replace('meta', text('{}'), () => undefined);
@@ -274,7 +274,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       expect(read(again, 'log')).toBe('kept');
     });
 
-    it.each(['', 'a/b', '.hidden'])('refuses %j as a name', async (bad) => {
+    it.each(['', 'a/b', '.hidden'])('rejects the file name %j', async (bad) => {
       const { storage } = await create();
       expect(() => storage.append(bad, [text('x')], () => undefined)).toThrow('name');
     });

@@ -1,8 +1,11 @@
-/** `npm run histories`: the long form of tests/cluster/histories.integration.test.ts. Ends with 1 when something was wrong. */
+/**
+ * `npm run histories`: the long form of tests/cluster/linearizability.integration.test.ts. Exits with 1
+ * on a violation.
+ */
 import { parseArgs } from 'node:util';
 import { startCluster } from '../cluster/harness.ts';
 import { runHistories } from './run/run.ts';
-import { summaryLines } from './run/summary.ts';
+import { formatSummary } from './run/summary.ts';
 
 const { values } = parseArgs({
   options: {
@@ -16,33 +19,33 @@ if (values.help) {
   process.exit(0);
 }
 const seconds = Number(values.seconds);
-if (!(seconds > 0)) throw new RangeError('--seconds wants a number above 0');
+if (!(seconds > 0)) throw new RangeError('--seconds must be a positive number');
 
 console.log(`seed ${values.seed}`);
-let isLeaving = false;
+let isExiting = false;
 const cluster = await startCluster({ masters: 1, agents: 0, relays: true });
-// An assertion of a client failed, in a callback of its connection.
+// A client's assertion can fail in a connection callback.
 process.on('uncaughtException', (error) => {
   console.error(error);
-  void leave(1);
+  void exit(1);
 });
-for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => void leave(130));
+for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => void exit(130));
 const record = await runHistories({
   cluster,
   seed: values.seed,
   seconds,
-  checked: ({ number, operations }, { violations }) =>
+  onChecked: ({ number, operations }, { violations }) =>
     console.log(
       `round ${number}: ${operations.length} operations, ${violations.length} violations`,
     ),
 });
-console.log(summaryLines(record).join('\n'));
-await leave(record.violations.length === 0 ? 0 : 1);
+console.log(formatSummary(record).join('\n'));
+await exit(record.violations.length === 0 ? 0 : 1);
 
-/** The members do not outlive this process. Called again, as by a signal that comes twice, it changes nothing. */
-async function leave(code: number): Promise<void> {
-  if (isLeaving) return;
-  isLeaving = true;
+/** Stops the cluster and exits. Repeated calls, as from a second signal, have no effect. */
+async function exit(code: number): Promise<void> {
+  if (isExiting) return;
+  isExiting = true;
   await cluster.stop();
   process.exit(code);
 }

@@ -1,11 +1,12 @@
 /**
- * What was acknowledged is there at the end, what was definitely refused is not, and a multi is there whole or not at
- * all. Versions tell the order of the writes to one node, so a lost update shows as two answers with one version.
+ * Checks durability and atomicity against the final tree: acknowledged writes are present,
+ * definitely rejected writes are absent, and a multi is applied completely or not at all. A lost
+ * update shows as two replies with the same version of a znode.
  */
 
-import type { Violations } from '../../violations.ts';
-import type { FinalTree, History, HistoryEntry } from '../../workload/history.ts';
-import { workloadPaths } from '../../workload/znodes/znode-client.ts';
+import type { Violations } from '../../core/violations.ts';
+import type { FinalTree, History, HistoryEntry } from '../../records/znode-history.ts';
+import { workloadPaths } from '../../records/znode-paths.ts';
 
 const CHECKER = 'acknowledged-writes-present';
 
@@ -30,26 +31,27 @@ function checkSequential(history: History, final: FinalTree, report: Report): vo
   const present = new Map<string, string>();
   for (const [path, node] of final.nodes) {
     if (!path.startsWith(`${workloadPaths.queue}/`)) continue;
-    const twin = present.get(node.data);
-    if (twin !== undefined) report(`one create made two nodes: ${twin} and ${path} (${node.data})`);
+    const duplicate = present.get(node.data);
+    if (duplicate !== undefined)
+      report(`one create produced two znodes: ${duplicate} and ${path} (${node.data})`);
     present.set(node.data, path);
   }
   const named = new Map<string, string>();
   for (const entry of history.entries) {
     if (entry.operation !== 'create' || entry.createdPath === undefined) continue;
     if (entry.written === undefined) continue;
-    const namesake = named.get(entry.createdPath);
-    if (namesake !== undefined)
-      report(`${entry.createdPath} was given to ${namesake} and to ${entry.written}`);
+    const earlierWrite = named.get(entry.createdPath);
+    if (earlierWrite !== undefined)
+      report(`${entry.createdPath} was returned for both ${earlierWrite} and ${entry.written}`);
     named.set(entry.createdPath, entry.written);
     const removal = deleted.get(entry.createdPath);
-    const there = final.nodes.get(entry.createdPath);
-    if (removal === undefined && there === undefined)
-      report(`${entry.createdPath} (${entry.written}) was acknowledged and is gone`);
-    if (removal?.outcome === 'ok' && there !== undefined)
-      report(`${entry.createdPath} was acknowledged as deleted and is there`);
-    if (there !== undefined && there.data !== entry.written)
-      report(`${entry.createdPath} has ${there.data}, written was ${entry.written}`);
+    const node = final.nodes.get(entry.createdPath);
+    if (removal === undefined && node === undefined)
+      report(`${entry.createdPath} (${entry.written}) was acknowledged but is missing`);
+    if (removal?.outcome === 'ok' && node !== undefined)
+      report(`${entry.createdPath} was acknowledged as deleted but still exists`);
+    if (node !== undefined && node.data !== entry.written)
+      report(`${entry.createdPath} contains ${node.data}, but ${entry.written} was written`);
   }
 }
 
@@ -66,18 +68,20 @@ function checkSets(history: History, final: FinalTree, report: Report): void {
       report(`version ${version} of ${path} was acknowledged for ${other} and for ${written}`);
     byVersion.set(key, written);
     const node = final.nodes.get(path);
-    if (node === undefined) report(`${path} is gone, ${written} was acknowledged`);
+    if (node === undefined) report(`${path} is missing, although ${written} was acknowledged`);
     else if (node.version < version)
       report(`${path} ends with version ${node.version}, but ${version} was acknowledged`);
     else if (node.version === version && node.data !== written)
-      report(`${path} has ${node.data} in version ${version}, acknowledged was ${written}`);
+      report(
+        `${path} contains ${node.data} at version ${version}, but ${written} was acknowledged`,
+      );
   }
   for (const entry of history.entries) {
     if (entry.operation !== 'get' || entry.outcome !== 'ok') continue;
     const written = byVersion.get(`${entry.path} ${entry.version}`);
     if (written !== undefined && entry.read !== written)
       report(
-        `${entry.path} version ${entry.version} was read as ${entry.read}, written was ${written}`,
+        `${entry.path} version ${entry.version} was read as ${entry.read}, but ${written} was written`,
       );
   }
 }
@@ -87,21 +91,22 @@ function checkRefused(history: History, final: FinalTree, report: Report): void 
   for (const entry of history.entries)
     if (entry.outcome === 'failed' && entry.written !== undefined && !isOwn(entry.path))
       refused.add(entry.written);
-  const note = (path: string, data: string) => {
-    if (refused.has(data)) report(`${path} has ${data}, which was refused with a definite error`);
+  const check = (path: string, data: string) => {
+    if (refused.has(data))
+      report(`${path} contains ${data}, which was rejected with a definite error`);
   };
-  for (const [path, node] of final.nodes) note(path, node.data);
+  for (const [path, node] of final.nodes) check(path, node.data);
   for (const entry of history.entries)
-    if (entry.operation === 'get' && entry.read !== undefined) note(entry.path, entry.read);
+    if (entry.operation === 'get' && entry.read !== undefined) check(entry.path, entry.read);
 }
 
 function checkPair(final: FinalTree, report: Report): void {
   const [a, b] = workloadPaths.pair.map((path) => final.nodes.get(path));
   if (a !== undefined && b !== undefined && (a.data !== b.data || a.version !== b.version))
-    report(`a multi was applied in part: ${JSON.stringify(a)} and ${JSON.stringify(b)}`);
+    report(`a multi was applied partially: ${JSON.stringify(a)} and ${JSON.stringify(b)}`);
 }
 
-/** Own nodes hold plain counters, which are not unique. */
+/** A session's private znode holds a plain counter, whose values are not unique. */
 function isOwn(path: string): boolean {
   return path.startsWith(workloadPaths.own(''));
 }

@@ -1,38 +1,38 @@
 /**
- * Order as the clients see it. A session's own counter goes up one by one; a session never reads what is older than
- * what it has seen; and what is linearizable never misses a write that was acknowledged, to anybody, before it was
- * asked for.
+ * Checks ordering as the clients observe it: a session's private counter increases by one, a
+ * session's reads are monotonic, and a linearizable operation sees every write that any client had
+ * acknowledged before it was invoked.
  */
 
-import type { Violations } from '../../violations.ts';
-import type { History } from '../../workload/history.ts';
+import type { Violations } from '../../core/violations.ts';
+import type { History } from '../../records/znode-history.ts';
 
 export function checkClientOrder(history: History, violations: Violations): void {
   for (const entry of history.entries) {
     const { outcome, version, path, session } = entry;
     if (outcome !== 'ok' || version === undefined) continue;
-    const what = `${entry.operation} of ${path} by ${session}`;
+    const label = `${entry.operation} of ${path} by ${session}`;
     if (entry.versionExpected !== undefined && version !== entry.versionExpected)
       violations.report(
         'session-order',
-        `${what} was answered with version ${version}, expected was ${entry.versionExpected}`,
+        `${label} returned version ${version} instead of ${entry.versionExpected}`,
       );
     const isWrite = entry.operation === 'set' || entry.operation === 'multi';
     if (isWrite ? version <= entry.versionBefore : false)
       violations.report(
         'linearizable-reads',
-        `${what} made version ${version}, but ${entry.versionBefore} had been acknowledged before it was asked for`,
+        `${label} created version ${version}, but ${entry.versionBefore} had been acknowledged before it was invoked`,
       );
     if (entry.operation !== 'get') continue;
     if (entry.linearizable && version < entry.versionBefore)
       violations.report(
         'linearizable-reads',
-        `${what} showed version ${version}, but ${entry.versionBefore} had been acknowledged before it was asked for`,
+        `${label} returned version ${version}, but ${entry.versionBefore} had been acknowledged before it was invoked`,
       );
     if (version < entry.sessionVersionBefore)
       violations.report(
         'session-order',
-        `${what} showed version ${version}, but the session had seen ${entry.sessionVersionBefore}`,
+        `${label} returned version ${version}, but the session had seen ${entry.sessionVersionBefore}`,
       );
   }
 }

@@ -1,8 +1,8 @@
 /**
- * What a connection of ZooKeeper's protocol promises: replies come in the order of the requests, and the zxids in them
- * never go back within a session, whichever member it is connected to.
+ * Checks the FIFO guarantee of ZooKeeper's protocol: replies arrive in request order, and their
+ * zxids never decrease within a session, whichever member it is connected to.
  */
-import type { Violations } from '../../violations.ts';
+import type { Violations } from '../../core/violations.ts';
 
 export class ReplyOrderChecker {
   private readonly violations: Violations;
@@ -12,17 +12,17 @@ export class ReplyOrderChecker {
     this.violations = violations;
   }
 
-  /** `expectedXid`: of the oldest request without a reply; undefined when there is none. */
+  /** `expectedXid` is the xid of the oldest outstanding request, or undefined if there is none. */
   reply(session: string, expectedXid: number | undefined, xid: number, zxid: number): void {
     if (xid !== expectedXid)
       this.violations.report(
         'reply-order',
-        `${session} was answered under xid ${xid}, the oldest request is ${expectedXid ?? 'none'}`,
+        `${session} received a reply with xid ${xid}, but its oldest outstanding request is ${expectedXid ?? 'none'}`,
       );
     const seen = this.seen.get(session) ?? 0;
-    // What is refused before it is looked at has no zxid.
+    // A request that is rejected before it is processed has no zxid.
     if (zxid > 0 && zxid < seen)
-      this.violations.report('reply-order', `${session} was at zxid ${seen} and then at ${zxid}`);
+      this.violations.report('reply-order', `${session} went back from zxid ${seen} to ${zxid}`);
     this.seen.set(session, Math.max(seen, zxid));
   }
 }

@@ -1,21 +1,24 @@
-/** No two creates are given one sequential name, and a session's names rise in the order in which it asked for them. */
-import type { Violations } from '../../violations.ts';
-import type { History } from '../../workload/history.ts';
+/**
+ * Checks that sequential znode names are unique, and that a session's names increase in request
+ * order.
+ */
+import type { Violations } from '../../core/violations.ts';
+import type { History } from '../../records/znode-history.ts';
 
 export function checkSequentialOrder(history: History, violations: Violations): void {
   const owners = new Map<string, string>();
   const last = new Map<string, string>();
   for (const { createdPath, path, session } of history.entries) {
-    // Those that are not sequential are created under the name that was asked for.
+    // Skip creates that are not sequential: they get the requested name.
     if (createdPath === undefined || createdPath === path) continue;
     const report = (text: string) => violations.report('sequential-order', text);
     const owner = owners.get(createdPath);
-    if (owner !== undefined) report(`${createdPath} was given to ${owner} and to ${session}`);
+    if (owner !== undefined) report(`${createdPath} was returned to both ${owner} and ${session}`);
     owners.set(createdPath, session);
     const key = `${session} ${path}`;
     const before = last.get(key);
     if (before !== undefined && owner === undefined && createdPath < before)
-      report(`${session} was given ${createdPath} after ${before}`);
+      report(`${session} received ${createdPath} after ${before}`);
     last.set(key, createdPath);
   }
 }

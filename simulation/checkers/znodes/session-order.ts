@@ -1,28 +1,28 @@
 /**
- * Writes of a session are applied in the order of their numbers: none skipped, none twice. Looks at what was applied,
- * slot by slot, and keeps its own account of every session.
+ * Checks that each session's writes are applied exactly once and in the order of their sequence
+ * numbers. It tracks every session independently from the applied slots.
  */
 import type { Applied } from '../../../actors/coord/znodes/model/contract.ts';
 import type { ErrorCode } from '../../../protocol/core/errors.ts';
-import type { Violations } from '../../violations.ts';
-import type { AppliedSlot } from '../truth.ts';
+import type { Violations } from '../../core/violations.ts';
+import type { AppliedSlot } from '../../oracles/log-oracle.ts';
 
-/** Results that say that the write was not taken, so that its number is still to come. */
-const notTaken: ReadonlySet<ErrorCode> = new Set([
+/** Errors that do not consume the write's sequence number. */
+const notConsumed: ReadonlySet<ErrorCode> = new Set([
   'SEQUENCE_GAP',
   'SESSION_MOVED',
   'SESSION_EXPIRED',
   'BAD_REQUEST',
 ]);
 
-interface Account {
+interface SessionProgress {
   incarnation: number;
   number: number;
 }
 
 export class SessionOrderChecker {
   private readonly violations: Violations;
-  private readonly accounts = new Map<string, Account>();
+  private readonly sessions = new Map<string, SessionProgress>();
 
   constructor(violations: Violations) {
     this.violations = violations;
@@ -36,22 +36,22 @@ export class SessionOrderChecker {
     const { session, number, result, repeat } = one;
     if (result.kind === 'session') {
       if (!repeat)
-        this.accounts.set(session, { incarnation: result.incarnation, number: result.number });
+        this.sessions.set(session, { incarnation: result.incarnation, number: result.number });
       return;
     }
     if (number === 0 || repeat) return;
-    if (result.kind === 'error' && notTaken.has(result.error.code)) return;
-    const account = this.accounts.get(session);
-    if (account === undefined || one.incarnation !== account.incarnation)
+    if (result.kind === 'error' && notConsumed.has(result.error.code)) return;
+    const progress = this.sessions.get(session);
+    if (progress === undefined || one.incarnation !== progress.incarnation)
       this.violations.report(
         'session-order',
-        `slot ${slot}: write ${number} of session ${session} was applied in incarnation ${one.incarnation}, but it has ${account?.incarnation ?? 'none'}`,
+        `slot ${slot}: write ${number} of session ${session} was applied in incarnation ${one.incarnation}, but the current incarnation is ${progress?.incarnation ?? 'none'}`,
       );
-    else if (number !== account.number + 1)
+    else if (number !== progress.number + 1)
       this.violations.report(
         'session-order',
-        `slot ${slot}: session ${session} had write ${number} applied after write ${account.number}`,
+        `slot ${slot}: session ${session} had write ${number} applied after write ${progress.number}`,
       );
-    if (account !== undefined) account.number = Math.max(account.number, number);
+    if (progress !== undefined) progress.number = Math.max(progress.number, number);
   }
 }

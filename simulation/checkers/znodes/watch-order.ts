@@ -1,18 +1,19 @@
 /**
- * A watch's event arrives before any answer that shows what caused it: between a read that set a watch and the event,
- * no answer of the same session may have a zxid at or beyond the first change of the node after that read.
+ * Checks that a watch event arrives before any reply that reveals its change: between the read that
+ * set the watch and the event, no reply to the session may have a zxid at or beyond the znode's
+ * first change after that read.
  */
 
-import type { Violations } from '../../violations.ts';
-import type { History, HistoryEntry, WatchEventEntry } from '../../workload/history.ts';
-import type { TreeChange } from '../truth.ts';
+import type { Violations } from '../../core/violations.ts';
+import type { TreeChange } from '../../oracles/log-oracle.ts';
+import type { History, HistoryEntry, WatchEventEntry } from '../../records/znode-history.ts';
 
 export function checkWatchOrder(
   history: History,
   changes: ReadonlyMap<string, readonly TreeChange[]>,
   violations: Violations,
 ): void {
-  const answers = groupBy(
+  const replies = groupBy(
     history.entries.filter((entry) => entry.outcome === 'ok' && entry.zxid !== undefined),
     (entry) => entry.session,
   );
@@ -25,16 +26,16 @@ export function checkWatchOrder(
     if (change === undefined) continue;
     const event = firstAfter(events.get(`${armed.session} ${armed.path}`) ?? [], armed);
     const until = event?.at ?? Number.POSITIVE_INFINITY;
-    const early = (answers.get(armed.session) ?? []).find(
+    const early = (replies.get(armed.session) ?? []).find(
       (answer) =>
         answer.zxid! >= change.zxid &&
-        answer.answeredAt! > armed.answeredAt! &&
-        answer.answeredAt! < until,
+        answer.repliedAt! > armed.repliedAt! &&
+        answer.repliedAt! < until,
     );
     if (early !== undefined)
       violations.report(
         'watch-before-reply',
-        `${armed.session} watched ${armed.path} at zxid ${armed.zxid}; it changed at ${change.zxid}; the answer to ${early.operation} of ${early.path} had zxid ${early.zxid} and came before ${event === undefined ? 'any event (none came)' : 'the event'}`,
+        `${armed.session} watched ${armed.path} at zxid ${armed.zxid}; it changed at ${change.zxid}; the reply to ${early.operation} of ${early.path} had zxid ${early.zxid} and arrived before ${event === undefined ? 'any event (none arrived)' : 'the event'}`,
       );
   }
 }
@@ -43,7 +44,7 @@ function firstAfter(
   events: readonly WatchEventEntry[],
   armed: HistoryEntry,
 ): WatchEventEntry | undefined {
-  return events.find((event) => event.at > armed.answeredAt!);
+  return events.find((event) => event.at > armed.repliedAt!);
 }
 
 function groupBy<Item>(

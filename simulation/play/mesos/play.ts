@@ -1,27 +1,28 @@
 /**
- * Whom ours offers the next free agent, under DRF. A holder has all agents and gives back one at a time; whoever is
- * offered it keeps it. Where frameworks have tasks there is no holder: each puts one task on its offer and gives back the
- * rest.
+ * Replays a Mesos scenario against our DRF policy and compares which framework is offered each
+ * freed agent. A placeholder framework starts with all agents and releases one at a time; the
+ * framework that is offered it keeps it. If the frameworks have tasks, there is no placeholder:
+ * each launches one task on its offer and returns the rest.
  */
 import { Allocator } from '../../../actors/master/scheduling/allocator/allocator.ts';
-import { whoGivesBack } from '../../../actors/master/scheduling/allocator/preemption.ts';
-import { type Holding, Ledger } from '../../../actors/master/scheduling/ledger/ledger.ts';
+import { selectVictims } from '../../../actors/master/scheduling/allocator/preemption.ts';
+import { type Allocation, Ledger } from '../../../actors/master/scheduling/ledger/ledger.ts';
 import type { Placement } from '../../../actors/master/scheduling/placement/request.ts';
 import { policies } from '../../../actors/master/scheduling/policies/policies.ts';
 import { DEFAULT_SETTINGS } from '../../../actors/master/scheduling/roles/role.ts';
 import { Roles } from '../../../actors/master/scheduling/roles/roles.ts';
 import type { AgentId, FrameworkId } from '../../../protocol/core/ids.ts';
-import { ofAmounts } from '../../../protocol/resources/quantities.ts';
+import { fromAmounts } from '../../../protocol/resources/quantities.ts';
 import {
-  amountOf,
   contains,
+  getAmount,
   NOTHING,
   type Resources,
 } from '../../../protocol/resources/resources.ts';
-import { FAILED, PASSED, type ScenarioResult, type StepResult } from '../results.ts';
+import { FAILED, PASSED, type ScenarioResult, type StepResult } from '../report/results.ts';
 import type { Decision, MesosScenario, RecordedOffer } from './scenario.ts';
 
-const HOLDER = { frameworkId: 'holder' as FrameworkId, role: 'zz-holder', user: '' };
+const PLACEHOLDER = { frameworkId: 'holder' as FrameworkId, role: 'zz-holder', user: '' };
 
 export function playMesos(scenario: MesosScenario): ScenarioResult {
   const cluster = new Cluster(scenario);
@@ -32,8 +33,8 @@ export function playMesos(scenario: MesosScenario): ScenarioResult {
     recorded: Decision | undefined,
     ours: readonly RecordedOffer[],
   ) => {
-    const isAlike = areAlike(recorded?.offers ?? [], ours);
-    const differences = [`recorded ${recorded?.text ?? 'nobody'}, ours ${wordsOf(ours)}`];
+    const isAlike = offersMatch(recorded?.offers ?? [], ours);
+    const differences = [`recorded ${recorded?.text ?? 'nobody'}, ours ${formatOffers(ours)}`];
     steps.push({
       step,
       outcome: isAlike ? PASSED : FAILED,
@@ -51,7 +52,7 @@ export function playMesos(scenario: MesosScenario): ScenarioResult {
     cluster.act(freed);
     const ours = cluster.hasTasks ? cluster.offerOne() : cluster.freeOne();
     freed += 1;
-    // What comes after a difference follows from it.
+    // Stop at the first difference, because all later steps depend on it.
     if (!compare(`offer ${freed}`, recorded, ours)) break;
   }
   return { name, steps };
@@ -66,24 +67,27 @@ class Cluster {
     this.ledger,
     policies.drf({ roles: this.roles, isStrict: false }),
   );
-  private readonly whole: Resources;
-  private readonly heldByHolder = new Set<Holding>();
-  /** What a framework found too little, by framework and agent. */
+  private readonly agentTotal: Resources;
+  private readonly placeholderAllocations = new Set<Allocation>();
+  /** Resources that a framework declined as too small, by framework and agent. */
   private readonly refused = new Map<string, Resources>();
 
   constructor(scenario: MesosScenario) {
     this.scenario = scenario;
-    this.whole = resourcesOf(scenario.resources);
+    this.agentTotal = toResources(scenario.resources);
     this.hasTasks = scenario.frameworks.some(({ task }) => task !== undefined);
     this.setRoles();
     for (let number = 1; number <= scenario.agents; number++) {
       const agentId = `agent${String(number).padStart(5, '0')}` as AgentId;
-      this.ledger.open({ agentId, hostname: agentId, attributes: {}, total: this.whole });
-      if (!this.hasTasks) this.heldByHolder.add(this.ledger.take(agentId, HOLDER, this.whole, 0));
+      this.ledger.open({ agentId, hostname: agentId, attributes: {}, total: this.agentTotal });
+      if (!this.hasTasks)
+        this.placeholderAllocations.add(
+          this.ledger.allocate(agentId, PLACEHOLDER, this.agentTotal, 0),
+        );
     }
     for (const { name, roles, suppressed } of scenario.frameworks) {
-      this.allocator.activateFramework(this.idOf(name));
-      for (const role of roles) if (!suppressed.includes(role)) this.take(name, role);
+      this.allocator.activateFramework(this.getFrameworkId(name));
+      for (const role of roles) if (!suppressed.includes(role)) this.startOffers(name, role);
     }
   }
 
@@ -94,21 +98,21 @@ class Cluster {
       this.roles.set(role, {
         ...DEFAULT_SETTINGS,
         weight: weights[role] ?? 1,
-        ...(guarantees !== undefined && { guarantee: { amounts: ofAmounts(guarantees) } }),
-        ...(limits !== undefined && { maximum: { amounts: ofAmounts(limits) } }),
+        ...(guarantees !== undefined && { guarantee: { amounts: fromAmounts(guarantees) } }),
+        ...(limits !== undefined && { maximum: { amounts: fromAmounts(limits) } }),
       });
     }
   }
 
-  /** Ids in the order in which they subscribed, as those of Mesos: they settle ties. */
-  private idOf(name: string): FrameworkId {
+  /** As in Mesos, ids follow the subscription order and break ties. */
+  private getFrameworkId(name: string): FrameworkId {
     const index = this.scenario.frameworks.findIndex((framework) => framework.name === name);
     return String(index).padStart(5, '0') as FrameworkId;
   }
 
-  private take(name: string, role: string): void {
-    this.allocator.addTaker(this.idOf(name), role, {
-      refuses: (agentId, resources) => {
+  private startOffers(name: string, role: string): void {
+    this.allocator.addOfferConsumer(this.getFrameworkId(name), role, {
+      excludes: (agentId, resources) => {
         const refused = this.refused.get(`${name} ${agentId}`);
         return refused !== undefined && contains(refused, resources);
       },
@@ -121,76 +125,82 @@ class Cluster {
       if (after !== freed) continue;
       const all = this.scenario.frameworks.find(({ name }) => name === framework)!.roles;
       for (const role of roles ?? all)
-        if (call === 'REVIVE') this.take(framework, role);
-        else this.allocator.removeTaker(this.idOf(framework), role);
+        if (call === 'REVIVE') this.startOffers(framework, role);
+        else this.allocator.removeOfferConsumer(this.getFrameworkId(framework), role);
     }
   }
 
-  /** The holder gives one back, if it has any left. */
+  /** Releases one of the placeholder's agents, if any is left, and returns the resulting offers. */
   freeOne(): readonly RecordedOffer[] {
-    const [next] = this.heldByHolder;
-    if (next !== undefined) this.giveBack(next);
+    const [next] = this.placeholderAllocations;
+    if (next !== undefined) this.release(next);
     return this.offer();
   }
 
-  /** Until nobody is offered anything more, also of what guarantees take back. */
+  /**
+   * Allocates until no more offers are possible, including resources that are rescinded to meet
+   * guarantees.
+   */
   offer(): readonly RecordedOffer[] {
     const offers: RecordedOffer[] = [];
     for (;;) {
-      const { placements } = this.allocator.allocate({ placedMax: 100_000, takersToo: true });
-      offers.push(...placements.map((placement) => this.offerOf(placement)));
-      const claims = this.allocator.withoutRoom();
-      const holdings = whoGivesBack({ ledger: this.ledger, policy: 'drf', claims });
-      if (holdings.length === 0) return offers;
-      for (const holding of holdings) this.giveBack(holding);
+      const { placements } = this.allocator.allocate({
+        placedMax: 100_000,
+        includeOfferQueues: true,
+      });
+      offers.push(...placements.map((placement) => this.toRecordedOffer(placement)));
+      const claims = this.allocator.listBlockedDemands();
+      const allocations = selectVictims({ ledger: this.ledger, policy: 'drf', demands: claims });
+      if (allocations.length === 0) return offers;
+      for (const allocation of allocations) this.release(allocation);
     }
   }
 
-  /** To a framework that puts a task on it, if that fits. */
+  /** Makes one offer, on which the framework launches a task if it fits. */
   offerOne(): readonly RecordedOffer[] {
-    const { placements } = this.allocator.allocate({ placedMax: 1, takersToo: true });
+    const { placements } = this.allocator.allocate({ placedMax: 1, includeOfferQueues: true });
     const [placement] = placements;
     if (placement === undefined) return [];
-    const { holding } = placement;
-    const offer = this.offerOf(placement);
+    const { allocation } = placement;
+    const offer = this.toRecordedOffer(placement);
     const { task } = this.scenario.frameworks.find(({ name }) => name === offer.framework)!;
     if (task === undefined) return [offer];
-    const needed = resourcesOf(task);
-    const fits = contains(holding.resources, needed);
-    if (fits) this.ledger.part(holding, needed);
-    else this.refused.set(`${offer.framework} ${holding.books.agentId}`, holding.resources);
-    const amounts = fits ? undefined : amountsOf(holding.resources, this.scenario.resources);
-    this.ledger.give(holding);
+    const needed = toResources(task);
+    const fits = contains(allocation.resources, needed);
+    if (fits) this.ledger.split(allocation, needed);
+    else this.refused.set(`${offer.framework} ${allocation.pool.agentId}`, allocation.resources);
+    const amounts = fits ? undefined : toAmounts(allocation.resources, this.scenario.resources);
+    this.ledger.release(allocation);
     return [{ ...offer, amounts }];
   }
 
-  private giveBack(holding: Holding): void {
-    this.heldByHolder.delete(holding);
-    this.ledger.give(holding);
+  private release(allocation: Allocation): void {
+    this.placeholderAllocations.delete(allocation);
+    this.ledger.release(allocation);
   }
 
-  private offerOf({ frameworkId, holding }: Placement): RecordedOffer {
+  private toRecordedOffer({ frameworkId, allocation }: Placement): RecordedOffer {
     const { name, roles } = this.scenario.frameworks[Number(frameworkId)]!;
-    const { account, resources } = holding;
-    const isWhole = contains(resources, this.whole);
+    const { account, resources } = allocation;
+    const isWhole = contains(resources, this.agentTotal);
     return {
       framework: name,
-      role: roles.find((role) => this.roles.obtain(role) === account.role),
-      amounts: isWhole ? undefined : amountsOf(resources, this.scenario.resources),
+      role: roles.find((role) => this.roles.getOrCreate(role) === account.role),
+      amounts: isWhole ? undefined : toAmounts(resources, this.scenario.resources),
     };
   }
 }
 
-function resourcesOf(amounts: Readonly<Record<string, number>>): Resources {
+function toResources(amounts: Readonly<Record<string, number>>): Resources {
   return { ...NOTHING, ...amounts };
 }
 
-function amountsOf(resources: Resources, names: Readonly<Record<string, number>>) {
-  return Object.fromEntries(Object.keys(names).map((name) => [name, amountOf(resources, name)]));
+function toAmounts(resources: Resources, names: Readonly<Record<string, number>>) {
+  return Object.fromEntries(Object.keys(names).map((name) => [name, getAmount(resources, name)]));
 }
 
-/** The order of offers that are made at one time says nothing. */
-function areAlike(recorded: readonly RecordedOffer[], ours: readonly RecordedOffer[]): boolean {
+/** Compares simultaneous offers regardless of their order. */
+function offersMatch(recorded: readonly RecordedOffer[], ours: readonly RecordedOffer[]): boolean {
   const left = [...ours];
   for (const offer of recorded) {
     const index = left.findIndex((other) => isAlike(offer, other));
@@ -209,7 +219,7 @@ function isAlike(recorded: RecordedOffer, ours: RecordedOffer): boolean {
   return Object.entries(recorded.amounts).every(([name, amount]) => amounts[name] === amount);
 }
 
-function wordsOf(offers: readonly RecordedOffer[]): string {
+function formatOffers(offers: readonly RecordedOffer[]): string {
   if (offers.length === 0) return 'nobody';
   return offers
     .map(({ framework, role, amounts }) => {

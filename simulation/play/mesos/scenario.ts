@@ -1,12 +1,15 @@
-/** The form in which it is written down whom a Mesos master offers its next free agent. */
+/**
+ * Schema of a recorded Mesos scenario: the sequence of frameworks to which the master offers each
+ * freed agent.
+ */
 import { z } from 'zod';
-import { roleProblem } from '../../../protocol/resources/role-names.ts';
+import { validateRoleName } from '../../../protocol/resources/role-names.ts';
 
-/** Amounts by the name of the resource, mem and disk in MB. */
+/** Amounts by resource name; mem and disk are in MB. */
 const amounts = z.record(z.string(), z.number().min(0));
 
 const role = z.string().superRefine((name, context) => {
-  const problem = name === '*' ? undefined : roleProblem(name);
+  const problem = name === '*' ? undefined : validateRoleName(name);
   if (problem !== undefined) context.addIssue({ code: 'custom', message: problem });
 });
 
@@ -14,24 +17,27 @@ const framework = z.object({
   name: z.string().min(1),
   roles: z.array(role).min(1),
   suppressed: z.array(role).default([]),
-  /** It puts one of them on an offer and gives the rest back; without it, it keeps all that it is offered. */
+  /**
+   * The framework launches one such task per offer and returns the rest. Without a task it keeps
+   * every offer.
+   */
   task: amounts.optional(),
 });
 
 const act = z.object({
-  /** So many agents have been freed. */
+  /** Number of agents freed before the call. */
   after: z.int().min(0),
   framework: z.string(),
   call: z.enum(['REVIVE', 'SUPPRESS'], 'expected REVIVE or SUPPRESS'),
-  /** All of the framework where none is named. */
+  /** Defaults to all roles of the framework. */
   roles: z.array(role).optional(),
 });
 
-/** `cpus:9;mem:18432`, as `--resources` of an agent. */
+/** `cpus:9;mem:18432`, as in an agent's `--resources`. */
 const resources = z.string().transform((text, context) => {
   const found: Record<string, number> = {};
   for (const part of text.split(';').filter((one) => one.trim() !== '')) {
-    // Ranges and sets count in no share.
+    // Ranges and sets do not count towards shares.
     if (/:\s*[[{]/.test(part)) continue;
     const [, name, amount] = /^\s*([\w.-]+)\s*:\s*(\d+(?:\.\d+)?)\s*$/.exec(part) ?? [];
     if (name === undefined) {
@@ -46,23 +52,26 @@ const resources = z.string().transform((text, context) => {
 export interface RecordedOffer {
   readonly framework: string;
   readonly role: string | undefined;
-  /** Where it is not a whole agent, or was too little for a task. */
+  /** Set if the offer is not a whole agent, or was too small for a task. */
   readonly amounts: Readonly<Record<string, number>> | undefined;
 }
 
 export interface Decision {
   readonly text: string;
-  /** Before the first agent was freed. */
+  /** The offers were made before the first agent was freed. */
   readonly isBefore: boolean;
-  /** None: nobody was offered it. */
+  /** Empty if no framework was offered the agent. */
   readonly offers: readonly RecordedOffer[];
 }
 
-/** `f1:a`, `f1:a (1 cpus, 476 mem)`, `before: f2:a + f2:a`, `nobody`; text in parentheses alone is an act or a remark. */
+/**
+ * `f1:a`, `f1:a (1 cpus, 476 mem)`, `before: f2:a + f2:a` or `nobody`. Text entirely in parentheses
+ * is a call or a remark.
+ */
 const decision = z.string().transform((text, context): Decision | string => {
   if (/^\s*\(.*\)\s*$/.test(text)) return text;
   const [, before, list] = /^\s*(before:)?\s*(.*?)\s*$/.exec(text)!;
-  const offers = /^nobody(\s+\(.*\))?$/.test(list!) ? [] : list!.split(/\s+\+\s+/).map(offerOf);
+  const offers = /^nobody(\s+\(.*\))?$/.test(list!) ? [] : list!.split(/\s+\+\s+/).map(parseOffer);
   if (offers.includes(undefined)) {
     const message = `expected framework:role, "nobody" or a remark in parentheses, not ${JSON.stringify(text)}`;
     context.addIssue({ code: 'custom', message });
@@ -71,7 +80,7 @@ const decision = z.string().transform((text, context): Decision | string => {
   return { text, isBefore: before !== undefined, offers: offers as RecordedOffer[] };
 });
 
-function offerOf(text: string): RecordedOffer | undefined {
+function parseOffer(text: string): RecordedOffer | undefined {
   const match = /^([^\s:()]+)(?::([^\s()]+))?(?:\s+\((.*)\))?$/.exec(text);
   if (match === null) return undefined;
   const found: Record<string, number> = {};
@@ -81,7 +90,7 @@ function offerOf(text: string): RecordedOffer | undefined {
   return { framework: match[1]!, role: match[2], amounts: isPart ? found : undefined };
 }
 
-function actsIn(sequence: readonly (Decision | string)[]): z.output<typeof act>[] {
+function extractCalls(sequence: readonly (Decision | string)[]): z.output<typeof act>[] {
   let after = 0;
   return sequence.flatMap((one) => {
     if (typeof one !== 'string') {
@@ -96,7 +105,7 @@ function actsIn(sequence: readonly (Decision | string)[]): z.output<typeof act>[
 export const mesosScenario = z
   .object({
     name: z.string(),
-    /** 12, or one where frameworks have tasks. */
+    /** Defaults to 12, or to 1 if frameworks have tasks. */
     agents: z.int().min(1).max(10_000).optional(),
     resources: resources.default({ cpus: 2, mem: 1024 }),
     weights: z.record(role, z.number().positive()).default({}),
@@ -104,25 +113,25 @@ export const mesosScenario = z
       .record(role, z.object({ guarantees: amounts.optional(), limits: amounts.optional() }))
       .default({}),
     frameworks: z.array(framework).min(1),
-    /** Without them, those that the sequence tells: `(f1 calls REVIVE)`. */
+    /** Defaults to the calls noted in the sequence, such as `(f1 calls REVIVE)`. */
     acts: z.array(act).optional(),
     sequence: z.array(decision),
   })
   .transform(({ agents, acts, sequence, ...rest }) => ({
     ...rest,
     agents: agents ?? (rest.frameworks.some(({ task }) => task !== undefined) ? 1 : 12),
-    acts: acts ?? actsIn(sequence),
+    acts: acts ?? extractCalls(sequence),
     sequence: sequence.filter((one) => typeof one !== 'string'),
   }))
   .superRefine(({ frameworks, acts, sequence }, context) => {
     const names = new Set(frameworks.map(({ name }) => name));
     const problem = (message: string) => context.addIssue({ code: 'custom', message });
-    if (names.size < frameworks.length) problem('two frameworks have one name');
-    const told = [
+    if (names.size < frameworks.length) problem('two frameworks have the same name');
+    const mentioned = [
       ...acts.map((one) => one.framework),
       ...sequence.flatMap(({ offers }) => offers.map((offer) => offer.framework)),
     ];
-    for (const name of new Set(told))
-      if (!names.has(name)) problem(`there is no framework ${name}`);
+    for (const name of new Set(mentioned))
+      if (!names.has(name)) problem(`unknown framework ${name}`);
   });
 export type MesosScenario = z.output<typeof mesosScenario>;

@@ -1,75 +1,82 @@
-/** What was recorded of a step beside what ours did, in words; nothing where that is the same. */
-import type { Decisions, Given } from './ours.ts';
-import { queuesAbove, type Recorded } from './recorded.ts';
-import { appOf, type RecordedOutcome, type Step } from './scenario.ts';
+/** Compares a recorded YARN step with our decisions and describes each difference. */
+import type { AllocatedContainer, Decisions } from './replay-scheduler.ts';
+import { getAppName, type RecordedOutcome, type Step } from './scenario.ts';
+import { listQueuePath, type YarnState } from './yarn-state.ts';
 
 export type Counts = ReadonlyMap<string, number>;
 
 export function compare(
-  recorded: Recorded,
+  recorded: YarnState,
   { act, then }: Step,
-  { given, killed }: Decisions,
+  { allocated, killed }: Decisions,
 ): readonly string[] {
-  if (then.refused !== undefined) return [`recorded: ${then.refused}; ours takes it`];
-  const ended = recorded.completedBy(act).map(appOf);
+  if (then.refused !== undefined) return [`recorded: ${then.refused}; our scheduler accepts it`];
+  const ended = recorded.listCompleted(act).map(getAppName);
   const lines = [
-    ...linesOf(
+    ...formatDifferences(
       'is given',
-      countOf(then.allocated.map(appOf)),
-      countOf(given.map(({ app }) => app)),
+      countByApp(then.allocated.map(getAppName)),
+      countByApp(allocated.map(({ app }) => app)),
     ),
-    ...linesOf('loses', countOf(killedIn(then)), countOf(killed)),
-    ...linesOf('completes', countOf(then.completed.map(appOf)), countOf(ended)),
+    ...formatDifferences('loses', countByApp(listKilledApps(then)), countByApp(killed)),
+    ...formatDifferences(
+      'completes',
+      countByApp(then.completed.map(getAppName)),
+      countByApp(ended),
+    ),
   ];
   if (lines.length > 0) return lines;
-  return [...comparePending(recorded, then, given), ...compareSizes(recorded, then, given)];
+  return [...comparePending(recorded, then, allocated), ...compareSizes(recorded, then, allocated)];
 }
 
-/** Of applications, once for each container. */
-export function countOf(apps: readonly string[]): Counts {
+/** Counts containers by application; `apps` has one entry per container. */
+export function countByApp(apps: readonly string[]): Counts {
   const counts = new Map<string, number>();
   for (const app of apps) counts.set(app, (counts.get(app) ?? 0) + 1);
   return counts;
 }
 
-export function killedIn({ killed }: RecordedOutcome): readonly string[] {
-  return Object.values(killed).flat().map(appOf);
+export function listKilledApps({ killed }: RecordedOutcome): readonly string[] {
+  return Object.values(killed).flat().map(getAppName);
 }
 
-function linesOf(what: string, recorded: Counts, ours: Counts): readonly string[] {
+function formatDifferences(verb: string, recorded: Counts, ours: Counts): readonly string[] {
   const apps = new Set([...recorded.keys(), ...ours.keys()]);
   return [...apps]
     .filter((app) => recorded.get(app) !== ours.get(app))
-    .map((app) => `${app} ${what} ${recorded.get(app) ?? 0}, with ours ${ours.get(app) ?? 0}`);
+    .map((app) => `${app} ${verb} ${recorded.get(app) ?? 0}, with ours ${ours.get(app) ?? 0}`);
 }
 
 function comparePending(
-  recorded: Recorded,
+  recorded: YarnState,
   { pending }: RecordedOutcome,
-  given: readonly Given[],
+  given: readonly AllocatedContainer[],
 ): readonly string[] {
   if (pending === undefined) return [];
   const ours = new Map<string, number>();
   for (const app of recorded.apps.keys()) {
-    const left = recorded.waitsFor(app) - given.filter((one) => one.app === app).length;
+    const left = recorded.countPending(app) - given.filter((one) => one.app === app).length;
     if (left > 0) ours.set(app, left);
   }
   const waits = Object.entries(pending).filter(([, count]) => count > 0);
-  return linesOf('waits for', new Map(waits), ours);
+  return formatDifferences('waits for', new Map(waits), ours);
 }
 
-/** Where applications ask for several sizes the number alone does not say which of them they got. */
+/**
+ * An application may request several container sizes, so equal counts do not imply equal
+ * allocations.
+ */
 function compareSizes(
-  recorded: Recorded,
+  recorded: YarnState,
   then: RecordedOutcome,
-  given: readonly Given[],
+  given: readonly AllocatedContainer[],
 ): readonly string[] {
-  // Reservations are in the recorded sums.
-  if (given.length === 0 || killedIn(then).length > 0) return [];
+  // The recorded totals include reservations, and cannot be compared if there are any.
+  if (given.length === 0 || listKilledApps(then).length > 0) return [];
   if (then.reserved.length + recorded.reserved.length > 0) return [];
   return Object.entries(then.queues).flatMap(([queue, { mem }]) => {
     const own = given.filter(({ app }) =>
-      queuesAbove(recorded.apps.get(app)!.queue).includes(queue),
+      listQueuePath(recorded.apps.get(app)!.queue).includes(queue),
     );
     const ours = own.reduce((sum, { size }) => sum + size.mem, recorded.use[queue]?.mem ?? 0);
     return ours === mem ? [] : [`queue ${queue} holds ${mem} MB, with ours ${ours} MB`];

@@ -1,27 +1,32 @@
 /**
- * Each step begins with what YARN held then, so that one difference does not bring others about. What is compared is how
- * many containers each application was given and lost; nodes and order are not.
+ * Replays a YARN scenario. Each step starts from YARN's recorded state, so that one difference does
+ * not cause others. Only the number of containers that each application gains and loses is
+ * compared, not their nodes or order.
  */
-import { PASSED, type ScenarioResult, type StepResult } from '../results.ts';
+import { PASSED, type ScenarioResult, type StepResult } from '../report/results.ts';
 import { compare } from './compare.ts';
 import { explain } from './explain.ts';
-import { Ours } from './ours.ts';
-import { Recorded } from './recorded.ts';
+import { ReplayScheduler } from './replay-scheduler.ts';
 import type { Act, Step, YarnScenario } from './scenario.ts';
+import { YarnState } from './yarn-state.ts';
 
 export function playYarn(scenario: YarnScenario): ScenarioResult {
-  const recorded = new Recorded(scenario);
-  const ours = new Ours(recorded);
+  const recorded = new YarnState(scenario);
+  const ours = new ReplayScheduler(recorded);
   const steps = scenario.steps.map((step, index) => {
     if (step.then.refused === undefined) recorded.begin(step.act);
     const result = playStep(recorded, ours, step);
     recorded.finish(step.then);
-    return { ...result, step: `step ${index + 1}, ${wordsOf(step.act)}` };
+    return { ...result, step: `step ${index + 1}, ${formatAct(step.act)}` };
   });
   return { name: scenario.name, steps };
 }
 
-function playStep(recorded: Recorded, ours: Ours, step: Step): Omit<StepResult, 'step'> {
+function playStep(
+  recorded: YarnState,
+  ours: ReplayScheduler,
+  step: Step,
+): Omit<StepResult, 'step'> {
   ours.adopt();
   const decisions = ours.decide(step.act);
   const differences = compare(recorded, step, decisions);
@@ -29,7 +34,7 @@ function playStep(recorded: Recorded, ours: Ours, step: Step): Omit<StepResult, 
   return { outcome, differences };
 }
 
-function wordsOf(act: Act): string {
+function formatAct(act: Act): string {
   switch (act.kind) {
     case 'submit':
       return `submit ${act.submit}`;

@@ -1,38 +1,38 @@
-/** The form in which it is written down what YARN's CapacityScheduler does, step by step. */
+/** Schema of a recorded scenario of YARN's CapacityScheduler. */
 import { z } from 'zod';
-import type { Bound } from '../../../actors/master/scheduling/roles/role.ts';
-import { ofAmounts } from '../../../protocol/resources/quantities.ts';
+import type { Quota } from '../../../actors/master/scheduling/roles/role.ts';
+import { fromAmounts } from '../../../protocol/resources/quantities.ts';
 
-/** Of memory (MB) and cpus. */
+/** Memory in MB, and cpus. */
 const size = { mem: z.number().positive(), cpus: z.number().min(0) };
 const count = z.int().min(0).max(100_000);
 
 /** `50` (percent of the parent), `"3w"` (a weight) or `"[memory=12288,vcores=12]"`. */
-export type Capacity = Bound | { readonly weight: number };
+export type Capacity = Quota | { readonly weight: number };
 
 const capacity = z
   .union([z.number(), z.string()], 'expected 50, "3w" or "[memory=12288,vcores=12]"')
-  .transform((given, context): Capacity => {
-    const text = String(given).trim();
-    if (/^\d+(\.\d+)?%?$/.test(text)) return { part: Number.parseFloat(text) / 100 };
+  .transform((input, context): Capacity => {
+    const text = String(input).trim();
+    if (/^\d+(\.\d+)?%?$/.test(text)) return { fraction: Number.parseFloat(text) / 100 };
     if (/^\d+(\.\d+)?w$/.test(text)) return { weight: Number.parseFloat(text) };
     const memory = /^\[.*\bmemory(?:-mb)?=(\d+)\s*[,\]]/.exec(text);
     const cpus = /^\[.*\bvcores=(\d+)\s*[,\]]/.exec(text);
     if (memory !== null)
-      return { amounts: ofAmounts({ mem: Number(memory[1]), cpus: Number(cpus?.[1] ?? 0) }) };
-    const message = `expected 50, "3w" or "[memory=12288,vcores=12]", not ${JSON.stringify(given)}`;
+      return { amounts: fromAmounts({ mem: Number(memory[1]), cpus: Number(cpus?.[1] ?? 0) }) };
+    const message = `expected 50, "3w" or "[memory=12288,vcores=12]", not ${JSON.stringify(input)}`;
     context.addIssue({ code: 'custom', message });
     return z.NEVER;
   });
 
-/** YARN writes all of them as text, and the file some as numbers. */
+/** YARN's settings are strings, but a file may give them as numbers. */
 const number = z.coerce.number();
 
 const queue = z
   .object({
     capacity,
-    // -1: none.
-    'maximum-capacity': z.preprocess((given) => (Number(given) === -1 ? 100 : given), capacity),
+    // -1 means unlimited.
+    'maximum-capacity': z.preprocess((input) => (Number(input) === -1 ? 100 : input), capacity),
     'user-limit-factor': number,
     'minimum-user-limit-percent': number,
     'ordering-policy': z.string(),
@@ -56,7 +56,7 @@ const bySecond = z.record(z.string(), z.array(container));
 const queueUse = z.object({
   mem: z.number(),
   cpus: z.number(),
-  // Of a guarantee of nothing it is no number.
+  // Not a number if the guarantee is zero.
   ofGuarantee: z.number().optional().catch(undefined),
 });
 
@@ -89,7 +89,7 @@ const acts = {
   }),
   complete: z
     .object({ complete: z.string(), count: count.optional(), on: z.string().optional() })
-    .refine((given) => (given.count === undefined) !== (given.on === undefined), {
+    .refine((input) => (input.count === undefined) !== (input.on === undefined), {
       message: 'expected either "count" or "on"',
     }),
   end: z.object({ end: z.string() }),
@@ -110,10 +110,13 @@ export interface Step {
 // biome-ignore lint/suspicious/noThenProperty: the file has it
 const outcomeField = z.object({ then: outcome });
 
-/** Which kind it is says the field of that name; an `ask` of a submission is no step of its own. */
-const step = z.unknown().transform((given, context): Step => {
+/**
+ * A step's kind is the name of one of its fields. `submit` is tested first, because a submission
+ * may contain an `ask`.
+ */
+const step = z.unknown().transform((input, context): Step => {
   const has = (name: string) =>
-    given !== null && typeof given === 'object' && Object.hasOwn(given, name);
+    input !== null && typeof input === 'object' && Object.hasOwn(input, name);
   const kind = (Object.keys(acts) as ActName[]).find(has);
   if (kind === undefined) {
     context.addIssue({
@@ -123,7 +126,7 @@ const step = z.unknown().transform((given, context): Step => {
     return z.NEVER;
   }
   const schema: z.ZodType = acts[kind].and(outcomeField);
-  const result = schema.safeParse(given);
+  const result = schema.safeParse(input);
   if (!result.success) {
     for (const { path, message } of result.error.issues)
       context.addIssue({ code: 'custom', path: [...path], message });
@@ -149,27 +152,27 @@ export const yarnScenario = z
       node: new Set(Object.keys(nodes)),
       application: new Set<string>(),
     };
-    const problem = (path: PropertyKey[], message: string) =>
+    const addError = (path: PropertyKey[], message: string) =>
       context.addIssue({ code: 'custom', path, message });
-    const check = (what: keyof typeof known, name: string, path: PropertyKey[]) => {
-      if (!known[what].has(name)) problem(path, `there is no ${what} ${JSON.stringify(name)}`);
+    const check = (kind: keyof typeof known, name: string, path: PropertyKey[]) => {
+      if (!known[kind].has(name)) addError(path, `unknown ${kind} ${JSON.stringify(name)}`);
     };
     const addQueues = (names: readonly string[], path: PropertyKey[]) => {
       for (const name of names) known.queue.add(name);
-      for (const name of names) check('queue', parentOf(name), [...path, name]);
+      for (const name of names) check('queue', getParentQueue(name), [...path, name]);
     };
     addQueues(Object.keys(queues), ['queues']);
-    for (const [index, given] of steps.entries()) {
-      // A step that could not be read was told already.
-      if (given?.act === undefined) continue;
-      const { act, then } = given;
-      // What YARN has refused may name what there is not.
+    for (const [index, input] of steps.entries()) {
+      // A step that failed to parse has already been reported.
+      if (input?.act === undefined) continue;
+      const { act, then } = input;
+      // A step that YARN rejected may refer to things that do not exist.
       if (then.refused !== undefined) continue;
       const path = ['steps', index];
       if (act.kind === 'refresh') addQueues(Object.keys(act.refresh), path);
       if (act.kind === 'submit') {
         check('queue', act.queue, path);
-        if (known.application.has(act.submit)) problem(path, `${act.submit} was submitted already`);
+        if (known.application.has(act.submit)) addError(path, `${act.submit} is submitted twice`);
         known.application.add(act.submit);
       }
       if (act.kind === 'ask') check('application', act.ask, path);
@@ -178,29 +181,29 @@ export const yarnScenario = z
       if (act.kind === 'heartbeat') for (const name of act.heartbeat) check('node', name, path);
       if (act.kind === 'removeNode') check('node', act.removeNode, path);
       for (const text of then.allocated) {
-        const { id, node: name } = placeOf(text);
-        check('application', appOf(id), [...path, 'then', 'allocated']);
+        const { id, node: name } = parsePlacement(text);
+        check('application', getAppName(id), [...path, 'then', 'allocated']);
         check('node', name, [...path, 'then', 'allocated']);
       }
     }
   });
 export type YarnScenario = z.output<typeof yarnScenario>;
 
-/** Of `x.x1` it is `x`; of those at the top the root, ''. */
-export function parentOf(queueName: string): string {
+/** The parent of `x.x1` is `x`; that of a top-level queue is the root, ''. */
+export function getParentQueue(queueName: string): string {
   return queueName.slice(0, Math.max(0, queueName.lastIndexOf('.')));
 }
 
-/** `a1.3@n2`, or an application that waits for a node. */
-export function placeOf(text: string): { readonly id: string; readonly node: string } {
+/** Parses a container (`a1.3@n2`) or a reservation (`a1@n2`). */
+export function parsePlacement(text: string): { readonly id: string; readonly node: string } {
   const at = text.indexOf('@');
   return { id: text.slice(0, at), node: text.slice(at + 1) };
 }
 
-export function reservationsOf({ reserved }: RecordedOutcome) {
-  return reserved.map(placeOf).map(({ id, node }) => ({ app: id, node }));
+export function parseReservations({ reserved }: RecordedOutcome) {
+  return reserved.map(parsePlacement).map(({ id, node }) => ({ app: id, node }));
 }
 
-export function appOf(containerId: string): string {
+export function getAppName(containerId: string): string {
   return containerId.slice(0, containerId.lastIndexOf('.'));
 }

@@ -1,13 +1,13 @@
 /**
- * A framework as somebody outside would write it with the SDK, over an ordinary connection: takes offers, launches,
- * declines, kills, asks for more, is slow to acknowledge, and reconciles. What it must not forget is in its records.
+ * An external framework built on the SDK over NATS. It accepts and declines offers, kills tasks,
+ * requests resources, acknowledges late and reconciles. Its durable state is in `FrameworkRecords`.
  */
 
 import { type AgentOffers, byAgent } from '../../../actors/framework/sdk/agent-offers.ts';
 import { NatsLink } from '../../../actors/framework/sdk/nats-link.ts';
 import { Scheduler, type TaskInfoInput } from '../../../actors/framework/sdk/scheduler.ts';
 import type { Actor, Ports } from '../../../actors/ports/actor.ts';
-import type { Offer, TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
+import type { Offer, TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
 import { fromMesos, toMesos } from '../../../protocol/resources/mesos-resources.ts';
 import {
   contains,
@@ -16,12 +16,12 @@ import {
   type Resources,
 } from '../../../protocol/resources/resources.ts';
 import { isFinal } from '../../../protocol/tasks/task-states.ts';
-import type { SeededRandom } from '../../random.ts';
-import type { FrameworkRecords } from './framework-records.ts';
-import { randomTask } from './framework-task.ts';
+import type { SeededRandom } from '../../core/random.ts';
+import type { FrameworkRecords } from '../../records/framework-records.ts';
+import { generateTask } from './framework-task.ts';
 
 export interface FrameworkClientOptions {
-  /** Of this process; tasks are named after it and its run. */
+  /** Process name; task ids are built from it and the run number. */
   readonly name: string;
   readonly cluster: string;
   readonly records: FrameworkRecords;
@@ -29,20 +29,23 @@ export interface FrameworkClientOptions {
   readonly thinkMs: readonly [number, number];
   readonly tasksMax: number;
   readonly capabilities: readonly string[];
-  /** Chance that a status is acknowledged only when it comes again. */
-  readonly forgetsChance: number;
-  /** All that an agent of the cluster has. */
+  /**
+   * Probability that a delayed acknowledgement is dropped, so that the master must resend the
+   * status.
+   */
+  readonly dropChance: number;
+  /** Total resources of each agent. */
   readonly agentTotal: Resources;
-  /** Instead of coming to rest it is torn down in the end. */
+  /** The framework is torn down in the recovery phase, instead of waiting for its tasks. */
   readonly tearsDown: boolean;
   readonly run: number;
 }
 
-/** Longer than any run: its tasks stay while it is away. */
+/** Longer than any run, so that the framework's tasks survive its crashes. */
 const FAILOVER_SECONDS = 3600;
-/** In the quiet time: so that what comes free is offered again soon. */
+/** A short offer filter for the recovery phase, so that freed resources are offered again soon. */
 const QUIET_REFUSE_SECONDS = 0.3;
-/** In the quiet time, for the whole of an agent. */
+/** Id of the request for a whole agent that is made in the recovery phase. */
 const LAST_REQUEST = 'last';
 
 export class FrameworkClient implements Actor {
@@ -67,7 +70,7 @@ export class FrameworkClient implements Actor {
   }
 
   endTurn(): void {
-    // Everything happens as it comes: there is nothing to gather.
+    // Nothing is batched.
   }
 
   stop(done: () => void): void {
@@ -75,7 +78,7 @@ export class FrameworkClient implements Actor {
     done();
   }
 
-  /** Its subscription, as its own chart has it. */
+  /** The state of the subscription statechart. */
   get state(): string {
     return this.link?.state() ?? 'not open';
   }
@@ -84,13 +87,13 @@ export class FrameworkClient implements Actor {
     this.issuing = false;
   }
 
-  /** Leaves the framework to the other instance. */
+  /** Disconnects and leaves the framework to the other instance. */
   leave(): void {
     this.stopIssuing();
     this.link?.close();
   }
 
-  /** In the quiet time: brings everything to its end, as the options say. */
+  /** Called in the recovery phase: tears the framework down or completes its work. */
   probe(): void {
     const { records, tearsDown } = this.options;
     const mayOpen = this.isDismissed() || (this.state === 'tornDown' && !records.isRefused);
@@ -98,15 +101,18 @@ export class FrameworkClient implements Actor {
     const { scheduler } = this;
     if (scheduler === undefined || this.state !== 'subscribed') return;
     if (tearsDown) {
-      records.tearsDown();
+      records.recordTeardown();
       scheduler.teardown();
-    } else this.rest(scheduler);
+    } else this.finishWork(scheduler);
   }
 
-  /** Takes all back that keeps anything from coming to its end, and asks after what is open. */
-  private rest(scheduler: Scheduler): void {
+  /**
+   * Revives offers, withdraws requests, requests a whole agent, reconciles open tasks and declines
+   * all offers.
+   */
+  private finishWork(scheduler: Scheduler): void {
     const { records, agentTotal } = this.options;
-    if (this.isSuppressed) scheduler.revive(this.takenThen(() => (this.isSuppressed = false)));
+    if (this.isSuppressed) scheduler.revive(this.onSuccess(() => (this.isSuppressed = false)));
     this.withdraw([...this.requests].filter((id) => id !== LAST_REQUEST));
     if (!records.isLastRequestMet && !this.requests.has(LAST_REQUEST)) {
       this.requests.add(LAST_REQUEST);
@@ -135,28 +141,28 @@ export class FrameworkClient implements Actor {
     });
     this.link = link;
     this.scheduler = new Scheduler(link, {
-      subscribed: () => this.begin(),
-      offers: (offers) => this.take(offers),
+      subscribed: () => this.onSubscribed(),
+      offers: (offers) => this.onOffers(offers),
       rescinded: (id) => this.offers.delete(id),
       update: (status) => this.update(status),
-      error: (message) => this.over(message),
+      error: (message) => this.onError(message),
     });
     link.open();
   }
 
-  private over(message: string): void {
+  private onError(message: string): void {
     this.offers.clear();
     const { records } = this.options;
     if (this.state === 'tornDown' && records.tornDownFromMs !== undefined) records.isRefused = true;
     else records.dismissals.push(message);
   }
 
-  /** Another instance has taken over. */
+  /** Whether another instance has taken over. */
   private isDismissed(): boolean {
     return this.state === 'dismissed';
   }
 
-  private begin(): void {
+  private onSubscribed(): void {
     this.offers.clear();
     this.requests.clear();
     this.isSuppressed = false;
@@ -166,7 +172,7 @@ export class FrameworkClient implements Actor {
 
   private reconcile(): void {
     const open = this.options.records.open();
-    // Without a name all that has not ended is asked for.
+    // An empty list would mean implicit reconciliation of all tasks.
     if (open.length > 0) this.scheduler?.reconcile(open.map(({ taskId }) => ({ value: taskId })));
   }
 
@@ -182,7 +188,7 @@ export class FrameworkClient implements Actor {
 
   private act(): void {
     const { random, records } = this.options;
-    // Somebody starts it again, sooner or later.
+    // A dismissed instance is restarted eventually.
     if (this.isDismissed() && random.chance(0.1)) this.open();
     if (this.state !== 'subscribed') return;
     const open = records.open();
@@ -199,7 +205,7 @@ export class FrameworkClient implements Actor {
     if (action === 'kill') this.kill(random.pick(open).taskId);
     if (action === 'suppress') this.suppress();
     if (action === 'revive')
-      this.scheduler?.revive(this.takenThen(() => (this.isSuppressed = false)));
+      this.scheduler?.revive(this.onSuccess(() => (this.isSuppressed = false)));
     if (action === 'reconcile') this.reconcile();
     if (action === 'request') this.request();
     if (action === 'withdraw') this.withdraw([random.pick([...this.requests])]);
@@ -209,7 +215,7 @@ export class FrameworkClient implements Actor {
     const { random, records, tasksMax } = this.options;
     const tasks: TaskInfoInput[] = [];
     if (records.tasks.size < tasksMax && random.chance(0.7))
-      for (let count = random.whole(1, 3); count > 0; count--) tasks.push(...this.newTask(agent));
+      for (let count = random.integer(1, 3); count > 0; count--) tasks.push(...this.newTask(agent));
     if (tasks.length === 0) {
       this.decline(agent.offers, random.pick([0, 0, 0.5, 3]));
       return;
@@ -221,7 +227,7 @@ export class FrameworkClient implements Actor {
 
   private newTask(agent: AgentOffers): TaskInfoInput[] {
     const { random, records, name, run } = this.options;
-    const task = randomTask(random, `${name}.${run}.${this.counter++}`, agent);
+    const task = generateTask(random, `${name}.${run}.${this.counter++}`, agent);
     if (task === undefined) return [];
     records.add(task.record);
     return [task.info];
@@ -239,7 +245,7 @@ export class FrameworkClient implements Actor {
 
   private kill(taskId: string): void {
     const { random, records } = this.options;
-    records.tasks.get(taskId)!.killAsked = true;
+    records.tasks.get(taskId)!.isKillRequested = true;
     this.scheduler?.kill(
       { value: taskId },
       random.chance(0.5) ? { graceSeconds: random.pick([0, 0.1, 1]) } : {},
@@ -264,7 +270,7 @@ export class FrameworkClient implements Actor {
     this.scheduler?.request(
       [],
       ids,
-      this.takenThen(() => {
+      this.onSuccess(() => {
         for (const id of ids) this.requests.delete(id);
       }),
     );
@@ -272,7 +278,7 @@ export class FrameworkClient implements Actor {
 
   // ── What it is told ─────────────────────────────────────────────────────────────────────────────────────────
 
-  private take(offers: readonly Offer[]): void {
+  private onOffers(offers: readonly Offer[]): void {
     const { records, agentTotal } = this.options;
     for (const offer of offers) {
       this.offers.set(offer.id.value, offer);
@@ -287,23 +293,23 @@ export class FrameworkClient implements Actor {
   }
 
   private update(status: TaskStatus): void {
-    const { records, random, forgetsChance } = this.options;
-    records.heard(status);
+    const { records, random, dropChance } = this.options;
+    records.recordStatus(status);
     if (status.uuid === undefined) return;
     if (!this.issuing || random.chance(0.6)) this.acknowledge(status);
-    else if (!random.chance(forgetsChance))
+    else if (!random.chance(dropChance))
       this.ports.clock.after(random.between(10, 3000), () => this.acknowledge(status));
   }
 
   private acknowledge(status: TaskStatus): void {
     if (this.state !== 'subscribed') return;
     const { records } = this.options;
-    records.acknowledges(status);
-    const taken = this.takenThen(() => records.acknowledged(status));
-    this.scheduler?.acknowledge(status, isFinal(status.state) ? taken : undefined);
+    records.recordAcknowledgementSent(status);
+    const onAccepted = this.onSuccess(() => records.recordAcknowledgementAccepted(status));
+    this.scheduler?.acknowledge(status, isFinal(status.state) ? onAccepted : undefined);
   }
 
-  private takenThen(run: () => void): (result: { readonly ok: boolean }) => void {
+  private onSuccess(run: () => void): (result: { readonly ok: boolean }) => void {
     return ({ ok }) => {
       if (ok) run();
     };

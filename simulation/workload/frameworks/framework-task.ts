@@ -1,27 +1,30 @@
-/** A task as the simulated framework launches it, within what is left of an agent's offers. */
+/** Generates random tasks for the simulated framework. */
 import type { AgentOffers } from '../../../actors/framework/sdk/agent-offers.ts';
 import type { TaskInfoInput } from '../../../actors/framework/sdk/scheduler.ts';
 import { taskInfo } from '../../../actors/framework/sdk/task-info.ts';
-import type { SeededRandom } from '../../random.ts';
-import { taskEnvironment } from '../task-client.ts';
-import type { FrameworkTask } from './framework-records.ts';
+import type { SeededRandom } from '../../core/random.ts';
+import type { FrameworkTask } from '../../records/framework-records.ts';
+import { taskEnvironment } from '../../records/task-records.ts';
 
 export interface RandomTask {
   readonly info: TaskInfoInput;
   readonly record: Pick<FrameworkTask, 'taskId' | 'exitCode' | 'isTimed'>;
 }
 
-/** One that fits, now and then one that asks for more than there is; undefined where there is no room. */
-export function randomTask(
+/**
+ * Returns a task that fits the remaining offers, or occasionally an oversized one; undefined if
+ * nothing fits.
+ */
+export function generateTask(
   random: SeededRandom,
   taskId: string,
   agent: AgentOffers,
 ): RandomTask | undefined {
   const cpus = random.pick([0.5, 1, 2]);
   const mem = random.pick([64, 512, 1024]);
-  const room = agent.take({ cpus, mem, ports: random.pick([0, 0, 1, 3]) });
+  const room = agent.allocate({ cpus, mem, ports: random.pick([0, 0, 1, 3]) });
   if (room === undefined) return undefined;
-  const exitCode = random.chance(0.75) ? 0 : random.whole(1, 5);
+  const exitCode = random.chance(0.75) ? 0 : random.integer(1, 5);
   const timeoutSeconds = random.chance(0.1) ? 0.5 : undefined;
   const trap = random.chance(0.1) ? "trap '' TERM; " : '';
   const info = taskInfo({

@@ -1,25 +1,28 @@
-/** A framework from outside, in one or two instances under one id, and the checkers of what becomes of its tasks. */
+/**
+ * Workload of an external framework, with one or two instances under one id, and the checks of its
+ * tasks.
+ */
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import { checkDismissals, checkFrameworkTasks } from '../../checkers/framework-tasks.ts';
-import type { LaunchTruth } from '../../checkers/launch-truth.ts';
-import type { ProcessTruth } from '../../checkers/process-truth.ts';
 import { CLUSTER, type ClusterNode, makeClientNode } from '../../nodes/node.ts';
-import type { World } from '../../world.ts';
+import type { LaunchOracle } from '../../oracles/launch-oracle.ts';
+import type { ProcessOracle } from '../../oracles/process-oracle.ts';
+import { FrameworkRecords } from '../../records/framework-records.ts';
+import type { World } from '../../world/world.ts';
 import type { Workload } from '../workload.ts';
 import { FrameworkClient } from './framework-client.ts';
-import { FrameworkRecords } from './framework-records.ts';
 
-/** Between two looks of the framework after what is open. */
+/** Interval at which the framework reconciles in the recovery phase. */
 const PROBE_MS = 500;
-/** What was given up may take this long to die after the last task has been told. */
+/** Time that abandoned attempts may keep running after the last terminal status. */
 const SETTLE_MS = 30_000;
 
 export interface FrameworkWorkloadOptions {
   readonly world: World;
-  readonly launches: LaunchTruth;
-  readonly processes: ProcessTruth;
+  readonly launches: LaunchOracle;
+  readonly processes: ProcessOracle;
   readonly agentTotal: Resources;
-  /** Hosts of the agents. */
+  /** Hostnames of the agents. */
   readonly agents: readonly string[];
 }
 
@@ -41,7 +44,7 @@ export class FrameworkWorkload implements Workload {
       tearsDown: random.chance(0.2),
       slowestMs: random.pick([20, 80, 300]),
       tasksMax: random.pick([20, 50, 100]),
-      forgetsChance: random.pick([0, 0.3, 1]),
+      dropChance: random.pick([0, 0.3, 1]),
       capabilities: ['PARTITION_AWARE', 'TASK_KILLING_STATE'].filter(() => random.chance(0.5)),
     };
     this.tearsDown = common.tearsDown;
@@ -66,15 +69,15 @@ export class FrameworkWorkload implements Workload {
   }
 
   isDone(): boolean {
-    if (this.missingParts().length > 0) return false;
+    if (this.listIncomplete().length > 0) return false;
     const { nowMs } = this.options.world;
     this.endedAtMs ??= nowMs;
     return nowMs - this.endedAtMs > SETTLE_MS || !this.isAnythingLeftRunning();
   }
 
-  missing(): string {
+  describeIncomplete(): string {
     const state = this.nodes[0]?.process.actor?.state;
-    return `${this.records.id} (${state}): ${this.missingParts().slice(0, 5).join(', ')}`;
+    return `${this.records.id} (${state}): ${this.listIncomplete().slice(0, 5).join(', ')}`;
   }
 
   check(): void {
@@ -83,34 +86,37 @@ export class FrameworkWorkload implements Workload {
     checkDismissals(this.records, this.nodes.length, world.violations);
   }
 
-  private missingParts(): readonly string[] {
+  private listIncomplete(): readonly string[] {
     const { launches } = this.options;
-    const kept = [...launches.ofFramework(this.records.id).values()]
+    const remaining = [...launches.getLaunches(this.records.id).values()]
       .flat()
       .filter(({ deletedMs }) => deletedMs === undefined)
-      .map(({ attemptId, node }) => `${attemptId} is in the tree as ${node.chart.value}`);
-    return [...kept, ...(this.tearsDown ? this.notTornDown() : this.notAtRest())];
+      .map(({ attemptId, node }) => `${attemptId} still has a znode in state ${node.chart.value}`);
+    return [...remaining, ...(this.tearsDown ? this.listTeardownGaps() : this.listOpenWork())];
   }
 
-  private notTornDown(): readonly string[] {
-    return this.records.isRefused ? [] : ['its id was not refused after its end'];
+  private listTeardownGaps(): readonly string[] {
+    return this.records.isRefused ? [] : ['its id was not rejected after the teardown'];
   }
 
-  private notAtRest(): readonly string[] {
+  private listOpenWork(): readonly string[] {
     const { records } = this;
     const open = records
       .open()
-      .map(({ taskId, heard }) => `${taskId} is open, last told ${heard.at(-1)?.status.state}`);
+      .map(
+        ({ taskId, statuses: recordStatus }) =>
+          `${taskId} is open, last status ${recordStatus.at(-1)?.status.state}`,
+      );
     const notOffered = this.options.agents
       .filter((host) => !records.offeredWhole.has(host))
-      .map((host) => `the whole of ${host} was not offered`);
+      .map((host) => `${host} was never offered in full`);
     const notMet = records.isLastRequestMet ? [] : ['its last request was not met'];
     return [...open, ...notOffered, ...notMet];
   }
 
   private isAnythingLeftRunning(): boolean {
     const { processes } = this.options;
-    return [...this.records.tasks.keys()].some((key) => processes.liveOf(key).length > 0);
+    return [...this.records.tasks.keys()].some((key) => processes.listLive(key).length > 0);
   }
 
   private makeInstance(
@@ -122,7 +128,7 @@ export class FrameworkWorkload implements Workload {
       readonly slowestMs: number;
       readonly tearsDown: boolean;
       readonly tasksMax: number;
-      readonly forgetsChance: number;
+      readonly dropChance: number;
       readonly capabilities: readonly string[];
     },
   ): ClusterNode<FrameworkClient> {

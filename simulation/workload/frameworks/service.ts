@@ -1,25 +1,25 @@
 /**
- * A framework of users: a service that is to be kept at its number of instances, by a process that crashes like any
- * other and begins again under the same id. In the end there are as many as are wanted, no two of one name, and they
- * are where the world was told that they are.
+ * Workload of a service framework, which keeps a changing number of instances running while its own
+ * process crashes and restarts under the same id. In the end the desired number of instances must
+ * run, under unique names, on the hosts that the registry lists.
  */
 
 import { NatsLink } from '../../../actors/framework/sdk/nats-link.ts';
-import { ServiceKeeper } from '../../../actors/framework/services/keeper.ts';
+import { ServiceController } from '../../../actors/framework/services/controller.ts';
 import type { InstanceRecord, ServiceSpec } from '../../../actors/framework/services/spec.ts';
 import type { Actor, Ports } from '../../../actors/ports/actor.ts';
-import type { ProcessTruth } from '../../checkers/process-truth.ts';
+import type { SeededRandom } from '../../core/random.ts';
 import { CLUSTER, type ClusterNode, makeClientNode } from '../../nodes/node.ts';
+import type { ProcessOracle } from '../../oracles/process-oracle.ts';
 import type { VirtualProcess } from '../../processes/processes.ts';
-import type { SeededRandom } from '../../random.ts';
-import type { World } from '../../world.ts';
-import { taskEnvironment } from '../task-client.ts';
+import { taskEnvironment } from '../../records/task-records.ts';
+import type { World } from '../../world/world.ts';
 import type { Workload } from '../workload.ts';
 
 const KEY = 'service';
 const CPUS = 0.25;
 const MEM_MIB = 32;
-/** Longer than any run: an instance that nobody knows of any more does not go away by itself. */
+/** Longer than any run, so that an orphaned instance does not exit by itself. */
 const RUN_SECONDS = 86_400;
 const INSTANCES_MAX = 4;
 const RESCALE_MS = [1000, 6000] as const;
@@ -36,35 +36,35 @@ const spec: ServiceSpec = {
   killGraceSeconds: 1,
 };
 
-/** What outlives the service's process. */
-interface Lasting {
+/** State that survives a crash of the framework's process. */
+interface DurableState {
   readonly registered: Map<string, InstanceRecord>;
-  wanted: number;
+  desired: number;
   issuing: boolean;
-  /** Why the master has ended the framework, which nobody asked for. */
-  over: string | undefined;
+  /** The message with which the master unexpectedly ended the framework. */
+  endMessage: string | undefined;
 }
 
 class ServiceProcess implements Actor {
   private readonly ports: Ports;
-  private readonly lasting: Lasting;
+  private readonly durable: DurableState;
   private readonly random: SeededRandom;
   private link: NatsLink | undefined;
-  private keeper: ServiceKeeper | undefined;
+  private controller: ServiceController | undefined;
 
-  constructor(ports: Ports, lasting: Lasting, random: SeededRandom) {
+  constructor(ports: Ports, durable: DurableState, random: SeededRandom) {
     this.ports = ports;
-    this.lasting = lasting;
+    this.durable = durable;
     this.random = random;
   }
 
   get ids(): readonly string[] {
-    return this.keeper?.ids ?? [];
+    return this.controller?.ids ?? [];
   }
 
   start(): void {
     const { clock, random, log } = this.ports;
-    const { registered } = this.lasting;
+    const { registered } = this.durable;
     this.link = new NatsLink(this.ports, {
       cluster: CLUSTER,
       info: {
@@ -75,7 +75,7 @@ class ServiceProcess implements Actor {
         capabilities: [{ type: 'PARTITION_AWARE' }],
       },
     });
-    this.keeper = new ServiceKeeper(this.link, {
+    this.controller = new ServiceController(this.link, {
       clock,
       random,
       log,
@@ -85,30 +85,30 @@ class ServiceProcess implements Actor {
         register: (record) => void registered.set(record.id, record),
         withdraw: (id) => void registered.delete(id),
       },
-      over: (message) => {
-        this.lasting.over ??= message;
+      onEnded: (message) => {
+        this.durable.endMessage ??= message;
       },
     });
-    this.keeper.scaleTo(this.lasting.wanted);
+    this.controller.scaleTo(this.durable.desired);
     this.link.open();
     this.rescale();
   }
 
   endTurn(): void {
-    // Calls leave as they are made.
+    // Nothing is batched.
   }
 
   stop(done: () => void): void {
-    this.keeper?.stop();
+    this.controller?.stop();
     this.link?.close();
     done();
   }
 
   private rescale(): void {
     this.ports.clock.after(this.random.between(...RESCALE_MS), () => {
-      if (this.lasting.issuing) {
-        this.lasting.wanted = Math.floor(this.random.between(0, INSTANCES_MAX + 1));
-        this.keeper?.scaleTo(this.lasting.wanted);
+      if (this.durable.issuing) {
+        this.durable.desired = Math.floor(this.random.between(0, INSTANCES_MAX + 1));
+        this.controller?.scaleTo(this.durable.desired);
       }
       this.rescale();
     });
@@ -118,75 +118,75 @@ class ServiceProcess implements Actor {
 export class ServiceWorkload implements Workload {
   readonly node: ClusterNode<ServiceProcess>;
   private readonly world: World;
-  private readonly processes: ProcessTruth;
-  private readonly lasting: Lasting = {
+  private readonly processes: ProcessOracle;
+  private readonly durable: DurableState = {
     registered: new Map(),
-    wanted: INSTANCES_MAX,
+    desired: INSTANCES_MAX,
     issuing: true,
-    over: undefined,
+    endMessage: undefined,
   };
 
-  constructor(world: World, processes: ProcessTruth) {
+  constructor(world: World, processes: ProcessOracle) {
     this.world = world;
     this.processes = processes;
     const random = world.random.fork('service workload');
     this.node = makeClientNode(
       world,
       'service',
-      (ports, run) => new ServiceProcess(ports, this.lasting, random.fork(run)),
+      (ports, run) => new ServiceProcess(ports, this.durable, random.fork(run)),
     );
   }
 
   stopIssuing(): void {
-    this.lasting.issuing = false;
+    this.durable.issuing = false;
   }
 
   probe(): void {
-    const { over } = this.lasting;
+    const { endMessage: over } = this.durable;
     if (over !== undefined)
       this.world.violations.report('liveness', `the service's framework was ended: ${over}`);
   }
 
   isDone(): boolean {
-    const { registered, wanted } = this.lasting;
+    const { registered, desired } = this.durable;
     const running = [...registered.values()].filter(({ state }) => state === 'running');
     return (
-      registered.size === wanted &&
-      same(this.live().map(nameOf), [...(this.node.process.actor?.ids ?? [])]) &&
-      same(
-        this.live().map((process) => `${nameOf(process)} ${process.machine}`),
+      registered.size === desired &&
+      haveSameItems(this.live().map(getInstanceName), [...(this.node.process.actor?.ids ?? [])]) &&
+      haveSameItems(
+        this.live().map((process) => `${getInstanceName(process)} ${process.hostname}`),
         running.map(({ id, hostname }) => `${id} ${hostname}`),
       )
     );
   }
 
-  missing(): string {
-    const { wanted, registered } = this.lasting;
-    return `${wanted} instances of the service: there run ${this.live().map(nameOf)}, registered are ${[...registered.keys()]}, it knows of ${this.node.process.actor?.ids}`;
+  describeIncomplete(): string {
+    const { desired, registered } = this.durable;
+    return `${desired} instances of the service: running ${this.live().map(getInstanceName)}; registered ${[...registered.keys()]}; known to the controller ${this.node.process.actor?.ids}`;
   }
 
   check(): void {
     const started = new Map<string, VirtualProcess>();
     for (const process of this.processes.byKey.get(KEY) ?? []) {
-      const twin = started.get(nameOf(process));
-      if (twin !== undefined)
+      const duplicate = started.get(getInstanceName(process));
+      if (duplicate !== undefined)
         this.world.violations.report(
           'no-second-live-attempt',
-          `the instance ${nameOf(process)} was started on ${twin.machine} and on ${process.machine}`,
+          `the instance ${getInstanceName(process)} was started on ${duplicate.hostname} and on ${process.hostname}`,
         );
-      started.set(nameOf(process), process);
+      started.set(getInstanceName(process), process);
     }
   }
 
   private live(): readonly VirtualProcess[] {
-    return this.processes.liveOf(KEY);
+    return this.processes.listLive(KEY);
   }
 }
 
-function nameOf(process: VirtualProcess): string {
+function getInstanceName(process: VirtualProcess): string {
   return process.spec.env.MESOZOO_INSTANCE ?? process.sandbox;
 }
 
-function same(one: readonly string[], other: readonly string[]): boolean {
+function haveSameItems(one: readonly string[], other: readonly string[]): boolean {
   return JSON.stringify([...one].sort()) === JSON.stringify([...other].sort());
 }

@@ -1,7 +1,8 @@
 /**
- * Programs that want the same lock, hold it for a while and let go, over sessions of all lengths. No two hold it at a time:
- * before one is let in, the one before it has left, has died, or was told that it holds no more. Some read all the time,
- * and get answers of a member that is cut off together with them.
+ * Workload of clients that contend for one lock, with various session timeouts. It checks mutual
+ * exclusion: before a client acquires the lock, the previous holder must have released it, died, or
+ * been notified of its loss. Some clients read continuously, and so keep getting replies from a
+ * coord that is partitioned together with them.
  */
 
 import type { ContenderHandle } from '../../../actors/client/recipes/contender.ts';
@@ -10,16 +11,16 @@ import { type ContenderFactory, createLock } from '../../../actors/client/recipe
 import { createSemaphore } from '../../../actors/client/recipes/semaphore.ts';
 import { SessionClient } from '../../../actors/client/session/session-client.ts';
 import type { Actor, Ports } from '../../../actors/ports/actor.ts';
+import type { SeededRandom } from '../../core/random.ts';
 import { CLUSTER, type ClusterNode, makeClientNode } from '../../nodes/node.ts';
-import type { SeededRandom } from '../../random.ts';
-import type { World } from '../../world.ts';
+import type { World } from '../../world/world.ts';
 import type { Workload } from '../workload.ts';
 
 const PATH = '/locks/one';
-const LOOK_MS = 100;
+const POLL_MS = 100;
 
-/** All of them admit one at a time. */
-const claims: readonly ContenderFactory[] = [
+/** Each of these recipes admits one holder at a time. */
+const recipes: readonly ContenderFactory[] = [
   createLock(PATH),
   createSemaphore(PATH, 1),
   createElection({ parent: PATH, prefix: 'candidate_' }),
@@ -27,44 +28,44 @@ const claims: readonly ContenderFactory[] = [
 
 export interface LocksOptions {
   readonly world: World;
-  readonly programs: number;
-  /** A session has one of these. */
+  readonly clients: number;
+  /** Each client picks one of these session timeouts. */
   readonly timeoutsMs: readonly number[];
 }
 
 export class LocksWorkload implements Workload {
-  readonly nodes: readonly ClusterNode<LockProgram>[];
+  readonly nodes: readonly ClusterNode<LockClient>[];
   private readonly world: World;
-  private readonly inside = new Map<string, LockProgram>();
-  /** Those that have held it after all faults. */
+  private readonly holders = new Map<string, LockClient>();
+  /** Clients that have acquired the lock in the recovery phase. */
   private readonly finished = new Set<string>();
   private isIssuing = true;
 
-  constructor({ world, programs, timeoutsMs }: LocksOptions) {
+  constructor({ world, clients, timeoutsMs }: LocksOptions) {
     this.world = world;
     const random = world.random.fork('locks');
-    const claim = random.pick(claims);
-    this.nodes = Array.from({ length: programs }, (_, index) => {
+    const recipe = random.pick(recipes);
+    this.nodes = Array.from({ length: clients }, (_, index) => {
       const name = `lock${index + 1}`;
       const timeoutMs = random.pick(timeoutsMs);
       const readEveryMs = random.chance(0.5) ? random.between(20, 1000) : undefined;
-      const node: ClusterNode<LockProgram> = {
+      const node: ClusterNode<LockClient> = {
         ...makeClientNode(
           world,
           name,
           (ports, run) =>
-            new LockProgram(ports, {
-              claim,
+            new LockClient(ports, {
+              recipe,
               timeoutMs,
               readEveryMs,
               random: random.fork(`${name} ${run}`),
               held: (program) => this.held(name, program),
               lost: () => this.lost(name),
               isIssuing: () => this.isIssuing,
-              mayGoOn: () => this.isIssuing || !this.finished.has(name),
+              shouldContend: () => this.isIssuing || !this.finished.has(name),
             }),
         ),
-        holdsThrough: () => (this.inside.has(name) ? node.process.actor?.coord : undefined),
+        lockSessionOwner: () => (this.holders.has(name) ? node.process.actor?.coord : undefined),
       };
       return node;
     });
@@ -75,60 +76,60 @@ export class LocksWorkload implements Workload {
   }
 
   probe(): void {
-    // Whoever has not held it since goes on trying by itself.
+    // Clients keep contending by themselves.
   }
 
   isDone(): boolean {
     return this.finished.size === this.nodes.length;
   }
 
-  missing(): string {
+  describeIncomplete(): string {
     return `the lock for ${this.nodes.map(({ name }) => name).filter((name) => !this.finished.has(name))}`;
   }
 
   check(): void {
-    // Each letting in was looked at when it happened.
+    // Mutual exclusion is checked at each acquisition.
   }
 
   private lost(name: string): void {
-    this.world.trace.record(name, 'holds no more');
-    this.inside.delete(name);
+    this.world.trace.record(name, 'lost the lock');
+    this.holders.delete(name);
   }
 
-  private held(name: string, program: LockProgram): void {
+  private held(name: string, program: LockClient): void {
     this.world.trace.record(name, 'holds');
     for (const node of this.nodes) {
-      const other = this.inside.get(node.name);
+      const other = this.holders.get(node.name);
       // A dead process holds nothing.
       if (other === undefined || node.process.actor !== other || !node.process.isAlive) continue;
       this.world.violations.report(
-        'held-by-one',
-        `${name} is let in, and ${node.name} has not been told that it holds no more`,
+        'mutual-exclusion',
+        `${name} acquired the lock before ${node.name} was notified of losing it`,
       );
     }
-    this.inside.set(name, program);
+    this.holders.set(name, program);
     if (!this.isIssuing) this.finished.add(name);
   }
 }
 
-interface LockProgramOptions {
-  readonly claim: ContenderFactory;
+interface LockClientOptions {
+  readonly recipe: ContenderFactory;
   readonly timeoutMs: number;
   readonly readEveryMs: number | undefined;
   readonly random: SeededRandom;
-  readonly held: (program: LockProgram) => void;
-  /** Or left. */
+  readonly held: (program: LockClient) => void;
+  /** Called when the lock is lost or released. */
   readonly lost: () => void;
   readonly isIssuing: () => boolean;
-  readonly mayGoOn: () => boolean;
+  readonly shouldContend: () => boolean;
 }
 
-class LockProgram implements Actor {
+class LockClient implements Actor {
   private readonly ports: Ports;
-  private readonly options: LockProgramOptions;
+  private readonly options: LockClientOptions;
   private readonly client: SessionClient;
 
-  constructor(ports: Ports, options: LockProgramOptions) {
+  constructor(ports: Ports, options: LockClientOptions) {
     this.ports = ports;
     this.options = options;
     const { timeoutMs } = options;
@@ -142,56 +143,56 @@ class LockProgram implements Actor {
 
   start(): void {
     this.client.open();
-    this.enter();
+    this.contend();
     this.read();
   }
 
   endTurn(): void {
-    // Requests leave as they are made.
+    // Nothing is batched.
   }
 
   stop(done: () => void): void {
     this.client.close(done);
   }
 
-  private enter(): void {
-    const { claim, held, lost, random, timeoutMs, isIssuing } = this.options;
+  private contend(): void {
+    const { recipe, held, lost, random, timeoutMs, isIssuing } = this.options;
     const { clock } = this.ports;
     let isOver = false;
-    const over = () => {
+    const release = () => {
       isOver = true;
       lost();
     };
-    const entered: ContenderHandle = claim(
+    const contender: ContenderHandle = recipe(
       { client: this.client, ...this.ports },
       {
         onAcquired: () => {
           held(this);
-          // Mostly long enough to be cut off meanwhile, and to be succeeded.
+          // Usually hold the lock long enough to be partitioned and succeeded by another client.
           const holdMs = random.chance(0.3) ? random.between(10, 500) : 5 * timeoutMs;
           const untilMs = clock.monotonicMs() + holdMs;
-          const look = () => {
+          const poll = () => {
             if (isOver) return;
             if (isIssuing() && clock.monotonicMs() < untilMs) {
-              clock.after(LOOK_MS, look);
+              clock.after(POLL_MS, poll);
               return;
             }
-            over();
-            entered.leave(() => this.enterLater());
+            release();
+            contender.leave(() => this.contendLater());
           };
-          look();
+          poll();
         },
         onLost: () => {
-          over();
-          this.enterLater();
+          release();
+          this.contendLater();
         },
       },
     );
   }
 
-  private enterLater(): void {
+  private contendLater(): void {
     this.ports.clock.after(this.options.random.between(0, 300), () => {
-      if (this.options.mayGoOn()) this.enter();
+      if (this.options.shouldContend()) this.contend();
     });
   }
 

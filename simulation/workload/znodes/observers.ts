@@ -1,79 +1,86 @@
-/** The operator, who has the coords without a vote named as observers, and sees that they are. */
+/**
+ * Workload that adds the non-voting coords as observers by reconfiguration, and waits until all
+ * members know them.
+ */
 import { encodePeerMessage } from '../../../actors/coord/peers/peer-messages.ts';
 import type { MemberId, Slot } from '../../../protocol/core/ids.ts';
-import { subjectsOf } from '../../../protocol/nats/subjects.ts';
-import { Life } from '../../life.ts';
+import { createSubjects } from '../../../protocol/nats/subjects.ts';
+import { Lifetime } from '../../core/lifetime.ts';
 import { SimulatedConnection } from '../../network/connection.ts';
-import { type CoordNode, coordStatus } from '../../nodes/coord.ts';
+import { type CoordNode, getCoordStatus } from '../../nodes/coord.ts';
 import { CLUSTER } from '../../nodes/node.ts';
-import type { World } from '../../world.ts';
+import type { World } from '../../world/world.ts';
 import type { Workload } from '../workload.ts';
 
-const ASK_EVERY_US = 500_000;
+const RETRY_INTERVAL_US = 500_000;
 
 export interface ObserversWorkloadOptions {
   readonly world: World;
   readonly members: readonly CoordNode[];
-  /** With the numbers behind the members'. */
+  /** Their member ids follow those of the voters. */
   readonly observers: readonly CoordNode[];
 }
 
 export class ObserversWorkload implements Workload {
   private readonly options: ObserversWorkloadOptions;
   private readonly connection: SimulatedConnection;
-  private readonly wanted: readonly number[];
-  private asked = 0;
+  private readonly observerIds: readonly number[];
+  private requestCount = 0;
 
   constructor(options: ObserversWorkloadOptions) {
     const { world, members, observers } = options;
     this.options = options;
-    this.wanted = observers.map((_, index) => members.length + index + 1);
-    this.connection = new SimulatedConnection(world.server, new Life('operator'), {
+    this.observerIds = observers.map((_, index) => members.length + index + 1);
+    this.connection = new SimulatedConnection(world.server, new Lifetime('operator'), {
       node: 'operator',
       inbox: '_INBOX.operator',
     });
-    this.askLater();
+    this.scheduleRequest();
   }
 
   stopIssuing(): void {
-    // One change, and then no more.
+    // This workload makes only one change.
   }
 
   probe(): void {
-    // It goes on asking until it is done.
+    // The request is retried by a timer until it succeeds.
   }
 
   isDone(): boolean {
-    const named = this.options.members.map((node) => coordStatus(node)?.observers);
-    return named.every((observers) => String(observers) === String(this.wanted));
+    const named = this.options.members.map((node) => getCoordStatus(node)?.observers);
+    return named.every((observers) => String(observers) === String(this.observerIds));
   }
 
-  missing(): string {
-    return `members that know of the observers ${this.wanted}`;
+  describeIncomplete(): string {
+    return `all members knowing the observers ${this.observerIds}`;
   }
 
   check(): void {
-    // What observers applied is compared like that of members.
+    // The log oracle checks observers like any other member.
   }
 
-  private askLater(): void {
-    this.options.world.scheduler.after(ASK_EVERY_US, () => {
+  private scheduleRequest(): void {
+    this.options.world.scheduler.after(RETRY_INTERVAL_US, () => {
       if (this.isDone()) return;
-      this.ask();
-      this.askLater();
+      this.requestReconfig();
+      this.scheduleRequest();
     });
   }
 
-  /** As a member does that was asked by a client; nobody waits for the answer. */
-  private ask(): void {
-    const leader = this.options.members.findIndex((node) => coordStatus(node)?.role === 'leading');
+  /** Sends the leader a reconfig request as a member would forward it, and ignores the reply. */
+  private requestReconfig(): void {
+    const leader = this.options.members.findIndex(
+      (node) => getCoordStatus(node)?.role === 'leading',
+    );
     if (leader === -1) return;
-    this.asked += 1;
-    const joining = this.wanted.map((id) => `server.${id}=h:2888:3888:observer;h${id}:2181`).join();
+    this.requestCount += 1;
+    const joining = this.observerIds
+      .map((id) => `server.${id}=h:2888:3888:observer;h${id}:2181`)
+      .join();
     const message = encodePeerMessage({
       type: 'reconfigRequest',
-      from: this.wanted[0] as MemberId,
-      request: `o${this.asked}`,
+      from: this.observerIds[0] as MemberId,
+      request: `o${this.requestCount}`,
       joining,
       leaving: null,
       newMembers: null,
@@ -81,7 +88,7 @@ export class ObserversWorkload implements Workload {
       after: 0 as Slot,
       identities: [{ scheme: 'super', id: '' }],
     });
-    const subject = subjectsOf(CLUSTER).quorumMember((leader + 1) as MemberId);
+    const subject = createSubjects(CLUSTER).quorumMember((leader + 1) as MemberId);
     this.connection.publish(subject, message);
   }
 }

@@ -1,7 +1,7 @@
 /**
- * A client of the tree that does a bit of everything and writes down what it asked and what it was told: writes to a
- * node of its own (whose versions must count up one by one), to registers shared by all, pairs of nodes in one multi,
- * sequential nodes, ephemerals, reads of each kind, and watches.
+ * A znode client over NATS that issues random operations and records them in the history: writes to
+ * a private znode (whose version must increase by one each time), writes to shared registers,
+ * multis on a pair of znodes, sequential and ephemeral creates, reads and watches.
  */
 
 import type { Result } from '../../../actors/client/contract.ts';
@@ -12,17 +12,9 @@ import type {
   ZnodeRequest,
   ZnodeRequestName,
 } from '../../../protocol/znodes/znode-api.ts';
-import type { SeededRandom } from '../../random.ts';
-import type { ClientOperation, History, HistoryEntry } from '../history.ts';
-
-export const workloadPaths = {
-  root: '/w',
-  queue: '/w/q',
-  ephemerals: '/w/e',
-  pair: ['/w/pair-a', '/w/pair-b'],
-  own: (session: string) => `/w/own-${session}`,
-  register: (index: number) => `/w/r${index}`,
-} as const;
+import type { SeededRandom } from '../../core/random.ts';
+import type { ClientOperation, History, HistoryEntry } from '../../records/znode-history.ts';
+import { workloadPaths } from '../../records/znode-paths.ts';
 
 export interface ZnodeClientOptions {
   readonly name: string;
@@ -33,7 +25,7 @@ export interface ZnodeClientOptions {
   readonly thinkMs: readonly [number, number];
   readonly outstandingMax: number;
   readonly sessionTimeoutMs: number;
-  /** Counts the runs of this client. */
+  /** Run number of the client's process. */
   readonly run: number;
 }
 
@@ -79,14 +71,14 @@ export class ZnodeClient implements Actor {
   private readonly written: string;
   private sessions = 0;
   private ownWrites = 0;
-  /** A write to the own node was refused: its versions no longer tell anything. */
+  /** A write to the private znode failed, so its versions are no longer predictable. */
   private ownDirty = false;
   private ownReady = false;
   private counter = 0;
   private readonly sequential: string[] = [];
   private issuing = true;
   outstanding = 0;
-  /** Told that a final write was answered. */
+  /** The final write has succeeded. */
   probed = false;
 
   constructor(ports: Ports, options: ZnodeClientOptions) {
@@ -121,24 +113,24 @@ export class ZnodeClient implements Actor {
   }
 
   endTurn(): void {
-    // Everything happens as it comes: there is nothing to gather.
+    // Nothing is batched.
   }
 
   stop(done: () => void): void {
     this.session.close(done);
   }
 
-  /** No more requests but those that are on the way. */
+  /** Outstanding requests still complete. */
   stopIssuing(): void {
     this.issuing = false;
   }
 
-  /** A write that must succeed now that nothing is wrong any more. */
+  /** Issues a final write, which must succeed after all faults are healed. */
   probe(): void {
     if (this.probed) return;
     const path = workloadPaths.register(0);
     const data = this.unique();
-    this.ask('set', path, data, 'set', { path, data: bytes(data) }, (answer) => {
+    this.issueRecorded('set', path, data, 'set', { path, data: bytes(data) }, (answer) => {
       if (answer.ok) this.probed = true;
     });
   }
@@ -193,7 +185,7 @@ export class ZnodeClient implements Actor {
     const actions: Readonly<Record<Kind, () => void>> = {
       own: () => this.writeOwn(),
       register: () => this.write(register),
-      compareAndSet: () => this.write(register, this.options.history.versionOf(register)),
+      compareAndSet: () => this.write(register, this.options.history.getVersion(register)),
       pair: () => this.writePair(),
       failingMulti: () => this.failMulti(register),
       sequential: () => this.createSequential(),
@@ -203,7 +195,7 @@ export class ZnodeClient implements Actor {
       readLinearizable: () => this.read(register, true, false),
       watch: () => this.read(register, false, true),
       children: () => this.readChildren(),
-      sync: () => this.ask('sync', '/', undefined, 'sync', { path: '/' }),
+      sync: () => this.issueRecorded('sync', '/', undefined, 'sync', { path: '/' }),
     };
     actions[random.weighted<Kind>(WEIGHTS) ?? 'own']();
   }
@@ -217,7 +209,7 @@ export class ZnodeClient implements Actor {
     const expected = this.ownWrites;
     const path = workloadPaths.own(this.sessionName);
     const session = this.sessions;
-    this.ask(
+    this.issueRecorded(
       'set',
       path,
       String(expected),
@@ -232,13 +224,13 @@ export class ZnodeClient implements Actor {
 
   private write(path: string, version = -1): void {
     const data = this.unique();
-    this.ask('set', path, data, 'set', { path, data: bytes(data), version });
+    this.issueRecorded('set', path, data, 'set', { path, data: bytes(data), version });
   }
 
   private writePair(): void {
     const data = this.unique();
     const [a, b] = workloadPaths.pair;
-    this.ask('multi', a, data, 'multi', {
+    this.issueRecorded('multi', a, data, 'multi', {
       operations: [
         { op: 'set', path: a, data: bytes(data) },
         { op: 'set', path: b, data: bytes(data) },
@@ -248,7 +240,7 @@ export class ZnodeClient implements Actor {
 
   private failMulti(register: string): void {
     const data = this.unique();
-    this.ask('multi', register, data, 'multi', {
+    this.issueRecorded('multi', register, data, 'multi', {
       operations: [
         { op: 'set', path: register, data: bytes(data) },
         { op: 'check', path: '/w/there-is-no-such-node', version: -1 },
@@ -258,7 +250,7 @@ export class ZnodeClient implements Actor {
 
   private createSequential(): void {
     const data = this.unique();
-    this.ask(
+    this.issueRecorded(
       'create',
       workloadPaths.queue,
       data,
@@ -273,27 +265,35 @@ export class ZnodeClient implements Actor {
   private deleteSequential(): void {
     const path = this.sequential.shift();
     if (path === undefined) return;
-    this.ask('delete', path, undefined, 'delete', { path });
+    this.issueRecorded('delete', path, undefined, 'delete', { path });
   }
 
   private createEphemeral(): void {
     const path = `${workloadPaths.ephemerals}/${this.unique()}`;
-    this.ask('create', path, undefined, 'create', { path, ephemeral: true });
+    this.issueRecorded('create', path, undefined, 'create', { path, ephemeral: true });
   }
 
   private read(path: string, linearizable: boolean, watch: boolean): void {
-    this.ask('get', path, undefined, 'get', { path, linearizable, watch }, () => undefined, {
-      linearizable,
-      watch,
-    });
+    this.issueRecorded(
+      'get',
+      path,
+      undefined,
+      'get',
+      { path, linearizable, watch },
+      () => undefined,
+      {
+        linearizable,
+        watch,
+      },
+    );
   }
 
   private readChildren(): void {
     const path = workloadPaths.queue;
-    this.ask('children', path, undefined, 'children', { path, limit: 3 });
+    this.issueRecorded('children', path, undefined, 'children', { path, limit: 3 });
   }
 
-  private ask<Name extends ZnodeRequestName>(
+  private issueRecorded<Name extends ZnodeRequestName>(
     operation: ClientOperation,
     path: string,
     written: string | undefined,
@@ -314,16 +314,16 @@ export class ZnodeClient implements Actor {
       watch: false,
       ...more,
       invokedMs: this.ports.clock.monotonicMs(),
-      versionBefore: history.versionOf(path),
-      sessionVersionBefore: history.sessionVersionOf(session, path),
+      versionBefore: history.getVersion(path),
+      sessionVersionBefore: history.getSessionVersion(session, path),
       outcome: 'pending',
     };
     history.entries.push(entry);
     this.outstanding++;
     this.session.request(name, request, (answer) => {
       this.outstanding--;
-      entry.answeredAt = history.nextPosition(client);
-      if (answer.ok) this.noteAnswer(entry, answer.value as never);
+      entry.repliedAt = history.nextPosition(client);
+      if (answer.ok) this.recordReply(entry, answer.value as never);
       else {
         entry.outcome = answer.error.definite ? 'failed' : 'unknown';
         entry.error = answer.error.code;
@@ -332,7 +332,7 @@ export class ZnodeClient implements Actor {
     });
   }
 
-  private noteAnswer(
+  private recordReply(
     entry: HistoryEntry,
     value: {
       zxid: number;
@@ -347,7 +347,7 @@ export class ZnodeClient implements Actor {
     const version = value.stat?.version ?? value.results?.[0]?.stat?.version;
     if (version !== undefined && entry.operation !== 'create' && entry.operation !== 'children') {
       entry.version = version;
-      this.options.history.saw(entry.session, entry.path, version);
+      this.options.history.recordVersion(entry.session, entry.path, version);
     }
     if (entry.operation === 'create' && value.path !== undefined) entry.createdPath = value.path;
     if (entry.operation === 'get') entry.read = text(value.data) ?? '';

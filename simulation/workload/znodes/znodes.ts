@@ -1,28 +1,29 @@
-/** The clients of the tree, and the checkers of what they were told. */
+/** Workload of znode clients over NATS and TCP, and the checks of their history. */
 
 import type { Actor } from '../../../actors/ports/actor.ts';
-import type { Truth } from '../../checkers/truth.ts';
 import { checkAcknowledgedWrites } from '../../checkers/znodes/acknowledged-writes.ts';
 import { checkClientOrder } from '../../checkers/znodes/client-order.ts';
 import { ReplyOrderChecker } from '../../checkers/znodes/reply-order.ts';
 import { checkSequentialOrder } from '../../checkers/znodes/sequential-order.ts';
 import { checkWatchOrder } from '../../checkers/znodes/watch-order.ts';
 import { CLUSTER, type ClusterNode, makeClientNode } from '../../nodes/node.ts';
-import type { World } from '../../world.ts';
-import { FinalReader } from '../final-reader.ts';
-import { History } from '../history.ts';
+import type { LogOracle } from '../../oracles/log-oracle.ts';
+import { History } from '../../records/znode-history.ts';
+import { workloadPaths } from '../../records/znode-paths.ts';
+import type { World } from '../../world/world.ts';
 import type { Workload } from '../workload.ts';
-import { workloadPaths, ZnodeClient } from './znode-client.ts';
+import { FinalReader } from './final-reader.ts';
+import { ZnodeClient } from './znode-client.ts';
 import { ZookeeperClient } from './zookeeper-client.ts';
 
 export interface ZnodeWorkloadOptions {
   readonly znodeClients: number;
   readonly zookeeperClients: number;
-  /** The members that clients of ZooKeeper connect to. */
+  /** Names of the coords that ZooKeeper clients connect to. */
   readonly servers: readonly string[];
 }
 
-/** Of either door. */
+/** A client of either API. */
 interface TreeClient extends Actor {
   readonly state: string;
   readonly outstanding: number;
@@ -35,15 +36,15 @@ export class ZnodeWorkload implements Workload {
   readonly history = new History();
   readonly nodes: readonly ClusterNode<TreeClient>[];
   private readonly world: World;
-  private readonly truth: Truth;
+  private readonly logOracle: LogOracle;
   private reader: ClusterNode<FinalReader> | undefined;
   private stopped = false;
 
-  constructor(world: World, truth: Truth, options: ZnodeWorkloadOptions) {
+  constructor(world: World, logOracle: LogOracle, options: ZnodeWorkloadOptions) {
     this.world = world;
-    this.truth = truth;
+    this.logOracle = logOracle;
     const random = world.random.fork('znode workload');
-    const registers = random.whole(1, 3);
+    const registers = random.integer(1, 3);
     const slowestMs = random.pick([20, 60, 200]);
     const outstandingMax = random.pick([1, 4, 16]);
     const sessionTimeoutMs = random.pick([2000, 4000, 10_000]);
@@ -68,7 +69,7 @@ export class ZnodeWorkload implements Workload {
     const replies = new ReplyOrderChecker(world.violations);
     const overTcp = Array.from({ length: options.zookeeperClients }, (_, index) => {
       const name = `zookeeper${index + 1}`;
-      return makeClientNode(world, name, (ports, run, life) => {
+      return makeClientNode(world, name, (ports, run, lifetime) => {
         const client = new ZookeeperClient(ports, {
           name,
           run,
@@ -76,7 +77,7 @@ export class ZnodeWorkload implements Workload {
           registers,
           outstandingMax,
           servers: options.servers,
-          dial: (server, handlers) => world.tcp.dial(name, life, server, handlers),
+          dial: (server, handlers) => world.tcp.dial(name, lifetime, server, handlers),
           history: this.history,
           random: random.fork(`${name} ${run}`),
           thinkMs: [2, slowestMs],
@@ -110,14 +111,14 @@ export class ZnodeWorkload implements Workload {
     return this.reader?.process.actor?.result() !== undefined;
   }
 
-  missing(): string {
+  describeIncomplete(): string {
     const waiting = this.nodes
       .filter(({ process }) => process.actor?.probed !== true || process.actor.outstanding > 0)
       .map(
         ({ name, process }) =>
           `${name} (${process.actor?.state}, ${process.actor?.outstanding} outstanding, final write ${process.actor?.probed === true ? 'done' : 'missing'})`,
       );
-    return waiting.length > 0 ? waiting.join(', ') : 'the final reading of the tree';
+    return waiting.length > 0 ? waiting.join(', ') : 'the final read of the znodes';
   }
 
   check(): void {
@@ -126,7 +127,7 @@ export class ZnodeWorkload implements Workload {
     if (final !== undefined) checkAcknowledgedWrites(this.history, final, violations);
     checkClientOrder(this.history, violations);
     checkSequentialOrder(this.history, violations);
-    checkWatchOrder(this.history, this.truth.changes, violations);
+    checkWatchOrder(this.history, this.logOracle.changes, violations);
   }
 
   private clients(): readonly TreeClient[] {

@@ -1,6 +1,6 @@
 /**
- * A client that was written for ZooKeeper: the same registers, queue and nodes of its own as the clients over NATS use,
- * written down in the same history, so that the same checkers see what one door shows of the other.
+ * A client of ZooKeeper's protocol. It uses the same znodes and the same history as the NATS
+ * clients, so that the checkers also verify consistency between the two APIs.
  */
 
 import {
@@ -13,9 +13,9 @@ import { opcodes } from '../../../actors/coord/api/zookeeper/wire/opcodes.ts';
 import { ByteView } from '../../../actors/coord/codec/byte-view.ts';
 import type { Actor, Ports, TcpConnection, TcpHandlers } from '../../../actors/ports/actor.ts';
 import type { ReplyOrderChecker } from '../../checkers/znodes/reply-order.ts';
-import type { SeededRandom } from '../../random.ts';
-import type { ClientOperation, History, HistoryEntry } from '../history.ts';
-import { workloadPaths } from './znode-client.ts';
+import type { SeededRandom } from '../../core/random.ts';
+import type { ClientOperation, History, HistoryEntry } from '../../records/znode-history.ts';
+import { workloadPaths } from '../../records/znode-paths.ts';
 import { type Reply, ZookeeperConnection } from './zookeeper-connection.ts';
 
 export interface ZookeeperClientOptions {
@@ -44,22 +44,25 @@ type Kind = keyof typeof WEIGHTS;
 
 const SEQUENTIAL = 2;
 const NOTHING_CHANGED: ReadonlySet<number> = new Set([-101, -103, -110]);
-/** Of a stat: what comes before the version of the data. */
+/** Byte offset of the data version in a Stat. */
 const STAT_VERSION_AT = 32;
 
-type More = Partial<Pick<HistoryEntry, 'linearizable' | 'watch' | 'versionExpected'>>;
+type EntryOptions = Partial<Pick<HistoryEntry, 'linearizable' | 'watch' | 'versionExpected'>>;
 
 export class ZookeeperClient implements Actor {
   private readonly ports: Ports;
   private readonly options: ZookeeperClientOptions;
   private readonly connection: ZookeeperConnection;
-  /** Watched, as far as this client knows: set again after each reconnect. */
+  /** Watched paths; the watches are set again after each reconnect. */
   private readonly armed = new Set<string>();
   private sessions = 1;
   private counter = 0;
   private ownWrites = 0;
   private ownReady = false;
-  /** A write to the own node has an unknown outcome: its versions no longer tell anything. */
+  /**
+   * A write to the private znode failed or has an unknown outcome, so its versions are no longer
+   * predictable.
+   */
   private ownDirty = false;
   private issuing = true;
   outstanding = 0;
@@ -80,7 +83,7 @@ export class ZookeeperClient implements Actor {
         else if (this.armed.size > 0) this.connection.setWatches([...this.armed]);
       },
       expired: () => this.expired(),
-      event: (path) => this.noteEvent(path),
+      event: (path) => this.recordEvent(path),
     });
   }
 
@@ -90,7 +93,7 @@ export class ZookeeperClient implements Actor {
   }
 
   endTurn(): void {
-    // Everything happens as it comes: there is nothing to gather.
+    // Nothing is batched.
   }
 
   stop(done: () => void): void {
@@ -101,7 +104,7 @@ export class ZookeeperClient implements Actor {
     this.issuing = false;
   }
 
-  /** A write that must succeed now that nothing is wrong any more. */
+  /** Issues a final write, which must succeed after all faults are healed. */
   probe(): void {
     if (this.probed || !this.connection.isOpen) return;
     this.write(workloadPaths.register(0), -1, (entry) => {
@@ -127,7 +130,7 @@ export class ZookeeperClient implements Actor {
 
   private setUp(): void {
     const create = (path: string, data: string, then: (reply: Reply) => void = () => undefined) =>
-      this.connection.ask(opcodes.create, createBody(path, data), then);
+      this.connection.sendRequest(opcodes.create, createBody(path, data), then);
     create(workloadPaths.root, '');
     create(workloadPaths.queue, '');
     for (let index = 0; index < this.options.registers; index++)
@@ -142,8 +145,8 @@ export class ZookeeperClient implements Actor {
   private next(): void {
     const { thinkMs, random, outstandingMax } = this.options;
     this.ports.clock.after(random.between(...thinkMs), () => {
-      const mayAsk = this.connection.isOpen && this.outstanding < outstandingMax;
-      if (this.issuing && mayAsk) this.issue();
+      const mayIssue = this.connection.isOpen && this.outstanding < outstandingMax;
+      if (this.issuing && mayIssue) this.issue();
       this.next();
     });
   }
@@ -154,7 +157,7 @@ export class ZookeeperClient implements Actor {
     const actions: Readonly<Record<Kind, () => void>> = {
       own: () => this.writeOwn(),
       register: () => this.write(register, -1),
-      compareAndSet: () => this.write(register, history.versionOf(register)),
+      compareAndSet: () => this.write(register, history.getVersion(register)),
       sequential: () => this.createSequential(),
       read: () => this.read(register),
       readAfterSync: () => this.readAfterSync(register),
@@ -168,7 +171,7 @@ export class ZookeeperClient implements Actor {
     const path = workloadPaths.own(this.sessionName);
     const session = this.sessions;
     const expected = ++this.ownWrites;
-    this.ask(
+    this.issueRecorded(
       ...(['set', path, String(expected)] as const),
       ...([opcodes.setData, setBody(path, String(expected))] as const),
       { ...(!this.ownDirty && { versionExpected: expected }) },
@@ -180,25 +183,31 @@ export class ZookeeperClient implements Actor {
 
   private write(path: string, version: number, then?: (entry: HistoryEntry) => void): void {
     const data = this.unique();
-    this.ask('set', path, data, opcodes.setData, setBody(path, data, version), {}, then);
+    this.issueRecorded('set', path, data, opcodes.setData, setBody(path, data, version), {}, then);
   }
 
   private createSequential(): void {
     const data = this.unique();
     const path = workloadPaths.queue;
-    this.ask('create', path, data, opcodes.create, createBody(`${path}/n-`, data, SEQUENTIAL));
+    this.issueRecorded(
+      'create',
+      path,
+      data,
+      opcodes.create,
+      createBody(`${path}/n-`, data, SEQUENTIAL),
+    );
   }
 
-  private read(path: string, more: More = {}): void {
+  private read(path: string, more: EntryOptions = {}): void {
     const body = readBody(path, more.watch);
-    this.ask('get', path, undefined, opcodes.getData, body, more, ({ outcome }) => {
+    this.issueRecorded('get', path, undefined, opcodes.getData, body, more, ({ outcome }) => {
       if (outcome === 'ok' && more.watch === true) this.armed.add(path);
     });
   }
 
-  /** Both leave together: what the read shows is at least as new as the sync. */
+  /** Pipelines a sync and a read, which makes the read linearizable. */
   private readAfterSync(path: string): void {
-    this.connection.ask(
+    this.connection.sendRequest(
       opcodes.sync,
       (out) => out.string(path),
       () => undefined,
@@ -210,7 +219,7 @@ export class ZookeeperClient implements Actor {
     return `${this.sessionName}.${this.counter++}`;
   }
 
-  private noteEvent(path: string): void {
+  private recordEvent(path: string): void {
     const { history, name } = this.options;
     this.armed.delete(path);
     history.events.push({
@@ -223,13 +232,13 @@ export class ZookeeperClient implements Actor {
     });
   }
 
-  private ask(
+  private issueRecorded(
     operation: ClientOperation,
     path: string,
     written: string | undefined,
     type: number,
     body: (out: JuteWriter) => void,
-    more: More = {},
+    more: EntryOptions = {},
     then: (entry: HistoryEntry) => void = () => undefined,
   ): void {
     const { history, name: client } = this.options;
@@ -244,21 +253,21 @@ export class ZookeeperClient implements Actor {
       ...(written !== undefined && { written }),
       ...more,
       invokedMs: this.ports.clock.monotonicMs(),
-      versionBefore: history.versionOf(path),
-      sessionVersionBefore: history.sessionVersionOf(session, path),
+      versionBefore: history.getVersion(path),
+      sessionVersionBefore: history.getSessionVersion(session, path),
       outcome: 'pending',
     };
     history.entries.push(entry);
     this.outstanding++;
-    this.connection.ask(type, body, (reply) => {
+    this.connection.sendRequest(type, body, (reply) => {
       this.outstanding--;
-      entry.answeredAt = history.nextPosition(client);
-      this.note(entry, reply);
+      entry.repliedAt = history.nextPosition(client);
+      this.recordReply(entry, reply);
       then(entry);
     });
   }
 
-  private note(entry: HistoryEntry, reply: Reply): void {
+  private recordReply(entry: HistoryEntry, reply: Reply): void {
     if (reply.kind === 'lost' || reply.error !== 0) {
       const isDefinite = reply.kind === 'reply' && NOTHING_CHANGED.has(reply.error);
       entry.outcome = isDefinite ? 'failed' : 'unknown';
@@ -274,8 +283,8 @@ export class ZookeeperClient implements Actor {
     }
     if (entry.operation === 'get')
       entry.read = new TextDecoder().decode(reader.buffer() ?? undefined);
-    const statAt = reply.body.length - reader.left;
+    const statAt = reply.body.length - reader.remaining;
     entry.version = reply.body.readInt32BE(statAt + STAT_VERSION_AT);
-    this.options.history.saw(entry.session, entry.path, entry.version);
+    this.options.history.recordVersion(entry.session, entry.path, entry.version);
   }
 }

@@ -1,21 +1,21 @@
 /**
- * ZooKeeper's protocol as its clients speak it, on one simulated connection at a time: frames out, replies matched with
- * their requests, and back to some member with the same session after every end.
+ * The client side of ZooKeeper's protocol over simulated TCP. It matches replies to requests, and
+ * reconnects to a random member with the same session whenever the connection ends.
  */
 
 import {
+  connectRequest,
   header,
-  hello,
+  parseConnectResponse,
   request,
-  welcome,
 } from '../../../actors/coord/api/zookeeper/testing/frames.ts';
 import type { JuteWriter } from '../../../actors/coord/api/zookeeper/wire/jute.ts';
 import { opcodes, specialXids } from '../../../actors/coord/api/zookeeper/wire/opcodes.ts';
 import type { Ports, TcpConnection, TcpHandlers } from '../../../actors/ports/actor.ts';
 import type { ReplyOrderChecker } from '../../checkers/znodes/reply-order.ts';
-import type { SeededRandom } from '../../random.ts';
+import type { SeededRandom } from '../../core/random.ts';
 
-/** `lost`: the connection ended before the reply came. */
+/** `lost`: the connection ended before the reply arrived. */
 export type Reply =
   | { readonly kind: 'reply'; readonly zxid: number; readonly error: number; readonly body: Buffer }
   | { readonly kind: 'lost' };
@@ -25,16 +25,19 @@ export interface ZookeeperConnectionOptions {
   readonly dial: (server: string, handlers: TcpHandlers) => TcpConnection;
   readonly random: SeededRandom;
   readonly replies: ReplyOrderChecker;
-  /** For checkers: names the present session. */
+  /** Returns the name of the current session, for the checkers. */
   readonly sessionName: () => string;
-  /** Connected; `isNew`: with a session that has just begun. */
+  /** `isNew` is true if the handshake created a new session. */
   readonly connected: (isNew: boolean) => void;
   readonly expired: () => void;
   readonly event: (path: string) => void;
 }
 
 const RECONNECT_MS = [50, 300] as const;
-/** A third of the session's time is for pings, two thirds without a word end the connection. */
+/**
+ * Like ZooKeeper's client: ping after a third of the session timeout, and disconnect after two
+ * thirds without data.
+ */
 const TICK_MS = 500;
 const PING_AFTER_MS = 3000;
 const SILENCE_MAX_MS = 6500;
@@ -42,7 +45,7 @@ const NO_PASSWORD = Buffer.alloc(16);
 const HEADER_BYTES = 16;
 const SESSION_EXPIRED = -112;
 
-interface Waiting {
+interface PendingRequest {
   readonly xid: number;
   readonly then: (reply: Reply) => void;
 }
@@ -52,13 +55,13 @@ export class ZookeeperConnection {
   private readonly options: ZookeeperConnectionOptions;
   private connection: TcpConnection | undefined;
   private pieces: Buffer = Buffer.alloc(0);
-  private waiting: Waiting[] = [];
+  private waiting: PendingRequest[] = [];
   private session = '';
   private password: Uint8Array = NO_PASSWORD;
   private xid = 0;
-  private heardMs = 0;
+  private lastReceivedMs = 0;
   private sentMs = 0;
-  /** The greatest of any reply. */
+  /** The highest zxid of any reply. */
   lastZxid = 0;
   isOpen = false;
 
@@ -72,7 +75,7 @@ export class ZookeeperConnection {
     this.tick();
   }
 
-  ask(type: number, body: (out: JuteWriter) => void, then: (reply: Reply) => void): void {
+  sendRequest(type: number, body: (out: JuteWriter) => void, then: (reply: Reply) => void): void {
     this.send(++this.xid, type, body, then);
   }
 
@@ -106,7 +109,7 @@ export class ZookeeperConnection {
   private connect(): void {
     const { options, ports } = this;
     this.pieces = Buffer.alloc(0);
-    this.heardMs = ports.clock.monotonicMs();
+    this.lastReceivedMs = ports.clock.monotonicMs();
     const handlers: TcpHandlers = {
       data: (bytes) => this.connection === connection && this.receive(bytes),
       drained: () => undefined,
@@ -114,14 +117,15 @@ export class ZookeeperConnection {
     };
     const connection: TcpConnection = options.dial(options.random.pick(options.servers), handlers);
     this.connection = connection;
-    connection.write(hello(this.session, this.password, this.lastZxid));
+    connection.write(connectRequest(this.session, this.password, this.lastZxid));
   }
 
   private tick(): void {
     const { clock } = this.ports;
     clock.after(TICK_MS, () => {
       const nowMs = clock.monotonicMs();
-      if (this.connection !== undefined && nowMs - this.heardMs > SILENCE_MAX_MS) this.drop();
+      if (this.connection !== undefined && nowMs - this.lastReceivedMs > SILENCE_MAX_MS)
+        this.drop();
       else if (this.isOpen && nowMs - this.sentMs > PING_AFTER_MS)
         this.send(
           specialXids.ping,
@@ -135,7 +139,7 @@ export class ZookeeperConnection {
 
   private drop(): void {
     const { connection } = this;
-    // First: whoever hears of its own doing as well would connect twice.
+    // Detach first, or the close callback of `destroy` would reconnect a second time.
     this.lost();
     connection?.destroy();
   }
@@ -151,7 +155,7 @@ export class ZookeeperConnection {
   }
 
   private receive(bytes: Uint8Array): void {
-    this.heardMs = this.ports.clock.monotonicMs();
+    this.lastReceivedMs = this.ports.clock.monotonicMs();
     this.pieces = Buffer.concat([this.pieces, bytes]);
     while (this.pieces.length >= 4 && this.connection !== undefined) {
       const end = 4 + this.pieces.readInt32BE();
@@ -159,12 +163,12 @@ export class ZookeeperConnection {
       const frame = this.pieces.subarray(4, end);
       this.pieces = this.pieces.subarray(end);
       if (this.isOpen) this.read(frame);
-      else this.welcomed(frame);
+      else this.onConnectResponse(frame);
     }
   }
 
-  private welcomed(frame: Buffer): void {
-    const { timeoutMs, session, password } = welcome(frame);
+  private onConnectResponse(frame: Buffer): void {
+    const { timeoutMs, session, password } = parseConnectResponse(frame);
     if (timeoutMs === 0) {
       this.session = '';
       this.password = NO_PASSWORD;
@@ -183,21 +187,22 @@ export class ZookeeperConnection {
     const { xid, zxid, error } = header(frame);
     const body = frame.subarray(HEADER_BYTES);
     if (xid === specialXids.notification) {
-      // Type and state come first.
+      // The path follows the event type and the state.
       const length = body.readInt32BE(8);
       this.options.event(body.toString('utf8', 12, 12 + length));
       return;
     }
-    const asked = this.waiting[0];
-    this.options.replies.reply(this.options.sessionName(), asked?.xid, xid, zxid);
-    // As ZooKeeper's clients do it: what stands in it cannot be read as an answer to another question.
-    if (asked?.xid !== xid) {
+    const oldest = this.waiting[0];
+    this.options.replies.reply(this.options.sessionName(), oldest?.xid, xid, zxid);
+    // Like ZooKeeper's client, disconnect on an unexpected xid: the body cannot be decoded as the
+    // reply to another request.
+    if (oldest?.xid !== xid) {
       this.drop();
       return;
     }
     this.waiting.shift();
     if (zxid > this.lastZxid) this.lastZxid = zxid;
-    asked.then({ kind: 'reply', zxid, error, body });
+    oldest.then({ kind: 'reply', zxid, error, body });
     if (error === SESSION_EXPIRED) this.drop();
   }
 }

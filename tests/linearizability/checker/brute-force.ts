@@ -1,7 +1,10 @@
-/** The definition itself, for histories of a few operations: every choice of unknown writes, every order. */
+/**
+ * Reference checker for short histories: applies the definition of linearizability by trying every
+ * order and every subset of the unknown writes.
+ */
 import { isUnknown, type Operation, type Register } from './history.ts';
 
-/** All operations are on one path. */
+/** All operations must be on the same path. */
 export function isLinearizable(operations: readonly Operation[], register: Register): boolean {
   if (operations.every(isUnknown)) return true;
   return operations.some((operation) => {

@@ -1,4 +1,4 @@
-/** Right and wrong histories, and the search against the definition. */
+/** Tests the checker on valid and invalid histories, and against the brute-force checker. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isLinearizable } from './brute-force.ts';
@@ -12,7 +12,7 @@ function read(invokedMs: number, returnedMs: number, data: string, version: numb
   return { ...named, kind: 'read', invokedMs, returnedMs, data, version };
 }
 
-/** A number: acknowledged with this version. */
+/** A numeric result means that the write was acknowledged with this version. */
 function set(
   invokedMs: number,
   returnedMs: number,
@@ -25,22 +25,22 @@ function set(
   return { ...named, kind: 'set', invokedMs, returnedMs, data, expected, outcome };
 }
 
-describe('right histories', () => {
+describe('linearizable histories', () => {
   it.each<[string, Operation[]]>([
     ['nothing happens', []],
     ['one after another', [set(0, 1, 'a', 1), read(2, 3, 'a', 1), set(4, 5, 'b', 2, 1)]],
     ['concurrent writes in either order', [set(0, 9, 'a', 2), set(0, 9, 'b', 1)]],
-    ['a read beside a write sees the old', [set(0, 9, 'a', 1), read(1, 2, '', 0)]],
-    ['a read beside a write sees the new', [set(0, 9, 'a', 1), read(1, 2, 'a', 1)]],
+    ['a read concurrent with a write sees the old value', [set(0, 9, 'a', 1), read(1, 2, '', 0)]],
+    ['a read concurrent with a write sees the new value', [set(0, 9, 'a', 1), read(1, 2, 'a', 1)]],
     ['a condition that is not met', [set(0, 1, 'a', 1), set(2, 3, 'b', 'badVersion', 0)]],
     [
-      'a condition that a write beside it breaks',
+      'a condition that a concurrent write breaks',
       [set(0, 9, 'a', 1), set(1, 2, 'b', 'badVersion', 0)],
     ],
     ['an unknown write never happens', [set(0, 1, 'a', 'unknown'), read(2, 3, '', 0)]],
     ['an unknown write has happened', [set(0, 1, 'a', 'unknown'), read(2, 3, 'a', 1)]],
     [
-      'an unknown write happens long after its client has gone on',
+      'an unknown write takes effect long after its client moved on',
       [
         set(0, 1, 'a', 'unknown'),
         set(2, 3, 'b', 1),
@@ -50,7 +50,7 @@ describe('right histories', () => {
       ],
     ],
     [
-      'unknown writes that nobody saw fill the gap between versions',
+      'unobserved unknown writes fill a gap between versions',
       [set(0, 1, 'a', 'unknown'), set(0, 1, 'b', 'unknown'), set(2, 3, 'c', 3)],
     ],
     [
@@ -63,20 +63,20 @@ describe('right histories', () => {
   });
 });
 
-describe('wrong histories', () => {
+describe('non-linearizable histories', () => {
   it.each<[string, Operation[]]>([
-    ['a read of the past', [set(0, 1, 'a', 1), read(2, 3, '', 0)]],
+    ['a stale read', [set(0, 1, 'a', 1), read(2, 3, '', 0)]],
     [
-      'reads that go back beside a write',
+      'reads that go backwards during a write',
       [set(0, 9, 'a', 1), read(1, 2, 'a', 1), read(3, 4, '', 0)],
     ],
     ['an acknowledged write is lost', [set(0, 1, 'a', 1), set(2, 3, 'b', 1)]],
     ['two winners by one condition', [set(0, 9, 'a', 1, 0), set(0, 9, 'b', 1, 0)]],
-    ['a condition refused that was met', [set(0, 1, 'a', 'badVersion', 0), read(2, 3, '', 0)]],
-    ['a refused write has happened', [set(0, 1, 'a', 'badVersion', 5), read(2, 3, 'a', 1)]],
+    ['a condition that was met is rejected', [set(0, 1, 'a', 'badVersion', 0), read(2, 3, '', 0)]],
+    ['a rejected write took effect', [set(0, 1, 'a', 'badVersion', 5), read(2, 3, 'a', 1)]],
     ['an acknowledged write happened twice', [set(0, 1, 'a', 1), read(2, 3, 'a', 2)]],
-    ['a read of what nobody wrote', [read(0, 1, 'x', 0)]],
-    ['two data of one version', [set(0, 9, 'a', 1), read(0, 9, 'b', 1)]],
+    ['a read of data that was never written', [read(0, 1, 'x', 0)]],
+    ['two values for one version', [set(0, 9, 'a', 1), read(0, 9, 'b', 1)]],
     ['a read before its unknown write', [read(0, 1, 'a', 1), set(2, 3, 'a', 'unknown')]],
     ['an unknown write happens twice', [set(0, 1, 'a', 'unknown'), read(2, 3, 'a', 2)]],
     [
@@ -90,7 +90,7 @@ describe('wrong histories', () => {
   });
 });
 
-it('says where the order ends and what cannot follow', () => {
+it('reports the longest valid prefix and the operations that cannot follow it', () => {
   const verdict = check(
     [set(0, 1, 'a', 1), set(2, 3, 'b', 2), read(4, 5, 'a', 1), read(6, 7, 'b', 2)],
     initial,
@@ -106,19 +106,19 @@ it('says where the order ends and what cannot follow', () => {
   });
 });
 
-it('judges paths one by one', () => {
+it('checks each path separately', () => {
   const other = { ...read(2, 3, '', 0), path: '/s' };
   expect(check([set(0, 1, 'a', 1), other], initial)).toEqual({ kind: 'linearizable' });
   const wrong = { ...read(2, 3, 'x', 7), path: '/s' };
   expect(check([set(0, 1, 'a', 1), wrong], initial)).toMatchObject({ path: '/s' });
 });
 
-it('says that it does not know when it may not search on', () => {
+it('is undecided when it reaches the step limit', () => {
   const history = [set(0, 1, 'a', 1), set(2, 3, 'b', 2), set(4, 5, 'c', 3)];
   expect(check(history, initial, 1)).toEqual({ kind: 'undecided', path: '/r' });
 });
 
-it('takes about one step an operation, whatever is unknown', () => {
+it('takes about one step per operation, even with unknown writes', () => {
   const history: Operation[] = [];
   let version = 0;
   for (let index = 0; index < 2_000; index += 1) {
@@ -131,7 +131,7 @@ it('takes about one step an operation, whatever is unknown', () => {
   expect(check(history, initial, 3 * history.length)).toEqual({ kind: 'linearizable' });
 });
 
-describe('the search and the definition', () => {
+describe('the search and the brute-force checker', () => {
   const data = fc.constantFrom('', 'a', 'b');
   const version = fc.integer({ min: 0, max: 3 });
   const expected = fc.constantFrom(-1, -1, 0, 1, 2);
@@ -149,7 +149,7 @@ describe('the search and the definition', () => {
       .map(([[at, length], ...rest]) => set(at, at + length, ...rest)),
   );
 
-  it('agree on histories of anything', () => {
+  it('agree on arbitrary histories', () => {
     fc.assert(
       fc.property(fc.array(operation, { maxLength: 6 }), (history) => {
         const verdict = check(history, initial).kind === 'linearizable';
@@ -159,7 +159,7 @@ describe('the search and the definition', () => {
     );
   });
 
-  it('agree on histories that were right before one answer was changed', () => {
+  it('agree on valid histories with one reply changed', () => {
     fc.assert(
       fc.property(
         fc.array(operation, { minLength: 2, maxLength: 7 }),
@@ -184,7 +184,10 @@ describe('the search and the definition', () => {
   });
 });
 
-/** The drawn operations with the answers of one register that serves them in the order of their invocations. */
+/**
+ * Replaces the outcomes with those of a sequential register that serves the operations in
+ * invocation order.
+ */
 function played(drawn: readonly Operation[]): Operation[] {
   let register = initial;
   return [...drawn]

@@ -1,29 +1,35 @@
 /**
- * Is there an order of all operations, each at one moment between its call and its return, in which a register that
- * serves one client after another would have told the same? (Herlihy & Wing 1990.) Searched as Wing & Gong do, with
- * Lowe's memory of what was tried, path by path: registers are linearizable together when each is by itself.
+ * Linearizability checker (Herlihy & Wing 1990). It searches for a sequential order in which each
+ * operation takes effect between its call and its return, using Wing & Gong's algorithm with Lowe's
+ * memoization. Each path is checked separately, because linearizability is compositional.
  */
 import { describe, isUnknown, type Operation, type Register } from './history.ts';
 import { RegisterModel } from './register.ts';
-import { type Moment, Timeline } from './timeline.ts';
+import { Timeline, type TimelineEntry } from './timeline.ts';
 
 export type Verdict =
   | { readonly kind: 'linearizable' }
   | {
       readonly kind: 'violation';
       readonly path: string;
-      /** The longest beginning that has an order, and what could not follow it, for people. */
+      /** Describes the longest linearizable prefix and the operations that cannot follow it. */
       readonly explanation: string;
     }
-  /** More steps than allowed: nothing is known. */
+  /** The search exceeded its step limit. */
   | { readonly kind: 'undecided'; readonly path: string };
 
-/** A right history takes about one step an operation; only wrong ones with many unknown outcomes take many. */
+/**
+ * A valid history takes about one step per operation; only invalid ones with many unknown outcomes
+ * take more.
+ */
 const STEPS_MAX = 5_000_000;
 const LAST_SHOWN = 8;
 const CANDIDATES_SHOWN = 12;
 
-/** The first path that is not linearizable; `initial` is what every path held before the first call. */
+/**
+ * Returns the verdict of the first path that fails. `initial` is the value of every path before the
+ * first call.
+ */
 export function check(
   operations: readonly Operation[],
   initial: Register,
@@ -37,11 +43,11 @@ export function check(
 }
 
 interface Step {
-  readonly call: Moment;
+  readonly call: TimelineEntry;
   readonly before: Register;
-  /** Nothing else is tried in its place. */
+  /** Backtracking tries no alternative to this step. */
   readonly isOnlyChoice: boolean;
-  /** Kinds of operations that were tried in this place. */
+  /** Equivalence classes of the operations already tried at this position. */
   readonly tried: Set<string>;
 }
 
@@ -55,7 +61,7 @@ class Search {
   private readonly seen = new Set<string>();
   private register: Register;
   private open: number;
-  private furthest = '';
+  private deepest = '';
   private fewestOpen = Number.POSITIVE_INFINITY;
 
   constructor(path: string, operations: readonly Operation[], initial: Register, stepsMax: number) {
@@ -65,7 +71,7 @@ class Search {
     this.stepsMax = stepsMax;
     this.done = new Uint32Array(Math.ceil(operations.length / 32));
     this.register = initial;
-    // Unknown writes need not have happened.
+    // Unknown writes need not take effect.
     this.open = operations.filter((operation) => !isUnknown(operation)).length;
   }
 
@@ -79,28 +85,31 @@ class Search {
         tried = new Set();
         continue;
       }
-      this.keepFurthest();
-      const last = this.goBack();
+      this.recordDeepest();
+      const last = this.backtrack();
       if (last === undefined)
-        return { kind: 'violation', path: this.path, explanation: this.furthest };
+        return { kind: 'violation', path: this.path, explanation: this.deepest };
       from = last.call.next;
       tried = last.tried;
     }
     return { kind: 'linearizable' };
   }
 
-  /** Takes the first operation from there on that can come next: before anything that is open returns. */
-  private advance(from: Moment | undefined, tried: Set<string>): boolean {
+  /**
+   * Linearizes the first possible operation, starting at `from`. Only calls before the earliest
+   * pending return qualify.
+   */
+  private advance(from: TimelineEntry | undefined, tried: Set<string>): boolean {
     for (let call = from; call?.isCall; call = call.next) {
       const after = this.model.apply(this.register, call.operation);
       if (after === undefined) continue;
-      const likeness = this.model.likeness(call.operation);
+      const likeness = this.model.equivalenceClass(call.operation);
       if (likeness !== undefined && tried.has(likeness)) continue;
       if (likeness !== undefined) tried.add(likeness);
-      const isOnlyChoice = this.model.observes(call.operation);
-      this.mark(call);
+      const isOnlyChoice = this.model.isReadOnly(call.operation);
+      this.toggleDone(call);
       if (!isOnlyChoice && this.wasSeen(after)) {
-        this.mark(call);
+        this.toggleDone(call);
         continue;
       }
       this.steps.push({ call, before: this.register, isOnlyChoice, tried });
@@ -112,25 +121,28 @@ class Search {
     return false;
   }
 
-  /** To the last place that has another choice. */
-  private goBack(): Step | undefined {
+  /** Undoes steps up to the latest one that has an alternative. */
+  private backtrack(): Step | undefined {
     for (;;) {
       const step = this.steps.pop();
       if (step === undefined) return undefined;
       this.timeline.putBack(step.call);
-      this.mark(step.call);
+      this.toggleDone(step.call);
       this.register = step.before;
       if (!isUnknown(step.call.operation)) this.open += 1;
       if (!step.isOnlyChoice) return step;
     }
   }
 
-  /** Done, or no longer. */
-  private mark({ index }: Moment): void {
+  /** Toggles the operation's bit in `done`. */
+  private toggleDone({ index }: TimelineEntry): void {
     this.done[index >>> 5]! ^= 1 << (index & 31);
   }
 
-  /** The same operations done, with the same register after them. */
+  /**
+   * Memoization: whether this set of operations was already linearized with the same resulting
+   * register.
+   */
   private wasSeen({ data, version }: Register): boolean {
     const bits = Buffer.from(this.done.buffer).toString('latin1');
     const key = `${version} ${data.length} ${data}${bits}`;
@@ -139,15 +151,15 @@ class Search {
     return false;
   }
 
-  /** Where the search turns back: the furthest such place explains best what is wrong. */
-  private keepFurthest(): void {
+  /** Records the deepest dead end, which best explains a violation. */
+  private recordDeepest(): void {
     if (this.open >= this.fewestOpen) return;
     this.fewestOpen = this.open;
     const candidates: string[] = [];
     for (let call = this.timeline.first; call?.isCall; call = call.next)
       candidates.push(describe(call.operation));
     const { version, data } = this.register;
-    this.furthest = [
+    this.deepest = [
       `${this.path}: ${this.steps.length} operations have an order, the last of them`,
       ...this.steps.slice(-LAST_SHOWN).map(({ call }) => `    ${describe(call.operation)}`),
       `  after which it holds "${data}", version ${version}; none of these can follow, and one must:`,

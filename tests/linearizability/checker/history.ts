@@ -1,10 +1,13 @@
-/** What clients did to versioned registers (the data of znodes), and what they were told. */
+/** A history of client operations on versioned registers (the data of znodes). */
 
 interface Timed {
-  /** Who asked: for people. */
+  /** Client name, for messages. */
   readonly client: string;
   readonly path: string;
-  /** Monotonic, on one clock for all clients: before the request was sent, and after its answer was read. */
+  /**
+   * Taken from one monotonic clock for all clients: before the request was sent, and after its
+   * reply was read.
+   */
   readonly invokedMs: number;
   readonly returnedMs: number;
 }
@@ -18,11 +21,11 @@ export interface Read extends Timed {
 export interface Write extends Timed {
   readonly kind: 'set';
   readonly data: string;
-  /** -1: whatever the version is. */
+  /** Expected version; -1 matches any. */
   readonly expected: number;
   /**
-   * `unknown`: the connection was lost. The write took effect at one moment after its invocation, even long after the
-   * client was told so (`returnedMs` says nothing), or never.
+   * `unknown`: the connection was lost. The write took effect at any time after its invocation,
+   * regardless of `returnedMs`, or never.
    */
   readonly outcome:
     | { readonly kind: 'ok'; readonly version: number }
@@ -37,7 +40,7 @@ export interface Register {
   readonly version: number;
 }
 
-/** For people. */
+/** Formats an operation for messages. */
 export function describe(operation: Operation): string {
   const { client, path, invokedMs, returnedMs } = operation;
   const when = `${invokedMs.toFixed(3)}–${isUnknown(operation) ? '?' : returnedMs.toFixed(3)}`;
@@ -45,8 +48,8 @@ export function describe(operation: Operation): string {
     return `${when} ${client} reads ${path}: "${operation.data}" version ${operation.version}`;
   const { data, expected, outcome } = operation;
   const condition = expected === -1 ? '' : ` if version ${expected}`;
-  const told = outcome.kind === 'ok' ? `version ${outcome.version}` : outcome.kind;
-  return `${when} ${client} sets ${path} to "${data}"${condition}: ${told}`;
+  const result = outcome.kind === 'ok' ? `version ${outcome.version}` : outcome.kind;
+  return `${when} ${client} sets ${path} to "${data}"${condition}: ${result}`;
 }
 
 export function isUnknown(operation: Operation): boolean {

@@ -1,23 +1,27 @@
 /**
- * The sequential versioned register, and what the history of one path says beforehand about it. A version is made
- * once: all who speak of it must tell the same data. So most moves that a search could try are seen to be wrong at once.
+ * The sequential specification of a versioned register. Each version is created once, so all
+ * replies about it must have the same data. The model collects these pairs from the history in
+ * advance, which prunes most branches of the search.
  */
 import { isUnknown, type Operation, type Register } from './history.ts';
 
 export class RegisterModel {
-  /** Data by version, as answers told it. */
-  private readonly told = new Map<number, string>();
-  private readonly toldData = new Set<string>();
+  /** Data by version, as observed in replies. */
+  private readonly observed = new Map<number, string>();
+  private readonly observedData = new Set<string>();
 
   constructor(initial: Register, operations: readonly Operation[]) {
-    this.tell(initial.version, initial.data);
+    this.observe(initial.version, initial.data);
     for (const operation of operations)
-      if (operation.kind === 'read') this.tell(operation.version, operation.data);
+      if (operation.kind === 'read') this.observe(operation.version, operation.data);
       else if (operation.outcome.kind === 'ok')
-        this.tell(operation.outcome.version, operation.data);
+        this.observe(operation.outcome.version, operation.data);
   }
 
-  /** Undefined: it cannot take effect, with the outcome that it had, on this register. */
+  /**
+   * Returns the register after the operation, or undefined if its recorded outcome is impossible in
+   * this state.
+   */
   apply(register: Register, operation: Operation): Register | undefined {
     if (operation.kind === 'read')
       return operation.version === register.version && operation.data === register.data
@@ -28,34 +32,37 @@ export class RegisterModel {
     if (outcome.kind === 'badVersion') return isMet ? undefined : register;
     const version = register.version + 1;
     if (!isMet || (outcome.kind === 'ok' && outcome.version !== version)) return undefined;
-    const told = this.told.get(version);
-    return told === undefined || told === data ? { data, version } : undefined;
+    const observed = this.observed.get(version);
+    return observed === undefined || observed === data ? { data, version } : undefined;
   }
 
   /**
-   * Where such an operation can take effect it may do so at once, without an alternative: it changes nothing, so that
-   * whatever order exists of the rest exists still.
+   * An operation that changes nothing can be linearized as soon as it is possible, without
+   * backtracking: any valid order of the remaining operations stays valid.
    */
-  observes(operation: Operation): boolean {
+  isReadOnly(operation: Operation): boolean {
     return operation.kind === 'read' || operation.outcome.kind === 'badVersion';
   }
 
   /**
-   * Unknown writes without a condition, whose data nobody was told, differ in nothing: one of them is tried for all.
-   * Undefined: this operation is like no other.
+   * Unconditional unknown writes whose data were never observed are interchangeable, so the search
+   * tries only one of them. Returns undefined for all other operations.
    */
-  likeness(operation: Operation): string | undefined {
+  equivalenceClass(operation: Operation): string | undefined {
     return isUnknown(operation) &&
       operation.kind === 'set' &&
       operation.expected === -1 &&
-      !this.toldData.has(operation.data)
+      !this.observedData.has(operation.data)
       ? 'unknown and never seen'
       : undefined;
   }
 
-  /** Contradictions are left to the search: whichever is told first, the other then fits nowhere. */
-  private tell(version: number, data: string): void {
-    if (!this.told.has(version)) this.told.set(version, data);
-    this.toldData.add(data);
+  /**
+   * Keeps the first observation. The search detects a contradicting one, because it cannot be
+   * linearized.
+   */
+  private observe(version: number, data: string): void {
+    if (!this.observed.has(version)) this.observed.set(version, data);
+    this.observedData.add(data);
   }
 }

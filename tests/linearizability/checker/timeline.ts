@@ -1,70 +1,71 @@
 /**
- * The calls and returns of a history in the order of time, as a doubly linked list from which an operation is lifted
- * when it has taken effect, and put back when the search goes back (Wing & Gong 1993, as in Lowe 2017).
+ * The calls and returns of a history in time order, as a doubly linked list. The search lifts an
+ * operation out when it linearizes it, and puts it back when it backtracks (Wing & Gong 1993, as in
+ * Lowe 2017).
  */
 import { isUnknown, type Operation } from './history.ts';
 
-export interface Moment {
+export interface TimelineEntry {
   readonly operation: Operation;
-  /** Of the operation in the history. */
+  /** Index of the operation in the history. */
   readonly index: number;
-  /** Of a call: its return, where there is one. Undefined for a return. */
-  readonly end: Moment | undefined;
+  /** The matching return of a call, if it has one. */
+  readonly end: TimelineEntry | undefined;
   readonly isCall: boolean;
-  previous: Moment | undefined;
-  next: Moment | undefined;
+  previous: TimelineEntry | undefined;
+  next: TimelineEntry | undefined;
 }
 
 export class Timeline {
-  /** Before the first moment. */
-  private readonly head: { next: Moment | undefined } = { next: undefined };
+  /** Sentinel before the first entry. */
+  private readonly head: { next: TimelineEntry | undefined } = { next: undefined };
 
   constructor(operations: readonly Operation[]) {
-    const timed: { atMs: number; moment: Moment }[] = [];
+    const timed: { atMs: number; entry: TimelineEntry }[] = [];
     operations.forEach((operation, index) => {
       const common = { operation, index, previous: undefined, next: undefined };
-      // Who lost the connection says nothing of the end: the write may come into effect much later.
-      const end: Moment | undefined = isUnknown(operation)
+      // An unknown write has no return, because it may take effect at any later time.
+      const end: TimelineEntry | undefined = isUnknown(operation)
         ? undefined
         : { ...common, end: undefined, isCall: false };
-      timed.push({ atMs: operation.invokedMs, moment: { ...common, end, isCall: true } });
-      if (end !== undefined) timed.push({ atMs: operation.returnedMs, moment: end });
+      timed.push({ atMs: operation.invokedMs, entry: { ...common, end, isCall: true } });
+      if (end !== undefined) timed.push({ atMs: operation.returnedMs, entry: end });
     });
-    // Moments on one tick of the clock are taken for concurrent: calls first.
-    timed.sort((a, b) => a.atMs - b.atMs || Number(b.moment.isCall) - Number(a.moment.isCall));
-    let last: Moment | undefined;
-    for (const { moment } of timed) {
-      this.link(last, moment);
-      last = moment;
+    // Entries with equal timestamps count as concurrent, so calls sort first.
+    timed.sort((a, b) => a.atMs - b.atMs || Number(b.entry.isCall) - Number(a.entry.isCall));
+    let last: TimelineEntry | undefined;
+    for (const { entry } of timed) {
+      this.link(last, entry);
+      last = entry;
     }
   }
 
-  get first(): Moment | undefined {
+  get first(): TimelineEntry | undefined {
     return this.head.next;
   }
 
-  lift(call: Moment): void {
+  lift(call: TimelineEntry): void {
     this.cut(call);
     if (call.end !== undefined) this.cut(call.end);
   }
 
-  /** In the reverse order of lifting: only so the neighbours are the former ones. */
-  putBack(call: Moment): void {
+  /** Must be called in the reverse order of `lift`, so that the entry's links are still valid. */
+  putBack(call: TimelineEntry): void {
     if (call.end !== undefined) this.insert(call.end);
     this.insert(call);
   }
 
-  private cut(moment: Moment): void {
-    this.link(moment.previous, moment.next);
+  private cut(entry: TimelineEntry): void {
+    this.link(entry.previous, entry.next);
   }
 
-  private insert(moment: Moment): void {
-    const { previous, next } = moment;
-    this.link(previous, moment);
-    this.link(moment, next);
+  private insert(entry: TimelineEntry): void {
+    const { previous, next } = entry;
+    this.link(previous, entry);
+    this.link(entry, next);
   }
 
-  private link(from: Moment | undefined, to: Moment | undefined): void {
+  private link(from: TimelineEntry | undefined, to: TimelineEntry | undefined): void {
     (from ?? this.head).next = to;
     if (to !== undefined) to.previous = from;
   }

@@ -1,6 +1,9 @@
-/** What a client does next, by chance from the seed: mostly on few registers, so that clients meet. */
-import type { SeededRandom } from '../../../simulation/random.ts';
-import type { Round } from '../run/record.ts';
+/**
+ * Generates a client's random operations from the seed, on only a few registers so that clients
+ * contend.
+ */
+import type { SeededRandom } from '../../../simulation/core/random.ts';
+import type { Round } from '../checker/run-record.ts';
 
 export type Intent =
   | {
@@ -12,10 +15,10 @@ export type Intent =
   | { readonly kind: 'read'; readonly path: string; readonly watch: boolean }
   | { readonly kind: 'sequential' };
 
-/** Where sequential nodes are made. */
-export const LINE = '/histories/line';
-/** Where sessions that are to be abandoned leave their ephemeral nodes. */
-export const PRESENCE = '/histories/presence';
+/** Parent of the sequential znodes. */
+export const SEQUENTIAL_PARENT = '/histories/line';
+/** Parent of the ephemeral znodes of abandoned sessions. */
+export const EPHEMERAL_PARENT = '/histories/presence';
 
 export class Intents {
   private readonly name: string;
@@ -28,12 +31,12 @@ export class Intents {
     this.random = random;
   }
 
-  /** Up to `most` that are sent together. */
-  draw(round: Round, most: number): readonly Intent[] {
-    return Array.from({ length: this.random.whole(1, most) }, () => this.one(round));
+  /** Draws between 1 and `countMax` operations to be sent together. */
+  draw(round: Round, countMax: number): readonly Intent[] {
+    return Array.from({ length: this.random.integer(1, countMax) }, () => this.one(round));
   }
 
-  /** For conditions to come. */
+  /** Remembers a version for later conditional sets. */
   seen(path: string, version: number): void {
     this.versions.set(path, version);
   }

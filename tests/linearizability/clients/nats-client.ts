@@ -1,4 +1,4 @@
-/** A client with our own session over NATS: sets, conditional sets and reads that ask to be linearizable. */
+/** A client with a session over NATS: sets, conditional sets and linearizable reads. */
 
 import type { Result } from '../../../actors/client/contract.ts';
 import { SessionClient } from '../../../actors/client/session/session-client.ts';
@@ -11,12 +11,12 @@ import { systemClock } from '../../../runtime/basics/clock.ts';
 import { createLogger } from '../../../runtime/basics/log.ts';
 import { systemRandom } from '../../../runtime/basics/random.ts';
 import { type ConnectedTransport, connectTransport } from '../../../runtime/nats/nats.ts';
-import type { SeededRandom } from '../../../simulation/random.ts';
+import type { SeededRandom } from '../../../simulation/core/random.ts';
 import { pause } from '../../cluster/harness.ts';
 import type { Write } from '../checker/history.ts';
-import type { Round, RunRecord } from '../run/record.ts';
-import { type Intent, Intents, LINE } from './intents.ts';
-import { SessionWitness } from './session-witness.ts';
+import type { Round, RunRecord } from '../checker/run-record.ts';
+import { type Intent, Intents, SEQUENTIAL_PARENT } from './intents.ts';
+import { SessionChecker } from './session-checker.ts';
 import { SESSION_TIMEOUT_MS } from './tcp-session.ts';
 
 const TOGETHER_MAX = 3;
@@ -29,7 +29,7 @@ export class NatsClient {
   private readonly intents: Intents;
   private readonly connection: ConnectedTransport;
   private readonly session: SessionClient;
-  private witness: SessionWitness;
+  private checker: SessionChecker;
 
   private constructor(
     name: string,
@@ -41,7 +41,7 @@ export class NatsClient {
     this.random = random;
     this.record = record;
     this.intents = new Intents(name, random.fork('intents'));
-    this.witness = new SessionWitness(name, record);
+    this.checker = new SessionChecker(name, record);
     this.connection = connection;
     this.session = new SessionClient(
       {
@@ -54,10 +54,10 @@ export class NatsClient {
     );
     this.session.onState((state) => {
       record.count(`NATS sessions ${state}`);
-      if (state === 'expired') this.witness = new SessionWitness(name, record);
+      if (state === 'expired') this.checker = new SessionChecker(name, record);
     });
     this.session.onEvent(({ type, path }) => {
-      if (type === 'dataChanged') this.witness.event(path);
+      if (type === 'dataChanged') this.checker.event(path);
     });
     this.session.open();
   }
@@ -72,14 +72,14 @@ export class NatsClient {
     return new NatsClient(name, connection, random, record);
   }
 
-  /** Until `round` gives none any more. */
+  /** Runs until `round` returns undefined. */
   async run(round: () => Round | undefined): Promise<void> {
     for (;;) {
-      const present = round();
-      if (present === undefined) break;
-      await present.during(async () => {
-        const intents = this.intents.draw(present, TOGETHER_MAX);
-        await Promise.all(intents.map((intent) => this.carryOut(intent, present)));
+      const current = round();
+      if (current === undefined) break;
+      await current.during(async () => {
+        const intents = this.intents.draw(current, TOGETHER_MAX);
+        await Promise.all(intents.map((intent) => this.execute(intent, current)));
       });
       await pause(this.random.between(0, PAUSE_MAX_MS));
     }
@@ -87,27 +87,31 @@ export class NatsClient {
     await this.connection.close();
   }
 
-  private async carryOut(intent: Intent, round: Round): Promise<void> {
+  private async execute(intent: Intent, round: Round): Promise<void> {
     switch (intent.kind) {
       case 'read':
         return this.read(intent, round);
       case 'set':
         return this.set(intent, round);
       case 'sequential':
-        return this.ask('create', { path: `${LINE}/n-`, sequential: true }, (answer, witness) => {
-          if (answer.ok) witness.sequentialCreated(answer.value.path);
-          else if (answer.error.definite) this.refused('create', answer);
-        });
+        return this.send(
+          'create',
+          { path: `${SEQUENTIAL_PARENT}/n-`, sequential: true },
+          (answer, checker) => {
+            if (answer.ok) checker.sequentialCreated(answer.value.path);
+            else if (answer.error.definite) this.refused('create', answer);
+          },
+        );
     }
   }
 
   private read({ path, watch }: Intent & { kind: 'read' }, { operations }: Round): Promise<void> {
     const invokedMs = performance.now();
-    return this.ask('get', { path, watch, linearizable: true }, (answer, witness) => {
-      // A read that was given up shows nothing.
+    return this.send('get', { path, watch, linearizable: true }, (answer, checker) => {
+      // A failed read does not enter the history.
       if (!answer.ok) return this.record.count(`NATS reads ${answer.error.code}`);
       const { data, stat } = answer.value;
-      witness.shown(path, stat.version, watch);
+      checker.observeVersion(path, stat.version, watch);
       this.intents.seen(path, stat.version);
       operations.push({
         kind: 'read',
@@ -126,11 +130,11 @@ export class NatsClient {
     { operations }: Round,
   ): Promise<void> {
     const invokedMs = performance.now();
-    return this.ask('set', { path, data, version: expected }, (answer, witness) => {
-      const outcome = this.outcomeOf(answer, expected);
+    return this.send('set', { path, data, version: expected }, (answer, checker) => {
+      const outcome = this.toOutcome(answer, expected);
       if (outcome === undefined) return;
       if (outcome.kind === 'ok') {
-        witness.shown(path, outcome.version);
+        checker.observeVersion(path, outcome.version);
         this.intents.seen(path, outcome.version);
       }
       operations.push({
@@ -146,8 +150,8 @@ export class NatsClient {
     });
   }
 
-  /** Undefined: it has certainly not happened. */
-  private outcomeOf(
+  /** Returns undefined if the write definitely did not take effect. */
+  private toOutcome(
     answer: Result<ZnodeReplies['set']>,
     expected: number,
   ): Write['outcome'] | undefined {
@@ -158,24 +162,24 @@ export class NatsClient {
     return undefined;
   }
 
-  /** The session has gone before it was sent; nothing else has a reason here. */
-  private refused(what: string, { error }: Extract<Result<unknown>, { ok: false }>): void {
+  /** The only expected definite error is a session that expired before the request was sent. */
+  private refused(operation: string, { error }: Extract<Result<unknown>, { ok: false }>): void {
     if (error.code === 'SESSION_EXPIRED') this.record.count('NATS writes not sent');
-    else this.record.violation(`${this.name}: ${what} was answered with ${error.code}`);
+    else this.record.violation(`${this.name}: ${operation} was answered with ${error.code}`);
   }
 
-  private ask<Name extends ZnodeRequestName>(
+  private send<Name extends ZnodeRequestName>(
     name: Name,
     request: ZnodeRequest<Name>,
-    answered: (answer: Result<ZnodeReplies[Name]>, witness: SessionWitness) => void,
+    onReply: (answer: Result<ZnodeReplies[Name]>, checker: SessionChecker) => void,
   ): Promise<void> {
-    const { witness } = this;
-    const least = witness.zxid;
+    const { checker } = this;
+    const minZxid = checker.zxid;
     return new Promise((resolve) => {
       this.session.request(name, request, (answer) => {
-        // That of the session that was asked, which may have ended meanwhile.
-        if (answer.ok) witness.reply(name, answer.value.zxid, least);
-        answered(answer, witness);
+        // Use the checker of the session that sent the request, which may have expired since.
+        if (answer.ok) checker.reply(name, answer.value.zxid, minZxid);
+        onReply(answer, checker);
         resolve();
       });
     });

@@ -1,5 +1,5 @@
 /** A client of ZooKeeper's protocol: sets, conditional sets and linearizable reads (`sync` and `getData` together). */
-import type { SeededRandom } from '../../../simulation/random.ts';
+import type { SeededRandom } from '../../../simulation/core/random.ts';
 import { pause } from '../../cluster/harness.ts';
 import type { Address } from '../../zookeeper/wire/connection.ts';
 import { createFlags, errorNames, type Stat } from '../../zookeeper/wire/records.ts';
@@ -12,8 +12,8 @@ import {
   sync,
 } from '../../zookeeper/wire/requests.ts';
 import type { Write } from '../checker/history.ts';
-import type { Round, RunRecord } from '../run/record.ts';
-import { type Intent, Intents, LINE, PRESENCE } from './intents.ts';
+import type { Round, RunRecord } from '../checker/run-record.ts';
+import { EPHEMERAL_PARENT, type Intent, Intents, SEQUENTIAL_PARENT } from './intents.ts';
 import { ConnectionLost, type Reply, TcpSession } from './tcp-session.ts';
 
 const PIPELINED_MAX = 4;
@@ -42,14 +42,14 @@ export class TcpClient {
     this.session = new TcpSession(name, addresses, random.fork('session'), record);
   }
 
-  /** Until `round` gives none any more. */
+  /** Runs until `round` returns undefined. */
   async run(round: () => Round | undefined): Promise<void> {
     for (;;) {
-      const present = round();
-      if (present === undefined) break;
+      const current = round();
+      if (current === undefined) break;
       if (!(await this.session.connect())) continue;
       try {
-        await present.during(() => this.batch(present));
+        await current.during(() => this.batch(current));
         if (this.random.chance(ABANDON_CHANCE)) await this.abandon();
       } catch (error) {
         if (!(error instanceof ConnectionLost)) throw error;
@@ -63,14 +63,14 @@ export class TcpClient {
   private async batch(round: Round): Promise<void> {
     const works = this.intents
       .draw(round, PIPELINED_MAX)
-      .map((intent) => this.workOf(intent, round, performance.now()));
+      .map((intent) => this.createWork(intent, round, performance.now()));
     const requests = works.flatMap((work) => work.requests.map((request) => ({ request, work })));
     try {
-      await this.session.ask(
+      await this.session.send(
         requests.map(({ request }) => request),
-        (reply, place) => {
-          const { request, work } = requests[place]!;
-          if (request === work.requests.at(-1)) work.answered(reply);
+        (reply, position) => {
+          const { request, work } = requests[position]!;
+          if (request === work.requests.at(-1)) work.onReply(reply);
         },
       );
     } finally {
@@ -78,7 +78,7 @@ export class TcpClient {
     }
   }
 
-  private workOf(intent: Intent, round: Round, invokedMs: number): Work {
+  private createWork(intent: Intent, round: Round, invokedMs: number): Work {
     switch (intent.kind) {
       case 'read':
         return this.read(intent, round, invokedMs);
@@ -86,10 +86,10 @@ export class TcpClient {
         return this.set(intent, round, invokedMs);
       case 'sequential':
         return {
-          requests: [create(`${LINE}/n-`, { flags: createFlags.sequential })],
-          answered: (reply) => {
-            if (this.isFine(reply))
-              this.session.witness.sequentialCreated((reply.body as { path: string }).path);
+          requests: [create(`${SEQUENTIAL_PARENT}/n-`, { flags: createFlags.sequential })],
+          onReply: (reply) => {
+            if (this.expectSuccess(reply))
+              this.session.checker.sequentialCreated((reply.body as { path: string }).path);
           },
           ended: () => undefined,
         };
@@ -103,10 +103,10 @@ export class TcpClient {
   ): Work {
     return {
       requests: [sync(path), getData(path, watch)],
-      answered: (reply) => {
-        if (!this.isFine(reply)) return;
+      onReply: (reply) => {
+        if (!this.expectSuccess(reply)) return;
         const { data, stat } = reply.body as { data: string; stat: Stat };
-        this.shown(path, stat.version, watch);
+        this.observeVersion(path, stat.version, watch);
         const returnedMs = performance.now();
         const { version } = stat;
         operations.push({
@@ -132,13 +132,13 @@ export class TcpClient {
     let returnedMs: number | undefined;
     return {
       requests: [setData(path, data, expected)],
-      answered: (reply) => {
+      onReply: (reply) => {
         returnedMs = performance.now();
         if (expected !== -1 && reply.error === BAD_VERSION) outcome = { kind: 'badVersion' };
-        else if (this.isFine(reply)) {
+        else if (this.expectSuccess(reply)) {
           const { version } = (reply.body as { stat: Stat }).stat;
           outcome = { kind: 'ok', version };
-          this.shown(path, version);
+          this.observeVersion(path, version);
         }
       },
       ended: () =>
@@ -155,27 +155,30 @@ export class TcpClient {
     };
   }
 
-  private shown(path: string, version: number, watch = false): void {
-    this.session.witness.shown(path, version, watch);
+  private observeVersion(path: string, version: number, watch = false): void {
+    this.session.checker.observeVersion(path, version, watch);
     this.intents.seen(path, version);
   }
 
-  /** What exists is never deleted, and anybody may do anything: no other error has a reason. */
-  private isFine({ request, error }: Reply): boolean {
+  /** No znode is ever deleted and all ACLs are open, so any error is a violation. */
+  private expectSuccess({ request, error }: Reply): boolean {
     if (error === 0) return true;
     const name = errorNames[error] ?? error;
     this.record.violation(`${this.name}: ${request?.name} was answered with ${name}`);
     return false;
   }
 
-  /** Leaves an ephemeral node, which is there while the session is, and goes for good. */
+  /**
+   * Creates an ephemeral znode and abandons the session. The znode must disappear when the session
+   * expires.
+   */
   private async abandon(): Promise<void> {
-    const path = `${PRESENCE}/${this.session.id?.toString(16)}`;
-    await this.session.ask(
+    const path = `${EPHEMERAL_PARENT}/${this.session.id?.toString(16)}`;
+    await this.session.send(
       [create(path, { flags: createFlags.ephemeral }), sync(path), exists(path)],
       (reply) => {
-        // Of an earlier try whose reply was lost.
-        if (reply.error !== NODE_EXISTS) this.isFine(reply);
+        // NODE_EXISTS means that an earlier create succeeded and its reply was lost.
+        if (reply.error !== NODE_EXISTS) this.expectSuccess(reply);
       },
     );
     const { timeoutMs } = this.session;
@@ -186,8 +189,8 @@ export class TcpClient {
 
 interface Work {
   readonly requests: readonly Request[];
-  /** The reply to the last of the requests. */
-  answered(reply: Reply): void;
-  /** Whether answered or not. */
+  /** Called with the reply to the last of the requests. */
+  onReply(reply: Reply): void;
+  /** Called at the end of the batch, with or without a reply. */
   ended(): void;
 }

@@ -1,8 +1,8 @@
 /**
- * A session over ZooKeeper's protocol by bare frames, which moves to another member with its id and password when a
- * connection is lost or silent. A lost connection tells its user nothing of what was under way.
+ * A ZooKeeper session over raw frames. When its connection is lost or silent, it reconnects to
+ * another member with its id and password. The outcome of outstanding requests is then unknown.
  */
-import type { SeededRandom } from '../../../simulation/random.ts';
+import type { SeededRandom } from '../../../simulation/core/random.ts';
 import { pause } from '../../cluster/harness.ts';
 import {
   type Address,
@@ -12,10 +12,10 @@ import {
   WireConnection,
 } from '../../zookeeper/wire/connection.ts';
 import type { Request } from '../../zookeeper/wire/requests.ts';
-import type { RunRecord } from '../run/record.ts';
-import { SessionWitness } from './session-witness.ts';
+import type { RunRecord } from '../checker/run-record.ts';
+import { SessionChecker } from './session-checker.ts';
 
-/** The least that members grant. */
+/** The minimum session timeout that the members grant. */
 export const SESSION_TIMEOUT_MS = 4_000;
 const SILENCE_MS = 1_500;
 const RETRY_MS = 50;
@@ -27,7 +27,7 @@ export type Reply = Extract<Incoming, { kind: 'reply' }>;
 export class ConnectionLost extends Error {}
 
 export class TcpSession {
-  witness: SessionWitness;
+  checker: SessionChecker;
   private readonly name: string;
   private readonly addresses: readonly Address[];
   private readonly random: SeededRandom;
@@ -45,7 +45,7 @@ export class TcpSession {
     this.addresses = addresses;
     this.random = random;
     this.record = record;
-    this.witness = new SessionWitness(name, record);
+    this.checker = new SessionChecker(name, record);
   }
 
   /** Undefined before the first `connect` and after `abandon`. */
@@ -57,7 +57,7 @@ export class TcpSession {
     return this.welcome?.timeoutMs ?? SESSION_TIMEOUT_MS;
   }
 
-  /** One try at one member; false: to be tried again. */
+  /** Makes one attempt to connect to a random member; returns false if the caller must retry. */
   async connect(): Promise<boolean> {
     if (this.connection !== undefined) return true;
     try {
@@ -65,7 +65,7 @@ export class TcpSession {
       this.connection = connection;
       connection.sayHello({
         timeoutMs: SESSION_TIMEOUT_MS,
-        lastZxidSeen: BigInt(this.witness.zxid),
+        lastZxidSeen: BigInt(this.checker.zxid),
         ...(this.welcome !== undefined && {
           sessionId: this.welcome.sessionId,
           password: this.welcome.password,
@@ -74,10 +74,11 @@ export class TcpSession {
       });
       const first = await connection.next(SILENCE_MS);
       if (first.kind === 'welcome') {
-        this.welcomed(first.welcome);
+        this.onConnectResponse(first.welcome);
         return this.connection !== undefined;
       }
-      if (first.kind !== 'closed') this.record.violation(`${this.name}: a hello got ${first.kind}`);
+      if (first.kind !== 'closed')
+        this.record.violation(`${this.name}: the ConnectRequest was answered with ${first.kind}`);
     } catch (error) {
       if (!isLoss(error)) throw error;
     }
@@ -87,40 +88,40 @@ export class TcpSession {
   }
 
   /**
-   * Sends the requests in one piece; `answered` is called with each reply when it arrives, in the order of the requests.
-   * Rejects with ConnectionLost when not all have come.
+   * Pipelines the requests and calls `onReply` for each reply, in request order. Rejects with
+   * ConnectionLost if any reply is missing.
    */
-  async ask(
+  async send(
     requests: readonly Request[],
-    answered: (reply: Reply, place: number) => void,
+    onReply: (reply: Reply, position: number) => void,
   ): Promise<void> {
     const { connection } = this;
     if (connection === undefined) throw new ConnectionLost();
     try {
       connection.send(...requests);
-      for (const [place, request] of requests.entries())
-        answered(await this.replyTo(connection, request), place);
+      for (const [position, request] of requests.entries())
+        onReply(await this.replyTo(connection, request), position);
     } catch (error) {
       this.drop();
       throw isLoss(error) ? new ConnectionLost(undefined, { cause: error }) : error;
     }
   }
 
-  /** Its connection is lost; the session may go on at another member. */
+  /** Closes the connection; the session can continue at another member. */
   drop(): void {
     this.connection?.drop();
     this.connection = undefined;
-    this.witness.watchesLost();
+    this.checker.watchesLost();
   }
 
-  /** Never to come back, without a word to the members. */
+  /** Discards the session without closing it. */
   abandon(): void {
     this.drop();
     this.welcome = undefined;
-    this.witness = new SessionWitness(this.name, this.record);
+    this.checker = new SessionChecker(this.name, this.record);
   }
 
-  private welcomed(welcome: Welcome): void {
+  private onConnectResponse(welcome: Welcome): void {
     if (welcome.sessionId === 0n) {
       this.record.count('TCP sessions expired');
       this.abandon();
@@ -131,21 +132,21 @@ export class TcpSession {
   }
 
   private async replyTo(connection: WireConnection, request: Request): Promise<Reply> {
-    const least = this.witness.zxid;
+    const minZxid = this.checker.zxid;
     for (;;) {
       const incoming = await connection.next(SILENCE_MS);
       switch (incoming.kind) {
         case 'event':
           if (incoming.type === CHANGED && incoming.path !== null)
-            this.witness.event(incoming.path);
+            this.checker.event(incoming.path);
           continue;
         case 'reply':
           if (EXPIRED_ERRORS.has(incoming.error)) throw new ConnectionLost();
           if (incoming.request !== request || incoming.xid !== incoming.expectedXid)
             this.record.violation(
-              `${this.name}: the reply to ${incoming.request?.name} under xid ${incoming.xid} came in the place of that to ${request.name}`,
+              `${this.name}: expected the reply to ${request.name}, but received that to ${incoming.request?.name} with xid ${incoming.xid}`,
             );
-          this.witness.reply(request.name, Number(incoming.zxid), least);
+          this.checker.reply(request.name, Number(incoming.zxid), minZxid);
           return incoming;
         case 'closed':
           throw new ConnectionLost();
@@ -158,7 +159,7 @@ export class TcpSession {
 
 function isLoss(error: unknown): boolean {
   if (error instanceof ConnectionLost || error instanceof SilenceError) return true;
-  // Nobody listens, or the member died while the connection was made.
+  // The member is down, or died during the connect.
   return ['ECONNREFUSED', 'ECONNRESET', 'EPIPE'].includes(
     (error as NodeJS.ErrnoException).code ?? '',
   );

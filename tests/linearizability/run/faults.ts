@@ -1,12 +1,12 @@
 /**
- * Faults at random from a seed, and their ends: members killed, paused and cut off, one or several at once, and
- * nats-server itself. They overlap, so that at times no majority is left.
+ * Injects seeded random faults into a real cluster: it kills, pauses and partitions coords, and
+ * kills nats-server. Faults overlap, so that at times no majority is available.
  */
-import type { SeededRandom } from '../../../simulation/random.ts';
+import type { SeededRandom } from '../../../simulation/core/random.ts';
 import { pause, type TestCluster } from '../../cluster/harness.ts';
-import type { RunRecord } from './record.ts';
+import type { RunRecord } from '../checker/run-record.ts';
 
-/** Killed ones are rarer: they are started again after a longer and longer wait. */
+/** Kills are rarer, because the supervisor restarts a killed process with growing backoff. */
 const weights = {
   'member killed': 4,
   'member paused': 6,
@@ -17,16 +17,16 @@ const weights = {
 } as const;
 const FIRST_AFTER_MS = 1_000;
 const BETWEEN_MS = [500, 5_000] as const;
-const LASTING_MS = [300, 4_000] as const;
+const DURATION_MS = [300, 4_000] as const;
 const LEADER_CHANCE = 0.4;
-/** With no leader to be found by then, any member will do. */
+/** If no leader is found within this time, a random member is used. */
 const FIND_LEADER_MS = 500;
 
 export class Faults {
   private readonly cluster: TestCluster;
   private readonly random: SeededRandom;
   private readonly record: RunRecord;
-  private readonly lasting = new Set<Promise<void>>();
+  private readonly active = new Set<Promise<void>>();
 
   constructor(cluster: TestCluster, random: SeededRandom, record: RunRecord) {
     this.cluster = cluster;
@@ -38,18 +38,18 @@ export class Faults {
   async run(isOver: () => boolean): Promise<void> {
     await pause(FIRST_AFTER_MS);
     while (!isOver()) {
-      await this.strike();
+      await this.injectFault();
       await pause(this.random.between(...BETWEEN_MS));
     }
-    await Promise.all(this.lasting);
+    await Promise.all(this.active);
   }
 
-  private async strike(): Promise<void> {
+  private async injectFault(): Promise<void> {
     const kind = this.random.weighted(weights)!;
-    // Drawn whether needed or not: the rest of the run stays the same.
-    const member = this.random.whole(1, this.members.length);
+    // Always draw all values, so that later draws do not depend on the fault kind.
+    const member = this.random.integer(1, this.members.length);
     const wantsLeader = this.random.chance(LEADER_CHANCE);
-    const lastingMs = this.random.between(...LASTING_MS);
+    const durationMs = this.random.between(...DURATION_MS);
     const coord = (wantsLeader && (await this.leader())) || `coord-${member}`;
     const relay = this.cluster.relays[Number(coord.split('-')[1]) - 1]!;
     this.record.count(kind);
@@ -58,13 +58,13 @@ export class Faults {
         return this.cluster.signal(coord, 'SIGKILL');
       case 'member paused':
         this.cluster.signal(coord, 'SIGSTOP');
-        return this.end(lastingMs, () => this.cluster.signal(coord, 'SIGCONT'));
+        return this.end(durationMs, () => this.cluster.signal(coord, 'SIGCONT'));
       case 'member cut off':
-        relay.cut();
-        return this.end(lastingMs, () => relay.mend());
+        relay.disconnect();
+        return this.end(durationMs, () => relay.heal());
       case 'member silenced':
-        relay.silence();
-        return this.end(lastingMs, () => relay.mend());
+        relay.pauseTraffic();
+        return this.end(durationMs, () => relay.heal());
       case 'all members killed':
         for (const each of this.members) this.cluster.signal(each, 'SIGKILL');
         return;
@@ -78,9 +78,9 @@ export class Faults {
   private end(afterMs: number, end: () => void): void {
     const ended = pause(afterMs).then(() => {
       end();
-      this.lasting.delete(ended);
+      this.active.delete(ended);
     });
-    this.lasting.add(ended);
+    this.active.add(ended);
   }
 
   private leader(): Promise<string | undefined> {

@@ -1,49 +1,56 @@
-/** Clients on TCP and NATS against a real ensemble under faults, round after round, and what is found wrong. */
-import { SeededRandom } from '../../../simulation/random.ts';
+/**
+ * Runs TCP and NATS clients against a real quorum under faults, and checks each round's history for
+ * linearizability.
+ */
+import { SeededRandom } from '../../../simulation/core/random.ts';
 import { pause, type TestCluster } from '../../cluster/harness.ts';
 import { create, exists, sync } from '../../zookeeper/wire/requests.ts';
 import { check } from '../checker/check.ts';
-import { BareClient } from '../clients/bare-client.ts';
-import { LINE, PRESENCE } from '../clients/intents.ts';
+import { INITIAL, Round, RunRecord } from '../checker/run-record.ts';
+import { EPHEMERAL_PARENT, SEQUENTIAL_PARENT } from '../clients/intents.ts';
 import { NatsClient } from '../clients/nats-client.ts';
+import { SessionlessClient } from '../clients/sessionless-client.ts';
 import { TcpClient } from '../clients/tcp-client.ts';
 import { ConnectionLost, type Reply, TcpSession } from '../clients/tcp-session.ts';
 import { Faults } from './faults.ts';
-import { INITIAL, Round, RunRecord } from './record.ts';
 
 export interface RunOptions {
   readonly cluster: TestCluster;
   readonly seed: string;
-  /** No fault begins later. */
+  /** Duration of the fault phase. */
   readonly seconds: number;
-  /** Ends after the first round in which something is found to be wrong. */
+  /** Ends the run after the first round with a violation. */
   readonly untilViolation?: boolean;
-  /** Told of each round that is over. */
-  checked?(round: Round, record: RunRecord): void;
+  /** Called after each round has been checked. */
+  onChecked?(round: Round, record: RunRecord): void;
 }
 
 const TCP_CLIENTS = 4;
 const NATS_CLIENTS = 3;
-const BARE_CLIENTS = 2;
+const SESSIONLESS_CLIENTS = 2;
 const PATHS = 3;
 const ROUND_MS = 5_000;
-/** Work goes on after the end of the last fault, so that what it left behind is seen. */
-const CALM_MS = 2_000;
-/** Beyond the timeout of an abandoned session: a new leader gives every session its whole timeout again. */
+/** Clients keep running this long after the last fault, to expose its aftereffects. */
+const COOLDOWN_MS = 2_000;
+/**
+ * Added to the timeout of an abandoned session, because a new leader restarts every session's
+ * timeout.
+ */
 const EXPIRY_SLACK_MS = 20_000;
 const NO_NODE = -101;
 const NODE_EXISTS = -110;
 
-/** The cluster must have relays. */
+/** The cluster must have been started with relays. */
 export async function runHistories(options: RunOptions): Promise<RunRecord> {
   const { cluster, seed } = options;
   const random = new SeededRandom(`histories ${seed}`);
   const record = new RunRecord();
-  const keeper = new Keeper(cluster, random.fork('keeper'), record);
-  for (const path of ['/histories', LINE, PRESENCE]) await keeper.create(path);
+  const fixture = new ZnodeFixture(cluster, random.fork('keeper'), record);
+  for (const path of ['/histories', SEQUENTIAL_PARENT, EPHEMERAL_PARENT])
+    await fixture.create(path);
 
   const untilMs = performance.now() + options.seconds * 1000;
-  let present: Round | undefined = await keeper.round(1);
+  let current: Round | undefined = await fixture.round(1);
   const tcp = Array.from({ length: TCP_CLIENTS }, (_, index) => {
     const name = `tcp-${index + 1}`;
     return new TcpClient(name, cluster.zookeeperAddresses, random.fork(name), record);
@@ -55,12 +62,12 @@ export async function runHistories(options: RunOptions): Promise<RunRecord> {
     }),
   );
   const bare = await Promise.all(
-    Array.from({ length: BARE_CLIENTS }, async (_, index) => {
+    Array.from({ length: SESSIONLESS_CLIENTS }, async (_, index) => {
       const name = `bare-${index + 1}`;
-      return new BareClient(name, await cluster.client(), random.fork(name), record);
+      return new SessionlessClient(name, await cluster.client(), random.fork(name), record);
     }),
   );
-  const clients = [...tcp, ...nats, ...bare].map((client) => client.run(() => present));
+  const clients = [...tcp, ...nats, ...bare].map((client) => client.run(() => current));
   let isOver = false;
   const faults = new Faults(cluster, random.fork('faults'), record)
     .run(
@@ -68,34 +75,34 @@ export async function runHistories(options: RunOptions): Promise<RunRecord> {
         performance.now() >= untilMs ||
         (options.untilViolation === true && record.violations.length > 0),
     )
-    .then(() => pause(CALM_MS))
+    .then(() => pause(COOLDOWN_MS))
     .then(() => {
       isOver = true;
     });
 
   const checks: Promise<void>[] = [];
   const checkWhenOver = async (round: Round) => {
-    await round.over();
-    judge(round, record);
-    options.checked?.(round, record);
+    await round.end();
+    checkRound(round, record);
+    options.onChecked?.(round, record);
   };
   const rounds = async () => {
-    for (let past = present; past !== undefined; past = present) {
+    for (let past = current; past !== undefined; past = current) {
       await Promise.race([pause(ROUND_MS), faults]);
-      present = isOver ? undefined : await keeper.round(past.number + 1);
+      current = isOver ? undefined : await fixture.round(past.number + 1);
       checks.push(checkWhenOver(past));
     }
   };
   await Promise.all([rounds(), faults, ...clients]);
   await Promise.all(checks);
-  await cluster.untilWell();
-  await keeper.awaitExpiry();
-  keeper.leave();
+  await cluster.waitUntilHealthy();
+  await fixture.awaitExpiry();
+  fixture.leave();
   await compareTrees(cluster, record);
   return record;
 }
 
-/** All members are back, and hold the same tree at the same slot. */
+/** Waits until all members have applied the same slot, and compares their tree digests. */
 async function compareTrees(cluster: TestCluster, record: RunRecord): Promise<void> {
   const members = cluster.zookeeperAddresses.length;
   for (;;) {
@@ -108,7 +115,7 @@ async function compareTrees(cluster: TestCluster, record: RunRecord): Promise<vo
   }
 }
 
-function judge(round: Round, record: RunRecord): void {
+function checkRound(round: Round, record: RunRecord): void {
   const { operations } = round;
   record.count('rounds');
   record.count('operations', operations.length);
@@ -120,8 +127,8 @@ function judge(round: Round, record: RunRecord): void {
     record.violation(`${verdict.path}: too many steps to decide whether it is linearizable`);
 }
 
-/** Makes what the clients use, and sees what remains. */
-class Keeper {
+/** Creates the znodes that the clients use, and checks that abandoned ephemerals expire. */
+class ZnodeFixture {
   private readonly session: TcpSession;
   private readonly record: RunRecord;
 
@@ -137,10 +144,11 @@ class Keeper {
   }
 
   async create(path: string): Promise<void> {
-    const { error } = await this.insist(async (answered) => {
-      await this.session.ask([create(path, { data: INITIAL.data })], answered);
+    const { error } = await this.retry(async (answered) => {
+      await this.session.send([create(path, { data: INITIAL.data })], answered);
     });
-    if (error !== 0 && error !== NODE_EXISTS) throw new Error(`${path} cannot be made: ${error}`);
+    if (error !== 0 && error !== NODE_EXISTS)
+      throw new Error(`cannot create ${path}: error ${error}`);
   }
 
   async awaitExpiry(): Promise<void> {
@@ -148,7 +156,7 @@ class Keeper {
       const lastMs = Math.max(leftMs + timeoutMs, performance.now()) + EXPIRY_SLACK_MS;
       while (!(await this.isGone(path))) {
         if (performance.now() > lastMs) {
-          this.record.violation(`${path} is still there after its session's timeout`);
+          this.record.violation(`${path} still exists after its session's timeout`);
           break;
         }
         await pause(100);
@@ -162,14 +170,14 @@ class Keeper {
   }
 
   private async isGone(path: string): Promise<boolean> {
-    const { error } = await this.insist(async (answered) => {
-      await this.session.ask([sync(path), exists(path)], answered);
+    const { error } = await this.retry(async (answered) => {
+      await this.session.send([sync(path), exists(path)], answered);
     });
     return error === NO_NODE;
   }
 
-  /** Again until all replies have come; gives the last. */
-  private async insist(ask: (answered: (reply: Reply) => void) => Promise<void>): Promise<Reply> {
+  /** Retries until all replies have arrived, and returns the last one. */
+  private async retry(ask: (answered: (reply: Reply) => void) => Promise<void>): Promise<Reply> {
     for (;;) {
       if (!(await this.session.connect())) continue;
       let last: Reply | undefined;

@@ -1,9 +1,9 @@
-/** A run in lines for people. */
-import type { RunRecord } from './record.ts';
+/** Formats the summary of a run. */
+import type { RunRecord } from '../checker/run-record.ts';
 
 const VIOLATIONS_SHOWN = 10;
 
-export function summaryLines(record: RunRecord): readonly string[] {
+export function formatSummary(record: RunRecord): readonly string[] {
   const { violations } = record;
   return [
     ...[...record.allCounts]

@@ -1,0 +1,45 @@
+/**
+ * Checks each launch at the slot that commits it: its role and the role's ancestors stay within
+ * their quota, its `unique` and `atMost` constraints hold, and its agent is not under maintenance.
+ */
+import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
+import type { Violations } from '../../core/violations.ts';
+import { type LiveLaunch, type SchedulingOracle, TASKS } from '../../oracles/scheduling-oracle.ts';
+import { type AgentViews, countColocated } from './agent-views.ts';
+import { findExceededLimit } from './role-quota.ts';
+
+/** An external framework may accept an offer in the same turn in which the agent is drained. */
+const SAME_TURN_MS = 500;
+
+export function checkLaunch(
+  { frameworkId, attemptId, node }: LiveLaunch,
+  oracle: SchedulingOracle,
+  agentViews: AgentViews,
+  nowMs: number,
+  violations: Violations,
+): void {
+  const maintained = oracle.maintained.get(node.agentId);
+  const graceMs = frameworkId === TASKS ? 0 : SAME_TURN_MS;
+  if (maintained !== undefined && nowMs - maintained.sinceMs >= graceMs)
+    violations.report(
+      'drained-agent-idle',
+      `${attemptId} is launched on ${node.agentId}, which has been ${maintained.record.state} since ${maintained.sinceMs} ms`,
+    );
+  // An external framework may still accept an offer that was made before the quota was lowered.
+  if (frameworkId !== TASKS) return;
+  const { resources, role = DEFAULT_ROLE } = node;
+  const exceeded = findExceededLimit(oracle, role, { resources, isHeld: true });
+  if (exceeded !== undefined)
+    violations.report('role-within-quota', `${attemptId} is launched, and ${exceeded}`);
+  const request = oracle.getRequest(attemptId);
+  const agent = agentViews.get(node.agentId);
+  if (request === undefined || agent === undefined) return;
+  for (const constraint of request.constraints) {
+    const { count, limit } = countColocated(oracle, agentViews, request.name, constraint, agent);
+    if (count > limit)
+      violations.report(
+        'anti-affinity',
+        `${attemptId} is launched on ${agent.hostname}: ${count} tasks named ${request.name} share its ${constraint.attribute}, but the limit is ${limit}`,
+      );
+  }
+}

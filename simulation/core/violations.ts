@@ -1,0 +1,68 @@
+/** Collects the invariant violations that the checkers report. */
+import type { Trace } from './trace.ts';
+
+export type CheckerName =
+  | 'one-value-per-slot'
+  | 'equal-trees'
+  | 'acknowledged-writes-present'
+  | 'session-order'
+  | 'reply-order'
+  | 'sequential-order'
+  | 'linearizable-reads'
+  | 'watch-before-reply'
+  | 'no-overcommit'
+  | 'one-final-state'
+  | 'no-second-live-attempt'
+  | 'epoch-fencing'
+  /**
+   * A launch keeps its znode and its terminal state until the framework has acknowledged that
+   * state.
+   */
+  | 'launch-retained'
+  | 'statuses-in-order'
+  /** A framework receives "failed over" only if another instance exists. */
+  | 'no-spurious-failover'
+  | 'mutual-exclusion'
+  /** The tasks and the allocation of a role stay within its quota and those of its ancestors. */
+  | 'role-within-quota'
+  /** The `unique` and `atMost` constraints hold. */
+  | 'anti-affinity'
+  /** An agent under maintenance gets no new tasks and is empty after its deadline. */
+  | 'drained-agent-idle'
+  /** No task waits for long while it fits on an agent. */
+  | 'work-conserving'
+  | 'guarantee-met'
+  | 'operator-commands-durable'
+  | 'liveness'
+  /** An actor stopped with an exception that no fault explains, such as a failed assertion. */
+  | 'actor-crash';
+
+export interface Violation {
+  readonly checker: CheckerName;
+  readonly atMs: number;
+  readonly text: string;
+}
+
+/** Further violations are dropped. */
+const VIOLATIONS_MAX = 100;
+
+export class Violations {
+  readonly found: Violation[] = [];
+  private readonly trace: Trace;
+  private readonly nowMs: () => number;
+
+  constructor(trace: Trace, nowMs: () => number) {
+    this.trace = trace;
+    this.nowMs = nowMs;
+  }
+
+  report(checker: CheckerName, text: string): void {
+    if (this.found.length >= VIOLATIONS_MAX) return;
+    this.found.push({ checker, atMs: this.nowMs(), text });
+    this.trace.record('checker', 'VIOLATION', `${checker}: ${text}`);
+  }
+
+  get any(): boolean {
+    return this.found.length > 0;
+  }
+}

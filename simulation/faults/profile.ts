@@ -1,0 +1,90 @@
+/**
+ * A profile defines the cluster, the workloads and the fault rates of a run. The seed chooses
+ * within these ranges.
+ */
+
+import type { SeededRandom } from '../core/random.ts';
+import type { NetworkSettings } from '../network/settings.ts';
+import type { LoadPeriods } from './load-cycle.ts';
+
+/** Each name seeds the timing of its faults, so renaming one invalidates recorded seeds. */
+export const faultKinds = [
+  'crashProcess',
+  'stopCoord',
+  'crashMachine',
+  'crashInTurn',
+  'crashAllCoords',
+  'crashClient',
+  'crashMaster',
+  'pause',
+  'partition',
+  'isolateLeader',
+  'isolateHolder',
+  'slowLeader',
+  'cutConnection',
+  'restartNats',
+  'slowDisk',
+  'failDisk',
+  'wipeDisk',
+  'rotDisk',
+  'storm',
+  'stopAgent',
+] as const;
+export type FaultKind = (typeof faultKinds)[number];
+
+export interface Profile {
+  readonly name: ProfileName;
+  readonly description: string;
+  /** Possible quorum sizes; the seed picks one. */
+  readonly coords: readonly number[];
+  /** Number of additional, non-voting coords. */
+  readonly observers?: number;
+  readonly masters: number;
+  readonly agents: number;
+  readonly znodeClients: number;
+  /** Number of clients that use ZooKeeper's protocol over TCP. */
+  readonly zookeeperClients?: number;
+  readonly taskClients: number;
+  /** Adds an external framework. */
+  readonly framework?: boolean;
+  /** Adds a framework that keeps a service at a number of instances. */
+  readonly service?: boolean;
+  /** Adds clients that contend for one lock, with these session timeouts. */
+  readonly locks?: { readonly clients: number; readonly timeoutsMs: readonly number[] };
+  /** Adds an operator and varied tasks, and alternates busy and quiet periods. */
+  readonly day?: LoadPeriods;
+  /** Range of the duration of the fault phase. */
+  readonly faultPhaseMs: readonly [number, number];
+  /**
+   * Limit of the recovery phase: all workloads must complete within this time after the faults are
+   * healed.
+   */
+  readonly recoveryMs: number;
+  /** Mean interval between two faults of each kind. */
+  readonly everyMs: Readonly<Partial<Record<FaultKind, number>>>;
+  /** Probability that a run enables a given fault kind of its profile. */
+  readonly kindChance: number;
+  readonly network: (random: SeededRandom) => NetworkSettings;
+}
+
+export type ProfileName =
+  | 'no-faults'
+  | 'quorum'
+  | 'disks'
+  | 'partitions'
+  | 'sessions'
+  | 'cluster'
+  | 'failover'
+  | 'power'
+  | 'wipes'
+  | 'duel'
+  | 'late'
+  | 'restarts'
+  | 'slow'
+  | 'frameworks'
+  | 'services'
+  | 'zookeeper'
+  | 'observers'
+  | 'locks'
+  | 'long-sessions'
+  | 'day';

@@ -1,0 +1,168 @@
+/**
+ * Oracle for the launches of all frameworks, built from the applied log entries. Checks that
+ * launches never overcommit an agent, that a terminal state never changes, and that a deleted
+ * launch is never created again.
+ */
+
+import { PENDING_MAX } from '../../actors/master/launches/status-sender.ts';
+import type { LaunchNode } from '../../actors/master/model/launch.ts';
+import { launchChart } from '../../actors/master/model/launch-chart.ts';
+import type { TaskStatus } from '../../protocol/frameworks/framework-events.ts';
+import type { Resources } from '../../protocol/resources/resources.ts';
+import type { ZnodeOperation } from '../../protocol/znodes/operations.ts';
+import { treePaths } from '../../protocol/znodes/paths.ts';
+import type { Violations } from '../core/violations.ts';
+import { appliedOperations } from './applied-operations.ts';
+import type { AppliedSlot } from './log-oracle.ts';
+import { findOvercommit } from './overcommit.ts';
+
+export interface KnownLaunch {
+  readonly frameworkId: string;
+  readonly attemptId: string;
+  readonly taskId: string;
+  readonly createdMs: number;
+  /** When the launch znode was deleted. */
+  deletedMs: number | undefined;
+  /** The latest data of the znode. */
+  node: LaunchNode;
+  /** All statuses ever queued for the framework, in commit order. */
+  readonly statuses: TaskStatus[];
+  /** The queue of pending statuses was full at some time, so some may have been dropped. */
+  hasOverflowed: boolean;
+}
+
+export class LaunchOracle {
+  private readonly violations: Violations;
+  private readonly total: Resources;
+  private readonly nowMs: () => number;
+  private readonly launches = new Map<string, KnownLaunch>();
+  private readonly holdersByAgent = new Map<string, Set<KnownLaunch>>();
+
+  constructor(violations: Violations, total: Resources, nowMs: () => number) {
+    this.violations = violations;
+    this.total = total;
+    this.nowMs = nowMs;
+  }
+
+  /** All launches that the framework has ever made, by task id. */
+  getLaunches(id: string): ReadonlyMap<string, readonly KnownLaunch[]> {
+    const byTask = new Map<string, KnownLaunch[]>();
+    for (const launch of this.launches.values())
+      if (launch.frameworkId === id)
+        byTask.set(launch.taskId, [...(byTask.get(launch.taskId) ?? []), launch]);
+    return byTask;
+  }
+
+  slot(applied: AppliedSlot): void {
+    const touched = new Set<string>();
+    for (const operation of appliedOperations(applied)) {
+      const launch = this.operation(applied.slot, operation);
+      if (launch !== undefined) touched.add(launch.node.agentId);
+    }
+    for (const agentId of touched) this.checkAgent(applied.slot, agentId);
+  }
+
+  private operation(slot: number, operation: ZnodeOperation): KnownLaunch | undefined {
+    if (!('path' in operation)) return undefined;
+    const ids = parseLaunchPath(operation.path);
+    if (ids === undefined) return undefined;
+    const known = this.launches.get(ids.attemptId);
+    switch (operation.kind) {
+      case 'create':
+        return this.onCreate(slot, ids, parseNode(operation.data), known);
+      case 'set':
+        if (known !== undefined) this.onSet(slot, known, parseNode(operation.data));
+        return known;
+      case 'delete':
+        if (known !== undefined) {
+          known.deletedMs = this.nowMs();
+          this.liveLaunches(known.node.agentId).delete(known);
+        }
+        return known;
+      default:
+        return undefined;
+    }
+  }
+
+  private onCreate(
+    slot: number,
+    { frameworkId, attemptId }: LaunchPath,
+    node: LaunchNode,
+    previous: KnownLaunch | undefined,
+  ): KnownLaunch {
+    if (previous !== undefined)
+      this.violations.report(
+        'launch-retained',
+        `slot ${slot}: attempt ${attemptId} is launched again; it was ${previous.node.chart.value}`,
+      );
+    const launch: KnownLaunch = {
+      frameworkId,
+      attemptId,
+      taskId: node.info.task_id.value,
+      createdMs: this.nowMs(),
+      deletedMs: undefined,
+      node,
+      statuses: [],
+      hasOverflowed: false,
+    };
+    this.launches.set(attemptId, launch);
+    this.update(launch, node);
+    return launch;
+  }
+
+  private onSet(slot: number, launch: KnownLaunch, node: LaunchNode): void {
+    const before = launch.node.chart.value;
+    if (hasEnded(launch.node) && node.chart.value !== before)
+      this.violations.report(
+        'launch-retained',
+        `slot ${slot}: launch ${launch.attemptId} changes from ${before} to ${node.chart.value}`,
+      );
+    this.update(launch, node);
+  }
+
+  private update(launch: KnownLaunch, node: LaunchNode): void {
+    launch.node = node;
+    const liveLaunches = this.liveLaunches(node.agentId);
+    if (hasEnded(node)) liveLaunches.delete(launch);
+    else liveLaunches.add(launch);
+    for (const status of node.pending)
+      if (!launch.statuses.some(({ uuid }) => uuid === status.uuid)) launch.statuses.push(status);
+    if (node.pending.length >= PENDING_MAX) launch.hasOverflowed = true;
+  }
+
+  private liveLaunches(agentId: string): Set<KnownLaunch> {
+    const liveLaunches = this.holdersByAgent.get(agentId) ?? new Set();
+    this.holdersByAgent.set(agentId, liveLaunches);
+    return liveLaunches;
+  }
+
+  private checkAgent(slot: number, agentId: string): void {
+    const allocations = [...this.liveLaunches(agentId)].map(({ attemptId, node }) => ({
+      attemptId,
+      resources: node.resources,
+    }));
+    const overcommit = findOvercommit(this.total, allocations);
+    if (overcommit !== undefined)
+      this.violations.report('no-overcommit', `slot ${slot}: on agent ${agentId} ${overcommit}`);
+  }
+}
+
+export function hasEnded({ chart: { value, killRequested } }: LaunchNode): boolean {
+  return launchChart.restore({ value, context: { killRequested } }).region === 'ended';
+}
+
+function parseNode(data: Uint8Array | null): LaunchNode {
+  return JSON.parse(new TextDecoder().decode(data ?? undefined)) as LaunchNode;
+}
+
+interface LaunchPath {
+  readonly frameworkId: string;
+  readonly attemptId: string;
+}
+
+const launchPath = new RegExp(`^${treePaths.frameworks}/([^/]+)/tasks/([^/]+)$`);
+
+function parseLaunchPath(path: string): LaunchPath | undefined {
+  const match = launchPath.exec(path);
+  return match === null ? undefined : { frameworkId: match[1]!, attemptId: match[2]! };
+}

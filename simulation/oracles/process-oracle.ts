@@ -1,0 +1,62 @@
+/**
+ * Oracle for the task processes that really run on the simulated hosts. Checks that no host is
+ * overcommitted and that no attempt is started twice.
+ */
+import type { Resources } from '../../protocol/resources/resources.ts';
+import type { Violations } from '../core/violations.ts';
+import type { VirtualProcess } from '../processes/processes.ts';
+import { taskEnvironment } from '../records/task-records.ts';
+
+export class ProcessOracle {
+  private readonly violations: Violations;
+  private readonly total: Resources;
+  private readonly live = new Map<string, Set<VirtualProcess>>();
+  /** Processes by idempotency key, in start order. */
+  readonly byKey = new Map<string, VirtualProcess[]>();
+
+  constructor(violations: Violations, total: Resources) {
+    this.violations = violations;
+    this.total = total;
+  }
+
+  listLive(key: string): readonly VirtualProcess[] {
+    return (this.byKey.get(key) ?? []).filter((process) => process.end === undefined);
+  }
+
+  started(process: VirtualProcess): void {
+    const { hostname, sandbox } = process;
+    const live = this.live.get(hostname) ?? new Set();
+    this.live.set(hostname, live);
+    live.add(process);
+    const key = getTaskKey(process);
+    const earlier = this.byKey.get(key) ?? [];
+    const duplicate = earlier.find((other) => other.sandbox === sandbox);
+    if (duplicate !== undefined)
+      this.violations.report(
+        'no-second-live-attempt',
+        `attempt ${sandbox} of ${key} was started twice: on ${duplicate.hostname} and on ${hostname}`,
+      );
+    this.byKey.set(key, [...earlier, process]);
+    this.checkHost(hostname, live);
+  }
+
+  ended(process: VirtualProcess): void {
+    this.live.get(process.hostname)?.delete(process);
+  }
+
+  private checkHost(machine: string, live: ReadonlySet<VirtualProcess>): void {
+    const sum = (name: string) =>
+      [...live].reduce((total, { spec }) => total + Number(spec.env[name] ?? 0), 0);
+    const cpus = sum(taskEnvironment.cpus);
+    const mem = sum(taskEnvironment.mem);
+    if (cpus > this.total.cpus || mem > this.total.mem)
+      this.violations.report(
+        'no-overcommit',
+        `${machine} runs ${cpus} cpus and ${mem} MiB of ${this.total.cpus} and ${this.total.mem}: ${[...live].map(({ sandbox }) => sandbox).join(', ')}`,
+      );
+  }
+}
+
+export function getTaskKey(process: VirtualProcess): string {
+  return process.spec.env[taskEnvironment.key] ?? process.sandbox;
+}

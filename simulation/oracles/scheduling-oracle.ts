@@ -1,0 +1,124 @@
+/**
+ * Oracle for the scheduler's state, built from the applied log entries: operator settings, live
+ * launches and queued tasks.
+ */
+import type { LaunchNode } from '../../actors/master/model/launch.ts';
+import type { MaintenanceRecord } from '../../actors/master/state/maintenance.ts';
+import type { PolicySetting, RoleSettingsView } from '../../protocol/cluster/role-api.ts';
+import type { ResourceRequest } from '../../protocol/resources/resources.ts';
+import type { TaskRequest } from '../../protocol/tasks/task-request.ts';
+import { isFinal, type TaskState } from '../../protocol/tasks/task-states.ts';
+import type { ZnodeOperation } from '../../protocol/znodes/operations.ts';
+import { treePaths } from '../../protocol/znodes/paths.ts';
+import { appliedOperations } from './applied-operations.ts';
+import { hasEnded } from './launch-oracle.ts';
+import type { AppliedSlot } from './log-oracle.ts';
+
+/** The workload specifies cpus and memory for all its tasks. */
+export type NamedRequest = TaskRequest & { readonly resources: ResourceRequest };
+
+export interface LiveLaunch {
+  readonly frameworkId: string;
+  readonly attemptId: string;
+  /** The latest data of the znode. */
+  readonly node: LaunchNode;
+}
+
+export interface Maintained {
+  readonly record: MaintenanceRecord;
+  /** Virtual time at which the maintenance began. */
+  readonly sinceMs: number;
+}
+
+/** Id of the bundled framework that runs submitted tasks. */
+export const TASKS = 'tasks';
+
+export class SchedulingOracle {
+  readonly roles = new Map<string, RoleSettingsView>();
+  policy: PolicySetting | undefined;
+  /** By agent id. */
+  readonly maintained = new Map<string, Maintained>();
+  /** By attempt id. */
+  readonly launches = new Map<string, LiveLaunch>();
+  /** Queued tasks by task id. */
+  readonly waiting = new Map<string, NamedRequest>();
+  private readonly requests = new Map<string, NamedRequest>();
+  private readonly nowMs: () => number;
+  private readonly onLaunch: (launch: LiveLaunch) => void;
+
+  /** `onLaunch` is called for each new launch, after it was added to `launches`. */
+  constructor(nowMs: () => number, onLaunch: (launch: LiveLaunch) => void) {
+    this.nowMs = nowMs;
+    this.onLaunch = onLaunch;
+  }
+
+  slot(applied: AppliedSlot): void {
+    for (const operation of appliedOperations(applied))
+      if (operation.kind === 'create' || operation.kind === 'set')
+        this.onWrite(operation.path, operation.data);
+      else if (operation.kind === 'delete') this.onDelete(operation);
+  }
+
+  /** Accepts a task id or an attempt id. */
+  getRequest(id: string): NamedRequest | undefined {
+    return this.requests.get(id.split('.', 1)[0]!);
+  }
+
+  private onWrite(path: string, data: Uint8Array | null): void {
+    const text = data === null ? '' : new TextDecoder().decode(data);
+    const [kind, rest] = parsePath(path);
+    if (kind === undefined) return;
+    if (kind === 'policy') this.policy = JSON.parse(text);
+    else if (kind === 'role' && text === '') this.roles.delete(rest);
+    else if (kind === 'role') this.roles.set(rest, JSON.parse(text));
+    else if (kind === 'maintained') {
+      const sinceMs = this.maintained.get(rest)?.sinceMs ?? this.nowMs();
+      this.maintained.set(rest, { record: JSON.parse(text), sinceMs });
+    } else if (kind === 'task') this.requests.set(rest, JSON.parse(text).request);
+    else if (kind === 'state') this.onTaskState(rest, JSON.parse(text).state);
+    else this.onLaunchWrite(rest, JSON.parse(text));
+  }
+
+  private onDelete({ path }: Extract<ZnodeOperation, { kind: 'delete' }>): void {
+    const [kind, rest] = parsePath(path);
+    if (kind === 'role') this.roles.delete(rest);
+    if (kind === 'maintained') this.maintained.delete(rest);
+    if (kind === 'launch') this.launches.delete(rest.split('/')[1]!);
+  }
+
+  private onTaskState(taskId: string, state: TaskState): void {
+    const request = this.requests.get(taskId);
+    if (state === 'TASK_QUEUED' && request !== undefined) this.waiting.set(taskId, request);
+    else this.waiting.delete(taskId);
+    if (isFinal(state)) this.requests.delete(taskId);
+  }
+
+  private onLaunchWrite(ids: string, node: LaunchNode): void {
+    const [frameworkId, attemptId] = ids.split('/') as [string, string];
+    const isNew = !this.launches.has(attemptId);
+    if (hasEnded(node)) this.launches.delete(attemptId);
+    else {
+      const launch = { frameworkId, attemptId, node };
+      this.launches.set(attemptId, launch);
+      if (isNew) this.onLaunch(launch);
+    }
+  }
+}
+
+const patterns = {
+  role: new RegExp(`^${treePaths.roles}/(.+)$`),
+  maintained: new RegExp(`^${treePaths.maintenance}/(.+)$`),
+  state: new RegExp(`^${treePaths.tasks}/[0-9a-f]{2}/([^/]+)/state$`),
+  task: new RegExp(`^${treePaths.tasks}/[0-9a-f]{2}/([^/]+)$`),
+  launch: new RegExp(`^${treePaths.frameworks}/([^/]+)/tasks/([^/]+)$`),
+  policy: new RegExp(`^${treePaths.policy}()$`),
+} as const;
+type Kind = keyof typeof patterns;
+
+function parsePath(path: string): readonly [Kind | undefined, string] {
+  for (const kind of Object.keys(patterns) as Kind[]) {
+    const match = patterns[kind].exec(path);
+    if (match !== null) return [kind, match.slice(1).join('/')];
+  }
+  return [undefined, ''];
+}

@@ -1,0 +1,368 @@
+/**
+ * A simulated disk with the worst crash semantics that the Storage port allows: unsynced data may
+ * be lost, partially written or torn. After a process crash, unsynced writes stay in the page cache
+ * and the next run can read them; a host crash loses them. Synced data change only through injected
+ * bit rot (`rot`).
+ */
+
+import { createInMemoryAtomicFile } from '../../actors/core/in-memory-atomic-file.ts';
+import type { SaveCallback, Storage, StorageFailure } from '../../actors/ports/actor.ts';
+import { assert, MesozooError } from '../../protocol/core/errors.ts';
+import type { Lifetime } from '../core/lifetime.ts';
+import type { SeededRandom } from '../core/random.ts';
+import type { Scheduler } from '../core/scheduler.ts';
+
+interface File {
+  content: Uint8Array;
+  length: number;
+  /** Bytes up to this offset are durable. */
+  synced: number;
+  /** The durable bytes that unsynced writes have overwritten. */
+  replaced: { readonly at: number; readonly bytes: Uint8Array }[];
+  /**
+   * The range of a failed sync. As on Linux, it stays in the page cache, later syncs skip it, and a
+   * host crash loses it.
+   */
+  cacheOnly?: { readonly from: number; readonly to: number } | undefined;
+}
+
+type Operation = { readonly saved: (failure?: StorageFailure) => void } & (
+  | {
+      readonly kind: 'write';
+      readonly name: string;
+      /** Undefined for an append. */
+      readonly at: number | undefined;
+      readonly pieces: readonly Uint8Array[];
+    }
+  | { readonly kind: 'replace'; readonly name: string; readonly content: Uint8Array }
+  | { readonly kind: 'remove'; readonly name: string }
+  | { readonly kind: 'rename'; readonly from: string; readonly to: string }
+);
+
+export interface DiskSettings {
+  /** Duration of one sync, [low, high) in microseconds. */
+  readonly syncUs: readonly [number, number];
+  readonly spikeChance: number;
+  readonly spikeUs: readonly [number, number];
+}
+
+export const GOOD_DISK: DiskSettings = { syncUs: [200, 2000], spikeChance: 0, spikeUs: [0, 0] };
+
+/** Maximum number of appends that share one sync. */
+const GROUP_MAX = 256;
+
+export class SimulatedDisk {
+  settings: DiskSettings = GOOD_DISK;
+  /**
+   * Makes the next sync fail with this code, and all later operations until the process restarts.
+   */
+  failNext: StorageFailure['code'] | undefined;
+  private broken: StorageFailure | undefined;
+  private readonly files = new Map<string, File>();
+  private queue: Operation[] = [];
+  private generation = 0;
+  private readonly scheduler: Scheduler;
+  private readonly random: SeededRandom;
+  syncs = 0;
+
+  constructor(scheduler: Scheduler, random: SeededRandom) {
+    this.scheduler = scheduler;
+    this.random = random;
+  }
+
+  /** Returns the Storage port for one run of the process that owns the disk. */
+  attach(lifetime: Lifetime): Storage {
+    this.broken = undefined;
+    const issue = (operation: Operation) => {
+      for (const name of listFileNames(operation)) checkName(name);
+      if (!lifetime.mayCall()) return;
+      this.queue.push(operation);
+      this.startNextBatch();
+    };
+    const asInput =
+      (saved: SaveCallback): SaveCallback =>
+      (failure) =>
+        lifetime.input(() => saved(failure));
+    const storage: Storage = {
+      list: () =>
+        [...this.files].map(([name, file]) => ({ name, bytes: file.length })).sort(byName),
+      read: (name, offset, length) => this.read(name, offset, length),
+      append: (name, pieces, saved) =>
+        issue({
+          kind: 'write',
+          name,
+          at: undefined,
+          pieces: copyPieces(pieces),
+          saved: asInput(saved),
+        }),
+      write: (name, at, pieces, saved) =>
+        issue({ kind: 'write', name, at, pieces: copyPieces(pieces), saved: asInput(saved) }),
+      replace: (name, content, saved) =>
+        issue({
+          kind: 'replace',
+          name,
+          content: new Uint8Array(content),
+          saved: asInput(saved),
+        }),
+      createAtomic: (name) => {
+        checkName(name);
+        return createInMemoryAtomicFile(storage, name, (onBuffered) => {
+          const tookUs = this.random.between(...this.settings.syncUs);
+          this.scheduler.after(tookUs, () => asInput(onBuffered)(this.broken));
+        });
+      },
+      truncate: (name, bytes, rewriteFrom) => {
+        if (lifetime.mayCall()) this.truncate(name, bytes, rewriteFrom);
+      },
+      remove: (name, saved) => issue({ kind: 'remove', name, saved: asInput(saved) }),
+      rename: (from, to, saved) => issue({ kind: 'rename', from, to, saved: asInput(saved) }),
+    };
+    return storage;
+  }
+
+  // ── Faults ──────────────────────────────────────────────────────────────────────────────────────────────────
+
+  /**
+   * Writes a prefix of the queued operations without a final sync. A host crash also loses the page
+   * cache.
+   */
+  crash(kind: 'process' | 'host'): void {
+    // A process stops at its first storage failure, so the operations queued behind it never run.
+    const waiting = this.broken === undefined ? this.queue : [];
+    this.queue = [];
+    this.generation++;
+    const completeCount = this.random.below(waiting.length + 1);
+    let writing: string | undefined;
+    waiting.slice(0, completeCount + 1).forEach((operation, index) => {
+      // Operations run in order: the one after a series of writes to a file starts only after their
+      // sync.
+      const file = operation.kind === 'write' ? operation.name : undefined;
+      if (writing !== undefined && writing !== file) this.sync(writing);
+      writing = file;
+      if (index < completeCount) this.write(operation);
+      else if (operation.kind === 'write') this.writePrefix(operation);
+    });
+    if (kind === 'host') for (const file of this.files.values()) this.loseUnsynced(file);
+  }
+
+  wipe(): void {
+    this.queue = [];
+    this.generation++;
+    this.files.clear();
+  }
+
+  /** Flips one bit of synced data and returns its location, or undefined if the disk is empty. */
+  rot(names: (name: string) => boolean = () => true): { name: string; offset: number } | undefined {
+    const candidates = [...this.files].filter(([name, file]) => file.synced > 0 && names(name));
+    if (candidates.length === 0) return undefined;
+    const [name, file] = this.random.pick(candidates);
+    const offset = this.random.below(file.synced);
+    file.content[offset] = file.content[offset]! ^ (1 << this.random.below(8));
+    return { name, offset };
+  }
+
+  get isEmpty(): boolean {
+    return this.files.size === 0;
+  }
+
+  // ── Inside ──────────────────────────────────────────────────────────────────────────────────────────────────
+
+  private read(name: string, offset = 0, length?: number): Uint8Array {
+    const file = this.files.get(name);
+    if (file === undefined) throw new MesozooError('DISK_FAILED', `no such file: ${name}`);
+    const end = length === undefined ? file.length : Math.min(file.length, offset + length);
+    return file.content.slice(Math.min(offset, file.length), end);
+  }
+
+  private truncate(name: string, bytes: number, rewriteFrom = bytes): void {
+    const file = this.files.get(name);
+    if (file === undefined || bytes > file.length)
+      throw new MesozooError('DISK_FAILED', `cannot truncate ${name} to ${bytes} bytes`);
+    file.length = bytes;
+    file.synced = bytes;
+    file.replaced = [];
+    if (file.cacheOnly === undefined) return;
+    const { from, to } = file.cacheOnly;
+    const isWrittenAgain = rewriteFrom <= from;
+    file.cacheOnly =
+      isWrittenAgain || from >= bytes ? undefined : { from, to: Math.min(to, bytes) };
+  }
+
+  private startNextBatch(): void {
+    if (this.queue.length === 0 || this.running) return;
+    const group = this.nextBatchSize();
+    const run = this.generation;
+    this.running = true;
+    const { syncUs, spikeChance, spikeUs } = this.settings;
+    const spike = this.random.chance(spikeChance) ? this.random.between(...spikeUs) : 0;
+    this.scheduler.after(this.random.between(...syncUs) + spike, () => {
+      this.running = false;
+      if (run === this.generation) this.finish(group);
+      this.startNextBatch();
+    });
+  }
+  private running = false;
+
+  /**
+   * Returns the size of the next batch: consecutive appends to one file share a sync, and any other
+   * operation runs alone.
+   */
+  private nextBatchSize(): number {
+    const first = this.queue[0];
+    if (first?.kind !== 'write' || first.at !== undefined) return 1;
+    let count = 0;
+    while (count < GROUP_MAX) {
+      const next = this.queue[count];
+      if (next?.kind !== 'write' || next.name !== first.name || next.at !== undefined) break;
+      count++;
+    }
+    return count;
+  }
+
+  private finish(count: number): void {
+    const done = this.queue.splice(0, count);
+    this.syncs++;
+    if (this.failNext !== undefined && this.broken === undefined) {
+      this.broken = {
+        code: this.failNext,
+        message:
+          this.failNext === 'DISK_FULL' ? 'ENOSPC: no space left on device' : 'EIO: fdatasync',
+      };
+      this.failNext = undefined;
+      const first = done[0];
+      if (first?.kind === 'write') this.writeWithoutSync(first);
+    }
+    for (const operation of done) {
+      if (operation.kind === 'rename' && !this.files.has(operation.from))
+        this.broken ??= { code: 'DISK_FAILED', message: `ENOENT: rename ${operation.from}` };
+      if (this.broken === undefined) {
+        this.write(operation);
+        if (operation.kind === 'write') this.sync(operation.name);
+      }
+      operation.saved(this.broken);
+    }
+  }
+
+  private sync(name: string): void {
+    const file = this.files.get(name);
+    if (file === undefined) return;
+    file.synced = file.length;
+    file.replaced = [];
+  }
+
+  private write(operation: Operation): void {
+    switch (operation.kind) {
+      case 'write':
+        this.put(operation, operation.pieces);
+        return;
+      case 'replace':
+        this.files.set(operation.name, {
+          content: operation.content,
+          length: operation.content.length,
+          synced: operation.content.length,
+          replaced: [],
+        });
+        return;
+      case 'remove':
+        this.files.delete(operation.name);
+        return;
+      case 'rename': {
+        const file = this.files.get(operation.from);
+        if (file === undefined) return;
+        this.files.delete(operation.from);
+        this.files.set(operation.to, file);
+        return;
+      }
+      default:
+        throw new TypeError(`unknown: ${JSON.stringify(operation satisfies never)}`);
+    }
+  }
+
+  private writeWithoutSync(operation: Operation & { kind: 'write' }): void {
+    const from = operation.at ?? this.files.get(operation.name)?.length ?? 0;
+    const to = from + this.writePrefix(operation);
+    const file = this.files.get(operation.name);
+    if (file !== undefined && to > from) file.cacheOnly = { from, to };
+  }
+
+  /** Writes a random, possibly empty prefix of the data and returns its length. */
+  private writePrefix(operation: Operation & { kind: 'write' }): number {
+    const bytes = Buffer.concat(operation.pieces);
+    const written = this.random.below(bytes.length + 1);
+    if (written > 0) this.put(operation, [bytes.subarray(0, written)]);
+    return written;
+  }
+
+  private put({ name, at }: Operation & { kind: 'write' }, pieces: readonly Uint8Array[]): void {
+    let file = this.files.get(name);
+    if (file === undefined) {
+      file = { content: new Uint8Array(1024), length: 0, synced: 0, replaced: [] };
+      this.files.set(name, file);
+    }
+    let offset = at ?? file.length;
+    assert(offset <= file.length, `a write would leave a hole in ${name}`);
+    for (const piece of pieces) {
+      const end = offset + piece.length;
+      if (offset < file.synced)
+        file.replaced.push({
+          at: offset,
+          bytes: file.content.slice(offset, Math.min(end, file.synced)),
+        });
+      if (end > file.content.length) {
+        const grown = new Uint8Array(2 * end);
+        grown.set(file.content.subarray(0, file.length));
+        file.content = grown;
+      }
+      file.content.set(piece, offset);
+      file.length = Math.max(file.length, end);
+      offset = end;
+    }
+  }
+
+  /**
+   * Simulates a power loss. The unsynced tail is cut at a random point and may end in zeros or
+   * garbage. An unsynced overwrite may be kept, lost or partly reverted, because a disk writes
+   * blocks in any order.
+   */
+  private loseUnsynced(file: File): void {
+    if (file.cacheOnly !== undefined) file.content.fill(0, file.cacheOnly.from, file.cacheOnly.to);
+    file.cacheOnly = undefined;
+    for (const { at, bytes } of file.replaced) {
+      const from = this.random.below(bytes.length + 1);
+      const to = this.random.chance(0.5)
+        ? bytes.length
+        : this.random.between(from, bytes.length + 1);
+      file.content.set(bytes.subarray(from, to), at + from);
+    }
+    file.replaced = [];
+    const tail = file.length - file.synced;
+    if (tail === 0) return;
+    file.length = file.synced + this.random.below(tail + 1);
+    const left = file.length - file.synced;
+    if (left > 0 && this.random.chance(0.4)) {
+      const from = file.synced + this.random.below(left);
+      const zeros = this.random.chance(0.5);
+      for (let index = from; index < file.length; index++)
+        file.content[index] = zeros ? 0 : this.random.below(256);
+    }
+    // Whatever has survived the crash is now durable.
+    file.synced = file.length;
+  }
+}
+
+function copyPieces(pieces: readonly Uint8Array[]): Uint8Array[] {
+  return pieces.map((piece) => new Uint8Array(piece));
+}
+
+function listFileNames(operation: Operation): readonly string[] {
+  return operation.kind === 'rename' ? [operation.from, operation.to] : [operation.name];
+}
+
+function checkName(name: string): void {
+  const isName = name !== '' && !name.includes('/') && !name.startsWith('.');
+  assert(isName, `invalid file name: ${JSON.stringify(name)}`);
+}
+
+function byName(a: { readonly name: string }, b: { readonly name: string }): number {
+  return a.name < b.name ? -1 : a.name > b.name ? 1 : 0;
+}

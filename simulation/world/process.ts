@@ -1,0 +1,264 @@
+/**
+ * A simulated OS process that runs an actor in its Host and can be started, crashed, paused and
+ * restarted. Each run has its own lifetime and connections; the disk, the task processes and the
+ * clock error persist across runs.
+ */
+
+import { Host, type HostedPorts } from '../../actors/core/host.ts';
+import type { Actor, Logger } from '../../actors/ports/actor.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import { type ClockError, PERFECT_CLOCK, SimulatedClock } from '../core/clock.ts';
+import { type CrashKind, Lifetime } from '../core/lifetime.ts';
+import type { SeededRandom } from '../core/random.ts';
+import { SimulatedConnection } from '../network/connection.ts';
+import type { HostProcesses } from '../processes/processes.ts';
+import type { SimulatedDisk } from './disk.ts';
+import type { World } from './world.ts';
+
+/**
+ * Invariants are checked once per this many turns. Checking every turn would take a fifth of the
+ * run time.
+ */
+const TURNS_PER_CHECK = 4;
+
+export interface ProcessOptions<A extends Actor> {
+  readonly world: World;
+  readonly name: string;
+  /** Inbox prefix of the process's connections; depends on its role. */
+  readonly inboxPrefix: string;
+  readonly disk?: SimulatedDisk;
+  readonly processes?: HostProcesses;
+  /** Adds a second connection for bulk transfers. */
+  readonly bulk?: boolean;
+  /** Adds the TCP and HTTP ports. */
+  readonly listens?: boolean;
+  /** The process does not receive its own messages. */
+  readonly noEcho?: boolean;
+  readonly clockError?: ClockError;
+  /** `run` counts from 1. */
+  readonly create: (ports: HostedPorts, run: number, lifetime: Lifetime) => A;
+  /**
+   * Returns true if an injected fault explains the exception that stopped the actor; any other
+   * exception is a violation.
+   */
+  readonly isExpectedFailure?: (error: unknown) => boolean;
+}
+
+export class SimulatedProcess<A extends Actor = Actor> {
+  readonly name: string;
+  /** The actor of the current or latest run. */
+  actor: A | undefined;
+  runs = 0;
+  /** The exception with which the latest run ended, if any. */
+  failure: unknown;
+  private readonly options: ProcessOptions<A>;
+  private readonly random: SeededRandom;
+  private lifetime: Lifetime | undefined;
+  private host: Host<HostedPorts> | undefined;
+  private connections: SimulatedConnection[] = [];
+
+  constructor(options: ProcessOptions<A>) {
+    this.options = options;
+    this.name = options.name;
+    this.random = options.world.random.fork(`process ${options.name}`);
+  }
+
+  get isAlive(): boolean {
+    return this.lifetime?.isAlive ?? false;
+  }
+
+  get isPaused(): boolean {
+    return this.lifetime?.isPaused ?? false;
+  }
+
+  get isRunning(): boolean {
+    return this.isAlive && !this.isPaused;
+  }
+
+  start(): void {
+    if (this.isAlive) return;
+    const { world } = this.options;
+    this.runs++;
+    this.failure = undefined;
+    this.actor = undefined;
+    world.trace.record(this.name, 'start', `run ${this.runs}`);
+    const lifetime = new Lifetime(this.name);
+    this.lifetime = lifetime;
+    this.connections = [];
+    const ports = this.makePorts(lifetime);
+    const host = new Host(ports, {
+      name: this.name,
+      defer: (run) =>
+        void world.scheduler.after(this.random.between(5, 150), () => lifetime.input(run)),
+      crash: (error) => this.onFailure(lifetime, error),
+    });
+    this.host = host;
+    lifetime.onDeath(() => host.abandon());
+    host.start((hosted) => {
+      const actor = this.options.create(hosted, this.runs, lifetime);
+      this.actor = actor;
+      return this.withInvariantChecks(actor);
+    });
+  }
+
+  /** Simulates kill -9, or a power cut with `host`. The last messages sent may be lost. */
+  crash(kind: CrashKind): void {
+    if (!this.isAlive) return;
+    this.options.world.trace.record(this.name, 'crash', kind);
+    this.die(kind);
+  }
+
+  /** Like `crash`, but in the middle of a handler: at the `calls`-th port call from now. */
+  crashAfterCalls(kind: CrashKind, calls: number, then: () => void): void {
+    this.lifetime?.dieAfterCalls(calls, () => {
+      this.options.world.trace.record(this.name, 'crash', `${kind}, in the middle of a turn`);
+      this.die(kind);
+      then();
+    });
+  }
+
+  /** Cancels a crash scheduled by `crashAfterCalls`. */
+  cancelCrash(): void {
+    this.lifetime?.cancelDeath();
+  }
+
+  /** Simulates SIGSTOP: inputs are queued. */
+  pause(): void {
+    const lifetime = this.lifetime;
+    if (lifetime === undefined || !lifetime.isAlive || lifetime.isPaused) return;
+    this.options.world.trace.record(this.name, 'pause');
+    lifetime.pause();
+  }
+
+  resume(): void {
+    if (!this.isPaused) return;
+    this.options.world.trace.record(this.name, 'resume');
+    this.lifetime?.resume();
+  }
+
+  /** Shuts the process down gracefully. */
+  stop(done: () => void = () => undefined): void {
+    const { host, lifetime } = this;
+    if (host === undefined || lifetime === undefined || !lifetime.isAlive) {
+      done();
+      return;
+    }
+    host.stop(() => {
+      for (const connection of this.connections) connection.drain();
+      lifetime.end();
+      done();
+    });
+  }
+
+  breakConnections(how: 'clean' | 'silent'): void {
+    for (const connection of this.connections) connection.sever(how);
+    this.options.world.tcp.sever(this.name, how);
+  }
+
+  /** Wraps the actor so that its invariants are checked periodically. */
+  private withInvariantChecks(actor: A & { invariants?(): void }): Actor {
+    let turns = 0;
+    const check = () => {
+      if (turns++ % TURNS_PER_CHECK === 0) actor.invariants?.();
+    };
+    return {
+      start: () => {
+        actor.start();
+        check();
+      },
+      endTurn: () => {
+        actor.endTurn();
+        check();
+      },
+      stop: (done) => actor.stop(done),
+    };
+  }
+
+  private makePorts(lifetime: Lifetime): HostedPorts {
+    const { world, disk, processes, inboxPrefix } = this.options;
+    const connect = (kind: string) => {
+      const connection = new SimulatedConnection(world.server, lifetime, {
+        node: this.name,
+        inbox: `${inboxPrefix}.${this.name}-${this.runs}${kind}`,
+        ...(this.options.noEcho !== undefined && { noEcho: this.options.noEcho }),
+      });
+      this.connections.push(connection);
+      return connection;
+    };
+    return {
+      clock: new SimulatedClock(
+        world.scheduler,
+        lifetime,
+        this.options.clockError ?? PERFECT_CLOCK,
+      ),
+      random: this.random.fork(`run ${this.runs}`),
+      transport: connect(''),
+      log: this.logger({}),
+      ...(this.options.bulk === true && { bulk: connect('-bulk') }),
+      ...(this.options.listens === true && {
+        tcp: world.tcp.attach(this.name, lifetime),
+        http: world.http.attach(this.name, lifetime),
+      }),
+      ...(disk !== undefined && { storage: disk.attach(lifetime) }),
+      ...(processes !== undefined && { processes: processes.attach(lifetime) }),
+    };
+  }
+
+  private logger(bound: Record<string, unknown>): Logger {
+    const { trace } = this.options.world;
+    const line =
+      (level: string) =>
+      (message: string, fields: Record<string, unknown> = {}) => {
+        if (trace.isPrinted)
+          trace.record(this.name, level, message, undefined, () =>
+            describe({ ...bound, ...fields }),
+          );
+        else trace.record(this.name, level, message);
+      };
+    return {
+      debug: line('debug'),
+      info: line('info'),
+      warn: line('warn'),
+      error: line('error'),
+      child: (fields) => this.logger({ ...bound, ...fields }),
+    };
+  }
+
+  private die(kind: CrashKind): void {
+    this.lifetime?.end(kind);
+    this.options.disk?.crash(kind);
+    if (kind === 'host') this.options.processes?.crashHost();
+  }
+
+  private onFailure(lifetime: Lifetime, error: unknown): void {
+    if (lifetime !== this.lifetime || !lifetime.isAlive) return;
+    const { world } = this.options;
+    this.failure = error;
+    const text = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
+    world.trace.record(this.name, 'failed', text);
+    if (this.options.isExpectedFailure?.(error) !== true)
+      world.violations.report(
+        'actor-crash',
+        `${this.name}: ${error instanceof Error ? (error.stack ?? text) : text}`,
+      );
+    this.die('process');
+  }
+}
+
+/** Whether this is an error with which an actor is expected to stop after a disk fault. */
+export function isDiskFailure(error: unknown): boolean {
+  return (
+    error instanceof MesozooError &&
+    (error.code === 'DISK_FULL' || error.code === 'DISK_FAILED' || error.code === 'LOG_DAMAGED')
+  );
+}
+
+function describe(fields: Record<string, unknown>): string {
+  return JSON.stringify(fields, (_, value) =>
+    value instanceof Uint8Array
+      ? `<${value.length} bytes>`
+      : value instanceof Error
+        ? value.message
+        : value,
+  );
+}

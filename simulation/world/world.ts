@@ -1,0 +1,61 @@
+/**
+ * The environment of one simulated run: virtual time, randomness, the network, the trace and the
+ * violations.
+ */
+
+import { SeededRandom } from '../core/random.ts';
+import { Scheduler } from '../core/scheduler.ts';
+import { Trace } from '../core/trace.ts';
+import { Violations } from '../core/violations.ts';
+import { SimulatedHttp } from '../network/http.ts';
+import type { Message } from '../network/server.ts';
+import { SimulatedServer } from '../network/server.ts';
+import { SimulatedTcp } from '../network/tcp.ts';
+
+export interface WorldOptions {
+  readonly seed: number;
+  /** Receives the trace line by line. */
+  readonly print?: (line: string) => void;
+  readonly isUnreliable?: (subject: string) => boolean;
+  readonly describe?: (message: Message) => string;
+}
+
+export class World {
+  readonly seed: number;
+  readonly scheduler = new Scheduler();
+  readonly random: SeededRandom;
+  readonly trace: Trace;
+  readonly server: SimulatedServer;
+  readonly tcp: SimulatedTcp;
+  readonly http: SimulatedHttp;
+  readonly violations: Violations;
+
+  constructor(options: WorldOptions) {
+    this.seed = options.seed;
+    this.random = new SeededRandom(options.seed);
+    this.trace = new Trace(() => this.scheduler.nowMs, options.print);
+    this.violations = new Violations(this.trace, () => this.scheduler.nowMs);
+    this.server = new SimulatedServer({
+      scheduler: this.scheduler,
+      random: this.random.fork('network'),
+      trace: this.trace,
+      ...(options.isUnreliable !== undefined && { isUnreliable: options.isUnreliable }),
+      ...(options.describe !== undefined && { describe: options.describe }),
+    });
+    this.tcp = new SimulatedTcp({
+      scheduler: this.scheduler,
+      random: this.random.fork('tcp'),
+      server: this.server,
+      trace: this.trace,
+    });
+    this.http = new SimulatedHttp(this.tcp);
+  }
+
+  get nowMs(): number {
+    return this.scheduler.nowMs;
+  }
+
+  runForMs(ms: number, shouldStop?: () => boolean): void {
+    this.scheduler.runUntil(this.scheduler.nowUs + ms * 1000, shouldStop);
+  }
+}
