@@ -229,7 +229,7 @@ test('a payload over the limit is refused', () => {
   const world = new World({ seed: 7 });
   const { connection } = connect(world, 'a');
   expect(() => connection.publish('x', new Uint8Array(connection.maxPayloadBytes + 1))).toThrow(
-    /more than/,
+    /exceeds the limit/,
   );
 });
 
