@@ -1,6 +1,6 @@
 /**
- * The way in for programs of users (`import … from 'mesozoo/framework'`): a connection to NATS as its user,
- * and all that a framework needs on it.
+ * The entry point for user programs (`import … from 'mesozoo/framework'`): a NATS connection with
+ * the user's login, and the framework SDK.
  */
 
 import { Framework, type SubscribeOptions } from '../actors/framework/sdk/async.ts';
@@ -9,7 +9,7 @@ import { systemClock } from './basics/clock.ts';
 import { createLogger } from './basics/log.ts';
 import { systemRandom } from './basics/random.ts';
 import { readServers } from './nats/servers.ts';
-import { connectUser, wantedOwnerOf } from './nats/user-connection.ts';
+import { connectUser, readRequestedOwner } from './nats/user-connection.ts';
 import { readCaFromEnv } from './net/tls/ca-data.ts';
 import { version } from './process/version.ts';
 
@@ -38,17 +38,20 @@ export {
 export { isFinal, type TaskState } from '../protocol/tasks/task-states.ts';
 
 export interface NatsOptions {
-  /** `nats://user:password@host:4222`, several with commas; MESOZOO_NATS, or this machine's, where it is left out. */
+  /**
+   * Comma-separated URLs such as `nats://user:password@host:4222`. Defaults to MESOZOO_NATS, then
+   * to the local server.
+   */
   readonly nats?: string;
   /** Shown by the server's monitoring. */
   readonly name: string;
-  /** Silent where it is left out. */
+  /** By default nothing is logged. */
   readonly log?: Logger;
 }
 
 export interface UserConnection {
   readonly ports: Ports;
-  /** After what was sent has left. */
+  /** Flushes pending messages and closes the connection. */
   close(): Promise<void>;
 }
 
@@ -56,8 +59,9 @@ const DEFAULT_URL = 'nats://127.0.0.1:4222';
 const FIRST_CONNECT_MS = 10_000;
 
 /**
- * Reconnects for ever later. Rejects with UNAVAILABLE when no server answers now, AUTH_FAILED when one refuses,
- * BAD_ARGUMENT for what is no address.
+ * Connects to NATS; the connection then reconnects indefinitely. Rejects with UNAVAILABLE if no
+ * server answers, AUTH_FAILED if the credentials are rejected, and BAD_ARGUMENT if the URL is
+ * invalid.
  */
 export async function connectNats(options: NatsOptions): Promise<UserConnection> {
   const log = options.log ?? createLogger({ level: 'silent', fields: {} });
@@ -71,7 +75,7 @@ export async function connectNats(options: NatsOptions): Promise<UserConnection>
     name: options.name,
     log,
     version,
-    wantedOwner: wantedOwnerOf(process.env),
+    requestedOwner: readRequestedOwner(process.env),
     ...(secure && { tls: readCaFromEnv(process.env) }),
     firstConnectTimeoutMs: FIRST_CONNECT_MS,
   });
@@ -82,7 +86,10 @@ export async function connectNats(options: NatsOptions): Promise<UserConnection>
   };
 }
 
-/** Connects and subscribes: one call for a framework that needs nothing else. `close` ends both. */
+/**
+ * Connects to NATS and subscribes a framework in one call. The framework's `close` also closes the
+ * connection.
+ */
 export async function subscribe(
   options: SubscribeOptions & Partial<NatsOptions>,
 ): Promise<Framework> {

@@ -10,7 +10,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-test('a year is waited for, and can be given up at any time', () => {
+test('a timer can wait for a year, and can be cancelled at any time', () => {
   const [waited, cancelled] = [vi.fn(), vi.fn()];
   systemClock.after(YEAR_MS, waited);
   const { cancel } = systemClock.after(YEAR_MS, cancelled);

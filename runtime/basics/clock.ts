@@ -1,23 +1,27 @@
-/** The Clock port over the process's own timers. */
+/** Implements the Clock port with Node's timers. */
 import { performance } from 'node:perf_hooks';
 import type { Clock } from '../../actors/ports/actor.ts';
 
-/** setTimeout fires at once above this: a longer wait, such as a framework's failover timeout, is several. */
+/**
+ * `setTimeout` fires immediately for larger delays. Longer waits, such as a framework's failover
+ * timeout, chain several timers.
+ */
 const DELAY_MAX_MS = 2 ** 31 - 1;
 
 export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
   after(delayMs, handler) {
-    // A timer takes a millisecond at the least: work in slices would stand still for a third of its time.
+    // A timer takes at least a millisecond, so time-sliced work would be idle for a third of the
+    // time.
     if (delayMs <= 0) {
-      const soon = setImmediate(handler);
-      return { cancel: () => clearImmediate(soon) };
+      const immediate = setImmediate(handler);
+      return { cancel: () => clearImmediate(immediate) };
     }
     let timer: NodeJS.Timeout;
-    const wait = (leftMs: number) => {
-      if (leftMs <= DELAY_MAX_MS) timer = setTimeout(handler, leftMs);
-      else timer = setTimeout(() => wait(leftMs - DELAY_MAX_MS), DELAY_MAX_MS);
+    const wait = (remainingMs: number) => {
+      if (remainingMs <= DELAY_MAX_MS) timer = setTimeout(handler, remainingMs);
+      else timer = setTimeout(() => wait(remainingMs - DELAY_MAX_MS), DELAY_MAX_MS);
     };
     wait(delayMs);
     return { cancel: () => clearTimeout(timer) };

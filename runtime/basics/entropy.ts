@@ -1,10 +1,13 @@
-/** Random bytes from the kernel, for programs that live for a moment: `node:crypto` takes longer to load than they run. */
+/**
+ * Reads random bytes from the kernel. For short-lived commands, where loading `node:crypto` would
+ * dominate the run time.
+ */
 import { closeSync, openSync, readSync } from 'node:fs';
 
 const SOURCE = '/dev/urandom';
 
-/** Fit for secrets, as those of `randomBytes`. */
-export function entropy(count: number): Uint8Array {
+/** The bytes are cryptographically secure, like those of `randomBytes`. */
+export function readRandomBytes(count: number): Uint8Array {
   const bytes = new Uint8Array(count);
   const source = openSync(SOURCE, 'r');
   try {

@@ -7,7 +7,7 @@ import { encode } from '../../protocol/core/codec.ts';
 import { createLogger } from './log.ts';
 import { serveLogLevel } from './log-level.ts';
 
-it('a process that is meant logs more for a time, in the children of its logger too', () => {
+it('the addressed process logs more for a limited time, also in child loggers', () => {
   const directory = mkdtempSync(join(tmpdir(), 'mesozoo-log-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const file = join(directory, 'log');

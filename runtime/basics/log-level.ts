@@ -1,13 +1,13 @@
-/** Answers `mz.log.level`: a process logs more, or less, for a time. */
-import type { Clock, ProcessFacts, Timer, Transport } from '../../actors/ports/actor.ts';
+/** Serves `mz.log.level`, which temporarily changes the log level of a process. */
+import type { Clock, ProcessInfo, Timer, Transport } from '../../actors/ports/actor.ts';
 import {
   type LogLevel,
   type LogLevelReply,
   logLevelRequest,
 } from '../../protocol/cluster/log-api.ts';
-import { subjectsOf } from '../../protocol/nats/subjects.ts';
-import { answerRequest } from '../process/process-requests.ts';
+import { createSubjects } from '../../protocol/nats/subjects.ts';
 import type { ProcessLogger } from './log.ts';
+import { handleProcessRequest } from './process-requests.ts';
 
 export interface LogLevelOptions {
   readonly transport: Transport;
@@ -18,42 +18,49 @@ export interface LogLevelOptions {
   readonly process: string;
 }
 
-/** For as long as the process lives. */
-export function serveLogLevel(options: LogLevelOptions): Omit<ProcessFacts, 'system'> {
+/** Subscribes for the lifetime of the process. */
+export function serveLogLevel(options: LogLevelOptions): Omit<ProcessInfo, 'system'> {
   const { transport, clock, log, kind, process } = options;
-  // A master's id is its name and a part that is new with each start.
+  // A master's id is its name plus a random suffix per start, so match the bare name too.
   const names = [undefined, kind, process, process.replace(/-[0-9a-f]{8}$/, '')];
   const usualLevel = log.level();
   let reset: { readonly timer: Timer; readonly atMs: number } | undefined;
   let verbosity = 1;
 
-  const change = (level: LogLevel, durationMs = 0) => {
+  const changeLevel = (level: LogLevel, durationMs = 0) => {
     reset?.timer.cancel();
     reset = undefined;
-    // This line is written at every level: it tells why there are more lines behind it, or none.
+    // Log the change at any level, to explain why more or fewer lines follow.
     log.setLevel('info');
     log.info('log level changed', { to: level });
     log.setLevel(level);
     if (level === usualLevel) return;
-    const timer = clock.after(durationMs, () => change(usualLevel));
+    const timer = clock.after(durationMs, () => changeLevel(usualLevel));
     reset = { timer, atMs: clock.monotonicMs() + durationMs };
   };
 
-  transport.subscribe(subjectsOf(options.cluster).logLevel(), (delivery) =>
-    answerRequest(delivery, options, logLevelRequest, (request): LogLevelReply | undefined => {
-      const { level, durationSeconds } = request;
-      if (!names.includes(request.process)) return undefined;
-      if (level !== undefined)
-        change(level === 'reset' ? usualLevel : level, durationSeconds * 1000);
-      const left = reset && { secondsLeft: Math.ceil((reset.atMs - clock.monotonicMs()) / 1000) };
-      return { process, level: log.level(), usualLevel, ...left };
-    }),
+  transport.subscribe(createSubjects(options.cluster).logLevel(), (delivery) =>
+    handleProcessRequest(
+      delivery,
+      options,
+      logLevelRequest,
+      (request): LogLevelReply | undefined => {
+        const { level, durationSeconds } = request;
+        if (!names.includes(request.process)) return undefined;
+        if (level !== undefined)
+          changeLevel(level === 'reset' ? usualLevel : level, durationSeconds * 1000);
+        const remaining = reset && {
+          secondsLeft: Math.ceil((reset.atMs - clock.monotonicMs()) / 1000),
+        };
+        return { process, level: log.level(), usualLevel, ...remaining };
+      },
+    ),
   );
   return {
     verbosity: () => (log.level() === 'debug' ? Math.max(verbosity, 1) : 0),
     setVerbosity(level, durationMs) {
       verbosity = level;
-      change(level > 0 ? 'debug' : usualLevel, durationMs);
+      changeLevel(level > 0 ? 'debug' : usualLevel, durationMs);
     },
   };
 }

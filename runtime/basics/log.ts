@@ -1,6 +1,7 @@
 /**
- * The Logger port over pino: one JSON line an event, to stderr (which the supervisor puts into a file) or to a file.
- * Lines are written synchronously, so that the last word before a crash or a kill -9 is there to be read.
+ * Implements the Logger port with pino: one JSON line per event, to a file or to stderr (which the
+ * supervisor redirects to a file). Writes are synchronous, so that the last line before a crash or
+ * kill -9 is not lost.
  */
 import pino from 'pino';
 import type { Logger } from '../../actors/ports/actor.ts';
@@ -8,16 +9,16 @@ import type { LogLevel } from '../../protocol/cluster/log-api.ts';
 
 export interface LogOptions {
   readonly level: LogLevel;
-  /** File that is appended to; stderr without one. */
+  /** The file to append to. Defaults to stderr. */
   readonly file?: string;
-  /** In every line, for example `{ actor: 'coord-1' }`. */
+  /** Added to every line, for example `{ actor: 'coord-1' }`. */
   readonly fields: Record<string, unknown>;
 }
 
 export interface ProcessLogger extends Logger {
   fatal(message: string, fields?: Record<string, unknown>): void;
   level(): LogLevel;
-  /** Its children follow it. */
+  /** Also applies to child loggers. */
   setLevel(level: LogLevel): void;
 }
 
@@ -58,7 +59,7 @@ function wrap(logger: pino.Logger): ProcessLogger {
   };
 }
 
-/** An error with its code and causes; anything else as it is. */
+/** Serializes an Error with its code and causes. Returns other values unchanged. */
 function serializeError(value: unknown): unknown {
   if (!(value instanceof Error)) return value;
   return {

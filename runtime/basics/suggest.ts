@@ -1,11 +1,11 @@
 /** "Did you mean" suggestions for misspelled words. */
 
 /** Returns the known word with the smallest edit distance, if it is close enough to be a typo. */
-export function nearest(word: string, known: readonly string[]): string | undefined {
-  const asked = word.toLowerCase();
+export function findClosestWord(word: string, known: readonly string[]): string | undefined {
+  const input = word.toLowerCase();
   let best: { readonly word: string; readonly distance: number } | undefined;
   for (const candidate of known) {
-    const distance = editDistance(asked, candidate.toLowerCase());
+    const distance = editDistance(input, candidate.toLowerCase());
     if (best === undefined || distance < best.distance) best = { word: candidate, distance };
   }
   if (best === undefined) return undefined;
@@ -13,8 +13,8 @@ export function nearest(word: string, known: readonly string[]): string | undefi
 }
 
 export function didYouMean(word: string, known: readonly string[]): string {
-  const meant = nearest(word, known);
-  return meant === undefined ? '' : ` Did you mean "${meant}"?`;
+  const suggestion = findClosestWord(word, known);
+  return suggestion === undefined ? '' : ` Did you mean "${suggestion}"?`;
 }
 
 /** Insertions, deletions, substitutions and swaps of neighbours (Damerau-Levenshtein, optimal string alignment). */

@@ -1,10 +1,13 @@
-/** Who looks at what, and until when. Leases end by themselves. */
+/**
+ * Tracks which actors are being inspected, and in what detail. A lease expires unless it is
+ * renewed.
+ */
 import type { Clock, Timer } from '../../actors/ports/actor.ts';
 import type { InspectionDetail, InspectStart } from '../../protocol/cluster/inspection-api.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { limits } from '../../protocol/core/limits.ts';
 
-/** All actors, those of a kind, or one. */
+/** Selects all actors, all actors of one kind, or a single actor. */
 export interface Target {
   readonly kind?: string | undefined;
   readonly id?: string | undefined;
@@ -16,69 +19,72 @@ interface Lease {
   untilMs: number;
 }
 
-export class Leases {
+export class LeaseTable {
   private readonly clock: Clock;
-  /** Called when what is looked at has become another. */
-  private readonly changed: () => void;
+  /** Called when the set of leases changes. */
+  private readonly onChange: () => void;
   private readonly leases = new Map<string, Lease>();
   private timer: Timer | undefined;
-  // What the leases say together: the greatest detail wins.
+  // The union of all leases. The higher detail wins.
   private everything: InspectionDetail | undefined;
   private readonly kinds = new Map<string, InspectionDetail>();
   private readonly actors = new Map<string, InspectionDetail>();
 
-  constructor(clock: Clock, changed: () => void) {
+  constructor(clock: Clock, onChange: () => void) {
     this.clock = clock;
-    this.changed = changed;
+    this.onChange = onChange;
   }
 
   get active(): boolean {
     return this.leases.size > 0;
   }
 
-  /** Whether the listener is to be told the beginnings. Throws TOO_MANY_REQUESTS for one lease too many. */
-  take(request: InspectStart): boolean {
+  /**
+   * Acquires or renews a lease, and returns whether initial snapshots must be sent. Throws
+   * TOO_MANY_REQUESTS at the lease limit.
+   */
+  acquire(request: InspectStart): boolean {
     const { kind, id, detail, lease = '' } = request;
     const key = [lease, kind ?? '', id ?? '', detail].join(' ');
     const untilMs = this.clock.monotonicMs() + limits.inspectLeaseMs;
-    const found = this.leases.get(key);
-    if (found !== undefined) {
-      found.untilMs = untilMs;
+    const existing = this.leases.get(key);
+    if (existing !== undefined) {
+      existing.untilMs = untilMs;
       return lease === '';
     }
     if (this.leases.size >= limits.inspectLeases)
       throw new MesozooError(
         'TOO_MANY_REQUESTS',
-        `${limits.inspectLeases} leases on inspection are held here already: ask again when some have ended`,
+        `this process already has ${limits.inspectLeases} inspection leases; retry when some have expired`,
       );
     this.leases.set(key, { target: { kind, id }, detail, untilMs });
     this.add({ kind, id }, detail);
-    this.changed();
-    this.sweepLater();
+    this.onChange();
+    this.scheduleSweep();
     return true;
   }
 
-  detailOf(kind: string, id: string): InspectionDetail | undefined {
+  getDetail(kind: string, id: string): InspectionDetail | undefined {
     const { everything } = this;
     if (everything === 'full' || this.leases.size === 0) return everything;
-    const ofKind = this.kinds.get(kind);
-    if (ofKind === 'full') return ofKind;
-    return this.actors.get(`${kind}.${id}`) ?? ofKind ?? everything;
+    const kindDetail = this.kinds.get(kind);
+    if (kindDetail === 'full') return kindDetail;
+    return this.actors.get(`${kind}.${id}`) ?? kindDetail ?? everything;
   }
 
   targets(): readonly Target[] {
     return [...this.leases.values()].map((lease) => lease.target);
   }
 
-  end(): void {
+  clear(): void {
     this.timer?.cancel();
     this.timer = undefined;
     this.leases.clear();
-    this.addUp();
-    this.changed();
+    this.rebuildUnion();
+    this.onChange();
   }
 
-  private sweepLater(): void {
+  private scheduleSweep(): void {
     if (this.timer !== undefined || this.leases.size === 0) return;
     const first = Math.min(...[...this.leases.values()].map((lease) => lease.untilMs));
     this.timer = this.clock.after(Math.max(0, first - this.clock.monotonicMs()), () => {
@@ -92,13 +98,13 @@ export class Leases {
     const before = this.leases.size;
     for (const [key, lease] of this.leases) if (lease.untilMs <= nowMs) this.leases.delete(key);
     if (this.leases.size < before) {
-      this.addUp();
-      this.changed();
+      this.rebuildUnion();
+      this.onChange();
     }
-    this.sweepLater();
+    this.scheduleSweep();
   }
 
-  private addUp(): void {
+  private rebuildUnion(): void {
     this.everything = undefined;
     this.kinds.clear();
     this.actors.clear();
@@ -106,15 +112,15 @@ export class Leases {
   }
 
   private add({ kind, id }: Target, detail: InspectionDetail): void {
-    if (kind === undefined) this.everything = greater(this.everything, detail);
-    else if (id === undefined) this.kinds.set(kind, greater(this.kinds.get(kind), detail));
+    if (kind === undefined) this.everything = maxDetail(this.everything, detail);
+    else if (id === undefined) this.kinds.set(kind, maxDetail(this.kinds.get(kind), detail));
     else {
       const sessionId = `${kind}.${id}`;
-      this.actors.set(sessionId, greater(this.actors.get(sessionId), detail));
+      this.actors.set(sessionId, maxDetail(this.actors.get(sessionId), detail));
     }
   }
 }
 
-function greater(one: InspectionDetail | undefined, other: InspectionDetail): InspectionDetail {
+function maxDetail(one: InspectionDetail | undefined, other: InspectionDetail): InspectionDetail {
   return one === 'full' ? one : other;
 }

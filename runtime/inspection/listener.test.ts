@@ -18,12 +18,12 @@ beforeEach(() => {
     clock: world.clock,
     random: { next: () => 0.5, bytes: (count) => new Uint8Array(count).fill(numbers.shift() ?? 0) },
     cluster: 'mz',
-    heard: (event) => heard.push(inShort(event)),
-    trouble: (message) => troubles.push(message),
+    onEvent: (event) => heard.push(inShort(event)),
+    onErrorChange: (message) => troubles.push(message),
   });
 });
 
-/** What a process would publish, but for some fields. */
+/** Builds an event as a process would publish it, with some fields overridden. */
 function event(fields: object): Uint8Array {
   return Buffer.from(
     JSON.stringify({
@@ -45,7 +45,7 @@ function inShort(event: InspectionEvent): string {
 }
 
 describe('a listener', () => {
-  it('keeps its lease as long as it lives, and no longer', () => {
+  it('renews its lease until it is closed', () => {
     world.door('1');
     listener.watch([{ detail: 'list' }]);
     world.clock.advance(60_000);
@@ -56,7 +56,7 @@ describe('a listener', () => {
     expect(world.inspection.active).toBe(false);
   });
 
-  it('asks for more and for less: what is no longer wanted ends by itself', () => {
+  it('adds and removes targets, and lets unneeded leases expire', () => {
     const doors = [world.door('1'), world.door('2')];
     listener.watch([{ kind: 'master', id: '1' }]);
     world.clock.advance(20);
@@ -71,7 +71,7 @@ describe('a listener', () => {
     expect(heard).toEqual(['event master-1 master.2 ', 'snapshot master-1 master.2 closed active']);
   });
 
-  it('tells the actors of a process that does not answer any more as stopped, once', () => {
+  it('reports the actors of an unresponsive process as stopped, once', () => {
     const other = world.process('master-2');
     world.door('1', other);
     world.door('2');
@@ -84,7 +84,7 @@ describe('a listener', () => {
     expect(troubles).toEqual([]);
   });
 
-  it('does not tell what has ended by itself as stopped when its process is gone', () => {
+  it('does not report a finished actor as stopped when its process dies', () => {
     const other = world.process('master-2');
     const door = world.door('1', other);
     world.door('2', other);
@@ -98,15 +98,15 @@ describe('a listener', () => {
     expect(heard).toEqual(['snapshot master-2 master.2 closed stopped']);
   });
 
-  it('tells that an actor is gone that had ended by itself before', () => {
+  it('reports the removal of an actor that had already finished', () => {
     const group = { kind: 'master', size: 0, all: () => [], find: () => undefined };
-    const entered = world.inspection.enterGroup(group);
+    const entered = world.inspection.registerGroup(group);
     const snapshot = doorMachine.resolveState({ value: 'closed', context: { opened: 0 } });
     const task = { kind: 'master', id: 'x', machine: doorMachine, sinceMs: () => 0 };
     listener.watch([{ detail: 'list' }]);
     world.clock.advance(50);
-    entered.began({ ...task, snapshot: () => ({ ...snapshot, status: 'done' }) as never });
-    entered.gone({ ...task, snapshot: () => snapshot });
+    entered.added({ ...task, snapshot: () => ({ ...snapshot, status: 'done' }) as never });
+    entered.removed({ ...task, snapshot: () => snapshot });
     world.clock.advance(50);
     expect(heard).toEqual([
       'actor master-1 master.x closed done',
@@ -114,7 +114,7 @@ describe('a listener', () => {
     ]);
   });
 
-  it('ends what a process told before it was started again, though it was hardly away', () => {
+  it('reports the actors of a previous run as stopped, even after a quick restart', () => {
     const former = world.process('master-2');
     world.door('1', former);
     world.door('2', former);
@@ -131,7 +131,7 @@ describe('a listener', () => {
     ]);
   });
 
-  it('knows a new run by its events too: another listener may have asked it first', () => {
+  it('also detects a restart from events, which another listener may have triggered', () => {
     const former = world.process('master-2');
     world.door('1', former);
     listener.watch([{ detail: 'list' }]);
@@ -139,7 +139,7 @@ describe('a listener', () => {
     heard.length = 0;
     former.end();
     world.door('2', world.process('master-2'));
-    world.ask({ detail: 'list' });
+    world.requestLease({ detail: 'list' });
     world.clock.advance(10);
     expect(heard.filter((line) => line.includes('master-2'))).toEqual([
       'snapshot master-2 master.1 closed stopped',
@@ -154,13 +154,13 @@ describe('a listener', () => {
     ['no snapshot', event({ snapshot: undefined })],
     ['no state', event({ snapshot: { status: 'active', since: 1, value: null } })],
     ['no time', event({ createdAt: 'soon' })],
-  ])('drops a message with %s, says so, and goes on', (_what, payload) => {
+  ])('drops and reports a message with %s, and continues', (_what, payload) => {
     world.door('1');
     const publisher = world.bus.transport();
     listener.watch([{ detail: 'list' }]);
     publisher.publish('mz.inspect.master.9', payload);
     expect(troubles).toEqual([
-      expect.stringMatching(/^an event on mz\.inspect\.master\.9 is not of the form, and was drop/),
+      expect.stringMatching(/^an event on mz\.inspect\.master\.9 is malformed and was drop/),
     ]);
     world.clock.advance(2_000);
     expect(troubles.at(-1)).toBeUndefined();
@@ -169,7 +169,7 @@ describe('a listener', () => {
     expect(heard.at(-1)).toBe('actor master-9 master.9 closed active');
   });
 
-  it('drops what is no JSON, on the subjects of the events and on its own', () => {
+  it('drops invalid JSON on the event subjects and on its inbox', () => {
     const bus = new Bus();
     const subjects: string[] = [];
     const transport = bus.transport();
@@ -185,8 +185,8 @@ describe('a listener', () => {
       clock: world.clock,
       random: { next: () => 0.5, bytes: (count) => new Uint8Array(count) },
       cluster: 'mz',
-      heard: () => undefined,
-      trouble: (message) => told.push(message),
+      onEvent: () => undefined,
+      onErrorChange: (message) => told.push(message),
     });
     const garbage = Buffer.from('{"type":');
     transport.publish('mz.inspect.master.9', garbage);
@@ -197,11 +197,11 @@ describe('a listener', () => {
     ]);
   });
 
-  it('has everything begun again when a process that was taken for dead answers again', () => {
+  it('resyncs when a process that was presumed dead answers again', () => {
     world.door('1');
     listener.watch([{ detail: 'list' }]);
     world.clock.advance(1);
-    // Paused: it hears nothing for a while.
+    // The paused process receives nothing for a while.
     world.paused = true;
     world.clock.advance(6_000);
     expect(heard.splice(0).at(-1)).toBe('snapshot master-1 master.1 closed stopped');
@@ -210,16 +210,16 @@ describe('a listener', () => {
     expect(heard).toEqual(['actor master-1 master.1 closed active']);
   });
 
-  it('drops an answer that names no process, and an event that is not JSON', () => {
+  it('drops a reply without a process name, and an event that is not JSON', () => {
     const other = world.bus.transport();
     other.subscribe('mz.inspect.start', ({ reply }) => other.publish(reply!, Buffer.from('{}')));
     listener.watch([{ detail: 'list' }]);
-    expect(troubles).toContainEqual(expect.stringMatching(/^an answer is not of the form/));
+    expect(troubles).toContainEqual(expect.stringMatching(/^an answer is malformed/));
     other.publish('mz.inspect.master.9', encode(decode(event({})).value, 'msgpack'));
     expect(heard).toEqual([]);
   });
 
-  it('does not take the end of a former holder for that of the actor', () => {
+  it("ignores the stop event of an actor's previous process", () => {
     const [former, later] = [world.process('master-2'), world.process('master-3')];
     const group = { kind: 'master', size: 0, all: () => [], find: () => undefined };
     const snapshot = doorMachine.resolveState({ value: 'closed', context: { opened: 0 } });
@@ -230,22 +230,22 @@ describe('a listener', () => {
       snapshot: () => snapshot,
       sinceMs: () => 0,
     };
-    const [one, two] = [former.enterGroup(group), later.enterGroup(group)];
+    const [one, two] = [former.registerGroup(group), later.registerGroup(group)];
     listener.watch([{ detail: 'list' }]);
     world.clock.advance(50);
-    one.began(actor);
+    one.added(actor);
     world.clock.advance(1);
-    two.began(actor);
+    two.added(actor);
     world.clock.advance(1);
-    one.gone(actor);
+    one.removed(actor);
     world.clock.advance(50);
     expect(heard.filter((line) => line.includes('stopped'))).toEqual([]);
-    two.gone(actor);
+    two.removed(actor);
     world.clock.advance(50);
     expect(heard.filter((line) => line.includes('stopped'))).toHaveLength(1);
   });
 
-  it('tells when the connection is lost, and begins again when it is back', () => {
+  it('reports a lost connection, and resyncs after the reconnect', () => {
     world.door('1');
     listener.watch([{ detail: 'list' }]);
     world.clock.advance(1);
@@ -259,13 +259,13 @@ describe('a listener', () => {
     expect(heard[0]).toBe('actor master-1 master.1 closed active');
   });
 
-  it('tells when nobody answers, and when it is refused', () => {
+  it('reports missing replies and rejected requests', () => {
     world.inspection.end();
     listener.watch([{ detail: 'list' }]);
     world.clock.advance(2_500);
     expect(troubles).toEqual([]);
     world.clock.advance(2_500);
-    expect(troubles).toEqual(['no actor answers on the subject of the inspection']);
+    expect(troubles).toEqual(['no process answers inspection requests']);
     const again = new World();
     const refused: (string | undefined)[] = [];
     const wrong = new InspectionListener({
@@ -273,10 +273,10 @@ describe('a listener', () => {
       clock: again.clock,
       random: { next: () => 0.5, bytes: (count) => new Uint8Array(count) },
       cluster: 'mz',
-      heard: () => undefined,
-      trouble: (message) => refused.push(message),
+      onEvent: () => undefined,
+      onErrorChange: (message) => refused.push(message),
     });
     wrong.watch([{ id: 'x' }]);
-    expect(refused[0]).toContain('BAD_REQUEST: an id needs its kind');
+    expect(refused[0]).toContain('BAD_REQUEST: "id" requires "kind"');
   });
 });

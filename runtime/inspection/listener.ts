@@ -1,6 +1,6 @@
 /**
- * The other side of the inspection: asks for leases, renews them, and hands over what is published. Notices when a
- * process does not answer any more, and tells its actors as stopped, since nobody else would.
+ * The client side of inspection: acquires and renews leases, and delivers the published events. If
+ * a process stops answering, the listener reports its actors as stopped on its behalf.
  */
 import { z } from 'zod';
 import type {
@@ -14,25 +14,35 @@ import type {
 import {
   type InspectionEvent,
   type InspectStartInput,
-  inspectionEventForm,
-  runOfEvent,
+  inspectionEventSchema,
+  parseEventRun,
   type SnapshotEvent,
 } from '../../protocol/cluster/inspection-api.ts';
 import { decode, encode } from '../../protocol/core/codec.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
-import { problemOf } from '../../protocol/core/problem.ts';
-import { ANY_MACHINE, inboxFor, type Subjects, subjectsOf } from '../../protocol/nats/subjects.ts';
-import { STATELY_INSPECT_VERSION } from './form.ts';
+import { toValidationError } from '../../protocol/core/validation.ts';
+import {
+  ANY_HOST,
+  createSubjects,
+  hostWritableInbox,
+  type Subjects,
+} from '../../protocol/nats/subjects.ts';
+import { STATELY_INSPECT_VERSION } from './events.ts';
 
-/** More often than the lease needs: the answers tell which processes live. */
+/** Shorter than the lease requires, because the replies double as heartbeats of the processes. */
 const RENEW_MS = 1000;
-/** Requests that a process leaves unanswered before it counts as gone: a busy one may be late. */
+/** A process counts as dead after this many unanswered renewals. A busy process may answer late. */
 const MISSED_MAX = 3;
-/** The event of a snapshot that this listener makes for an actor whose process is gone. */
+/**
+ * The event type of the snapshots that the listener synthesizes for the actors of a dead process.
+ */
 export const PROCESS_SILENT = 'mesozoo.process.silent';
 
-/** Joined machines answer too, and a master listens for its page: nothing in an answer is taken on trust. */
-const answerForm = z.union([
+/**
+ * Replies are validated, because joined hosts answer too, and a master runs a listener for the web
+ * UI.
+ */
+const replySchema = z.union([
   z.object({ error: z.object({ code: z.string(), message: z.string() }) }),
   z.object({ process: z.string(), run: z.string().optional() }),
 ]);
@@ -42,18 +52,18 @@ export interface ListenerOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly cluster: string;
-  /** What is to be heard; all by default. */
+  /** The subject to subscribe to. Defaults to all inspection events. */
   readonly subject?: string;
-  heard(event: InspectionEvent): void;
-  /** What is wrong at the moment; undefined when nothing is. Told at each change. */
-  trouble(message: string | undefined): void;
+  onEvent(event: InspectionEvent): void;
+  /** Called whenever the current error changes, with undefined when it clears. */
+  onErrorChange(message: string | undefined): void;
 }
 
-interface Process {
+interface ProcessState {
   missed: number;
-  /** Undefined until it is known. */
+  /** Undefined until the first reply or event that carries it. */
   run: string | undefined;
-  /** The state of each, which stands where its end is told. */
+  /** The last state of each actor, for the snapshot that reports it as stopped. */
   readonly actors: Map<string, unknown>;
 }
 
@@ -62,53 +72,56 @@ export class InspectionListener {
   private readonly subjects: Subjects;
   private readonly inbox: string;
   private readonly subscriptions: Subscription[];
-  private wanted: readonly InspectStartInput[] = [];
-  /** By what is wanted: the word of its lease. */
+  private targets: readonly InspectStartInput[] = [];
+  /** Lease ids by target key. */
   private leases = new Map<string, string>();
-  private readonly processes = new Map<string, Process>();
-  /** Which process an actor was last told of by. */
+  private readonly processes = new Map<string, ProcessState>();
+  /** The process that last reported each actor. */
   private readonly owners = new Map<string, string>();
-  private readonly silent = new Set<string>();
+  private readonly deadProcesses = new Set<string>();
   private timer: Timer | undefined;
-  private problem: string | undefined;
-  /** Requests since the last answer of any process. */
+  private currentError: string | undefined;
+  /** Renewal rounds since the last reply from any process. */
   private unanswered = 0;
-  private made = 0;
+  private syntheticEventCount = 0;
   private ended = false;
 
   constructor(options: ListenerOptions) {
     const { transport, random, cluster } = options;
     this.options = options;
-    this.subjects = subjectsOf(cluster);
-    this.inbox = `${inboxFor(transport.inbox, ANY_MACHINE)}.inspect-${Buffer.from(random.bytes(6)).toString('hex')}`;
+    this.subjects = createSubjects(cluster);
+    this.inbox = `${hostWritableInbox(transport.inbox, ANY_HOST)}.inspect-${Buffer.from(random.bytes(6)).toString('hex')}`;
     this.subscriptions = [
       transport.subscribe(options.subject ?? this.subjects.inspectAll(), (delivery) =>
-        this.receive(delivery),
+        this.handleEvent(delivery),
       ),
       transport.subscribe(this.inbox, ({ payload, status }) => {
-        if (status === undefined) this.answer(payload);
+        if (status === undefined) this.handleReply(payload);
       }),
     ];
-    transport.onConnection((connected) => this.connectionChanged(connected));
+    transport.onConnection((connected) => this.onConnectionChange(connected));
   }
 
-  /** What is to be looked at from now on, instead of what was before. */
-  watch(wanted: readonly InspectStartInput[]): void {
+  /** Replaces the set of inspected targets. */
+  watch(targets: readonly InspectStartInput[]): void {
     const before = this.leases;
-    this.wanted = wanted;
+    this.targets = targets;
     this.leases = new Map(
-      wanted.map((each) => [keyOf(each), before.get(keyOf(each)) ?? this.newLease()]),
+      targets.map((each) => [
+        toTargetKey(each),
+        before.get(toTargetKey(each)) ?? this.generateLeaseId(),
+      ]),
     );
-    for (const each of wanted) if (!before.has(keyOf(each))) this.ask(each);
+    for (const each of targets) if (!before.has(toTargetKey(each))) this.requestLease(each);
     this.timer ??= this.options.clock.after(RENEW_MS, () => this.renew());
   }
 
-  /** Of what is looked at already: its actors are told from their beginning again. */
-  beginAnew(wanted: readonly InspectStartInput[]): void {
-    for (const each of wanted) {
-      if (!this.leases.has(keyOf(each))) continue;
-      this.leases.set(keyOf(each), this.newLease());
-      this.ask(each);
+  /** Requests the initial snapshots again for targets that are already watched. */
+  resync(targets: readonly InspectStartInput[]): void {
+    for (const each of targets) {
+      if (!this.leases.has(toTargetKey(each))) continue;
+      this.leases.set(toTargetKey(each), this.generateLeaseId());
+      this.requestLease(each);
     }
   }
 
@@ -118,91 +131,95 @@ export class InspectionListener {
     for (const subscription of this.subscriptions) subscription.unsubscribe();
   }
 
-  private ask(wanted: InspectStartInput): void {
+  private requestLease(targets: InspectStartInput): void {
     const { transport } = this.options;
-    const request = { ...wanted, lease: this.leases.get(keyOf(wanted)) };
+    const request = { ...targets, lease: this.leases.get(toTargetKey(targets)) };
     transport.publish(this.subjects.inspectStart(), encode(request, 'json'), { reply: this.inbox });
   }
 
   private renew(): void {
     this.timer = this.options.clock.after(RENEW_MS, () => this.renew());
     if (!this.options.transport.isConnected()) return;
-    if (this.unanswered >= MISSED_MAX)
-      this.tellTrouble('no actor answers on the subject of the inspection');
+    if (this.unanswered >= MISSED_MAX) this.reportError('no process answers inspection requests');
     this.unanswered += 1;
     for (const [name, process] of this.processes) {
       process.missed += 1;
-      if (process.missed > MISSED_MAX) this.processSilent(name, process);
+      if (process.missed > MISSED_MAX) this.handleDeadProcess(name, process);
     }
-    for (const each of this.wanted) this.ask(each);
+    for (const each of this.targets) this.requestLease(each);
   }
 
-  private answer(payload: Uint8Array): void {
-    const value = this.read('an answer', () => checked(answerForm, decode(payload).value));
+  private handleReply(payload: Uint8Array): void {
+    const value = this.tryParse('an answer', () => validate(replySchema, decode(payload).value));
     if (value === undefined) return;
     if ('error' in value) {
-      this.tellTrouble(`${value.error.code}: ${value.error.message}`);
+      this.reportError(`${value.error.code}: ${value.error.message}`);
       return;
     }
     this.unanswered = 0;
-    this.tellTrouble(undefined);
+    this.reportError(undefined);
     const name = value.process;
-    this.processOf(name).missed = 0;
-    this.runs(name, value.run);
-    // It was only paused: its leases may be the old ones, and what it published meanwhile is lost.
-    if (this.silent.delete(name)) this.beginAnew(this.wanted);
+    this.getOrAddProcess(name).missed = 0;
+    this.trackRun(name, value.run);
+    // The process was only paused. It may still hold the old leases, and its events since then are
+    // lost.
+    if (this.deadProcesses.delete(name)) this.resync(this.targets);
   }
 
-  private receive({ subject, payload }: Delivery): void {
-    const event = this.read(`an event on ${subject}`, () => eventOf(payload));
+  private handleEvent({ subject, payload }: Delivery): void {
+    const event = this.tryParse(`an event on ${subject}`, () => parseEvent(payload));
     if (event === undefined) return;
     const { sessionId, process: name } = event;
-    this.runs(name, runOfEvent(event));
+    this.trackRun(name, parseEventRun(event));
     if (event.type !== '@xstate.event') {
       const { status, value } = event.snapshot;
       const owner = this.owners.get(sessionId);
       const isElsewhere = owner !== undefined && owner !== name;
-      // Another process has the actor now: the end of the former one is not news.
+      // The actor has moved to another process, so ignore the stop event of the previous one.
       if (status === 'stopped' && isElsewhere) return;
-      // One that has ended by itself may never be told as gone, and does not end a second time with its process.
-      if (status === 'active') this.own(sessionId, name, value);
-      else if (!isElsewhere) this.disown(sessionId, name);
+      // Stop tracking an actor that has finished, so that it is not reported as stopped again when
+      // its process dies.
+      if (status === 'active') this.trackActor(sessionId, name, value);
+      else if (!isElsewhere) this.untrackActor(sessionId, name);
     }
-    this.options.heard(event);
+    this.options.onEvent(event);
   }
 
-  /** Undefined for what is not of the form: that is told and dropped, since anybody may publish on these subjects. */
-  private read<Value>(what: string, from: () => Value): Value | undefined {
+  /**
+   * Reports and drops a malformed message by returning undefined. Any client may publish on these
+   * subjects.
+   */
+  private tryParse<Value>(description: string, parse: () => Value): Value | undefined {
     try {
-      return from();
+      return parse();
     } catch (error) {
-      this.tellTrouble(`${what} is not of the form, and was dropped: ${(error as Error).message}`);
+      this.reportError(`${description} is malformed and was dropped: ${(error as Error).message}`);
       return undefined;
     }
   }
 
-  /** A process that is back under its name knows nothing of what its former run told: it ends here. */
-  private runs(name: string, run: string | undefined): void {
+  /** Detects a restart of the process, and reports the actors of its previous run as stopped. */
+  private trackRun(name: string, run: string | undefined): void {
     if (run === undefined) return;
-    const process = this.processOf(name);
-    if (process.run !== undefined && process.run !== run) this.endActors(name, process);
+    const process = this.getOrAddProcess(name);
+    if (process.run !== undefined && process.run !== run) this.reportActorsStopped(name, process);
     process.run = run;
   }
 
-  private own(sessionId: string, name: string, state: unknown): void {
+  private trackActor(sessionId: string, name: string, state: unknown): void {
     const before = this.owners.get(sessionId);
     if (before !== undefined && before !== name)
       this.processes.get(before)?.actors.delete(sessionId);
     this.owners.set(sessionId, name);
-    this.processOf(name).actors.set(sessionId, state);
+    this.getOrAddProcess(name).actors.set(sessionId, state);
   }
 
-  private disown(sessionId: string, name: string): void {
+  private untrackActor(sessionId: string, name: string): void {
     this.owners.delete(sessionId);
     this.processes.get(name)?.actors.delete(sessionId);
   }
 
-  private processOf(name: string): Process {
+  private getOrAddProcess(name: string): ProcessState {
     let process = this.processes.get(name);
     if (process === undefined) {
       process = { missed: 0, run: undefined, actors: new Map() };
@@ -211,70 +228,70 @@ export class InspectionListener {
     return process;
   }
 
-  private processSilent(name: string, process: Process): void {
+  private handleDeadProcess(name: string, process: ProcessState): void {
     this.processes.delete(name);
-    this.silent.add(name);
-    this.endActors(name, process);
+    this.deadProcesses.add(name);
+    this.reportActorsStopped(name, process);
   }
 
-  private endActors(name: string, process: Process): void {
+  private reportActorsStopped(name: string, process: ProcessState): void {
     const nowMs = this.options.clock.wallMs();
     const actors = [...process.actors];
     process.actors.clear();
     for (const [sessionId, value] of actors) {
       this.owners.delete(sessionId);
-      this.made += 1;
+      this.syntheticEventCount += 1;
       const event: SnapshotEvent = {
         type: '@xstate.snapshot',
         sessionId,
         rootId: sessionId,
         createdAt: String(nowMs),
-        id: `${this.inbox}-${this.made}`,
+        id: `${this.inbox}-${this.syntheticEventCount}`,
         _version: STATELY_INSPECT_VERSION,
         process: name,
         event: { type: PROCESS_SILENT },
         snapshot: { status: 'stopped', value, since: nowMs },
       };
-      this.options.heard(event);
+      this.options.onEvent(event);
     }
   }
 
-  private connectionChanged(connected: boolean): void {
+  private onConnectionChange(connected: boolean): void {
     if (this.ended) return;
-    this.tellTrouble(connected ? undefined : 'the connection to NATS is lost');
+    this.reportError(connected ? undefined : 'the connection to NATS is lost');
     if (!connected) return;
     for (const process of this.processes.values()) process.missed = 0;
-    this.beginAnew(this.wanted);
+    this.resync(this.targets);
   }
 
-  private newLease(): string {
+  private generateLeaseId(): string {
     return Buffer.from(this.options.random.bytes(9)).toString('base64url');
   }
 
-  private tellTrouble(message: string | undefined): void {
-    if (message === this.problem) return;
-    this.problem = message;
-    this.options.trouble(message);
+  private reportError(message: string | undefined): void {
+    if (message === this.currentError) return;
+    this.currentError = message;
+    this.options.onErrorChange(message);
   }
 }
 
-/** What it says beside is shown as it is: so it must be JSON, which can be written again. */
-function eventOf(payload: Uint8Array): InspectionEvent {
+/** Unknown fields are passed through, so the event must be JSON, which can be serialized again. */
+function parseEvent(payload: Uint8Array): InspectionEvent {
   const { form, value } = decode(payload);
   if (form !== 'json') throw new MesozooError('BAD_REQUEST', 'expected JSON');
-  checked(inspectionEventForm, value);
+  validate(inspectionEventSchema, value);
   return value as unknown as InspectionEvent;
 }
 
-function checked<Form extends z.ZodType>(
+function validate<Form extends z.ZodType>(
   form: Form,
   value: Record<string, unknown>,
 ): z.output<Form> {
   const read = form.safeParse(value);
-  if (!read.success) throw problemOf(read.error, value);
+  if (!read.success) throw toValidationError(read.error, value);
   return read.data;
 }
 
-function keyOf({ kind, id, detail }: InspectStartInput): string {
+function toTargetKey({ kind, id, detail }: InspectStartInput): string {
   return JSON.stringify([kind, id, detail]);
 }

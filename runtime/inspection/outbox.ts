@@ -1,51 +1,57 @@
 /**
- * What is to be published, in order. Seeing a transition costs a place in this queue; it is made into a message and
- * published in a later turn of the loop, a bounded piece at a time, so that the actors go first.
+ * The queue of inspection events to publish. Observing a transition only appends an entry. Entries
+ * are encoded and published in later event loop iterations, in bounded batches, so that the actors
+ * have priority.
  */
 import type { EventObject } from 'xstate';
 import type { Transport } from '../../actors/ports/actor.ts';
 import type { InspectionDetail, InspectionEvent } from '../../protocol/cluster/inspection-api.ts';
 import { limits } from '../../protocol/core/limits.ts';
 import type { Subjects } from '../../protocol/nats/subjects.ts';
-import { type EventForm, encodeEvent, type Moment } from './form.ts';
+import { type ActorCapture, type EventBuilder, encodeEvent } from './events.ts';
 
-export type Waiting =
+export type OutboxEntry =
   | {
       readonly what: 'begun';
-      readonly moment: Moment;
+      readonly capture: ActorCapture;
       readonly detail: InspectionDetail;
       readonly dropped?: number;
     }
   | {
       readonly what: 'changed';
-      readonly moment: Moment;
+      readonly capture: ActorCapture;
       readonly event: EventObject;
       readonly detail: InspectionDetail;
     }
-  | { readonly what: 'gone'; readonly moment: Moment };
+  | { readonly what: 'gone'; readonly capture: ActorCapture };
 
 export interface OutboxOptions {
   readonly transport: Transport;
   readonly subjects: Subjects;
-  readonly form: EventForm;
-  /** Runs something in a later turn of the loop. */
+  readonly builder: EventBuilder;
+  /** Runs a function in a later iteration of the event loop. */
   readonly defer: (run: () => void) => void;
-  /** The queue was full: so many were thrown away, all that waited. */
-  overflowed(dropped: number): void;
-  failed(error: unknown): void;
+  /**
+   * Called with the number of dropped entries when the queue overflows. All queued entries are
+   * dropped.
+   */
+  onOverflow(dropped: number): void;
+  onError(error: unknown): void;
 }
 
-/** Of one turn of the loop; more, where much waits. */
-const TURN_EVENTS = 200;
-const TURN_SHARE = 1 / 4;
-const TURN_BYTES = 256 * 1024;
+/**
+ * The batch size per event loop iteration. With a long queue, a batch takes a share of it instead.
+ */
+const BATCH_EVENTS = 200;
+const BATCH_SHARE = 1 / 4;
+const BATCH_BYTES = 256 * 1024;
 
 export class Outbox {
   private readonly options: OutboxOptions;
-  private queue: Waiting[] = [];
-  /** What stands before it has been published. */
+  private queue: OutboxEntry[] = [];
+  /** The index of the first unpublished entry. */
   private next = 0;
-  private turnWaits = false;
+  private isScheduled = false;
 
   constructor(options: OutboxOptions) {
     this.options = options;
@@ -55,15 +61,15 @@ export class Outbox {
     return this.queue.length - this.next;
   }
 
-  push(waiting: Waiting): void {
+  push(entry: OutboxEntry): void {
     if (this.size >= limits.inspectWaiting) {
       const dropped = this.size + 1;
       this.clear();
-      this.options.overflowed(dropped);
+      this.options.onOverflow(dropped);
       return;
     }
-    this.queue.push(waiting);
-    this.turnLater();
+    this.queue.push(entry);
+    this.scheduleBatch();
   }
 
   clear(): void {
@@ -71,32 +77,32 @@ export class Outbox {
     this.next = 0;
   }
 
-  /** At the end of the process: all of it at once. */
+  /** Publishes all entries immediately, at shutdown. */
   flush(): void {
-    while (this.size > 0) this.publishSome(limits.inspectWaiting, Number.POSITIVE_INFINITY);
+    while (this.size > 0) this.publishBatch(limits.inspectWaiting, Number.POSITIVE_INFINITY);
   }
 
-  private turnLater(): void {
-    if (this.turnWaits) return;
-    this.turnWaits = true;
+  private scheduleBatch(): void {
+    if (this.isScheduled) return;
+    this.isScheduled = true;
     this.options.defer(() => {
-      this.turnWaits = false;
+      this.isScheduled = false;
       try {
-        this.publishSome(Math.max(TURN_EVENTS, Math.ceil(this.size * TURN_SHARE)), TURN_BYTES);
+        this.publishBatch(Math.max(BATCH_EVENTS, Math.ceil(this.size * BATCH_SHARE)), BATCH_BYTES);
       } catch (error) {
-        this.options.failed(error);
+        this.options.onError(error);
       }
-      if (this.size > 0) this.turnLater();
+      if (this.size > 0) this.scheduleBatch();
     });
   }
 
-  private publishSome(events: number, bytes: number): void {
-    let left = bytes;
+  private publishBatch(events: number, bytes: number): void {
+    let remainingBytes = bytes;
     const end = Math.min(this.queue.length, this.next + events);
-    while (this.next < end && left > 0) {
-      const waiting = this.queue[this.next]!;
+    while (this.next < end && remainingBytes > 0) {
+      const entry = this.queue[this.next]!;
       this.next += 1;
-      left -= this.publish(waiting);
+      remainingBytes -= this.publish(entry);
     }
     if (this.next === this.queue.length) this.clear();
     else if (this.next > limits.inspectWaiting) {
@@ -105,13 +111,13 @@ export class Outbox {
     }
   }
 
-  /** Returns the bytes. */
-  private publish(waiting: Waiting): number {
+  /** Returns the number of bytes published. */
+  private publish(entry: OutboxEntry): number {
     const { transport, subjects } = this.options;
-    const { kind, id } = waiting.moment;
+    const { kind, id } = entry.capture;
     const subject = subjects.inspect(kind, id);
     let bytes = 0;
-    for (const event of this.eventsOf(waiting)) {
+    for (const event of this.buildEvents(entry)) {
       const payload = encodeEvent(event, transport.maxPayloadBytes);
       transport.publish(subject, payload);
       bytes += payload.length;
@@ -119,22 +125,22 @@ export class Outbox {
     return bytes;
   }
 
-  private eventsOf(waiting: Waiting): readonly InspectionEvent[] {
-    const { form } = this.options;
-    const { moment } = waiting;
-    switch (waiting.what) {
+  private buildEvents(entry: OutboxEntry): readonly InspectionEvent[] {
+    const { builder } = this.options;
+    const { capture } = entry;
+    switch (entry.what) {
       case 'begun':
-        return [form.actor(moment, waiting.detail, waiting.dropped)];
+        return [builder.actor(capture, entry.detail, entry.dropped)];
       case 'changed': {
-        const { event, detail } = waiting;
-        // The event first: it has the smaller id.
-        const taken = detail === 'full' ? [form.event(moment, event)] : [];
-        return [...taken, form.snapshot(moment, event, detail)];
+        const { event, detail } = entry;
+        // Build the event first, so that it gets the smaller id.
+        const trigger = detail === 'full' ? [builder.event(capture, event)] : [];
+        return [...trigger, builder.snapshot(capture, event, detail)];
       }
       case 'gone':
-        return [form.gone(moment)];
+        return [builder.removed(capture)];
       default:
-        return waiting satisfies never;
+        return entry satisfies never;
     }
   }
 }

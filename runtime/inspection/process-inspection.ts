@@ -1,39 +1,43 @@
 /**
- * The inspection of all actors of a process, over NATS: answers requests for leases, and publishes what the actors
- * under a lease do. Only looks, and outside of the actors' mailbox: snapshots are immutable values.
+ * Exposes the actors of a process for inspection over NATS: grants leases, and publishes the
+ * transitions of the actors that they cover. It only reads immutable snapshots, so it runs outside
+ * the actors' mailbox.
  */
 import type { EventObject } from 'xstate';
 import type { Clock, Delivery, Logger, Subscription, Transport } from '../../actors/ports/actor.ts';
 import type {
-  Entered,
-  EnteredGroup,
+  GroupRegistration,
   InspectedActor,
   InspectedGroup,
   Inspection,
+  InspectionRegistration,
   WatchableActor,
 } from '../../actors/ports/inspection.ts';
 import { inspectStart } from '../../protocol/cluster/inspection-api.ts';
 import { limits } from '../../protocol/core/limits.ts';
-import { type Subjects, subjectsOf } from '../../protocol/nats/subjects.ts';
-import { answerRequest } from '../process/process-requests.ts';
-import { Beginnings } from './beginnings.ts';
-import { EventForm, momentOf } from './form.ts';
-import { Leases, type Target } from './leases.ts';
+import { createSubjects, type Subjects } from '../../protocol/nats/subjects.ts';
+import { handleProcessRequest } from '../basics/process-requests.ts';
+import { captureActor, EventBuilder } from './events.ts';
+import { InitialSnapshotSender } from './initial-snapshots.ts';
+import { LeaseTable, type Target } from './leases.ts';
 import { Outbox } from './outbox.ts';
 
 export interface InspectionOptions {
   readonly transport: Transport;
   readonly clock: Clock;
   readonly log: Logger;
-  /** Runs something in a later turn of the loop. */
+  /** Runs a function in a later iteration of the event loop. */
   readonly defer: (run: () => void) => void;
   readonly cluster: string;
-  /** For people, unique in the cluster: `master-1`. */
+  /** The display name, unique in the cluster, for example `master-1`. */
   readonly process: string;
 }
 
-/** So long nothing is inspected after a fault: it would recur as soon as a listener renews its lease. */
-const REST_AFTER_FAULT_MS = 60_000;
+/**
+ * Inspection is suspended for this long after an error, which would otherwise recur at the next
+ * lease renewal.
+ */
+const SUSPEND_AFTER_ERROR_MS = 60_000;
 
 interface Entry {
   readonly actor: WatchableActor;
@@ -43,46 +47,46 @@ interface Entry {
 export class ProcessInspection implements Inspection {
   private readonly options: InspectionOptions;
   private readonly subjects: Subjects;
-  private readonly leases: Leases;
+  private readonly leases: LeaseTable;
   private readonly outbox: Outbox;
-  private readonly beginnings: Beginnings;
+  private readonly initialSnapshots: InitialSnapshotSender;
   private readonly entries = new Map<string, Entry>();
   private readonly groups = new Set<InspectedGroup>();
   private readonly requests: Subscription;
-  /** Tells this run of the process from others. */
+  /** Distinguishes this run of the process from earlier ones. */
   private readonly run: string;
-  private restsUntilMs = Number.NEGATIVE_INFINITY;
+  private suspendedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: InspectionOptions) {
     const { transport, clock, defer } = options;
     this.options = options;
     this.run = clock.wallMs().toString(36);
-    this.subjects = subjectsOf(options.cluster);
-    this.leases = new Leases(clock, () => this.watchWhatIsLeased());
-    const failed = (error: unknown) => this.failed(error);
+    this.subjects = createSubjects(options.cluster);
+    this.leases = new LeaseTable(clock, () => this.updateWatches());
+    const onError = (error: unknown) => this.onError(error);
     this.outbox = new Outbox({
       transport,
       subjects: this.subjects,
-      form: new EventForm(options.process, this.run),
+      builder: new EventBuilder(options.process, this.run),
       defer,
-      overflowed: (dropped) => this.beginAnew(dropped),
-      failed,
+      onOverflow: (dropped) => this.resync(dropped),
+      onError,
     });
-    this.beginnings = new Beginnings({
+    this.initialSnapshots = new InitialSnapshotSender({
       clock,
       list: (target) => this.list(target),
-      detailOf: ({ kind, id }) => this.leases.detailOf(kind, id),
-      tell: (actor, detail, dropped) =>
-        this.outbox.push({ what: 'begun', moment: this.momentOf(actor), detail, dropped }),
-      hasRoom: () => this.outbox.size === 0,
-      failed,
+      getDetail: ({ kind, id }) => this.leases.getDetail(kind, id),
+      send: (actor, detail, dropped) =>
+        this.outbox.push({ what: 'begun', capture: this.capture(actor), detail, dropped }),
+      isOutboxEmpty: () => this.outbox.size === 0,
+      onError,
     });
     this.requests = transport.subscribe(this.subjects.inspectStart(), (delivery) =>
-      this.receive(delivery),
+      this.handleRequest(delivery),
     );
-    // What was published meanwhile is lost.
+    // Events published while disconnected are lost, so resend the snapshots.
     transport.onConnection((connected) => {
-      if (connected) this.beginAnew(0);
+      if (connected) this.resync(0);
     });
   }
 
@@ -90,93 +94,95 @@ export class ProcessInspection implements Inspection {
     return this.leases.active;
   }
 
-  enter(actor: WatchableActor): Entered {
+  register(actor: WatchableActor): InspectionRegistration {
     const sessionId = `${actor.kind}.${actor.id}`;
     const entry: Entry = { actor };
     this.entries.set(sessionId, entry);
     if (this.active) {
       this.watchIfLeased(entry);
-      this.tellBeginning(actor);
+      this.sendInitialSnapshot(actor);
     }
     return {
-      // It is still watched: its last transition is told after it has left.
-      leave: () => {
+      // Keep watching the actor, because its final transition is reported after it unregisters.
+      unregister: () => {
         if (this.entries.get(sessionId) === entry) this.entries.delete(sessionId);
       },
     };
   }
 
-  enterGroup(group: InspectedGroup): EnteredGroup {
+  registerGroup(group: InspectedGroup): GroupRegistration {
     this.groups.add(group);
-    if (this.active) this.beginAnew(0, group.kind);
+    if (this.active) this.resync(0, group.kind);
     return {
-      began: (actor) => this.tellBeginning(actor),
-      changed: (actor, event) => this.tellChange(actor, event),
-      gone: (actor) => {
-        if (this.leases.detailOf(actor.kind, actor.id) !== undefined)
-          this.outbox.push({ what: 'gone', moment: this.momentOf(actor) });
+      added: (actor) => this.sendInitialSnapshot(actor),
+      changed: (actor, event) => this.sendTransition(actor, event),
+      removed: (actor) => {
+        if (this.leases.getDetail(actor.kind, actor.id) !== undefined)
+          this.outbox.push({ what: 'gone', capture: this.capture(actor) });
       },
-      leave: () => this.groups.delete(group),
+      unregister: () => this.groups.delete(group),
     };
   }
 
-  /** The actors have stopped: tells the last of it. */
+  /** Publishes the remaining events. Call this after the actors have stopped. */
   end(): void {
     this.requests.unsubscribe();
-    this.beginnings.end();
+    this.initialSnapshots.stop();
     this.outbox.flush();
-    this.leases.end();
+    this.leases.clear();
   }
 
-  private receive(delivery: Delivery): void {
-    answerRequest(delivery, this.options, inspectStart, (request) => {
-      const rests = this.options.clock.monotonicMs() < this.restsUntilMs;
-      if (!rests && this.leases.take(request)) this.beginnings.begin(request);
+  private handleRequest(delivery: Delivery): void {
+    handleProcessRequest(delivery, this.options, inspectStart, (request) => {
+      const isSuspended = this.options.clock.monotonicMs() < this.suspendedUntilMs;
+      if (!isSuspended && this.leases.acquire(request)) this.initialSnapshots.start(request);
       return {
         process: this.options.process,
         run: this.run,
         leaseMs: limits.inspectLeaseMs,
-        actors: rests ? 0 : this.count(request),
+        actors: isSuspended ? 0 : this.count(request),
       };
     });
   }
 
-  private watchWhatIsLeased(): void {
+  private updateWatches(): void {
     for (const entry of this.entries.values()) this.watchIfLeased(entry);
     if (this.active) return;
-    this.beginnings.end();
+    this.initialSnapshots.stop();
     this.outbox.clear();
   }
 
   private watchIfLeased(entry: Entry): void {
     const { actor } = entry;
-    const leased = this.leases.detailOf(actor.kind, actor.id) !== undefined;
+    const leased = this.leases.getDetail(actor.kind, actor.id) !== undefined;
     if (leased === (entry.unwatch !== undefined)) return;
     entry.unwatch?.();
     entry.unwatch = leased
-      ? actor.watch((event, after) => this.tellChange({ ...actor, snapshot: () => after }, event))
+      ? actor.watch((event, after) =>
+          this.sendTransition({ ...actor, snapshot: () => after }, event),
+        )
       : undefined;
   }
 
-  private tellBeginning(actor: InspectedActor): void {
-    const detail = this.leases.detailOf(actor.kind, actor.id);
+  private sendInitialSnapshot(actor: InspectedActor): void {
+    const detail = this.leases.getDetail(actor.kind, actor.id);
     if (detail === undefined) return;
-    this.beginnings.wasTold(actor);
-    this.outbox.push({ what: 'begun', moment: this.momentOf(actor), detail });
+    this.initialSnapshots.markSent(actor);
+    this.outbox.push({ what: 'begun', capture: this.capture(actor), detail });
   }
 
-  private tellChange(actor: InspectedActor, event: EventObject): void {
-    const detail = this.leases.detailOf(actor.kind, actor.id);
+  private sendTransition(actor: InspectedActor, event: EventObject): void {
+    const detail = this.leases.getDetail(actor.kind, actor.id);
     if (detail === undefined) return;
-    this.beginnings.beforeOthers(actor, detail);
-    this.outbox.push({ what: 'changed', moment: this.momentOf(actor), event, detail });
+    this.initialSnapshots.sendIfPending(actor, detail);
+    this.outbox.push({ what: 'changed', capture: this.capture(actor), event, detail });
   }
 
-  /** For every lease, of all it names or of one kind. */
-  private beginAnew(dropped: number, kind?: string): void {
+  /** Resends the initial snapshots of every lease, optionally only for one kind of actor. */
+  private resync(dropped: number, kind?: string): void {
     for (const target of this.leases.targets()) {
-      if (kind === undefined || target.kind === kind) this.beginnings.begin(target, dropped);
-      else if (target.kind === undefined) this.beginnings.begin({ kind }, dropped);
+      if (kind === undefined || target.kind === kind) this.initialSnapshots.start(target, dropped);
+      else if (target.kind === undefined) this.initialSnapshots.start({ kind }, dropped);
     }
   }
 
@@ -211,15 +217,17 @@ export class ProcessInspection implements Inspection {
     return count;
   }
 
-  private momentOf(actor: InspectedActor) {
-    return momentOf(actor, this.options.clock.wallMs());
+  private capture(actor: InspectedActor) {
+    return captureActor(actor, this.options.clock.wallMs());
   }
 
-  /** A fault of the inspection must not be one of the cluster: it is told, and nobody is inspected for a while. */
-  private failed(error: unknown): void {
-    const restMs = REST_AFTER_FAULT_MS;
-    this.options.log.error('inspection failed, and rests', { error, restMs });
-    this.restsUntilMs = this.options.clock.monotonicMs() + restMs;
-    this.leases.end();
+  /**
+   * An inspection error must not crash the process. Logs it and suspends inspection for a while.
+   */
+  private onError(error: unknown): void {
+    const suspendMs = SUSPEND_AFTER_ERROR_MS;
+    this.options.log.error('inspection failed and is suspended', { error, restMs: suspendMs });
+    this.suspendedUntilMs = this.options.clock.monotonicMs() + suspendMs;
+    this.leases.clear();
   }
 }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { readable } from './readable.ts';
+import { toReadableJson } from './readable.ts';
 
 class Sack {
   readonly inside = new Map<unknown, unknown>([
@@ -34,15 +34,15 @@ it.each([
     { systemSecret: '(hidden)', password: '(hidden)', n: { apiToken: '(hidden)' } },
   ],
 ])('makes %o readable', (value, shown) => {
-  expect(JSON.parse(JSON.stringify(readable(value)))).toEqual(shown);
+  expect(JSON.parse(JSON.stringify(toReadableJson(value)))).toEqual(shown);
 });
 
-it('cuts what is too long, too many or too deep, and says so', () => {
-  expect(readable('x'.repeat(5000))).toBe(`${'x'.repeat(4096)} (cut: 904 more characters)`);
-  expect((readable(Array(150).fill(0)) as unknown[]).at(-1)).toBe('(cut: 50 more)');
+it('truncates long strings, large collections and deep nesting, with a marker', () => {
+  expect(toReadableJson('x'.repeat(5000))).toBe(`${'x'.repeat(4096)} (cut: 904 more characters)`);
+  expect((toReadableJson(Array(150).fill(0)) as unknown[]).at(-1)).toBe('(cut: 50 more)');
   const wide = Object.fromEntries(Array.from({ length: 120 }, (_, each) => [`n${each}`, each]));
-  expect(readable(wide)).toMatchObject({ '(cut)': '20 more' });
-  expect(JSON.stringify(readable(deep))).toContain('(cut: nested too deeply)');
+  expect(toReadableJson(wide)).toMatchObject({ '(cut)': '20 more' });
+  expect(JSON.stringify(toReadableJson(deep))).toContain('(cut: nested too deeply)');
   const many = Array(100).fill(Array(100).fill('y'));
-  expect(JSON.stringify(readable(many)).match(/\(cut\)/g)?.length).toBeGreaterThan(10);
+  expect(JSON.stringify(toReadableJson(many)).match(/\(cut\)/g)?.length).toBeGreaterThan(10);
 });

@@ -1,30 +1,34 @@
 /**
- * Contexts and payloads as JSON that people can read: what JSON has no word for is put in words, and what is too much
- * is cut, with a mark that says so. Never throws for what charts can hold; what is returned is a copy.
+ * Converts contexts and payloads to human-readable JSON. Values that JSON cannot represent become
+ * descriptive strings, and oversized values are truncated with a marker. Returns a copy, and does
+ * not throw for anything that a chart can hold.
  */
 
 const STRING_MAX = 4096;
 const ITEMS_MAX = 100;
 const DEPTH_MAX = 8;
-/** Of one value, with everything inside: a context that holds the world is shown in part. */
+/**
+ * The total number of nested values, so that a context that references a large object graph is
+ * shown only in part.
+ */
 const NODES_MAX = 5000;
-/** No chart holds secrets; one that did by mistake would show them to everybody. */
+/** No chart should hold secrets. This redacts any that one holds by mistake. */
 const SECRET = /secret|passw|token|digest|credential|authorization|private.?key/i;
 
-export function readable(value: unknown): unknown {
-  return new Reading().read(value, 0);
+export function toReadableJson(value: unknown): unknown {
+  return new JsonConverter().result(value, 0);
 }
 
-class Reading {
+class JsonConverter {
   private nodes = 0;
-  private readonly inside = new Set<object>();
+  private readonly ancestors = new Set<object>();
 
-  read(value: unknown, depth: number): unknown {
+  result(value: unknown, depth: number): unknown {
     this.nodes += 1;
     if (this.nodes > NODES_MAX) return '(cut)';
     switch (typeof value) {
       case 'string':
-        return cutString(value);
+        return truncateString(value);
       case 'number':
         return Number.isFinite(value) ? value : `(${value})`;
       case 'boolean':
@@ -38,66 +42,66 @@ class Reading {
       case 'function':
         return `(function ${value.name || 'without a name'})`;
       default:
-        return value === null ? null : this.readObject(value as object, depth);
+        return value === null ? null : this.convertObject(value as object, depth);
     }
   }
 
-  private readObject(value: object, depth: number): unknown {
-    if (this.inside.has(value)) return '(circular)';
+  private convertObject(value: object, depth: number): unknown {
+    if (this.ancestors.has(value)) return '(circular)';
     if (depth >= DEPTH_MAX) return '(cut: nested too deeply)';
-    this.inside.add(value);
-    const read = this.readKind(value, depth + 1);
-    this.inside.delete(value);
-    return read;
+    this.ancestors.add(value);
+    const result = this.convertByType(value, depth + 1);
+    this.ancestors.delete(value);
+    return result;
   }
 
-  private readKind(value: object, depth: number): unknown {
-    if (Array.isArray(value)) return this.readItems(value, value.length, depth);
+  private convertByType(value: object, depth: number): unknown {
+    if (Array.isArray(value)) return this.convertItems(value, value.length, depth);
     if (value instanceof Date) return Number.isNaN(value.getTime()) ? '(no date)' : value.toJSON();
     if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer)
       return `(${value.byteLength} bytes)`;
-    if (value instanceof Set) return { '(Set)': this.readItems(value, value.size, depth) };
-    if (value instanceof Map) return { '(Map)': this.readEntries(value, value.size, depth) };
-    if (value instanceof Error) return { name: value.name, message: cutString(value.message) };
+    if (value instanceof Set) return { '(Set)': this.convertItems(value, value.size, depth) };
+    if (value instanceof Map) return { '(Map)': this.convertEntries(value, value.size, depth) };
+    if (value instanceof Error) return { name: value.name, message: truncateString(value.message) };
     const names = Object.keys(value);
     const fields = names.map((name) => [name, (value as Record<string, unknown>)[name]] as const);
-    return this.readEntries(fields, names.length, depth);
+    return this.convertEntries(fields, names.length, depth);
   }
 
-  private readItems(items: Iterable<unknown>, count: number, depth: number): unknown[] {
-    const read: unknown[] = [];
+  private convertItems(items: Iterable<unknown>, count: number, depth: number): unknown[] {
+    const result: unknown[] = [];
     for (const item of items) {
-      if (read.length === ITEMS_MAX) {
-        read.push(`(cut: ${count - ITEMS_MAX} more)`);
+      if (result.length === ITEMS_MAX) {
+        result.push(`(cut: ${count - ITEMS_MAX} more)`);
         break;
       }
-      read.push(this.read(item, depth));
+      result.push(this.result(item, depth));
     }
-    return read;
+    return result;
   }
 
-  private readEntries(
+  private convertEntries(
     entries: Iterable<readonly [unknown, unknown]>,
     count: number,
     depth: number,
   ): Record<string, unknown> {
-    // Without a prototype, so that a field of any name is one.
-    const read: Record<string, unknown> = Object.create(null);
-    let taken = 0;
+    // No prototype, so that keys such as `__proto__` are ordinary fields.
+    const result: Record<string, unknown> = Object.create(null);
+    let entryCount = 0;
     for (const [key, value] of entries) {
-      if (taken === ITEMS_MAX) {
-        read['(cut)'] = `${count - ITEMS_MAX} more`;
+      if (entryCount === ITEMS_MAX) {
+        result['(cut)'] = `${count - ITEMS_MAX} more`;
         break;
       }
-      taken += 1;
-      const name = typeof key === 'string' ? key : JSON.stringify(this.read(key, depth));
-      read[name] = SECRET.test(name) ? '(hidden)' : this.read(value, depth);
+      entryCount += 1;
+      const name = typeof key === 'string' ? key : JSON.stringify(this.result(key, depth));
+      result[name] = SECRET.test(name) ? '(hidden)' : this.result(value, depth);
     }
-    return read;
+    return result;
   }
 }
 
-function cutString(value: string): string {
+function truncateString(value: string): string {
   if (value.length <= STRING_MAX) return value;
   return `${value.slice(0, STRING_MAX)} (cut: ${value.length - STRING_MAX} more characters)`;
 }

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import type { Ports } from '../../actors/ports/actor.ts';
-import { subscriptionOf } from '../../actors/testing/subscription.ts';
+import { createSubscription } from '../../actors/testing/subscription.ts';
 import { systemRandom } from '../basics/random.ts';
-import { connectionOver } from './client-connection.ts';
+import { createConnection } from './client-connection.ts';
 
-test('says once that no answer comes, while it goes on waiting', () => {
+test('notifies once that a reply is late, and keeps waiting', () => {
   const timers: { readonly delayMs: number; readonly run: () => void }[] = [];
   const told: string[] = [];
   const nothing = () => undefined;
@@ -24,19 +24,19 @@ test('says once that no answer comes, while it goes on waiting', () => {
       inbox: '_INBOX.test',
       maxPayloadBytes: 1024,
       publish: nothing,
-      serve: () => subscriptionOf(nothing),
-      subscribe: () => subscriptionOf(nothing),
+      serve: () => createSubscription(nothing),
+      subscribe: () => createSubscription(nothing),
       isConnected: () => true,
       onConnection: nothing,
     },
   };
-  const connection = connectionOver(
+  const connection = createConnection(
     ports,
     'mz',
     async () => undefined,
     (text) => told.push(text),
   );
-  for (const subject of ['mz.task.list', 'mz.task.get']) void connection.ask(subject, {});
+  for (const subject of ['mz.task.list', 'mz.task.get']) void connection.request(subject, {});
   expect(told).toEqual([]);
   for (const { run } of timers.filter(({ delayMs }) => delayMs === 2_000)) run();
   expect(told).toEqual(['no answer yet on mz.task.list; still trying']);

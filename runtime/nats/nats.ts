@@ -1,4 +1,4 @@
-/** The Transport port over a NATS connection: callbacks in, publishes out, reconnecting for ever. */
+/** Implements the Transport port over a NATS connection that reconnects indefinitely. */
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { performance } from 'node:perf_hooks';
@@ -9,13 +9,7 @@ import type {
   Subscription as NatsSubscription,
   Status,
 } from 'nats';
-import {
-  credsAuthenticator,
-  ErrorCode,
-  Events,
-  NatsError,
-  headers as newHeaders,
-} from 'nats/lib/nats-base-client/internal_mod.js';
+
 import type {
   Delivery,
   Endpoint,
@@ -24,142 +18,168 @@ import type {
   Subscription,
   Transport,
 } from '../../actors/ports/actor.ts';
-import { inboxPrefixOf, originToken } from '../../protocol/auth/owners.ts';
+import { getInboxPrefix, originToken } from '../../protocol/auth/owners.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { limits } from '../../protocol/core/limits.ts';
 import { inboxPrefixes, type Role } from '../../protocol/nats/subjects.ts';
-import { entropy } from '../basics/entropy.ts';
-import { identityText, Refusals } from './nats-refusals.ts';
-import { ServiceRegistry } from './nats-services.ts';
-import { QUIET_MS, SilenceWatch } from './nats-silence.ts';
-import { connectHard } from './nats-socket.ts';
+import { readRandomBytes } from '../basics/entropy.ts';
+import {
+  connectWithSocketTransport,
+  createHeaders,
+  credsAuthenticator,
+  ErrorCode,
+  Events,
+  NatsError,
+} from './internals.ts';
+import { KEEPALIVE_IDLE_MS, Keepalive } from './keepalive.ts';
+import { formatIdentity, PermissionViolations } from './permission-violations.ts';
 import type { TlsFiles } from './servers.ts';
-import { serviceErrorNumber, serviceErrorText } from './service-error.ts';
+import { formatServiceError, toServiceErrorCode } from './service-error.ts';
+import { ServiceRegistry } from './services.ts';
 
 const DIAL_TIMEOUT_MS = 1500;
 const RECONNECT_WAIT_MS = 50;
 const RECONNECT_JITTER_MS = 100;
-const DRAIN_MS = 1000;
+const DRAIN_TIMEOUT_MS = 1000;
 const NO_RESPONDERS = 503;
 
 export interface ConnectOptions {
-  /** One address, or several with commas between them: `nats://127.0.0.1:4222`. */
+  /** One or more comma-separated URLs, such as `nats://127.0.0.1:4222`. */
   readonly url: string;
   readonly role: Role;
   /** Shown by the server's monitoring, for example `coord-1`. */
   readonly name: string;
-  /** Without user, token and creds the connection is an ordinary client, where the server allows that. */
+  /**
+   * Without `user`, `token` and `creds`, the connection is anonymous, if the server allows that.
+   */
   readonly user?: string;
   readonly pass?: string;
   readonly token?: string;
-  /** Path of a file with a JWT and its seed, read at each connection. */
+  /** Path of a file with a JWT and its seed. It is read on every connect. */
   readonly creds?: string;
   /**
-   * Of a machine: answers a server's challenge with its key. A refusal is waited out, since each server learns of a new
-   * machine by itself; and any server with a certificate of the authority will do, under whichever name.
+   * For joined hosts: signs the server's nonce with the host's key. Rejections are retried, because
+   * each server learns of a new host independently. Any server with a certificate from the
+   * cluster's CA is accepted, whatever its host name.
    */
-  readonly prove?: (nonce?: string) => { nkey: string; sig: string };
-  /** Given, even empty, the server must speak TLS. */
+  readonly signNonce?: (nonce?: string) => { nkey: string; sig: string };
+  /** If set, even to an empty object, TLS is required. */
   readonly tls?: TlsFiles;
-  /** Where it listens for answers, if not where its role does. */
+  /** Overrides the inbox prefix of the role. */
   readonly inboxPrefix?: string;
-  /** Of a client: the user whose login this is. He has inboxes of his own. */
+  /** For clients: the user that this login belongs to. Each user has a separate inbox prefix. */
   readonly owner?: string;
-  /** Of a client: where it is, for the audit. */
+  /** For clients: the host name to record in the audit log. */
   readonly origin?: string;
-  /** The server has refused the login, so many times in a row. Unless the connection is closed, it is tried for ever. */
-  thrownOut?(error: MesozooError, times: number): void;
-  /** It does not go over to the other servers that this one names. */
-  readonly staysWithUrl?: boolean;
-  /** What this connection publishes does not come back to it. */
+  /**
+   * Called when the server rejects the login on reconnect, with the number of consecutive
+   * rejections. Reconnecting continues until the connection is closed.
+   */
+  onAuthRejected?(error: MesozooError, count: number): void;
+  /** Never fails over to other servers that this server advertises. */
+  readonly ignoreClusterUpdates?: boolean;
+  /** The connection does not receive its own messages. */
   readonly noEcho?: boolean;
-  /** See nats-silence.ts; without it a silent server is given up after three seconds. */
-  readonly quietMs?: number;
+  /**
+   * Idle time before a keepalive ping (nats-silence.ts). By default, an unresponsive server is
+   * dropped after three seconds.
+   */
+  readonly keepaliveIdleMs?: number;
   readonly log: Logger;
-  /** How long to wait for the first connection; for ever without it. */
+  /** Timeout of the initial connect. Unlimited by default. */
   readonly firstConnectTimeoutMs?: number;
   readonly version?: string;
-  /** The connection is over though nobody closed it, and comes back never. Without this it is thrown, to end the process. */
-  ended?(error: MesozooError): void;
+  /**
+   * Called when the connection closes permanently without a call to `close` or `drain`. By default
+   * the error is thrown, which ends the process.
+   */
+  onClosed?(error: MesozooError): void;
 }
 
 export interface ConnectedTransport {
   readonly transport: Transport;
-  /** Sends what waits, then closes; does not wait long for a server that is gone. */
+  /** Flushes pending messages and closes. Waits at most a second for an unresponsive server. */
   drain(): Promise<void>;
   close(): Promise<void>;
 }
 
 /**
- * Throws AUTH_FAILED when the server refuses the credentials, UNAVAILABLE when none answers in time.
+ * Connects to NATS. Throws AUTH_FAILED if the server rejects the credentials, and UNAVAILABLE if no
+ * server answers in time.
  *
- * A connection that ends for good without having been closed here leaves a process that hears nothing and lives on:
- * UNAVAILABLE is thrown then where nothing catches it, so that the process ends and is started again.
+ * If the connection later closes permanently on its own, the process would keep running without
+ * receiving anything. UNAVAILABLE is then raised as an unhandled rejection, so that the process
+ * exits and is restarted.
  */
 export async function connectTransport(options: ConnectOptions): Promise<ConnectedTransport> {
-  const silence = new SilenceWatch({
-    quietMs: options.quietMs ?? QUIET_MS,
-    ping: () => void endConnection(() => connection.flush()),
-    giveUp: () => {
+  const keepalive = new Keepalive({
+    idleMs: options.keepaliveIdleMs ?? KEEPALIVE_IDLE_MS,
+    ping: () => void ignoreNatsErrors(() => connection.flush()),
+    onStale: () => {
       options.log.warn('NATS server does not answer');
-      void endConnection(() => connection.reconnect());
+      void ignoreNatsErrors(() => connection.reconnect());
     },
   });
-  const connection = await firstConnection(options, () => silence.heard());
+  const connection = await connectWithRetries(options, () => keepalive.onData());
   const transport = new NatsTransport(connection, options);
-  transport.onConnection((connected) => (connected ? silence.start() : silence.stop()));
-  silence.start();
+  transport.onConnection((connected) => (connected ? keepalive.start() : keepalive.stop()));
+  keepalive.start();
   return {
     transport,
     drain: async () => {
-      transport.endIsAsked();
-      await endConnection(() => Promise.race([connection.drain(), pause(DRAIN_MS)]));
-      await endConnection(() => connection.close());
+      transport.expectClose();
+      await ignoreNatsErrors(() => Promise.race([connection.drain(), sleep(DRAIN_TIMEOUT_MS)]));
+      await ignoreNatsErrors(() => connection.close());
     },
     close: () => {
-      transport.endIsAsked();
-      return endConnection(() => connection.close());
+      transport.expectClose();
+      return ignoreNatsErrors(() => connection.close());
     },
   };
 }
 
-async function firstConnection(
+async function connectWithRetries(
   options: ConnectOptions,
-  heard: () => void,
+  onData: () => void,
 ): Promise<NatsConnection> {
   const servers = options.url.split(',').map((server) => server.trim());
   const dialsMs = servers.length * DIAL_TIMEOUT_MS;
   let waitedMs = 0;
-  let refusals = 0;
-  for (let tries = 1; ; tries += 1) {
+  let violations = 0;
+  for (let attempts = 1; ; attempts += 1) {
     const startedMs = performance.now();
     try {
-      return await connectHard({
+      return await connectWithSocketTransport({
         servers,
         name: options.name,
-        ...identityOf(options),
+        ...toAuthOptions(options),
         noEcho: options.noEcho ?? false,
-        ignoreClusterUpdates: options.staysWithUrl ?? false,
+        ignoreClusterUpdates: options.ignoreClusterUpdates ?? false,
         timeout: Math.min(DIAL_TIMEOUT_MS, options.firstConnectTimeoutMs ?? DIAL_TIMEOUT_MS),
-        heard,
+        onData,
         hasLargeMessages: options.role === 'coord',
         reconnect: true,
         maxReconnectAttempts: -1,
         reconnectDelayHandler: () => RECONNECT_WAIT_MS + Math.random() * RECONNECT_JITTER_MS,
-        // A server that starts again with its secrets not yet in place must not end us.
+        // Keep reconnecting to a server that has restarted before its credentials were in place.
         ignoreAuthErrorAbort: true,
-        inboxPrefix: inboxPrefixIn(options),
+        inboxPrefix: chooseInboxPrefix(options),
       });
     } catch (cause) {
-      const isRefusal = cause instanceof NatsError && cause.isAuthError() && !options.prove;
-      // A reload refuses whoever is just connecting: the second time counts.
-      if (isRefusal && refusals++ === 0) continue;
-      if (isRefusal) {
-        throw new MesozooError('AUTH_FAILED', `${options.url} refuses ${identityText(options)}`, {
-          cause,
-        });
+      const isAuthError = cause instanceof NatsError && cause.isAuthError() && !options.signNonce;
+      // A configuration reload rejects clients that are connecting at that moment, so retry once.
+      if (isAuthError && violations++ === 0) continue;
+      if (isAuthError) {
+        throw new MesozooError(
+          'AUTH_FAILED',
+          `${options.url} rejected ${formatIdentity(options)}`,
+          {
+            cause,
+          },
+        );
       }
-      // In a dial that took longer this process stood still: that says nothing of the server.
+      // Cap the time per attempt: a longer one means that this process was paused, which is not the
+      // server's fault.
       waitedMs += Math.min(performance.now() - startedMs, dialsMs) + RECONNECT_WAIT_MS;
       if (options.firstConnectTimeoutMs !== undefined && waitedMs > options.firstConnectTimeoutMs) {
         throw new MesozooError(
@@ -168,25 +188,32 @@ async function firstConnection(
           { cause },
         );
       }
-      if (tries % 50 === 0) options.log.warn('waiting for NATS', { url: options.url, cause });
-      await pause(RECONNECT_WAIT_MS);
+      if (attempts % 50 === 0) options.log.warn('waiting for NATS', { url: options.url, cause });
+      await sleep(RECONNECT_WAIT_MS);
     }
   }
 }
 
-function inboxPrefixIn({ inboxPrefix, owner, role }: ConnectOptions): string {
-  return inboxPrefix ?? (owner === undefined ? inboxPrefixes[role] : inboxPrefixOf(owner));
+function chooseInboxPrefix({ inboxPrefix, owner, role }: ConnectOptions): string {
+  return inboxPrefix ?? (owner === undefined ? inboxPrefixes[role] : getInboxPrefix(owner));
 }
 
-function identityOf({ user, pass, token, creds, prove, tls }: ConnectOptions): ConnectionOptions {
+function toAuthOptions({
+  user,
+  pass,
+  token,
+  creds,
+  signNonce,
+  tls,
+}: ConnectOptions): ConnectionOptions {
   return {
     ...(user !== undefined && { user, pass: pass ?? '' }),
     ...(token !== undefined && { token }),
     ...(creds !== undefined && { authenticator: credsAuthenticator(() => readFileSync(creds)) }),
-    ...(prove !== undefined && { authenticator: prove }),
+    ...(signNonce !== undefined && { authenticator: signNonce }),
     ...(tls !== undefined && {
       tls: {
-        ...(prove !== undefined && { servername: 'localhost' }),
+        ...(signNonce !== undefined && { servername: 'localhost' }),
         ...(tls.ca !== undefined && { caFile: tls.ca }),
         ...(tls.caPem !== undefined && { ca: tls.caPem }),
         ...(tls.cert !== undefined && { certFile: tls.cert }),
@@ -196,15 +223,15 @@ function identityOf({ user, pass, token, creds, prove, tls }: ConnectOptions): C
   };
 }
 
-function pause(ms: number): Promise<void> {
+function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-async function endConnection(end: () => Promise<void>): Promise<void> {
+async function ignoreNatsErrors(operation: () => Promise<void>): Promise<void> {
   try {
-    await end();
+    await operation();
   } catch (error) {
-    // Closed already, or the server is gone: what was asked for has happened.
+    // The connection is already closed or the server is gone, so there is nothing left to do.
     if (!(error instanceof NatsError)) throw error;
   }
 }
@@ -218,19 +245,20 @@ class NatsTransport implements Transport {
   private readonly services: ServiceRegistry;
   private readonly connectionHandlers: ((connected: boolean) => void)[] = [];
   private readonly options: ConnectOptions;
-  private readonly refusals: Refusals | undefined;
-  private refusedTimes = 0;
+  private readonly violations: PermissionViolations | undefined;
+  private authRejectionCount = 0;
   private connected = true;
-  private endAsked = false;
+  private isCloseExpected = false;
 
   constructor(connection: NatsConnection, options: ConnectOptions) {
     this.connection = connection;
     this.log = options.log;
     this.options = options;
     const origin = options.origin === undefined ? '' : originToken(options.origin);
-    this.inbox = `${inboxPrefixIn(options)}.${Buffer.from(entropy(12)).toString('hex')}${origin}`;
+    this.inbox = `${chooseInboxPrefix(options)}.${Buffer.from(readRandomBytes(12)).toString('hex')}${origin}`;
     this.owner = options.owner;
-    this.refusals = options.role === 'client' ? new Refusals(identityText(options)) : undefined;
+    this.violations =
+      options.role === 'client' ? new PermissionViolations(formatIdentity(options)) : undefined;
     this.maxPayloadBytes = connection.info?.max_payload ?? limits.natsPayloadBytes;
     this.services = new ServiceRegistry({
       subscribe: (subject, handler) => this.subscribe(subject, handler),
@@ -240,20 +268,21 @@ class NatsTransport implements Transport {
       version: options.version ?? '0.1.0',
       metadata: { instance: options.name },
     });
-    void this.followStatus();
-    void this.followEnd();
+    void this.watchStatus();
+    void this.watchClose();
   }
 
   publish(subject: string, payload: Uint8Array, options?: PublishOptions): void {
     if (payload.length > this.maxPayloadBytes)
       throw new MesozooError(
         'PAYLOAD_TOO_LARGE',
-        `${payload.length} bytes for ${subject}, the server takes ${this.maxPayloadBytes}`,
+        `the message for ${subject} has ${payload.length} bytes; the server's limit is ${this.maxPayloadBytes}`,
       );
-    this.services.published(subject, options?.error?.code);
-    // Lost, as it would be a moment later: the package would keep it without a bound.
+    this.services.onPublish(subject, options?.error?.code);
+    // Drop messages while disconnected, as the network could. The package would buffer them without
+    // limit.
     if (!this.connected || this.connection.isClosed() || this.connection.isDraining()) return;
-    if (options?.reply !== undefined) this.refusals?.published(subject, options.reply);
+    if (options?.reply !== undefined) this.violations?.recordRequest(subject, options.reply);
     if (options === undefined) this.connection.publish(subject, payload);
     else this.publishWith(subject, payload, options);
   }
@@ -266,16 +295,17 @@ class NatsTransport implements Transport {
     const subscription = this.connection.subscribe(subject, {
       ...(options?.queue !== undefined && { queue: options.queue }),
       callback: (error, message) => {
-        if (error !== null) this.log.error('subscription refused', { subject, error });
+        if (error !== null) this.log.error('subscription rejected', { subject, error });
         else deliver(message, handler);
       },
     });
-    const forget = subject.startsWith(this.inbox) && this.refusals?.listen(subject, handler);
+    const stopListening =
+      subject.startsWith(this.inbox) && this.violations?.listen(subject, handler);
     let unsubscribed = false;
     return {
       unsubscribe: () => {
         unsubscribed = true;
-        if (forget) forget();
+        if (stopListening) stopListening();
         if (!subscription.isClosed()) subscription.unsubscribe();
       },
       drain: (drained) =>
@@ -307,11 +337,14 @@ class NatsTransport implements Transport {
     };
   }
 
-  /** The package asks the server with a ping: before its answer comes what was sent before. */
+  /**
+   * The package unsubscribes and pings the server. All messages sent earlier arrive before the
+   * pong.
+   */
   private async drain(subscription: NatsSubscription): Promise<void> {
-    // Without a connection nothing is under way, and the ping would wait for the next one.
+    // While disconnected, no message is in flight, and the ping would wait for the reconnect.
     if (!this.connected && !subscription.isClosed()) subscription.unsubscribe();
-    if (!subscription.isClosed()) await endConnection(() => subscription.drain());
+    if (!subscription.isClosed()) await ignoreNatsErrors(() => subscription.drain());
   }
 
   isConnected(): boolean {
@@ -328,53 +361,53 @@ class NatsTransport implements Transport {
       this.connection.publish(subject, payload, { ...(reply !== undefined && { reply }) });
       return;
     }
-    const headers = newHeaders();
-    headers.set('Nats-Service-Error', serviceErrorText(error));
-    headers.set('Nats-Service-Error-Code', String(serviceErrorNumber(error.code)));
+    const headers = createHeaders();
+    headers.set('Nats-Service-Error', formatServiceError(error));
+    headers.set('Nats-Service-Error-Code', String(toServiceErrorCode(error.code)));
     this.connection.publish(subject, payload, { headers, ...(reply !== undefined && { reply }) });
   }
 
-  private async followStatus(): Promise<void> {
+  private async watchStatus(): Promise<void> {
     for await (const status of this.connection.status()) {
-      if (status.type === Events.Disconnect) this.changed(false);
-      else if (status.type === Events.Reconnect) this.changed(true);
-      else if (status.type === Events.Error) this.serverComplained(status);
+      if (status.type === Events.Disconnect) this.setConnected(false);
+      else if (status.type === Events.Reconnect) this.setConnected(true);
+      else if (status.type === Events.Error) this.handleServerError(status);
     }
   }
 
-  private serverComplained({ data: code, permissionContext: context }: Status): void {
+  private handleServerError({ data: code, permissionContext: context }: Status): void {
     const { options } = this;
-    if (code === ErrorCode.AuthorizationViolation && options.thrownOut !== undefined) {
-      const why = `${options.url} does not take ${identityText(options)} any more`;
-      options.thrownOut(new MesozooError('AUTH_FAILED', why), ++this.refusedTimes);
+    if (code === ErrorCode.AuthorizationViolation && options.onAuthRejected !== undefined) {
+      const reason = `${options.url} no longer accepts ${formatIdentity(options)}`;
+      options.onAuthRejected(new MesozooError('AUTH_FAILED', reason), ++this.authRejectionCount);
       return;
     }
     this.log.warn('NATS error', { code, context });
-    if (context?.operation === 'publish') this.refusals?.refused(context.subject);
+    if (context?.operation === 'publish') this.violations?.rejectRequests(context.subject);
   }
 
-  endIsAsked(): void {
-    this.endAsked = true;
+  expectClose(): void {
+    this.isCloseExpected = true;
   }
 
-  private async followEnd(): Promise<void> {
+  private async watchClose(): Promise<void> {
     const cause = await this.connection.closed();
-    this.changed(false);
-    if (this.endAsked) return;
-    const why = cause instanceof Error ? `: ${cause.message}` : '';
+    this.setConnected(false);
+    if (this.isCloseExpected) return;
+    const reason = cause instanceof Error ? `: ${cause.message}` : '';
     const error = new MesozooError(
       'UNAVAILABLE',
-      `the connection to ${this.options.url} has ended for good${why}`,
+      `the connection to ${this.options.url} has closed permanently${reason}`,
       { cause },
     );
-    if (this.options.ended === undefined) throw error;
-    this.options.ended(error);
+    if (this.options.onClosed === undefined) throw error;
+    this.options.onClosed(error);
   }
 
-  private changed(connected: boolean): void {
+  private setConnected(connected: boolean): void {
     if (this.connected === connected) return;
     this.connected = connected;
-    if (connected) this.refusedTimes = 0;
+    if (connected) this.authRejectionCount = 0;
     this.log.info(connected ? 'NATS connected' : 'NATS disconnected');
     for (const handler of this.connectionHandlers) handler(connected);
   }
@@ -389,7 +422,8 @@ function deliver(message: Msg, handler: (delivery: Delivery) => void): void {
   try {
     handler(delivery);
   } catch (error) {
-    // The package would end its reading in silence: out of it, to stop the process.
+    // An exception here would silently stop the package's read loop. Rethrow it outside, so that
+    // the process crashes.
     queueMicrotask(() => {
       throw error;
     });

@@ -1,7 +1,10 @@
-/** A connection of a process with the user and secret of its role; the agent of a joined machine is a user of its own. */
+/**
+ * Connects a server process with the NATS user and secret of its role. The agent of a joined host
+ * has a user of its own.
+ */
 
 import type { Logger } from '../../actors/ports/actor.ts';
-import { inboxOfMachine, type Role } from '../../protocol/nats/subjects.ts';
+import { hostInboxPrefix, type Role } from '../../protocol/nats/subjects.ts';
 import { version } from '../process/version.ts';
 import { type ConnectedTransport, type ConnectOptions, connectTransport } from './nats.ts';
 
@@ -18,7 +21,7 @@ export async function connectRole(
   name: string,
   config: RoleConfig,
   log: Logger,
-  options: Pick<ConnectOptions, 'noEcho' | 'firstConnectTimeoutMs' | 'quietMs'> = {},
+  options: Pick<ConnectOptions, 'noEcho' | 'firstConnectTimeoutMs' | 'keepaliveIdleMs'> = {},
 ): Promise<ConnectedTransport> {
   return connectTransport({
     url: config.nats,
@@ -28,10 +31,10 @@ export async function connectRole(
       user: config.machine ?? role,
       pass: config.natsSecret,
     }),
-    ...(config.machine !== undefined && { inboxPrefix: inboxOfMachine(config.machine) }),
+    ...(config.machine !== undefined && { inboxPrefix: hostInboxPrefix(config.machine) }),
     ...(config.natsCa !== undefined && { tls: { ca: config.natsCa } }),
     ...(config.natsKey !== undefined && {
-      prove: (await import('../net/tls/machine-key.ts')).nkeyProver(config.natsKey),
+      signNonce: (await import('../net/tls/host-key.ts')).createNkeyAuthenticator(config.natsKey),
     }),
     version,
     log,

@@ -27,14 +27,14 @@ describe('addresses of NATS servers', () => {
   test.each([
     ['', 'expected an address, for example nats://127.0.0.1:4222'],
     [' , ', 'expected an address, for example nats://127.0.0.1:4222'],
-    ['http://a', '"http://a" is no address of a NATS server: expected nats:// or tls://'],
-    ['nats://', '"nats://" is no address of a NATS server: expected nats://127.0.0.1:4222'],
-    ['nats://a:99999', '"nats://a:99999" is no address'],
-    ['nats://me:secret@a b', '"nats://***@a b" is no address'],
-    ['http://me:secret@a', '"http://***@a" is no address'],
+    ['http://a', '"http://a" is not a NATS server address: expected nats:// or tls://'],
+    ['nats://', '"nats://" is not a NATS server address: expected nats://127.0.0.1:4222'],
+    ['nats://a:99999', '"nats://a:99999" is not a NATS server address'],
+    ['nats://me:secret@a b', '"nats://***@a b" is not a NATS server address'],
+    ['http://me:secret@a', '"http://***@a" is not a NATS server address'],
     ['nats://me:secret%@a', 'a "%" in the credentials must be written %25'],
     ['nats://me:secret@a,nats://me:other@b', 'the addresses have different credentials'],
-  ])('%j is refused, and no secret is shown', (text, message) => {
+  ])('%j is rejected without revealing a secret', (text, message) => {
     const read = () => readServers(text, '--nats');
     expect(read).toThrow(MesozooError);
     expect(read).toThrow(`--nats: ${message}`);

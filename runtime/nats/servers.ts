@@ -1,46 +1,53 @@
 /**
- * Addresses of NATS servers as people write them: `nats://user:password@host:4222`, several with commas between them.
- * The credentials are taken out, so that an address can be shown in a message and on a screen.
+ * Parses comma-separated NATS server URLs such as `nats://user:password@host:4222`. Credentials are
+ * split off, so that the URL is safe to display.
  */
 import { MesozooError } from '../../protocol/core/errors.ts';
 
 export type Credentials =
   | { readonly kind: 'user'; readonly user: string; readonly password: string }
   | { readonly kind: 'token'; readonly token: string }
-  /** A file that `nsc` made: a JWT and its seed. */
+  /** A credentials file as written by `nsc`: a JWT and its seed. */
   | { readonly kind: 'creds'; readonly file: string };
 
-/** Paths of PEM files: the authority that servers are checked against, and the client's own certificate. */
+/** Paths of PEM files: the CA that verifies servers, and the client's certificate and key. */
 export interface TlsFiles {
   readonly ca?: string;
-  /** The authority itself, instead of its file. */
+  /** The CA certificate as PEM text, instead of a path. */
   readonly caPem?: string;
   readonly cert?: string;
   readonly key?: string;
 }
 
 export interface Servers {
-  /** Without credentials; several with commas between them. */
+  /** Comma-separated URLs without credentials. */
   readonly url: string;
   readonly credentials?: Credentials;
-  /** An address began with `tls://`. */
+  /** True if any URL starts with `tls://`. */
   readonly secure: boolean;
 }
 
 const EXAMPLE = 'nats://127.0.0.1:4222';
 const schemes = ['nats', 'tls'];
 
-/** `what` names where the text stands, for example `--nats`. Throws BAD_ARGUMENT; a password never gets into its text. */
-export function readServers(text: string, what: string): Servers {
+/**
+ * `source` names the origin of the text in errors, for example `--nats`. Throws BAD_ARGUMENT, whose
+ * message never contains a password.
+ */
+export function readServers(text: string, source: string): Servers {
   const servers = text
     .split(',')
     .map((each) => each.trim())
     .filter((each) => each !== '')
-    .map((each) => readServer(each, what));
-  if (servers.length === 0) throw wrong(what, `expected an address, for example ${EXAMPLE}`);
+    .map((each) => readServer(each, source));
+  if (servers.length === 0)
+    throw createArgumentError(source, `expected an address, for example ${EXAMPLE}`);
   const credentials = servers.flatMap((server) => server.credentials ?? []);
   if (new Set(credentials.map((each) => JSON.stringify(each))).size > 1)
-    throw wrong(what, 'the addresses have different credentials: all are one cluster, give one');
+    throw createArgumentError(
+      source,
+      'the addresses have different credentials; they belong to one cluster, so specify the credentials only once',
+    );
   return {
     url: servers.map(({ url }) => url).join(','),
     ...(credentials[0] !== undefined && { credentials: credentials[0] }),
@@ -48,8 +55,8 @@ export function readServers(text: string, what: string): Servers {
   };
 }
 
-/** As a connection takes them. */
-export function identityOf(credentials: Credentials | undefined) {
+/** Converts credentials to the corresponding fields of `ConnectOptions`. */
+export function toLoginOptions(credentials: Credentials | undefined) {
   switch (credentials?.kind) {
     case undefined:
       return {};
@@ -62,19 +69,25 @@ export function identityOf(credentials: Credentials | undefined) {
   }
 }
 
-function readServer(text: string, what: string): Servers {
-  // Greedy: whatever stands before the last "@" are credentials, and is never shown.
+function readServer(text: string, source: string): Servers {
+  // Greedy match: everything before the last "@" counts as credentials and is never displayed.
   const match = /^(?:([a-z][a-z0-9+.-]*):\/\/)?(?:(.*)@)?([^@]*)$/i.exec(text);
   const [, scheme, userInfo, rest = ''] = match ?? [];
-  const shown = `${scheme === undefined ? '' : `${scheme}://`}${userInfo === undefined ? '' : '***@'}${rest}`;
+  const redacted = `${scheme === undefined ? '' : `${scheme}://`}${userInfo === undefined ? '' : '***@'}${rest}`;
   const host = rest.replace(/\/$/, '');
   if (scheme !== undefined && !schemes.includes(scheme.toLowerCase()))
-    throw wrong(what, `"${shown}" is no address of a NATS server: expected nats:// or tls://`);
+    throw createArgumentError(
+      source,
+      `"${redacted}" is not a NATS server address: expected nats:// or tls://`,
+    );
   if (!isHostAndPort(host))
-    throw wrong(what, `"${shown}" is no address of a NATS server: expected ${EXAMPLE}`);
+    throw createArgumentError(
+      source,
+      `"${redacted}" is not a NATS server address: expected ${EXAMPLE}`,
+    );
   return {
     url: scheme === undefined ? host : `${scheme}://${host}`,
-    ...(userInfo !== undefined && { credentials: credentialsOf(userInfo, what) }),
+    ...(userInfo !== undefined && { credentials: parseCredentials(userInfo, source) }),
     secure: scheme?.toLowerCase() === 'tls',
   };
 }
@@ -87,7 +100,7 @@ function isHostAndPort(text: string): boolean {
 }
 
 /** `user:password`, or a token alone, as in other NATS clients. */
-function credentialsOf(userInfo: string, what: string): Credentials {
+function parseCredentials(userInfo: string, source: string): Credentials {
   const colon = userInfo.indexOf(':');
   try {
     if (colon < 0) return { kind: 'token', token: decodeURIComponent(userInfo) };
@@ -98,10 +111,10 @@ function credentialsOf(userInfo: string, what: string): Credentials {
     };
   } catch (cause) {
     if (!(cause instanceof URIError)) throw cause;
-    throw wrong(what, 'a "%" in the credentials must be written %25');
+    throw createArgumentError(source, 'a "%" in the credentials must be written %25');
   }
 }
 
-function wrong(what: string, message: string): MesozooError {
-  return new MesozooError('BAD_ARGUMENT', `${what}: ${message}`);
+function createArgumentError(source: string, message: string): MesozooError {
+  return new MesozooError('BAD_ARGUMENT', `${source}: ${message}`);
 }

@@ -1,10 +1,11 @@
 /**
- * The headers of a NATS service error (ADR-32): `Nats-Service-Error` for people, and a number like HTTP's in
- * `Nats-Service-Error-Code`, because NATS clients read it as a number. The precise code is in the body.
+ * Builds the headers of a NATS service error (ADR-32). `Nats-Service-Error` is human-readable.
+ * `Nats-Service-Error-Code` is an HTTP-like status, because NATS clients parse it as a number. The
+ * exact error code is in the body.
  */
 import type { ErrorBody, ErrorCode } from '../../protocol/core/errors.ts';
 
-const numbers: Partial<Record<ErrorCode, number>> = {
+const statusCodes: Partial<Record<ErrorCode, number>> = {
   AUTH_FAILED: 401,
   NO_AUTH: 403,
   NOT_ALLOWED: 403,
@@ -35,12 +36,15 @@ const numbers: Partial<Record<ErrorCode, number>> = {
 };
 const MESSAGE_CHARACTERS_MAX = 300;
 
-export function serviceErrorNumber(code: ErrorCode): number {
-  return numbers[code] ?? 400;
+export function toServiceErrorCode(code: ErrorCode): number {
+  return statusCodes[code] ?? 400;
 }
 
-/** One line of printable ASCII: a message may quote what a client sent, and must not make headers of its own. */
-export function serviceErrorText(error: ErrorBody): string {
+/**
+ * Returns one line of printable ASCII. A message may quote client input, which must not be able to
+ * inject headers.
+ */
+export function formatServiceError(error: ErrorBody): string {
   const line = `${error.code}: ${error.message}`.replace(/[^\x20-\x7e]+/g, ' ');
   return line.length > MESSAGE_CHARACTERS_MAX
     ? `${line.slice(0, MESSAGE_CHARACTERS_MAX)}...`

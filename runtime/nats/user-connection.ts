@@ -1,52 +1,62 @@
-/** A person's connection to NATS, for commands and frameworks: with the credentials given, or as the account proves itself. */
+/**
+ * Connects a user's command or framework to NATS, with explicit credentials or by local
+ * authentication of the Unix account.
+ */
 import { hostname } from 'node:os';
-import { type Login, ownerOfLogin } from '../../protocol/auth/logins.ts';
+import { getLoginOwner, type Login } from '../../protocol/auth/logins.ts';
 import { LOCAL_USER } from '../../protocol/auth/owners.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
-import { PROOF_MS, proveAccount } from '../auth/account-proof.ts';
+import { PROOF_TIMEOUT_MS, proveAccount } from '../auth/local-auth.ts';
 import { type ConnectedTransport, type ConnectOptions, connectTransport } from './nats.ts';
-import { type Credentials, identityOf } from './servers.ts';
+import { type Credentials, toLoginOptions } from './servers.ts';
 
 export interface UserConnectOptions
   extends Omit<ConnectOptions, 'role' | 'owner' | 'user' | 'pass' | 'token' | 'creds'> {
   readonly credentials?: Credentials | undefined;
-  /** As whom an account asks the door of its machine: see `wantedOwnerOf`. */
-  readonly wantedOwner?: string | undefined;
+  /** The user to request in local authentication; see `readRequestedOwner`. */
+  readonly requestedOwner?: string | undefined;
 }
 
 export interface ConnectedUser extends ConnectedTransport {
-  /** Undefined without credentials, or with another kind than a password. */
+  /** Undefined unless the connection uses a user name and password. */
   readonly login: Login | undefined;
 }
 
-/** A supervisor that stands still (Ctrl-Z) must not hold up a command that needs no login. */
-const DOOR_PATIENCE_MS = 1_000;
-/** The server learns of a new password a moment after the master has told it. */
-const RELOAD_MS = 1_500;
-const RELOAD_LOOK_MS = 100;
+/** Short, so that a suspended supervisor (Ctrl-Z) does not block a command that needs no login. */
+const LOCAL_AUTH_QUICK_TIMEOUT_MS = 1_000;
+/** The NATS server learns a new password shortly after the master has issued it. */
+const RELOAD_TIMEOUT_MS = 1_500;
+const RELOAD_POLL_MS = 100;
 
-/** Inside a task its owner, which is `local` unless the agent names another. */
-export function wantedOwnerOf(env: Readonly<Record<string, string | undefined>>) {
+/**
+ * Inside a task, returns the task's owner, which is `local` unless the agent sets MESOZOO_OWNER.
+ */
+export function readRequestedOwner(env: Readonly<Record<string, string | undefined>>) {
   return env.MESOZOO_OWNER || (env.MESOZOO_TASK_ID ? LOCAL_USER : undefined);
 }
 
-/** Rejects with UNAVAILABLE when no server answers, with AUTH_FAILED and what to do when one refuses. */
+/**
+ * Rejects with UNAVAILABLE if no server answers, and with AUTH_FAILED and a hint if the credentials
+ * are rejected.
+ */
 export async function connectUser(options: UserConnectOptions): Promise<ConnectedUser> {
-  const { credentials, wantedOwner: owner } = options;
-  const port = credentials === undefined ? portOnThisMachine(options.url) : undefined;
+  const { credentials, requestedOwner: owner } = options;
+  const port = credentials === undefined ? parseLoopbackPort(options.url) : undefined;
   if (port === undefined) return connectWith(options, credentials);
-  const asProven = (login: Login) =>
-    // Not `localhost`: on ::1 the same port may be anybody's.
+  const connectAs = (login: Login) =>
+    // Not `localhost`: on ::1, any local user could be listening on the same port.
     connectWith({ ...options, url: `nats://127.0.0.1:${port}` }, { kind: 'user', ...login });
-  const login = await proveAccount(port, { owner, patienceMs: DOOR_PATIENCE_MS });
-  if (login !== undefined) return asProven(login);
+  const login = await proveAccount(port, { owner, timeoutMs: LOCAL_AUTH_QUICK_TIMEOUT_MS });
+  if (login !== undefined) return connectAs(login);
   try {
     return await connectWith(options, undefined);
   } catch (error) {
-    // The door was slow, or the cluster was only just starting.
-    const late = isRefusal(error) && (await proveAccount(port, { owner, patienceMs: PROOF_MS }));
-    if (!late) throw error;
-    return asProven(late);
+    // Local authentication may have been slow, or the cluster was still starting. Retry with the
+    // full timeout.
+    const lateLogin =
+      isAuthError(error) && (await proveAccount(port, { owner, timeoutMs: PROOF_TIMEOUT_MS }));
+    if (!lateLogin) throw error;
+    return connectAs(lateLogin);
   }
 }
 
@@ -58,34 +68,34 @@ async function connectWith(
     credentials?.kind === 'user'
       ? { user: credentials.user, password: credentials.password }
       : undefined;
-  const owner = ownerOfLogin(login);
-  const identity = { ...identityOf(credentials), owner, origin: hostname() };
-  const untilMs = performance.now() + (owner === LOCAL_USER ? 0 : RELOAD_MS);
+  const owner = getLoginOwner(login);
+  const identity = { ...toLoginOptions(credentials), owner, origin: hostname() };
+  const untilMs = performance.now() + (owner === LOCAL_USER ? 0 : RELOAD_TIMEOUT_MS);
   for (;;) {
     try {
       return { ...(await connectTransport({ ...options, ...identity, role: 'client' })), login };
     } catch (error) {
-      if (!isRefusal(error)) throw error;
-      if (performance.now() >= untilMs) throw withAdvice(error, credentials, owner);
+      if (!isAuthError(error)) throw error;
+      if (performance.now() >= untilMs) throw addHint(error, credentials, owner);
     }
-    await new Promise((resolve) => setTimeout(resolve, RELOAD_LOOK_MS));
+    await new Promise((resolve) => setTimeout(resolve, RELOAD_POLL_MS));
   }
 }
 
-function portOnThisMachine(url: string): number | undefined {
+function parseLoopbackPort(url: string): number | undefined {
   const match = /^(?:nats:\/\/)?(?:127\.0\.0\.1|localhost)(?::(\d+))?$/.exec(url);
   return match === null ? undefined : Number(match[1] ?? 4222);
 }
 
-function isRefusal(error: unknown): error is MesozooError {
+function isAuthError(error: unknown): error is MesozooError {
   return error instanceof MesozooError && error.code === 'AUTH_FAILED';
 }
 
-function withAdvice(cause: MesozooError, credentials: Credentials | undefined, owner: string) {
+function addHint(cause: MesozooError, credentials: Credentials | undefined, owner: string) {
   if (credentials !== undefined && owner === LOCAL_USER) return cause;
-  const advice =
+  const hint =
     credentials === undefined
-      ? `"mesozoo whoami --env" on the cluster's first machine prints yours, for commands and the tasks that they submit`
-      : 'he was removed, or has another password by now; an operator sees it with "mesozoo user password"';
-  return new MesozooError('AUTH_FAILED', `${cause.message}: ${advice}`, { cause });
+      ? 'run "mesozoo whoami --env" on the cluster\'s first host to print your credentials, for commands and the tasks that they submit'
+      : 'the user was removed or the password has changed; an operator can show it with "mesozoo user password"';
+  return new MesozooError('AUTH_FAILED', `${cause.message}: ${hint}`, { cause });
 }

@@ -8,7 +8,7 @@ const secrets = {
   MESOZOO_SYSTEM_SECRET: 's_s',
 };
 
-describe('the options of a process', () => {
+describe('process options', () => {
   it('come from the arguments, then the environment, then defaults', () => {
     const config = readConfig('coord', ['--member', '2', '--data', '/d'], {
       ...secrets,
@@ -26,7 +26,7 @@ describe('the options of a process', () => {
     });
   });
 
-  it('read a bootstrap', () => {
+  it('include the bootstrap options', () => {
     const args = ['--member', '1', '--data', '/d'];
     const bootstrap = ['--bootstrap-cluster', 'c-1', '--bootstrap-members', '1,2,3'];
     expect(readConfig('coord', [...args, ...bootstrap], secrets)).toMatchObject({
@@ -38,13 +38,13 @@ describe('the options of a process', () => {
     );
   });
 
-  it('give a master an id of its own at each start', () => {
+  it('give a master a new id at each start', () => {
     const ids = [1, 2].map(() => readConfig('master', [], secrets).id);
     expect(ids[0]).toMatch(/^[A-Za-z0-9][A-Za-z0-9_-]*-[0-9a-f]{8}$/);
     expect(ids[0]).not.toBe(ids[1]);
   });
 
-  it('read how a master offers, with the values of Mesos where nothing is said', () => {
+  it("include a master's offer settings, with Mesos' defaults", () => {
     const args = [
       '--offer-timeout-seconds',
       '90',
@@ -63,7 +63,7 @@ describe('the options of a process', () => {
     ]);
   });
 
-  it("read an agent's resources and attributes", () => {
+  it("include an agent's resources and attributes", () => {
     const args = ['--data', '/d', '--cpus', '1.5', '--ports', '31000-31099,31200-31200'];
     const config = readConfig('agent', [...args, '--attributes', 'rack:a;zone:'], secrets);
     expect(config).toMatchObject({
@@ -102,11 +102,11 @@ describe('the options of a process', () => {
       secrets,
     ],
     ['for example cpus:0.01|mem:32', 'master', ['--min-allocatable-resources', 'cpus=1'], secrets],
-    ['names of your own', 'master', ['--min-allocatable-resources', 'cpu:1'], secrets],
+    ['custom resource names', 'master', ['--min-allocatable-resources', 'cpu:1'], secrets],
     ['0.001 or more', 'master', ['--min-allocatable-resources', 'cpus:0|mem:32'], secrets],
     ['"--name value"', 'master', ['--id'], secrets],
     ['environment', 'master', ['--system-secret', 'x'], secrets],
-  ])('are refused with BAD_ARGUMENT that names %s', (named, kind, args, env) => {
+  ])('are rejected with a BAD_ARGUMENT that mentions %s', (named, kind, args, env) => {
     expect(() => readConfig(kind, args, env)).toThrow(
       expect.objectContaining({
         code: 'BAD_ARGUMENT',

@@ -1,4 +1,7 @@
-/** With what a process of ours ends, after sysexits.h: the supervisor tells from it whether to start it again. */
+/**
+ * Exit codes of the server processes, following sysexits.h. The supervisor uses them to decide
+ * whether to restart a process.
+ */
 import { type ErrorCode, MesozooError } from '../../protocol/core/errors.ts';
 
 export const EXIT_INTERNAL = 70;
@@ -16,9 +19,9 @@ const exitCodes: Partial<Record<ErrorCode, number>> = {
   WRONG_DATA_DIRECTORY: 78,
 };
 
-/** Ends that another start would only repeat. */
-export const hopelessExitCodes: ReadonlySet<number> = new Set([64, 77, 78]);
+/** Failures that a restart cannot fix. */
+export const fatalExitCodes: ReadonlySet<number> = new Set([64, 77, 78]);
 
-export function exitCodeOf(error: unknown): number {
+export function toExitCode(error: unknown): number {
   return error instanceof MesozooError ? (exitCodes[error.code] ?? EXIT_INTERNAL) : EXIT_INTERNAL;
 }

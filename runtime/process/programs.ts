@@ -1,4 +1,7 @@
-/** The programs of ours that run as a process or thread of their own, and how one is started: from its bundle (decision 53). */
+/**
+ * The programs that run as a separate process or worker thread. Each is started from its bundle
+ * (decision 53).
+ */
 import { fileURLToPath } from 'node:url';
 
 export const programSources = {
@@ -7,14 +10,17 @@ export const programSources = {
   agent: 'actors/agent/main.ts',
   'history-writer': 'runtime/storage/history/writer.ts',
   fetcher: 'runtime/agent/fetcher/worker-main.ts',
-  'file-reader': 'runtime/agent/task-files/reader-main.ts',
+  'file-reader': 'runtime/agent/file-readers/reader-main.ts',
 } as const;
 
 export type ProgramName = keyof typeof programSources;
 
-const pathOf = (file: string) => fileURLToPath(new URL(`../../${file}`, import.meta.url));
+const resolveFromRoot = (file: string) => fileURLToPath(new URL(`../../${file}`, import.meta.url));
 
-/** The file for Node to run, and its first argument. The program sees only the arguments that follow. */
-export function programStart(name: ProgramName): readonly [file: string, source: string] {
-  return [pathOf('cli/start.cjs'), pathOf(programSources[name])];
+/**
+ * Returns the file for Node to run and its first argument. The program sees only the arguments
+ * after these.
+ */
+export function getProgramArgs(name: ProgramName): readonly [file: string, source: string] {
+  return [resolveFromRoot('cli/launcher/run-server.cjs'), resolveFromRoot(programSources[name])];
 }

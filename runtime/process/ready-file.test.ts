@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, rmSync, statSync, utimesSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { keepReadyFile } from './ready-file.ts';
+import { startReadyFile } from './ready-file.ts';
 
 let directory: string;
 let path: string;
@@ -16,7 +16,7 @@ beforeEach(() => {
   path = join(directory, 'ready');
   isReady = false;
   failures = [];
-  end = keepReadyFile(
+  end = startReadyFile(
     path,
     () => isReady,
     (error) => failures.push(error),
@@ -28,14 +28,14 @@ afterEach(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-it('is no reason to stop when it cannot be written any more: that is told once', () => {
+it('reports a write failure once and keeps running', () => {
   isReady = true;
   rmSync(directory, { recursive: true });
   vi.advanceTimersByTime(3000);
   expect(failures).toHaveLength(1);
 });
 
-it('is there while the process is ready, and gone when it is not', () => {
+it('exists while the process is ready, and is removed when it is not', () => {
   expect(existsSync(path)).toBe(false);
   isReady = true;
   vi.advanceTimersByTime(1000);
@@ -45,7 +45,7 @@ it('is there while the process is ready, and gone when it is not', () => {
   expect(existsSync(path)).toBe(false);
 });
 
-it('stays young', () => {
+it('is touched regularly', () => {
   isReady = true;
   vi.advanceTimersByTime(1000);
   utimesSync(path, 1, 1);
@@ -53,7 +53,7 @@ it('stays young', () => {
   expect(Date.now() - statSync(path).mtimeMs).toBeLessThan(5000);
 });
 
-it('goes with the process', () => {
+it('is removed at shutdown', () => {
   isReady = true;
   vi.advanceTimersByTime(1000);
   end();

@@ -1,39 +1,40 @@
 /**
- * A file that is as young as a second while the process does its work, for health checks that cost next to nothing. One
- * that does not work removes it; one that hangs, is paused or has died lets it grow old.
+ * A heartbeat file for cheap health checks. A ready process touches it every second, and one that
+ * is not ready removes it. If the process hangs, is paused or dies, the file goes stale.
  */
 import { rmSync, writeFileSync } from 'node:fs';
 
 const INTERVAL_MS = 1000;
 
 /**
- * Returns what ends it, and removes the file. Throws what the file system says when the file cannot be written at first;
- * what happens to it later is no reason to stop working: it grows old, and `failed` is told once.
+ * Starts the heartbeat, and returns a function that stops it and removes the file. Throws if the
+ * first update fails. Later failures do not stop the process: the file goes stale, and `onError` is
+ * called once per series of failures.
  */
-export function keepReadyFile(
+export function startReadyFile(
   path: string,
   isReady: () => boolean,
-  failed: (error: unknown) => void,
+  onError: (error: unknown) => void,
 ): () => void {
-  let told = false;
-  const look = () => {
+  let hasReported = false;
+  const update = () => {
     if (isReady()) writeFileSync(path, '');
     else rmSync(path, { force: true });
   };
-  look();
-  const lookAgain = () => {
+  update();
+  const tryUpdate = () => {
     try {
-      look();
-      told = false;
+      update();
+      hasReported = false;
     } catch (error) {
-      if (!told) failed(error);
-      told = true;
+      if (!hasReported) onError(error);
+      hasReported = true;
     }
   };
-  const timer = setInterval(lookAgain, INTERVAL_MS);
+  const timer = setInterval(tryUpdate, INTERVAL_MS);
   return () => {
     clearInterval(timer);
     isReady = () => false;
-    lookAgain();
+    tryUpdate();
   };
 }

@@ -1,37 +1,37 @@
 /**
- * Runs one actor as an operating-system process: until a signal ends it in good order, or until it crashes, with an
- * exit code that says why and a last line in the log for whoever started it.
+ * Runs one actor as an operating system process. A signal shuts it down gracefully. A crash logs a
+ * final line and exits with a code that identifies the cause.
  */
 
 import { Host, type HostedPorts } from '../../actors/core/host.ts';
 import type { Actor } from '../../actors/ports/actor.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
-import { systemFacts } from '../agent/host/system.ts';
 import { systemClock } from '../basics/clock.ts';
 import { createLogger, type ProcessLogger } from '../basics/log.ts';
 import { serveLogLevel } from '../basics/log-level.ts';
 import { ProcessInspection } from '../inspection/process-inspection.ts';
 import { type ProcessConfig, type ProcessKind, readConfig } from './config.ts';
-import { EXIT_INTERNAL, exitCodeOf } from './exit-codes.ts';
-import { keepReadyFile } from './ready-file.ts';
-import { giveBackSpareMemory } from './spare-memory.ts';
+import { EXIT_INTERNAL, toExitCode } from './exit-codes.ts';
+import { startIdleGc } from './idle-gc.ts';
+import { startReadyFile } from './ready-file.ts';
+import { getSystemStats } from './system-stats.ts';
 
-export interface Prepared<P extends HostedPorts> {
+export interface PreparedProcess<P extends HostedPorts> {
   readonly ports: P;
   create(ports: P): Actor;
-  /** Whether the actor, which has been created, does its work: what a health check is told. */
+  /** Reports readiness for health checks. Called only after `create`. */
   isReady(): boolean;
-  /** Resolves with a cause for stopping, beside the usual signals. */
-  whenToStop?(): Promise<string>;
-  /** Gives the ports back: after the actor has stopped. */
+  /** Resolves with a reason to shut down, in addition to the usual signals. */
+  waitForStop?(): Promise<string>;
+  /** Releases the ports after the actor has stopped. */
   close(): Promise<void>;
 }
 
 export interface ProcessOptions<Kind extends ProcessKind, P extends HostedPorts> {
   readonly kind: Kind;
-  /** For people: `coord-1`. */
+  /** The display name, for example `coord-1`. */
   name(config: ProcessConfig<Kind>): string;
-  prepare(config: ProcessConfig<Kind>, log: ProcessLogger): Promise<Prepared<P>>;
+  prepare(config: ProcessConfig<Kind>, log: ProcessLogger): Promise<PreparedProcess<P>>;
 }
 
 export async function runProcess<Kind extends ProcessKind, P extends HostedPorts>(
@@ -41,16 +41,16 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
   try {
     config = readConfig(options.kind, process.argv.slice(2), process.env);
   } catch (error) {
-    return end(createLogger({ level: 'info', fields: { actor: options.kind } }), error);
+    return crash(createLogger({ level: 'info', fields: { actor: options.kind } }), error);
   }
   const log = createLogger({
     level: config.logLevel,
     file: config.logFile,
     fields: { actor: options.name(config) },
   });
-  process.on('uncaughtException', (error) => end(log, error));
-  process.on('unhandledRejection', (error) => end(log, error));
-  const signalled = whenSignalled();
+  process.on('uncaughtException', (error) => crash(log, error));
+  process.on('unhandledRejection', (error) => crash(log, error));
+  const signalled = waitForSignal();
   try {
     const prepared = await Promise.race([options.prepare(config, log), signalled]);
     if (typeof prepared === 'string') return process.exit(0);
@@ -71,53 +71,56 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
       process: options.name(config),
     });
     const host = new Host(
-      { ...prepared.ports, inspection, ownProcess: { ...logging, system: systemFacts } },
+      { ...prepared.ports, inspection, ownProcess: { ...logging, system: getSystemStats } },
       {
         name: options.name(config),
         defer: setImmediate,
-        crash: (error) => end(log, error),
+        crash: (error) => crash(log, error),
       },
     );
     host.start((ports) => prepared.create(ports));
     log.info('started');
-    giveBackSpareMemory();
+    startIdleGc();
     const { readyFile } = config;
-    const unready =
+    const stopReadyFile =
       readyFile === undefined
         ? undefined
-        : keepReadyFile(
+        : startReadyFile(
             readyFile,
             () => prepared.isReady(),
-            (error) => log.warn('ready file cannot be kept', { file: readyFile, error }),
+            (error) => log.warn('cannot update the ready file', { file: readyFile, error }),
           );
-    const signal = await Promise.race([signalled, prepared.whenToStop?.() ?? signalled]);
+    const signal = await Promise.race([signalled, prepared.waitForStop?.() ?? signalled]);
     log.info('stopping', { signal });
-    unready?.();
+    stopReadyFile?.();
     await new Promise<void>((resolve) => host.stop(resolve));
     inspection.end();
     await prepared.close();
     log.info('stopped');
     process.exit(0);
   } catch (error) {
-    end(log, error);
+    crash(log, error);
   }
 }
 
-/** The first signal asks for a good end; a second one does not wait for it. */
-function whenSignalled(): Promise<NodeJS.Signals> {
+/**
+ * Resolves on the first signal, which starts a graceful shutdown. A second signal exits
+ * immediately.
+ */
+function waitForSignal(): Promise<NodeJS.Signals> {
   return new Promise((resolve) => {
-    let asked = false;
+    let isStopping = false;
     for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const)
       process.on(signal, () => {
-        if (asked) process.exit(EXIT_INTERNAL);
-        asked = true;
+        if (isStopping) process.exit(EXIT_INTERNAL);
+        isStopping = true;
         resolve(signal);
       });
   });
 }
 
-function end(log: ProcessLogger, error: unknown): never {
-  const exitCode = exitCodeOf(error);
+function crash(log: ProcessLogger, error: unknown): never {
+  const exitCode = toExitCode(error);
   try {
     log.fatal('crashed', {
       code: error instanceof MesozooError ? error.code : 'INTERNAL',
@@ -126,7 +129,7 @@ function end(log: ProcessLogger, error: unknown): never {
       error,
     });
   } finally {
-    // The disk that is full may be that of the log: the exit code tells all the same.
+    // Logging fails if the log's disk is full. The exit code still reports the cause.
     process.exit(exitCode);
   }
 }

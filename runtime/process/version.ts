@@ -1,4 +1,4 @@
-/** The version of this installation, from its package.json, and since when that is there. */
+/** The version of this installation and its installation time, both taken from package.json. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 
 const packageFile = new URL('../../package.json', import.meta.url);
@@ -9,7 +9,10 @@ export const version: string = (
 
 export const installedAt: Date = statSync(packageFile).mtime;
 
-/** Whether this runs from what `npm pack` has made, which never has the lock file, and not from a clone. */
+/**
+ * Returns true for a package built by `npm pack`, which never contains the lock file, and false for
+ * a clone.
+ */
 export function isPackage(): boolean {
   return !existsSync(new URL('../../package-lock.json', import.meta.url));
 }

@@ -1,4 +1,7 @@
-/** What the Storage port does on the loop: for the start, recovery and small pieces. All throw what Node's files do. */
+/**
+ * Synchronous file operations of the Storage port, for startup, recovery and small reads. They
+ * throw the errors of `node:fs`.
+ */
 import {
   closeSync,
   fstatSync,
@@ -9,35 +12,42 @@ import {
   writeSync,
 } from 'node:fs';
 
-/** Fewer bytes where the file ends before; without a `length` up to its end. */
-export function readNow(path: string, offset: number, length: number | undefined): Uint8Array {
+/** Returns fewer bytes if the file ends early. Without `length`, reads to the end. */
+export function readRangeSync(
+  path: string,
+  offset: number,
+  length: number | undefined,
+): Uint8Array {
   return withFile(path, 'r', (descriptor) => {
     const size = fstatSync(descriptor).size;
-    const wanted = Math.max(0, Math.min(length ?? size, size - offset));
-    const bytes = new Uint8Array(wanted);
+    const byteCount = Math.max(0, Math.min(length ?? size, size - offset));
+    const bytes = new Uint8Array(byteCount);
     let done = 0;
-    while (done < wanted) {
-      const count = readSync(descriptor, bytes, done, wanted - done, offset + done);
+    while (done < byteCount) {
+      const count = readSync(descriptor, bytes, done, byteCount - done, offset + done);
       if (count === 0) break;
       done += count;
     }
-    return done === wanted ? bytes : bytes.slice(0, done);
+    return done === byteCount ? bytes : bytes.slice(0, done);
   });
 }
 
-/** To so many bytes, of which those from `doubtfulFrom` on are written again; then it is synced. */
-export function cutNow(path: string, bytes: number, doubtfulFrom: number): void {
+/**
+ * Truncates the file to `bytes`, rewrites the range from `rewriteFrom` (which may exist only in the
+ * page cache), and syncs.
+ */
+export function truncateAndSync(path: string, bytes: number, rewriteFrom: number): void {
   withFile(path, 'r+', (descriptor) => {
     ftruncateSync(descriptor, bytes);
-    const doubtful = new Uint8Array(Math.max(0, bytes - doubtfulFrom));
-    const length = readSync(descriptor, doubtful, 0, doubtful.length, doubtfulFrom);
+    const unsynced = new Uint8Array(Math.max(0, bytes - rewriteFrom));
+    const length = readSync(descriptor, unsynced, 0, unsynced.length, rewriteFrom);
     for (let done = 0; done < length; )
-      done += writeSync(descriptor, doubtful, done, length - done, doubtfulFrom + done);
+      done += writeSync(descriptor, unsynced, done, length - done, rewriteFrom + done);
     fsyncSync(descriptor);
   });
 }
 
-export function syncDirectoryNow(directory: string): void {
+export function syncDirectorySync(directory: string): void {
   withFile(directory, 'r', fsyncSync);
 }
 

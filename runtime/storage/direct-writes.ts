@@ -1,32 +1,33 @@
 /**
- * Writes that pass by the page cache (`O_DIRECT`, decision 57). A log is synced at once and hardly ever read: to find
- * pages for it, copy it there and write it back costs the system more than the write itself.
+ * Direct I/O (`O_DIRECT`, decision 57). The log is synced immediately and rarely read, so
+ * allocating, filling and writing back cache pages costs the kernel more than the write itself.
  *
- * Such a write must be of whole blocks, from memory that begins at a block's border. So a window of the file is kept in
- * such memory: a write changes the window, and its blocks go to the disk from there.
+ * A direct write must cover whole blocks and come from block-aligned memory. A window of the file
+ * is therefore kept in aligned memory: a write updates the window, and the affected blocks are
+ * written from there.
  */
 import { closeSync, constants, openSync, readSync } from 'node:fs';
-import { byteLengthOf } from './write-fully.ts';
+import { sumByteLengths } from './write-fully.ts';
 
-/** Node has it; TypeScript knows it of browsers only. */
+/** Available in Node, but TypeScript declares it only for browsers. */
 declare const WebAssembly: {
   readonly Memory: new (pages: { initial: number }) => { readonly buffer: ArrayBuffer };
 };
 
-/** A multiple of the sectors of all usual disks. */
+/** A multiple of all common sector sizes. */
 export const BLOCK_BYTES = 4096;
 const WASM_PAGE_BYTES = 64 * 1024;
-/** Only what is used of it takes memory. */
+/** Only the pages that are touched use memory. */
 const WINDOW_BYTES_MAX = 8 * 1024 * 1024;
 
 /** The arguments of a write. */
-export interface Placed {
+export interface PositionedWrite {
   readonly descriptor: number;
   readonly at: number;
   readonly pieces: readonly Uint8Array[];
 }
 
-/** `memory` begins with the bytes of the file from `from` to `to`, which are borders of blocks. */
+/** `memory` starts with the file's bytes from `from` to `to`. Both offsets are block-aligned. */
 interface Window {
   readonly path: string;
   readonly descriptor: number;
@@ -35,34 +36,35 @@ interface Window {
   to: number;
 }
 
-/** Of one file at a time, and one write after the other. */
+/** Aligns writes for direct I/O. Supports one file and one write at a time. */
 export class DirectWrites {
-  private isRefused = constants.O_DIRECT === undefined;
+  private isDisabled = constants.O_DIRECT === undefined;
   private memory: Uint8Array | undefined;
   private window: Window | undefined;
-  private readonly refused: (error: unknown) => void;
+  private readonly onUnsupported: (error: unknown) => void;
 
-  /** `refused`: told once, when no write will be direct any more. */
-  constructor(refused: (error: unknown) => void = () => undefined) {
-    this.refused = refused;
+  /** `onUnsupported` is called once, when direct I/O is disabled for good. */
+  constructor(onUnsupported: (error: unknown) => void = () => undefined) {
+    this.onUnsupported = onUnsupported;
   }
 
   /**
-   * The same change of a file of `fileBytes` in whole blocks, of use until the next call; or `write` itself, where it has
-   * to go through the cache. Its descriptor is read from. Throws what Node's `readSync` does.
+   * Returns an equivalent write of whole blocks to a file of size `fileBytes`, valid until the next
+   * call. Returns `write` itself if it must use the page cache. May read from `write.descriptor`,
+   * and throws the errors of `readSync`.
    */
-  inBlocks(path: string, fileBytes: number, write: Placed): Placed {
-    const end = write.at + byteLengthOf(write.pieces);
+  alignToBlocks(path: string, fileBytes: number, write: PositionedWrite): PositionedWrite {
+    const end = write.at + sumByteLengths(write.pieces);
     const from = write.at - (write.at % BLOCK_BYTES);
     const to = Math.ceil(end / BLOCK_BYTES) * BLOCK_BYTES;
-    // Whole blocks must not leave the file longer than the write would.
+    // Padding to whole blocks must not make the file longer than the write would.
     const fits = to <= Math.max(fileBytes, end) && to - from <= WINDOW_BYTES_MAX;
-    const window = fits ? this.windowOf(path) : undefined;
+    const window = fits ? this.openWindow(path) : undefined;
     if (window === undefined) {
-      this.forget(path);
+      this.invalidate(path);
       return write;
     }
-    if (from < window.from || to > window.to) move(window, { from, to, end }, write);
+    if (from < window.from || to > window.to) moveWindow(window, { from, to, end }, write);
     let filled = write.at - window.from;
     for (const piece of write.pieces) {
       window.memory.set(piece, filled);
@@ -72,52 +74,59 @@ export class DirectWrites {
     return { descriptor: window.descriptor, at: from, pieces: [blocks] };
   }
 
-  /** Whether a write has failed only because it was direct: then it is to be made again, and none is direct any more. */
-  giveUp(write: Placed, error: unknown): boolean {
+  /**
+   * Returns true if the write failed only because it was direct. Direct I/O is then disabled, and
+   * the caller must retry.
+   */
+  disableIfUnsupported(write: PositionedWrite, error: unknown): boolean {
     const { window } = this;
-    if (write.descriptor !== window?.descriptor || !isRefusal(error)) return false;
-    this.forget(window.path);
-    this.refuse(error);
+    if (write.descriptor !== window?.descriptor || !isUnsupported(error)) return false;
+    this.invalidate(window.path);
+    this.disable(error);
     return true;
   }
 
-  /** The file is changed otherwise, or closed. */
-  forget(path: string): void {
+  /** Drops the window. Call this when the file is closed or modified in another way. */
+  invalidate(path: string): void {
     const { window } = this;
     if (window?.path !== path) return;
     this.window = undefined;
     closeSync(window.descriptor);
   }
 
-  private windowOf(path: string): Window | undefined {
-    if (this.isRefused || this.window?.path === path) return this.window;
-    if (this.window !== undefined) this.forget(this.window.path);
+  private openWindow(path: string): Window | undefined {
+    if (this.isDisabled || this.window?.path === path) return this.window;
+    if (this.window !== undefined) this.invalidate(this.window.path);
     try {
-      this.memory ??= alignedBytes(WINDOW_BYTES_MAX);
+      this.memory ??= allocateAligned(WINDOW_BYTES_MAX);
       const descriptor = openSync(path, constants.O_WRONLY | constants.O_DIRECT);
       this.window = { path, descriptor, memory: this.memory, from: 0, to: 0 };
     } catch (error) {
-      // No room for the memory, or a file system that does not know it. What else is wrong may pass.
-      if (this.memory === undefined || isRefusal(error)) this.refuse(error);
+      // Disable direct I/O if the allocation failed or the file system does not support it. Other
+      // errors may be transient.
+      if (this.memory === undefined || isUnsupported(error)) this.disable(error);
     }
     return this.window;
   }
 
-  private refuse(error: unknown): void {
-    this.isRefused = true;
-    this.refused(error);
+  private disable(error: unknown): void {
+    this.isDisabled = true;
+    this.onUnsupported(error);
   }
 }
 
-function isRefusal(error: unknown): boolean {
+function isUnsupported(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).code === 'EINVAL';
 }
 
-/** Onto the blocks of a write that ends at `end`, with what stands in them before it and behind it. */
-function move(
+/**
+ * Moves the window to the blocks of a write that ends at `end`, and fills in the existing bytes
+ * before and after the write.
+ */
+function moveWindow(
   window: Window,
   { from, to, end }: { readonly from: number; readonly to: number; readonly end: number },
-  { descriptor, at }: Placed,
+  { descriptor, at }: PositionedWrite,
 ): void {
   const { memory } = window;
   if (window.from <= from && at <= window.to)
@@ -130,10 +139,10 @@ function move(
 
 function readFully(descriptor: number, at: number, into: Uint8Array): void {
   if (into.length > 0 && readSync(descriptor, into, 0, into.length, at) < into.length)
-    throw new Error(`it ends before byte ${at + into.length}`);
+    throw new Error(`the file ends before byte ${at + into.length}`);
 }
 
-/** Node has no other memory that is known to begin at a page's border. */
-function alignedBytes(length: number): Uint8Array {
+/** WebAssembly memory is the only memory in Node that is known to be page-aligned. */
+function allocateAligned(length: number): Uint8Array {
   return new Uint8Array(new WebAssembly.Memory({ initial: length / WASM_PAGE_BYTES }).buffer);
 }

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { lockDirectory } from './directory-lock.ts';
 
 it.runIf(process.platform === 'linux')(
-  'one process has a data directory at a time, whatever name it goes by',
+  'only one process can lock a data directory, under any path',
   async () => {
     const directory = mkdtempSync(join(tmpdir(), 'mesozoo-lock-'));
     const release = await lockDirectory(directory);

@@ -1,14 +1,17 @@
 /**
- * One process for one data directory. The lock is a listening socket in Linux' abstract namespace: the kernel lets
- * one process have it, and frees it with the process, kill -9 included. Elsewhere there is no such namespace, and
- * the supervisor's own records must do.
+ * An exclusive lock on a data directory. The lock is a listening socket in Linux's abstract
+ * namespace: only one process can bind it, and the kernel releases it when the process exits, even
+ * on kill -9. Other systems have no such namespace and rely on the supervisor's process records.
  */
 import { createHash } from 'node:crypto';
 import { mkdirSync, realpathSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { MesozooError } from '../../protocol/core/errors.ts';
 
-/** Makes the directory where it is not there. Throws WRONG_DATA_DIRECTORY while another process has it. */
+/**
+ * Creates the directory if necessary, and returns a function that releases the lock. Throws
+ * WRONG_DATA_DIRECTORY if another process holds it.
+ */
 export async function lockDirectory(directory: string): Promise<() => void> {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   if (process.platform !== 'linux') return () => undefined;
@@ -21,7 +24,7 @@ export async function lockDirectory(directory: string): Promise<() => void> {
         cause.code === 'EADDRINUSE'
           ? new MesozooError(
               'WRONG_DATA_DIRECTORY',
-              `${path} is in use by another process: stop that one first`,
+              `${path} is in use by another process; stop that process first`,
               { cause },
             )
           : cause,

@@ -1,11 +1,14 @@
 /**
- * The Storage port over a directory of real files.
+ * Implements the Storage port over a directory.
  *
- * Calls are carried out one after another, in their order; appends to one file that wait together are one write and
- * one `fdatasync`. That a file exists, and under which name, is made durable by a sync of the directory. Nothing
- * blocks the loop but the reads and `truncate`, which the port keeps for recovery and small pieces, and writes on a disk
- * that is quicker than another thread (sync-pace.ts). Those that name their place pass by the page cache (direct-writes.ts).
- * What takes long and is not urgent has a line of its own beside them: drafts, and the freeing of large files.
+ * Operations run one at a time, in call order. Consecutive appends to one file share one write and
+ * one `fdatasync` (group commit). Creations, renames and removals are made durable by syncing the
+ * directory.
+ *
+ * Only reads and `truncate`, which are meant for recovery and small ranges, block the event loop;
+ * so do writes if the disk is faster than a handoff to the thread pool (sync-pace.ts). Positioned
+ * writes use direct I/O (direct-writes.ts). Slow work that is not urgent runs in a separate
+ * background queue: writing atomic files, and freeing large files.
  */
 import {
   close,
@@ -23,14 +26,20 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import type { Draft, Logger, Saved, Storage, StorageFailure } from '../../actors/ports/actor.ts';
+import type {
+  AtomicFileWriter,
+  Logger,
+  SaveCallback,
+  Storage,
+  StorageFailure,
+} from '../../actors/ports/actor.ts';
 import { assert, InvariantError, MesozooError } from '../../protocol/core/errors.ts';
-import { cutNow, readNow, syncDirectoryNow } from './blocking-files.ts';
+import { readRangeSync, syncDirectorySync, truncateAndSync } from './blocking-files.ts';
 import { DirectWrites } from './direct-writes.ts';
-import { DraftFile } from './draft-file.ts';
-import { type Change, OpenFile, SMALL_BYTES_MAX } from './open-file.ts';
-import { SyncPace } from './sync-pace.ts';
-import { byteLengthOf, writeFully } from './write-fully.ts';
+import { type FileWrite, OpenFile, SMALL_BYTES_MAX } from './open-file.ts';
+import { SyncPolicy } from './sync-policy.ts';
+import { TemporaryFile } from './temporary-file.ts';
+import { sumByteLengths, writeFully } from './write-fully.ts';
 
 const openFile = promisify(open);
 const closeFile = promisify(close);
@@ -39,79 +48,82 @@ const syncAll = promisify(fsync);
 const renameFile = promisify(rename);
 const unlinkFile = promisify(unlink);
 
-/** A new content grows under such a name until it takes the place of the old one. */
-export const TEMPORARY = '.new-';
-/** Files that stay open for more appends. */
+/** Name prefix of a file that is being written and will atomically replace its target. */
+export const TEMPORARY_PREFIX = '.new-';
+/** The number of files that are kept open for further writes. */
 const OPEN_FILES_MAX = 16;
-/** To free a file takes about a millisecond for each four megabytes. */
-const SOON_FREED_BYTES_MAX = 4 * 1024 * 1024;
+/** Larger files are freed in the background, because freeing takes about a millisecond per 4 MB. */
+const INLINE_FREE_BYTES_MAX = 4 * 1024 * 1024;
 
-interface Write extends Change {
+interface Write extends FileWrite {
   readonly kind: 'write';
   readonly name: string;
-  readonly saved: Saved;
+  readonly saved: SaveCallback;
 }
 
-type Task =
+type Operation =
   | Write
   | {
       readonly kind: 'other';
       readonly names: readonly string[];
       readonly run: () => Promise<void>;
-      readonly saved: Saved;
+      readonly saved: SaveCallback;
     };
 
-/** Opens the directory, making it where it is not there. Throws MesozooError DISK_FAILED, DISK_FULL. */
-export function openFiles(directory: string, log?: Logger): Storage & { close(): Promise<void> } {
-  return new Files(directory, log);
+/** Opens the directory, creating it if necessary. Throws MesozooError DISK_FAILED or DISK_FULL. */
+export function openFileStorage(
+  directory: string,
+  log?: Logger,
+): Storage & { close(): Promise<void> } {
+  return new FileStorage(directory, log);
 }
 
-class Files implements Storage {
+class FileStorage implements Storage {
   private readonly directory: string;
-  private readonly tasks: Task[] = [];
-  private underway: Task | undefined;
-  private working: Promise<void> | undefined;
+  private readonly queue: Operation[] = [];
+  private current: Operation | undefined;
+  private processing: Promise<void> | undefined;
   private closed = false;
-  private readonly pace = new SyncPace();
+  private readonly syncPolicy = new SyncPolicy();
   private readonly direct: DirectWrites;
-  private readonly directAside = new DirectWrites();
-  /** The last of what is done beside `tasks`. */
-  private aside: Promise<void> = Promise.resolve();
-  /** Neither finished nor abandoned. */
-  private readonly drafts = new Set<Draft>();
-  private draftCount = 0;
-  /** The one opened last stands last. */
-  private readonly opened = new Map<string, OpenFile>();
+  private readonly backgroundDirect = new DirectWrites();
+  /** The tail of the background queue. */
+  private background: Promise<void> = Promise.resolve();
+  /** Atomic writers that are neither finished nor abandoned. */
+  private readonly atomicWriters = new Set<AtomicFileWriter>();
+  private atomicWriterCount = 0;
+  /** In the order in which they were opened. */
+  private readonly openFiles = new Map<string, OpenFile>();
   /**
-   * The first write or sync that failed. Nothing is written after it, to no file: what waits was asked for in the belief
-   * that everything before it would be on disk.
+   * The first failed write or sync. Nothing is written to any file afterwards, because queued
+   * operations assume that all earlier ones are durable.
    */
   private failure: StorageFailure | undefined;
 
   constructor(directory: string, log: Logger | undefined) {
     this.directory = directory;
     this.direct = new DirectWrites((error) =>
-      log?.info('direct writes are refused: writes go through the page cache', {
+      log?.info('direct I/O is not supported; writes use the page cache', {
         directory,
         error,
       }),
     );
-    attempt(`open ${directory}`, () => {
-      const made = mkdirSync(directory, { recursive: true, mode: 0o700 });
-      if (made !== undefined) syncDirectoryNow(dirname(made));
+    withStorageErrors(`open ${directory}`, () => {
+      const created = mkdirSync(directory, { recursive: true, mode: 0o700 });
+      if (created !== undefined) syncDirectorySync(dirname(created));
       for (const name of readdirSync(directory))
-        if (name.startsWith(TEMPORARY)) unlinkSync(join(directory, name));
+        if (name.startsWith(TEMPORARY_PREFIX)) unlinkSync(join(directory, name));
     });
   }
 
   list(): readonly { readonly name: string; readonly bytes: number }[] {
-    return attempt(`list ${this.directory}`, () =>
+    return withStorageErrors(`list ${this.directory}`, () =>
       readdirSync(this.directory, { withFileTypes: true })
         .filter((entry) => entry.isFile() && !entry.name.startsWith('.'))
         .map((entry) => entry.name)
         .sort()
         .flatMap((name) => {
-          // A removal or renaming that is under way may be carried out in between.
+          // A concurrent removal or rename may have taken effect since the listing.
           const status = statSync(this.path(name), { throwIfNoEntry: false });
           return status === undefined ? [] : [{ name, bytes: status.size }];
         }),
@@ -119,23 +131,23 @@ class Files implements Storage {
   }
 
   read(name: string, offset = 0, length?: number): Uint8Array {
-    return attempt(`read ${name}`, () => readNow(this.path(name), offset, length));
+    return withStorageErrors(`read ${name}`, () => readRangeSync(this.path(name), offset, length));
   }
 
-  append(name: string, pieces: readonly Uint8Array[], saved: Saved): void {
-    checkName(name);
+  append(name: string, pieces: readonly Uint8Array[], saved: SaveCallback): void {
+    validateName(name);
     this.add({ kind: 'write', name, at: undefined, pieces, saved });
   }
 
-  write(name: string, at: number, pieces: readonly Uint8Array[], saved: Saved): void {
-    checkName(name);
+  write(name: string, at: number, pieces: readonly Uint8Array[], saved: SaveCallback): void {
+    validateName(name);
     this.add({ kind: 'write', name, at, pieces, saved });
   }
 
-  replace(name: string, content: Uint8Array, saved: Saved): void {
-    checkName(name);
-    this.other([name], saved, async () => {
-      const temporary = join(this.directory, TEMPORARY + name);
+  replace(name: string, content: Uint8Array, saved: SaveCallback): void {
+    validateName(name);
+    this.addOperation([name], saved, async () => {
+      const temporary = join(this.directory, TEMPORARY_PREFIX + name);
       const descriptor = await openFile(temporary, 'w', 0o600);
       try {
         await writeFully(descriptor, 0, [content]);
@@ -143,138 +155,153 @@ class Files implements Storage {
       } finally {
         await closeFile(descriptor);
       }
-      await this.giveName(temporary, name);
+      await this.renameDurably(temporary, name);
     });
   }
 
-  draft(name: string): Draft {
-    checkName(name);
+  createAtomic(name: string): AtomicFileWriter {
+    validateName(name);
     assert(!this.closed, 'the directory is closed');
-    const temporary = join(this.directory, `${TEMPORARY}${++this.draftCount}-${name}`);
-    const file = new DraftFile(temporary, this.directAside);
+    const temporary = join(
+      this.directory,
+      `${TEMPORARY_PREFIX}${++this.atomicWriterCount}-${name}`,
+    );
+    const file = new TemporaryFile(temporary, this.backgroundDirect);
     const step = (run: () => Promise<void>, isLast = false) => {
-      assert(this.drafts.has(draft), `the draft of ${name} has ended`);
-      if (isLast) this.drafts.delete(draft);
-      return this.besides(name, run);
+      assert(this.atomicWriters.has(writer), `the atomic write of ${name} has ended`);
+      if (isLast) this.atomicWriters.delete(writer);
+      return this.runInBackground(name, run);
     };
     const write = (run: () => Promise<void>) => () =>
       this.failure === undefined ? run() : file.close();
-    const giveName = () => this.giveName(temporary, name);
-    const draft: Draft = {
-      append: (pieces, taken) =>
-        void step(write(() => file.append(pieces))).then(() => taken(this.failure)),
+    const renameDurably = () => this.renameDurably(temporary, name);
+    const writer: AtomicFileWriter = {
+      append: (pieces, onAccepted) =>
+        void step(write(() => file.append(pieces))).then(() => onAccepted(this.failure)),
       finish: (saved) =>
         void step(
           write(() => file.finish()),
           true,
-        ).then(() => this.enqueue({ kind: 'other', names: [name], run: giveName, saved })),
+        ).then(() => this.enqueue({ kind: 'other', names: [name], run: renameDurably, saved })),
       abandon: () => void step(() => file.remove(), true),
     };
-    this.drafts.add(draft);
-    return draft;
+    this.atomicWriters.add(writer);
+    return writer;
   }
 
-  truncate(name: string, bytes: number, doubtfulFrom = bytes): void {
-    assert(!this.waitsFor(name), `${name} cannot be cut while something is on its way to it`);
-    attempt(`truncate ${name}`, () => {
-      cutNow(this.path(name), bytes, doubtfulFrom);
-      this.opened.get(name)?.wasCutTo(bytes);
-      // A process that died right after it had created the file has not made sure that the file is found again.
-      syncDirectoryNow(this.directory);
+  truncate(name: string, bytes: number, rewriteFrom = bytes): void {
+    assert(
+      !this.hasPendingOperation(name),
+      `cannot truncate ${name} while an operation on it is pending`,
+    );
+    withStorageErrors(`truncate ${name}`, () => {
+      truncateAndSync(this.path(name), bytes, rewriteFrom);
+      this.openFiles.get(name)?.onTruncated(bytes);
+      // A process that crashed right after creating the file may not have synced the directory
+      // entry.
+      syncDirectorySync(this.directory);
     });
   }
 
-  remove(name: string, saved: Saved): void {
+  remove(name: string, saved: SaveCallback): void {
     const path = this.path(name);
-    this.other([name], saved, async () => {
-      await this.forget(name);
+    this.addOperation([name], saved, async () => {
+      await this.closeIfOpen(name);
       const bytes = lstatSync(path, { throwIfNoEntry: false })?.size;
       if (bytes === undefined) return;
-      // An open file only loses its name. Its blocks are freed when it is closed, for which nobody need wait.
-      const held = bytes > SOON_FREED_BYTES_MAX ? await openFile(path, 'r') : undefined;
+      // Unlinking an open file only removes its name. Its blocks are freed on close, which runs in
+      // the background.
+      const held = bytes > INLINE_FREE_BYTES_MAX ? await openFile(path, 'r') : undefined;
       try {
         await unlinkFile(path);
         await this.syncDirectory();
       } finally {
-        if (held !== undefined) void this.besides(name, () => closeFile(held));
+        if (held !== undefined) void this.runInBackground(name, () => closeFile(held));
       }
     });
   }
 
-  rename(from: string, to: string, saved: Saved): void {
+  rename(from: string, to: string, saved: SaveCallback): void {
     const fromPath = this.path(from);
-    checkName(to);
-    this.other([from, to], saved, async () => {
-      await this.forget(from);
-      await this.giveName(fromPath, to);
+    validateName(to);
+    this.addOperation([from, to], saved, async () => {
+      await this.closeIfOpen(from);
+      await this.renameDurably(fromPath, to);
     });
   }
 
-  /** Waits for what is on its way; nothing is taken any more. */
+  /** Rejects new operations and waits for pending ones. */
   async close(): Promise<void> {
     this.closed = true;
-    for (const draft of this.drafts) draft.abandon();
-    // A draft goes on among the tasks, and a removal beside them.
-    await this.aside;
-    await this.working;
-    await this.aside;
-    for (const name of [...this.opened.keys()]) await this.forget(name);
+    for (const writer of this.atomicWriters) writer.abandon();
+    // Finishing an atomic file enqueues an operation, and a removal enqueues background work, so
+    // wait for both in turn.
+    await this.background;
+    await this.processing;
+    await this.background;
+    for (const name of [...this.openFiles.keys()]) await this.closeIfOpen(name);
   }
 
   private path(name: string): string {
-    checkName(name);
+    validateName(name);
     return join(this.directory, name);
   }
 
-  private waitsFor(name: string): boolean {
-    return [this.underway, ...this.tasks].some((task) => task && namesOf(task).includes(name));
+  private hasPendingOperation(name: string): boolean {
+    return [this.current, ...this.queue].some(
+      (operation) => operation && getFileNames(operation).includes(name),
+    );
   }
 
-  private other(names: readonly string[], saved: Saved, run: () => Promise<void>): void {
+  private addOperation(
+    names: readonly string[],
+    saved: SaveCallback,
+    run: () => Promise<void>,
+  ): void {
     this.add({ kind: 'other', names, run, saved });
   }
 
-  private add(task: Task): void {
+  private add(operation: Operation): void {
     assert(!this.closed, 'the directory is closed');
-    this.enqueue(task);
+    this.enqueue(operation);
   }
 
-  /** Resolves when it is done, or has failed. */
-  private besides(name: string, run: () => Promise<void>): Promise<void> {
-    this.aside = this.aside.then(run).catch((error) => {
-      this.failure ??= failureOf(name, error);
+  /** Appends to the background queue. Resolves when the work has finished or failed. */
+  private runInBackground(name: string, run: () => Promise<void>): Promise<void> {
+    this.background = this.background.then(run).catch((error) => {
+      this.failure ??= toStorageFailure(name, error);
     });
-    return this.aside;
+    return this.background;
   }
 
-  private enqueue(task: Task): void {
-    this.tasks.push(task);
-    this.working ??= this.work();
+  private enqueue(operation: Operation): void {
+    this.queue.push(operation);
+    this.processing ??= this.processQueue();
   }
 
-  private async work(): Promise<void> {
-    // Not within the call: what the caller does next in this turn joins the same sync.
+  private async processQueue(): Promise<void> {
+    // Yield first, so that further writes of the caller's current turn share the same sync.
     await undefined;
-    for (let task = this.takeTask(); task !== undefined; task = this.takeTask()) {
-      this.underway = task;
+    for (let operation = this.dequeue(); operation !== undefined; operation = this.dequeue()) {
+      this.current = operation;
       try {
-        if (this.failure === undefined && !this.writeAtOnce(task))
-          await (task.kind === 'write' ? this.writeElsewhere(task) : task.run());
+        if (this.failure === undefined && !this.tryWriteInline(operation))
+          await (operation.kind === 'write' ? this.writeInThreadPool(operation) : operation.run());
       } catch (error) {
-        this.failure ??= failureOf(namesOf(task).join(' '), error);
+        this.failure ??= toStorageFailure(getFileNames(operation).join(' '), error);
       }
-      this.underway = undefined;
-      task.saved(this.failure);
+      this.current = undefined;
+      operation.saved(this.failure);
     }
-    this.working = undefined;
+    this.processing = undefined;
   }
 
-  /** Appends to one file that follow each other become one. */
-  private takeTask(): Task | undefined {
-    const first = this.tasks.shift();
+  /** Dequeues the next operation, merging consecutive appends to the same file. */
+  private dequeue(): Operation | undefined {
+    const first = this.queue.shift();
     if (first?.kind !== 'write' || first.at !== undefined) return first;
     const appends = [first];
-    while (isAppendTo(this.tasks[0], first.name)) appends.push(this.tasks.shift() as Write);
+    while (isAppendTo(this.queue[0], first.name)) appends.push(this.queue.shift() as Write);
     return {
       ...first,
       pieces: appends.flatMap(({ pieces }) => pieces),
@@ -284,46 +311,51 @@ class Files implements Storage {
     };
   }
 
-  /** False, and nothing was done, where the loop is not to wait for it. */
-  private writeAtOnce(task: Task): boolean {
-    if (task.kind !== 'write' || !this.pace.isQuick) return false;
-    const file = this.opened.get(task.name);
-    if (file === undefined || byteLengthOf(task.pieces) > SMALL_BYTES_MAX) return false;
-    const begunMs = performance.now();
-    file.writeNow(task);
+  /**
+   * Writes and syncs on the event loop if that is expected to be fast. Otherwise does nothing and
+   * returns false.
+   */
+  private tryWriteInline(operation: Operation): boolean {
+    if (operation.kind !== 'write' || !this.syncPolicy.shouldSyncInline) return false;
+    const file = this.openFiles.get(operation.name);
+    if (file === undefined || sumByteLengths(operation.pieces) > SMALL_BYTES_MAX) return false;
+    const startedMs = performance.now();
+    file.writeSync(operation);
     fdatasyncSync(file.descriptor);
-    this.pace.took(performance.now() - begunMs);
+    this.syncPolicy.record(performance.now() - startedMs);
     return true;
   }
 
-  private async writeElsewhere(task: Write): Promise<void> {
-    const opened = this.opened.get(task.name);
-    const file = opened ?? (await OpenFile.open(this.path(task.name), this.direct));
-    if (opened === undefined) {
+  private async writeInThreadPool(operation: Write): Promise<void> {
+    const openFiles = this.openFiles.get(operation.name);
+    const file = openFiles ?? (await OpenFile.open(this.path(operation.name), this.direct));
+    if (openFiles === undefined) {
       await this.closeOldest();
-      this.opened.set(task.name, file);
+      this.openFiles.set(operation.name, file);
     }
-    const begunMs = performance.now();
-    await file.write(task);
+    const startedMs = performance.now();
+    await file.write(operation);
     await syncData(file.descriptor);
-    if (byteLengthOf(task.pieces) <= SMALL_BYTES_MAX) this.pace.took(performance.now() - begunMs);
-    if (opened === undefined && file.isCreated) await this.syncDirectory();
+    if (sumByteLengths(operation.pieces) <= SMALL_BYTES_MAX)
+      this.syncPolicy.record(performance.now() - startedMs);
+    if (openFiles === undefined && file.isCreated) await this.syncDirectory();
   }
 
   private async closeOldest(): Promise<void> {
-    const oldest = this.opened.keys().next().value;
-    if (oldest !== undefined && this.opened.size >= OPEN_FILES_MAX) await this.forget(oldest);
+    const oldest = this.openFiles.keys().next().value;
+    if (oldest !== undefined && this.openFiles.size >= OPEN_FILES_MAX)
+      await this.closeIfOpen(oldest);
   }
 
-  private async forget(name: string): Promise<void> {
-    const file = this.opened.get(name);
+  private async closeIfOpen(name: string): Promise<void> {
+    const file = this.openFiles.get(name);
     if (file === undefined) return;
-    this.opened.delete(name);
+    this.openFiles.delete(name);
     await file.close();
   }
 
-  private async giveName(path: string, name: string): Promise<void> {
-    await this.forget(name);
+  private async renameDurably(path: string, name: string): Promise<void> {
+    await this.closeIfOpen(name);
     await renameFile(path, this.path(name));
     await this.syncDirectory();
   }
@@ -338,30 +370,30 @@ class Files implements Storage {
   }
 }
 
-function checkName(name: string): void {
+function validateName(name: string): void {
   if (name === '' || name.includes('/') || name.startsWith('.'))
-    throw new InvariantError(`not a name for a file: ${JSON.stringify(name)}`);
+    throw new InvariantError(`invalid file name: ${JSON.stringify(name)}`);
 }
 
-function namesOf(task: Task): readonly string[] {
-  return task.kind === 'write' ? [task.name] : task.names;
+function getFileNames(operation: Operation): readonly string[] {
+  return operation.kind === 'write' ? [operation.name] : operation.names;
 }
 
-function isAppendTo(task: Task | undefined, name: string): boolean {
-  return task?.kind === 'write' && task.name === name && task.at === undefined;
+function isAppendTo(operation: Operation | undefined, name: string): boolean {
+  return operation?.kind === 'write' && operation.name === name && operation.at === undefined;
 }
 
-function attempt<Result>(what: string, run: () => Result): Result {
+function withStorageErrors<Result>(action: string, run: () => Result): Result {
   try {
     return run();
   } catch (cause) {
-    const { code, message } = failureOf(what, cause);
+    const { code, message } = toStorageFailure(action, cause);
     throw new MesozooError(code, message, { cause });
   }
 }
 
-function failureOf(what: string, error: unknown): StorageFailure {
+function toStorageFailure(action: string, error: unknown): StorageFailure {
   const { code, message } = error as NodeJS.ErrnoException;
   const full = code === 'ENOSPC' || code === 'EDQUOT';
-  return { code: full ? 'DISK_FULL' : 'DISK_FAILED', message: `${what}: ${message}` };
+  return { code: full ? 'DISK_FULL' : 'DISK_FAILED', message: `${action}: ${message}` };
 }

@@ -1,31 +1,31 @@
-/** A file that stays open for writes. Nothing here syncs: that is its owner's to do, with `descriptor`. */
+/** A file that is kept open for writing. The owner is responsible for syncing `descriptor`. */
 import { close, fstatSync, open } from 'node:fs';
 import { promisify } from 'node:util';
-import type { DirectWrites, Placed } from './direct-writes.ts';
-import { byteLengthOf, writeFully, writeFullyNow } from './write-fully.ts';
+import type { DirectWrites, PositionedWrite } from './direct-writes.ts';
+import { sumByteLengths, writeFully, writeFullySync } from './write-fully.ts';
 
 const openFile = promisify(open);
 const closeFile = promisify(close);
 
-/** What is larger takes any disk its time. */
+/** Larger writes are too slow for the event loop on any disk. */
 export const SMALL_BYTES_MAX = 512 * 1024;
 
-export interface Change {
-  /** Undefined: at the end. */
+export interface FileWrite {
+  /** The file offset, or undefined to append. */
   readonly at: number | undefined;
   readonly pieces: readonly Uint8Array[];
 }
 
-/** One write at a time. All methods throw what Node's files do. */
+/** Writes must not overlap. All methods throw the errors of `node:fs`. */
 export class OpenFile {
   readonly descriptor: number;
-  /** Its name is not durable yet. */
+  /** True if `open` created the file, so that its directory entry still needs a sync. */
   readonly isCreated: boolean;
   private readonly path: string;
   private readonly direct: DirectWrites;
   private bytes: number;
 
-  /** Creates it where it is not there. */
+  /** Creates the file if it does not exist. */
   static async open(path: string, direct: DirectWrites): Promise<OpenFile> {
     try {
       return new OpenFile(path, direct, await openFile(path, 'wx+', 0o600), true);
@@ -43,55 +43,56 @@ export class OpenFile {
     this.bytes = fstatSync(descriptor).size;
   }
 
-  /** Holds up the loop until it is written. */
-  writeNow(change: Change): void {
-    const write = this.place(change);
+  /** Blocks the event loop until the write is complete. */
+  writeSync(change: FileWrite): void {
+    const write = this.prepareWrite(change);
     try {
-      writeFullyNow(write.descriptor, write.at, write.pieces);
-      this.wrote(write);
+      writeFullySync(write.descriptor, write.at, write.pieces);
+      this.updateSize(write);
     } catch (error) {
-      if (!this.direct.giveUp(write, error)) throw error;
-      this.writeNow(change);
+      if (!this.direct.disableIfUnsupported(write, error)) throw error;
+      this.writeSync(change);
     }
   }
 
   /**
-   * Up to `cachedBytesMax` go into the page cache at once, since to wake another thread takes longer; more go to the disk
-   * from there. The loop waits for the disk only where a write begins or ends in a block that has to be read first.
+   * Writes up to `cachedBytesMax` synchronously into the page cache, which is faster than waking a
+   * thread. Larger writes use the thread pool. The event loop waits for the disk only if a partial
+   * first or last block must be read.
    */
-  async write(change: Change, cachedBytesMax = SMALL_BYTES_MAX): Promise<void> {
-    const write = this.place(change);
+  async write(change: FileWrite, cachedBytesMax = SMALL_BYTES_MAX): Promise<void> {
+    const write = this.prepareWrite(change);
     const { descriptor, at, pieces } = write;
     try {
-      if (byteLengthOf(pieces) <= cachedBytesMax) writeFullyNow(this.descriptor, at, pieces);
+      if (sumByteLengths(pieces) <= cachedBytesMax) writeFullySync(this.descriptor, at, pieces);
       else await writeFully(descriptor, at, pieces);
-      this.wrote(write);
+      this.updateSize(write);
     } catch (error) {
-      if (!this.direct.giveUp(write, error)) throw error;
+      if (!this.direct.disableIfUnsupported(write, error)) throw error;
       await this.write(change, cachedBytesMax);
     }
   }
 
-  /** Through another descriptor. */
-  wasCutTo(bytes: number): void {
-    this.direct.forget(this.path);
+  /** Must be called after the file was truncated through another descriptor. */
+  onTruncated(bytes: number): void {
+    this.direct.invalidate(this.path);
     this.bytes = bytes;
   }
 
   async close(): Promise<void> {
-    this.direct.forget(this.path);
+    this.direct.invalidate(this.path);
     await closeFile(this.descriptor);
   }
 
-  /** Appends go through the page cache: they end anywhere in a block. */
-  private place({ at, pieces }: Change): Placed {
+  /** Appends use the page cache, because they are not block-aligned. */
+  private prepareWrite({ at, pieces }: FileWrite): PositionedWrite {
     const { path, descriptor, bytes } = this;
-    if (at !== undefined) return this.direct.inBlocks(path, bytes, { descriptor, at, pieces });
-    this.direct.forget(path);
+    if (at !== undefined) return this.direct.alignToBlocks(path, bytes, { descriptor, at, pieces });
+    this.direct.invalidate(path);
     return { descriptor, at: bytes, pieces };
   }
 
-  private wrote({ at, pieces }: Placed): void {
-    this.bytes = Math.max(this.bytes, at + byteLengthOf(pieces));
+  private updateSize({ at, pieces }: PositionedWrite): void {
+    this.bytes = Math.max(this.bytes, at + sumByteLengths(pieces));
   }
 }

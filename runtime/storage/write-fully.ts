@@ -1,4 +1,4 @@
-/** Pieces of bytes into a file, one behind the other from byte `at` on: a single call may take only some of them. */
+/** Writes buffers consecutively from file offset `at`, continuing after short writes. */
 import { writev, writevSync } from 'node:fs';
 import { promisify } from 'node:util';
 
@@ -7,25 +7,25 @@ type Pieces = readonly Uint8Array[];
 const writeVector = promisify(writev);
 
 export async function writeFully(descriptor: number, at: number, pieces: Pieces): Promise<void> {
-  for (let done = 0, bytes = byteLengthOf(pieces); done < bytes; )
-    done += (await writeVector(descriptor, behind(pieces, done), at + done)).bytesWritten;
+  for (let done = 0, bytes = sumByteLengths(pieces); done < bytes; )
+    done += (await writeVector(descriptor, skipBytes(pieces, done), at + done)).bytesWritten;
 }
 
-export function writeFullyNow(descriptor: number, at: number, pieces: Pieces): void {
-  for (let done = 0, bytes = byteLengthOf(pieces); done < bytes; )
-    done += writevSync(descriptor, behind(pieces, done), at + done);
+export function writeFullySync(descriptor: number, at: number, pieces: Pieces): void {
+  for (let done = 0, bytes = sumByteLengths(pieces); done < bytes; )
+    done += writevSync(descriptor, skipBytes(pieces, done), at + done);
 }
 
-export function byteLengthOf(pieces: Pieces): number {
+export function sumByteLengths(pieces: Pieces): number {
   let bytes = 0;
   for (const piece of pieces) bytes += piece.length;
   return bytes;
 }
 
-/** Without their first bytes. */
-function behind(pieces: Pieces, bytes: number): Pieces {
+/** Returns the buffers without their first `bytes` bytes. */
+function skipBytes(pieces: Pieces, bytes: number): Pieces {
   if (bytes === 0) return pieces;
-  let [whole, rest] = [0, bytes];
-  for (; rest >= pieces[whole]!.length; whole++) rest -= pieces[whole]!.length;
-  return [pieces[whole]!.subarray(rest), ...pieces.slice(whole + 1)];
+  let [index, rest] = [0, bytes];
+  for (; rest >= pieces[index]!.length; index++) rest -= pieces[index]!.length;
+  return [pieces[index]!.subarray(rest), ...pieces.slice(index + 1)];
 }

@@ -1,14 +1,14 @@
-/** For tests: a NATS in memory, a clock that is moved by hand, and charts to look at. */
+/** Test fixtures: an in-memory NATS, a manual clock, and a sample chart to inspect. */
 import { setup } from 'xstate';
 import { Lifecycle } from '../../../actors/core/lifecycle.ts';
 import type { Clock, Delivery, Transport } from '../../../actors/ports/actor.ts';
 import { silentLog } from '../../../actors/testing/silent-log.ts';
-import { subscriptionOf } from '../../../actors/testing/subscription.ts';
+import { createSubscription } from '../../../actors/testing/subscription.ts';
 import type { InspectionEvent } from '../../../protocol/cluster/inspection-api.ts';
 import { decode, encode } from '../../../protocol/core/codec.ts';
 import { ProcessInspection } from '../process-inspection.ts';
 
-export class HandClock implements Clock {
+export class ManualClock implements Clock {
   nowMs = 1_000_000;
   private timers: { readonly atMs: number; readonly run: () => void }[] = [];
 
@@ -25,7 +25,7 @@ export class HandClock implements Clock {
     };
   }
 
-  /** Runs what is due, in order, what is set meanwhile too. */
+  /** Runs due timers in order, including those that are set meanwhile. */
   advance(ms: number): void {
     const untilMs = this.nowMs + ms;
     for (;;) {
@@ -41,37 +41,40 @@ export class HandClock implements Clock {
   }
 }
 
-/** Everybody hears everything that he has subscribed to, at once. */
+/** Delivers each message synchronously to all matching subscriptions. */
 export class Bus {
   private readonly subscriptions = new Set<{
-    wanted: RegExp;
-    handle: (got: Delivery) => unknown;
+    matcher: RegExp;
+    handle: (delivery: Delivery) => unknown;
   }>();
   private readonly connectionHandlers: ((connected: boolean) => void)[] = [];
-  private joined = 0;
+  private transportCount = 0;
   connected = true;
 
-  /** While it is paused nothing reaches it, and nothing leaves. */
+  /** While `isPaused` returns true, the transport neither sends nor receives. */
   transport(isPaused = () => false): Transport {
-    this.joined += 1;
+    this.transportCount += 1;
     return {
-      inbox: `_INBOX.t${this.joined}`,
+      inbox: `_INBOX.t${this.transportCount}`,
       maxPayloadBytes: 1024 * 1024,
       publish: (subject, payload, options) => {
         if (!this.connected || isPaused()) return;
         const { reply } = options ?? {};
-        for (const { wanted, handle } of [...this.subscriptions])
-          if (wanted.test(subject))
+        for (const { matcher, handle } of [...this.subscriptions])
+          if (matcher.test(subject))
             handle({ subject, payload, ...(reply !== undefined && { reply }) });
       },
       subscribe: (subject, handle) => {
         const pattern = subject.replaceAll('.', '\\.').replaceAll('*', '[^.]+').replace(/>$/, '.+');
-        const wanted = new RegExp(`^${pattern}$`);
-        const subscription = { wanted, handle: (got: Delivery) => isPaused() || handle(got) };
+        const matcher = new RegExp(`^${pattern}$`);
+        const subscription = {
+          matcher,
+          handle: (delivery: Delivery) => isPaused() || handle(delivery),
+        };
         this.subscriptions.add(subscription);
-        return subscriptionOf(() => this.subscriptions.delete(subscription));
+        return createSubscription(() => this.subscriptions.delete(subscription));
       },
-      serve: () => subscriptionOf(() => undefined),
+      serve: () => createSubscription(() => undefined),
       isConnected: () => this.connected,
       onConnection: (handler) => this.connectionHandlers.push(handler),
     };
@@ -110,13 +113,13 @@ export const doorMachine = setup({
   },
 });
 
-/** One process with an inspection, and a listener that asks by hand. */
+/** One inspected process, and a client that sends lease requests manually. */
 export class World {
-  readonly clock = new HandClock();
+  readonly clock = new ManualClock();
   readonly bus = new Bus();
-  readonly heard: InspectionEvent[] = [];
+  readonly received: InspectionEvent[] = [];
   readonly subjects: string[] = [];
-  readonly answers: Record<string, unknown>[] = [];
+  readonly replies: Record<string, unknown>[] = [];
   readonly errors: unknown[] = [];
   paused = false;
   readonly inspection: ProcessInspection;
@@ -127,10 +130,10 @@ export class World {
     this.client = this.bus.transport();
     this.client.subscribe('mz.inspect.*.>', ({ subject, payload }) => {
       this.subjects.push(subject);
-      this.heard.push(decode(payload).value as unknown as InspectionEvent);
+      this.received.push(decode(payload).value as unknown as InspectionEvent);
     });
     this.client.subscribe(`${this.client.inbox}.answer`, ({ payload }) =>
-      this.answers.push(decode(payload).value),
+      this.replies.push(decode(payload).value),
     );
   }
 
@@ -152,21 +155,21 @@ export class World {
     return new Lifecycle(doorMachine, { id: `master.${id}`, clock: this.clock, inspection });
   }
 
-  /** Returns the answer. */
-  ask(request: object | Uint8Array): Record<string, unknown> {
+  /** Sends a lease request and returns the reply. */
+  requestLease(request: object | Uint8Array): Record<string, unknown> {
     const payload = request instanceof Uint8Array ? request : encode(request, 'json');
     this.client.publish('mz.inspect.start', payload, { reply: `${this.client.inbox}.answer` });
-    return this.answers.at(-1)!;
+    return this.replies.at(-1)!;
   }
 
-  /** What was told meanwhile, in short: `actor master.1 closed`. */
-  told(): string[] {
-    return this.heard.splice(0).map((event) => {
-      const what = event.type.slice('@xstate.'.length);
-      if (event.type === '@xstate.event') return `${what} ${event.sessionId} ${event.event.type}`;
+  /** Removes the received events and returns their summaries, such as `actor master.1 closed`. */
+  takeSummaries(): string[] {
+    return this.received.splice(0).map((event) => {
+      const type = event.type.slice('@xstate.'.length);
+      if (event.type === '@xstate.event') return `${type} ${event.sessionId} ${event.event.type}`;
       const { status, value } = event.snapshot;
       const state = typeof value === 'string' ? value : JSON.stringify(value);
-      return [what, event.sessionId, state, ...(status === 'active' ? [] : [status])].join(' ');
+      return [type, event.sessionId, state, ...(status === 'active' ? [] : [status])].join(' ');
     });
   }
 }

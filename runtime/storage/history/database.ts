@@ -1,4 +1,4 @@
-/** The history as tables of SQLite: one connection, all of it synchronous. */
+/** The task history as SQLite tables, over one synchronous connection. */
 import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlite';
 import {
   type Columns,
@@ -8,9 +8,9 @@ import {
   type HistorySummary,
   isLater,
   type KeyRecord,
-  type Mark,
-  type Place,
+  type ListPosition,
   RECORD_OVERHEAD_BYTES,
+  type Watermark,
 } from '../../../actors/ports/history-store.ts';
 
 const KEY = ['id', 'epoch', 'serial', 'state', 'digest', 'keyUntilMs'] as const;
@@ -30,9 +30,12 @@ const TASK = [
 ];
 const ADD_KEY = `INSERT INTO keys VALUES (${KEY.map(() => '?')})`;
 const ADD_TASK = `INSERT INTO tasks VALUES (${TASK.map(() => '?')})`;
-const bytesOf = (row: string) => `(octet_length(${row}.body) + ${RECORD_OVERHEAD_BYTES})`;
+const rowBytesSql = (row: string) => `(octet_length(${row}.body) + ${RECORD_OVERHEAD_BYTES})`;
 
-/** A list reads one index from front to back at worst, and no task: both have all that it filters by. */
+/**
+ * Both list indexes cover these filter columns, so a list scans at most one index and never reads a
+ * task's row.
+ */
 const FILTERED = 'state, endedAtMs, name, queue, owner, agentId';
 const SCHEMA = `
   BEGIN;
@@ -47,20 +50,20 @@ const SCHEMA = `
   CREATE TABLE marks (epoch PRIMARY KEY, upTo, untilMs);
   CREATE TABLE totals AS SELECT 0 AS tasks, 0 AS bytes;
   CREATE TRIGGER added AFTER INSERT ON tasks
-    BEGIN UPDATE totals SET tasks = tasks + 1, bytes = bytes + ${bytesOf('new')}; END;
+    BEGIN UPDATE totals SET tasks = tasks + 1, bytes = bytes + ${rowBytesSql('new')}; END;
   CREATE TRIGGER removed AFTER DELETE ON tasks
-    BEGIN UPDATE totals SET tasks = tasks - 1, bytes = bytes - ${bytesOf('old')}; END;
+    BEGIN UPDATE totals SET tasks = tasks - 1, bytes = bytes - ${rowBytesSql('old')}; END;
   PRAGMA user_version = 1;
   COMMIT;`;
 
 const ORDERS = { id: 'id', oldest: 'number, position', newest: 'number DESC, position DESC' };
 
-/** Everything throws the errors of node:sqlite. */
+/** All methods throw the errors of `node:sqlite`. */
 export class HistoryDatabase {
   private readonly database: DatabaseSync;
   private readonly statements = new Map<string, StatementSync>();
 
-  /** Makes the file where it is not there. */
+  /** Creates the file if it does not exist. */
   constructor(file: string) {
     this.database = new DatabaseSync(file, { timeout: 200 });
     try {
@@ -76,10 +79,13 @@ export class HistoryDatabase {
 
   summary(): HistorySummary {
     const [totals] = this.rows<HistorySummary>('SELECT * FROM totals');
-    return { ...totals!, marks: this.rows<Mark>('SELECT * FROM marks') };
+    return { ...totals!, watermarks: this.rows<Watermark>('SELECT * FROM marks') };
   }
 
-  /** In this order: another connection may turn a task into a key between the two. */
+  /**
+   * Reads tasks before keys, because another connection may turn a task into a key between the two
+   * queries.
+   */
   get(id: string): HistoryRecord | undefined {
     return (
       this.rows<HistoryRecord>('SELECT * FROM tasks WHERE id = ?', id)[0] ??
@@ -87,19 +93,19 @@ export class HistoryDatabase {
     );
   }
 
-  list(query: HistoryQuery): readonly Place[] {
+  list(query: HistoryQuery): readonly ListPosition[] {
     const { order, after, numbers, idPrefix, states } = query;
-    const among = 'IN (SELECT value FROM json_each(?))';
+    const inList = 'IN (SELECT value FROM json_each(?))';
     const all: [condition: string, ...values: (SQLInputValue | undefined)[]][] = [
       ['array = ?', query.array ?? ''],
-      [`state ${among}`, states && JSON.stringify(states)],
-      [`number ${among}`, numbers && JSON.stringify(numbers)],
+      [`state ${inList}`, states && JSON.stringify(states)],
+      [`number ${inList}`, numbers && JSON.stringify(numbers)],
       ['name GLOB ?', query.name?.replaceAll('[', '[[]')],
       ['queue = ?', query.queue],
       ['owner = ?', query.owner],
       ['agentId = ?', query.agentId],
       ['endedAtMs >= ?', query.sinceMs],
-      // No character of an id comes behind "~".
+      // "~" sorts after every character of an id.
       ['id BETWEEN ? AND ?', idPrefix, `${idPrefix}~`],
       order === 'id'
         ? ['id > ?', after?.id]
@@ -109,12 +115,12 @@ export class HistoryDatabase {
             after?.position,
           ],
     ];
-    const given = all.filter(([, value]) => value !== undefined);
+    const conditions = all.filter(([, value]) => value !== undefined);
     const index = order === 'id' && numbers === undefined ? 'tasks_by_id' : 'tasks_by_number';
-    return this.rows<Place>(
+    return this.rows<ListPosition>(
       `SELECT id, number, position FROM tasks INDEXED BY ${index}
-       WHERE ${given.map(([condition]) => condition).join(' AND ')} ORDER BY ${ORDERS[order]} LIMIT ?`,
-      ...given.flatMap(([, ...values]) => values as SQLInputValue[]),
+       WHERE ${conditions.map(([condition]) => condition).join(' AND ')} ORDER BY ${ORDERS[order]} LIMIT ?`,
+      ...conditions.flatMap(([, ...values]) => values as SQLInputValue[]),
       query.limit,
     );
   }
@@ -125,11 +131,11 @@ export class HistoryDatabase {
        FROM tasks INDEXED BY tasks_by_number WHERE (array, number, position) < (?, ?, ?)
        ORDER BY array DESC, number DESC, position DESC LIMIT ?`,
     );
-    // The objects that node:sqlite makes take longer to make and to search.
+    // Arrays are faster to create and to read than the row objects of `node:sqlite`.
     page.setReturnArrays(true);
-    // No character of an id comes behind "~".
+    // "~" sorts after every character of an id.
     const rows = page.all(after?.array ?? '~', after?.number ?? 0, after?.position ?? 0, limit);
-    // What many tasks have in common comes as one text, and its strings are made once.
+    // Columns that many tasks share arrive as one JSON string, so that their values are interned.
     const common = new Map<unknown, string[]>();
     return (rows as unknown as unknown[][]).map(([id, number, position, name, endedAtMs, text]) => {
       if (!common.has(text)) common.set(text, JSON.parse(text as string));
@@ -150,21 +156,22 @@ export class HistoryDatabase {
   }
 
   after(epoch: number, serial: number, limit: number): readonly string[] {
-    const of = (table: string) => `SELECT id, serial FROM ${table} WHERE epoch = ? AND serial > ?`;
-    const both = `${of('tasks')} UNION ALL ${of('keys')} ORDER BY serial LIMIT ?`;
+    const selectFrom = (table: string) =>
+      `SELECT id, serial FROM ${table} WHERE epoch = ? AND serial > ?`;
+    const both = `${selectFrom('tasks')} UNION ALL ${selectFrom('keys')} ORDER BY serial LIMIT ?`;
     return this.rows<KeyRecord>(both, epoch, serial, epoch, serial, limit).map(({ id }) => id);
   }
 
   write(change: HistoryChange): void {
-    const { records, mark } = change;
+    const { records, watermark } = change;
     this.database.exec('BEGIN IMMEDIATE');
     try {
       for (const record of records) this.add(record);
-      if (mark !== undefined)
+      if (watermark !== undefined)
         this.sql(
           `INSERT INTO marks VALUES (?, ?, ?) ON CONFLICT DO UPDATE
            SET upTo = excluded.upTo, untilMs = excluded.untilMs WHERE excluded.upTo > upTo`,
-        ).run(mark.epoch, mark.upTo, mark.untilMs);
+        ).run(watermark.epoch, watermark.upTo, watermark.untilMs);
       this.prune(change);
       this.database.exec('COMMIT');
     } catch (error) {
@@ -173,8 +180,8 @@ export class HistoryDatabase {
     }
   }
 
-  /** Whether `write` would remove anything. */
-  hasOld({ nowMs, oldestMs, bytesMax }: HistoryChange): boolean {
+  /** Returns whether `write` would prune anything. */
+  hasExpired({ nowMs, oldestMs, bytesMax }: HistoryChange): boolean {
     const { isAny } = this.sql(
       `SELECT EXISTS (SELECT 1 FROM tasks WHERE endedAtMs < ?) OR (SELECT bytes FROM totals) > ?
          OR EXISTS (SELECT 1 FROM keys WHERE keyUntilMs < ?)
@@ -188,10 +195,10 @@ export class HistoryDatabase {
   }
 
   private add(record: HistoryRecord): void {
-    const before = this.get(record.id);
-    if (before !== undefined) {
-      if (!isLater(record, before)) return;
-      this.sql(`DELETE FROM ${'body' in before ? 'tasks' : 'keys'} WHERE id = ?`).run(record.id);
+    const existing = this.get(record.id);
+    if (existing !== undefined) {
+      if (!isLater(record, existing)) return;
+      this.sql(`DELETE FROM ${'body' in existing ? 'tasks' : 'keys'} WHERE id = ?`).run(record.id);
     }
     if ('body' in record) this.sql(ADD_TASK).run(...TASK.map((column) => record[column]));
     else this.sql(ADD_KEY).run(...KEY.map((column) => record[column]));
@@ -238,7 +245,7 @@ const KINDS: Readonly<Record<number, DatabaseFailure['kind']>> = {
   26: 'damaged',
 };
 
-export function failureOf(error: unknown): DatabaseFailure {
+export function toDatabaseFailure(error: unknown): DatabaseFailure {
   const { errcode = 0, message } = error as Error & { errcode?: number };
   return { kind: KINDS[errcode & 0xff] ?? 'failed', message };
 }

@@ -1,11 +1,11 @@
-/** One contract for the history in memory and on disk, and what only a file can suffer. */
+/** Contract tests for the in-memory and SQLite history stores, and tests of file failures. */
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { MemoryHistory } from '../../../actors/framework/tasks/history/memory-store.ts';
 import {
-  bytesOf,
+  estimateRecordBytes,
   type HistoryChange,
   type HistoryQuery,
   type HistoryStore,
@@ -54,7 +54,7 @@ function write(store: HistoryStore, change: Partial<HistoryChange>) {
   return new Promise((resolve) => store.write(whole, resolve));
 }
 
-const mark = { epoch: 1, upTo: 3, untilMs: 500 };
+const watermark = { epoch: 1, upTo: 3, untilMs: 500 };
 
 describe.each([
   ['in memory', () => new MemoryHistory(setImmediate)],
@@ -91,7 +91,7 @@ describe.each([
     }
   });
 
-  test('tells the columns of all tasks in pages, elements before arrays', async () => {
+  test('returns the columns of all tasks in pages, elements before arrays', async () => {
     const store = open();
     const elements = [9, 10].map((position) => task(`c_${position}`, 1, { array: 'c', position }));
     await write(store, { records: [task('c', 1), task('a', 2, { queue: '7' }), ...elements] });
@@ -112,19 +112,23 @@ describe.each([
     expect(store.columns(first[2], 3).map(({ id }) => id)).toEqual(['c']);
   });
 
-  test('keeps the later of two records, and the further of two marks', async () => {
+  test('keeps the later of two records, and the higher of two watermarks', async () => {
     const store = open();
     const later = task('a', 1, { epoch: 2 });
-    await write(store, { records: [task('a', 1), later], mark });
-    await write(store, { records: [task('a', 1), later], mark: { ...mark, upTo: 1 } });
+    await write(store, { records: [task('a', 1), later], watermark });
+    await write(store, { records: [task('a', 1), later], watermark: { ...watermark, upTo: 1 } });
     expect(store.get('a')).toEqual(later);
-    expect(store.summary()).toEqual({ marks: [mark], tasks: 1, bytes: bytesOf(later) });
+    expect(store.summary()).toEqual({
+      watermarks: [watermark],
+      tasks: 1,
+      bytes: estimateRecordBytes(later),
+    });
   });
 
-  test('forgets tasks by size and age, and keys by their time alone', async () => {
+  test('prunes tasks by size and age, and keys only by their expiry', async () => {
     const store = open();
     const records = [task('a', 1, { keyUntilMs: 500, digest: 'd' }), task('b', 2), task('c', 3)];
-    await write(store, { records, mark, bytesMax: bytesOf(records[2]!) });
+    await write(store, { records, watermark, bytesMax: estimateRecordBytes(records[2]!) });
     expect(store.after(1, 0, 9)).toEqual(['a', 'c']);
     expect(store.after(1, 1, 9)).toEqual(['c']);
     expect(store.get('a')).not.toHaveProperty('body');
@@ -132,32 +136,32 @@ describe.each([
     expect([store.get('a')?.digest, store.get('c')]).toEqual(['d', undefined]);
     await write(store, { nowMs: 501 });
     expect(store.get('a')).toBeUndefined();
-    expect(store.summary()).toEqual({ marks: [], tasks: 0, bytes: 0 });
+    expect(store.summary()).toEqual({ watermarks: [], tasks: 0, bytes: 0 });
   });
 });
 
-test('what is saved is found without the file having been closed', async () => {
-  await write(onDisk(), { records: [task('a', 1)], mark });
+test('saved records are readable without closing the file', async () => {
+  await write(onDisk(), { records: [task('a', 1)], watermark });
   expect(onDisk().get('a')).toEqual(task('a', 1));
 });
 
-test('a damaged file is set aside', async () => {
+test('a corrupt file is renamed', async () => {
   writeFileSync(join(directory, 'history.sqlite'), 'rubbish'.repeat(1000));
   expect(await write(onDisk(), { records: [task('a', 1)] })).toBeUndefined();
   expect(existsSync(join(directory, 'history.sqlite.damaged'))).toBe(true);
 });
 
-test('a write that fails says so, and a later one may succeed', async () => {
+test('a failed write is reported, and a later one can succeed', async () => {
   const store = onDisk();
   rmSync(directory, { recursive: true });
-  expect(await write(store, { mark })).toMatchObject({ code: 'DISK_FAILED' });
-  expect(store.summary().marks).toEqual([]);
+  expect(await write(store, { watermark })).toMatchObject({ code: 'DISK_FAILED' });
+  expect(store.summary().watermarks).toEqual([]);
   mkdirSync(directory);
-  expect(await write(store, { mark })).toBeUndefined();
+  expect(await write(store, { watermark })).toBeUndefined();
 });
 
-test('a store without its writing thread still removes what has become old', async () => {
-  await write(onDisk(), { records: [task('a', 1), task('b', 2)], mark });
+test('a store whose writer thread has stopped still prunes expired records', async () => {
+  await write(onDisk(), { records: [task('a', 1), task('b', 2)], watermark });
   await opened.pop()!.close();
   const store = onDisk();
   expect(await write(store, {})).toBeUndefined();

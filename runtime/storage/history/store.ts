@@ -1,8 +1,11 @@
-/** The port to the history over a file of SQLite: read in this thread, written in another, which lives while it is needed. */
+/**
+ * Implements the HistoryStore port with an SQLite file. Reads run in this thread; writes run in a
+ * worker thread that is started on demand.
+ */
 import { existsSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import type { Logger, Saved } from '../../../actors/ports/actor.ts';
+import type { Logger, SaveCallback } from '../../../actors/ports/actor.ts';
 import type {
   Columns,
   HistoryChange,
@@ -10,57 +13,60 @@ import type {
   HistoryRecord,
   HistoryStore,
   HistorySummary,
-  Place,
+  ListPosition,
 } from '../../../actors/ports/history-store.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { programStart } from '../../process/programs.ts';
-import { type DatabaseFailure, failureOf, HistoryDatabase } from './database.ts';
-import type { Written } from './writer.ts';
+import { getProgramArgs } from '../../process/programs.ts';
+import { type DatabaseFailure, HistoryDatabase, toDatabaseFailure } from './database.ts';
+import type { WriteResult } from './writer.ts';
 
-/** The thread takes 10 MB, and a twentieth of a second to start. */
+/**
+ * The idle time after which the writer thread is stopped. It uses 10 MB, and takes 50 ms to start.
+ */
 const WRITER_IDLE_MS = 3_000;
 
 /**
- * A damaged file is set aside, so that a new one is filled from the other masters. Where that is noticed after the start,
- * an exception ends the process: what it has said of its copy is no longer true.
+ * A corrupt file is renamed, and a new one is filled from the other masters. If the corruption is
+ * detected after startup, an exception ends the process, because the watermarks that it has
+ * announced no longer hold.
  */
 export class SqliteHistory implements HistoryStore {
   private readonly file: string;
-  private readonly waiting: Saved[] = [];
+  private readonly pendingCallbacks: SaveCallback[] = [];
   private reader: HistoryDatabase | undefined;
   private writer: Worker | undefined;
-  private writerEnd: NodeJS.Timeout | undefined;
-  /** Of the last writer. */
-  private writerEnded: Promise<unknown> | undefined;
+  private writerIdleTimer: NodeJS.Timeout | undefined;
+  /** Resolves when the previous writer thread has terminated. */
+  private writerTerminated: Promise<unknown> | undefined;
   private hasFailed = false;
-  /** Undefined while there is no file, or none that can be read. */
-  private known: HistorySummary | undefined;
+  /** Undefined while the file is missing or unreadable. */
+  private cachedSummary: HistorySummary | undefined;
 
-  /** The directory is there, and this process' alone. */
+  /** The directory must exist and be locked by this process. */
   constructor(directory: string, log: Pick<Logger, 'error'>) {
     this.file = join(directory, 'history.sqlite');
     if (!existsSync(this.file)) return;
     try {
       this.reader = new HistoryDatabase(this.file);
-      this.known = this.reader.summary();
+      this.cachedSummary = this.reader.summary();
     } catch (error) {
-      const failure = failureOf(error);
+      const failure = toDatabaseFailure(error);
       log.error('history cannot be read', { file: this.file, error: failure.message });
       this.reader?.close();
       this.reader = undefined;
-      if (failure.kind === 'damaged') this.setAside();
+      if (failure.kind === 'damaged') this.quarantine();
     }
   }
 
   summary(): HistorySummary {
-    return this.known ?? { marks: [], tasks: 0, bytes: 0 };
+    return this.cachedSummary ?? { watermarks: [], tasks: 0, bytes: 0 };
   }
 
   get(id: string): HistoryRecord | undefined {
     return this.read((database) => database.get(id));
   }
 
-  list(query: HistoryQuery): readonly Place[] {
+  list(query: HistoryQuery): readonly ListPosition[] {
     return this.read((database) => database.list(query)) ?? [];
   }
 
@@ -72,92 +78,93 @@ export class SqliteHistory implements HistoryStore {
     return this.read((database) => database.after(epoch, serial, limit)) ?? [];
   }
 
-  write(change: HistoryChange, saved: Saved): void {
-    if (this.changesNothing(change)) {
+  write(change: HistoryChange, saved: SaveCallback): void {
+    if (this.isNoop(change)) {
       queueMicrotask(() => saved());
       return;
     }
-    clearTimeout(this.writerEnd);
-    const [file, source] = programStart('history-writer');
+    clearTimeout(this.writerIdleTimer);
+    const [file, source] = getProgramArgs('history-writer');
     this.writer ??= new Worker(file, {
       argv: [source],
       workerData: this.file,
       execArgv: [],
-    }).on('message', (written: Written) => this.written(written));
-    this.waiting.push(saved);
+    }).on('message', (result: WriteResult) => this.result(result));
+    this.pendingCallbacks.push(saved);
     this.writer.postMessage(change);
   }
 
-  /** What is not saved by now may be lost. */
+  /** Writes that have not been confirmed yet may be lost. */
   async close(): Promise<void> {
-    this.endWriter();
-    await this.writerEnded;
+    this.stopWriter();
+    await this.writerTerminated;
     this.reader?.close();
   }
 
-  private endWriter(): void {
-    clearTimeout(this.writerEnd);
-    this.writerEnded = this.writer?.terminate() ?? this.writerEnded;
+  private stopWriter(): void {
+    clearTimeout(this.writerIdleTimer);
+    this.writerTerminated = this.writer?.terminate() ?? this.writerTerminated;
     this.writer = undefined;
   }
 
-  /** Old records are looked for every minute, mostly in vain. After a failure only a write shows that it is over. */
-  private changesNothing(change: HistoryChange): boolean {
-    if (change.records.length > 0 || change.mark !== undefined) return false;
+  /**
+   * Avoids starting the writer for the pruning that runs every minute and usually finds nothing.
+   * After a failure, only a real write can show that the disk has recovered.
+   */
+  private isNoop(change: HistoryChange): boolean {
+    if (change.records.length > 0 || change.watermark !== undefined) return false;
     if (this.writer !== undefined || this.hasFailed) return false;
     try {
-      return this.read((database) => database.hasOld(change)) === false;
+      return this.read((database) => database.hasExpired(change)) === false;
     } catch (error) {
-      // The writer will say what is wrong.
+      // Let the writer report the error.
       if (error instanceof MesozooError) return false;
       throw error;
     }
   }
 
-  private written(written: Written): void {
-    const saved = this.waiting.shift()!;
-    if (this.waiting.length === 0)
-      this.writerEnd = setTimeout(() => this.endWriter(), WRITER_IDLE_MS).unref();
-    this.hasFailed = 'kind' in written;
-    if ('kind' in written) {
-      this.endIfDamaged(written);
+  private result(result: WriteResult): void {
+    const saved = this.pendingCallbacks.shift()!;
+    if (this.pendingCallbacks.length === 0)
+      this.writerIdleTimer = setTimeout(() => this.stopWriter(), WRITER_IDLE_MS).unref();
+    this.hasFailed = 'kind' in result;
+    if ('kind' in result) {
+      this.crashIfDamaged(result);
       saved({
-        code: written.kind === 'full' ? 'DISK_FULL' : 'DISK_FAILED',
-        message: `${this.file}: ${written.message}`,
+        code: result.kind === 'full' ? 'DISK_FULL' : 'DISK_FAILED',
+        message: `${this.file}: ${result.message}`,
       });
     } else {
-      this.known = written;
+      this.cachedSummary = result;
       saved();
     }
   }
 
   private read<Value>(read: (database: HistoryDatabase) => Value): Value | undefined {
-    if (this.known === undefined) return undefined;
+    if (this.cachedSummary === undefined) return undefined;
     try {
       this.reader ??= new HistoryDatabase(this.file);
       return read(this.reader);
     } catch (cause) {
-      const failure = failureOf(cause);
-      this.endIfDamaged(failure);
+      const failure = toDatabaseFailure(cause);
+      this.crashIfDamaged(failure);
       throw new MesozooError(
         'NO_HISTORY',
-        `the leading master cannot read ${this.file} (${failure.message}): mend its disk, or stop it so that another leads`,
+        `the leading master cannot read ${this.file} (${failure.message}); repair its disk, or stop it so that another master takes over`,
         { cause },
       );
     }
   }
 
-  private endIfDamaged({ kind, message }: DatabaseFailure): void {
+  private crashIfDamaged({ kind, message }: DatabaseFailure): void {
     if (kind !== 'damaged') return;
-    this.setAside();
-    throw new Error(
-      `${this.file} is damaged (${message}) and was set aside: start the master again`,
-    );
+    this.quarantine();
+    throw new Error(`${this.file} is corrupt (${message}) and was renamed; restart the master`);
   }
 
-  private setAside(): void {
-    for (const ending of ['-wal', '-shm', ''])
-      if (existsSync(this.file + ending))
-        renameSync(this.file + ending, `${this.file}.damaged${ending}`);
+  private quarantine(): void {
+    for (const suffix of ['-wal', '-shm', ''])
+      if (existsSync(this.file + suffix))
+        renameSync(this.file + suffix, `${this.file}.damaged${suffix}`);
   }
 }

@@ -1,20 +1,23 @@
-/** The thread that writes the history: a master that waited for a slow disk would lose its session. */
+/**
+ * The worker thread that writes the history. A master that blocked on a slow disk would lose its
+ * session.
+ */
 import { parentPort, workerData } from 'node:worker_threads';
 import type { HistoryChange, HistorySummary } from '../../../actors/ports/history-store.ts';
-import { type DatabaseFailure, failureOf, HistoryDatabase } from './database.ts';
+import { type DatabaseFailure, HistoryDatabase, toDatabaseFailure } from './database.ts';
 
-/** One for each change. */
-export type Written = HistorySummary | DatabaseFailure;
+/** The worker posts one result per change. */
+export type WriteResult = HistorySummary | DatabaseFailure;
 
 let database: HistoryDatabase | undefined;
 
-function write(change: HistoryChange): Written {
+function write(change: HistoryChange): WriteResult {
   try {
     database ??= new HistoryDatabase(workerData as string);
     database.write(change);
     return database.summary();
   } catch (error) {
-    return failureOf(error);
+    return toDatabaseFailure(error);
   }
 }
 

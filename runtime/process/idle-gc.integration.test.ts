@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { giveBackSpareMemory } from './spare-memory.ts';
+import { startIdleGc } from './idle-gc.ts';
 
 const collections = vi.hoisted(() => [] as { readonly type: string }[]);
 vi.mock('node:vm', () => ({
@@ -10,7 +10,9 @@ vi.mock('node:v8', () => ({
   getHeapStatistics: () => ({ used_heap_size: 0 }),
 }));
 
-/** Each call is a stretch of work, and gives the seconds from its end to the next full collection. */
+/**
+ * Each call simulates a period of work, and returns the seconds from its end to the next major GC.
+ */
 function processThatWorks() {
   vi.useFakeTimers();
   onTestFinished(() => {
@@ -23,7 +25,7 @@ function processThatWorks() {
     system: 0,
   }));
   vi.spyOn(process.memoryUsage, 'rss').mockImplementation(() => residentBytes);
-  giveBackSpareMemory();
+  startIdleGc();
   return (cpuMs: number) => {
     collections.length = 0;
     usedUs += 1000 * cpuMs;
@@ -33,13 +35,13 @@ function processThatWorks() {
     for (let looks = 0; looks < 100 && !collections.some(({ type }) => type === 'major'); looks++)
       vi.advanceTimersToNextTimer();
     const seconds = (Date.now() - endedMs) / 1000;
-    // The C library's part.
+    // The `malloc_trim` step.
     vi.advanceTimersToNextTimer();
     return seconds;
   };
 }
 
-it('collects soon after a little work, later after more, and about a minute after a rush', () => {
+it('collects soon after light work, later after more, and about a minute after a burst', () => {
   const secondsAfter = processThatWorks();
   expect(secondsAfter(400)).toBe(5);
   expect(secondsAfter(2000)).toBe(20);

@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
-import { Beginnings } from './beginnings.ts';
-import { doorMachine, HandClock } from './testing/world.ts';
+import { InitialSnapshotSender } from './initial-snapshots.ts';
+import { doorMachine, ManualClock } from './testing/world.ts';
 
-it('passes by actors that nobody looks at any more a bounded number at a time', () => {
-  const clock = new HandClock();
+it('skips a bounded number of unleased actors per page', () => {
+  const clock = new ManualClock();
   const snapshot = doorMachine.resolveState({ value: 'closed', context: { opened: 0 } });
   let listed = 0;
   const told: string[] = [];
-  const beginnings = new Beginnings({
+  const beginnings = new InitialSnapshotSender({
     clock,
     *list() {
       for (; listed < 100_000; listed += 1)
@@ -19,15 +19,15 @@ it('passes by actors that nobody looks at any more a bounded number at a time', 
           sinceMs: () => 0,
         };
     },
-    // The last one alone is still looked at.
-    detailOf: ({ id }) => (id === '99999' ? 'list' : undefined),
-    tell: ({ id }) => told.push(id),
-    hasRoom: () => true,
-    failed: (error) => {
+    // Only the last actor is still covered by a lease.
+    getDetail: ({ id }) => (id === '99999' ? 'list' : undefined),
+    send: ({ id }) => told.push(id),
+    isOutboxEmpty: () => true,
+    onError: (error) => {
       throw error;
     },
   });
-  beginnings.begin({});
+  beginnings.start({});
   let most = 0;
   for (let page = 0; page < 200; page += 1) {
     const before = listed;

@@ -12,13 +12,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { storageConformance } from '../../tests/conformance/storage.ts';
-import { openFiles } from './files.ts';
+import { openFileStorage } from './files.ts';
 
 const disk = vi.hoisted(() => ({
   beforeStat: (_path: unknown): void => undefined,
   afterSync: (_descriptor: number): void => undefined,
   writtenAt: [] as unknown[],
-  /** Is given the next sync on another thread, instead of its being carried out. */
+  /** Intercepts the next asynchronous sync. */
   holdSync: undefined as ((sync: () => void) => void) | undefined,
   syncFails: false,
   lastSync: '',
@@ -73,7 +73,7 @@ function descriptorsIn(directory: string): string[] {
     try {
       return readlinkSync(`/proc/self/fd/${descriptor}`).startsWith(directory);
     } catch {
-      // That of the listing itself.
+      // The descriptor used for the listing itself.
       return false;
     }
   });
@@ -86,17 +86,17 @@ afterEach(() => {
 
 storageConformance('a directory of files', async () => {
   const directory = temporaryDirectory();
-  const storage = openFiles(directory);
+  const storage = openFileStorage(directory);
   return {
     storage,
     async settle() {
-      // Answers may have asked for more: until a marker that is asked for last comes back alone.
+      // Callbacks may enqueue more operations, so repeat until a final marker completes alone.
       for (let rounds = 0; rounds < 5; rounds += 1)
         await new Promise<void>((resolve) => storage.remove('marker', () => resolve()));
     },
     async reopen() {
       await storage.close();
-      return openFiles(directory);
+      return openFileStorage(directory);
     },
   };
 });
@@ -104,26 +104,26 @@ storageConformance('a directory of files', async () => {
 describe('files', () => {
   const bytes = new TextEncoder().encode('x');
 
-  it('makes the directory with its parents', async () => {
-    const storage = openFiles(join(temporaryDirectory(), 'a', 'b'));
+  it('creates the directory and its parents', async () => {
+    const storage = openFileStorage(join(temporaryDirectory(), 'a', 'b'));
     expect(storage.list()).toEqual([]);
     await storage.close();
   });
 
-  it('clears away a half-written new content, and never lists it', async () => {
+  it('removes a half-written temporary file, and never lists it', async () => {
     const directory = temporaryDirectory();
     writeFileSync(join(directory, '.new-meta'), 'half');
-    const storage = openFiles(directory);
+    const storage = openFileStorage(directory);
     expect(storage.list()).toEqual([]);
     expect(readdirSync(directory)).toEqual([]);
     await storage.close();
   });
 
-  it('has no descriptor left of a large file that was removed, nor of a draft that was abandoned', async () => {
+  it('leaks no descriptor of a removed large file or an abandoned atomic file', async () => {
     const directory = temporaryDirectory();
     writeFileSync(join(directory, 'large'), new Uint8Array(5 * 1024 * 1024));
-    const storage = openFiles(directory);
-    const draft = storage.draft('other');
+    const storage = openFileStorage(directory);
+    const draft = storage.createAtomic('other');
     await new Promise((taken) => draft.append([new Uint8Array(9000)], taken));
     expect(descriptorsIn(directory)).not.toEqual([]);
     draft.abandon();
@@ -133,10 +133,10 @@ describe('files', () => {
     expect(descriptorsIn(directory)).toEqual([]);
   });
 
-  it('takes nothing more for a draft that has ended, and abandons at its close one that has not', async () => {
+  it('rejects calls on an ended atomic writer, and abandons an unfinished one on close', async () => {
     const directory = temporaryDirectory();
-    const storage = openFiles(directory);
-    const [abandoned, left] = [storage.draft('a'), storage.draft('b')];
+    const storage = openFileStorage(directory);
+    const [abandoned, left] = [storage.createAtomic('a'), storage.createAtomic('b')];
     left.append([new Uint8Array(9000)], () => undefined);
     abandoned.abandon();
     expect(() => abandoned.finish(() => undefined)).toThrow('has ended');
@@ -145,14 +145,14 @@ describe('files', () => {
     expect([...readdirSync(directory), ...descriptorsIn(directory)]).toEqual([]);
   });
 
-  it('writes its files while a draft waits for the disk, and a large file to be freed', async () => {
+  it('keeps writing while an atomic file waits for the disk and a large file is being freed', async () => {
     const directory = temporaryDirectory();
     writeFileSync(join(directory, 'large'), new Uint8Array(5 * 1024 * 1024));
-    const storage = openFiles(directory);
+    const storage = openFileStorage(directory);
     const goOn = new Promise<() => void>((resolve) => {
       disk.holdSync = resolve;
     });
-    const draft = storage.draft('snapshot');
+    const draft = storage.createAtomic('snapshot');
     draft.append([bytes], () => undefined);
     draft.finish(() => undefined);
     const sync = await goOn;
@@ -165,10 +165,10 @@ describe('files', () => {
     expect(storage.list().map(({ name }) => name)).toEqual(['log', 'snapshot']);
   });
 
-  it('leaves a file out of the list that goes while it is made', async () => {
+  it('omits a file that disappears during the listing', async () => {
     const directory = temporaryDirectory();
     for (const name of ['a', 'b']) writeFileSync(join(directory, name), 'x');
-    const storage = openFiles(directory);
+    const storage = openFileStorage(directory);
     disk.beforeStat = (path) => {
       if (path === join(directory, 'a')) unlinkSync(join(directory, 'a'));
     };
@@ -176,10 +176,10 @@ describe('files', () => {
     await storage.close();
   });
 
-  it('has synced a file and its name when it was cut', async () => {
+  it('syncs the file and its directory entry on truncation', async () => {
     const directory = temporaryDirectory();
     writeFileSync(join(directory, 'log'), 'good torn');
-    const storage = openFiles(directory);
+    const storage = openFileStorage(directory);
     const synced: string[] = [];
     disk.afterSync = (descriptor) => {
       synced.push(fstatSync(descriptor).isDirectory() ? 'directory' : 'file');
@@ -192,7 +192,7 @@ describe('files', () => {
   it('reports a full disk as DISK_FULL, and nothing is written to any file after it', async () => {
     const directory = temporaryDirectory();
     symlinkSync('/dev/full', join(directory, 'log'));
-    const storage = openFiles(directory);
+    const storage = openFileStorage(directory);
     const codes: (string | undefined)[] = [];
     await new Promise<void>((resolve) => {
       storage.append('log', [bytes], (failure) => codes.push(failure?.code));
@@ -214,12 +214,12 @@ describe('files', () => {
   ])(
     'reports a sync that fails once as DISK_FAILED, and nothing is written after it: %s',
     async (where, size) => {
-      // However long this machine's disk takes: it is a quick one.
+      // Make the disk appear fast, whatever its real latency.
       const clock = vi.spyOn(performance, 'now').mockReturnValue(0);
       onTestFinished(() => clock.mockRestore());
       const bytes = new Uint8Array(size);
       const directory = temporaryDirectory();
-      const storage = openFiles(directory);
+      const storage = openFileStorage(directory);
       const codes: (string | undefined)[] = [];
       const append = (name: string) =>
         new Promise<void>((resolve) => {
@@ -238,10 +238,10 @@ describe('files', () => {
     },
   );
 
-  it('writes again what may be in a cache only, where it stands', async () => {
+  it('rewrites in place the bytes that may exist only in the page cache', async () => {
     const directory = temporaryDirectory();
     writeFileSync(join(directory, 'log'), 'sure doubtful torn');
-    const storage = openFiles(directory);
+    const storage = openFileStorage(directory);
     disk.writtenAt.length = 0;
     storage.truncate('log', 13, 5);
     expect(disk.writtenAt).toEqual([5]);
@@ -249,8 +249,8 @@ describe('files', () => {
     await storage.close();
   });
 
-  it('keeps more files going than it keeps open', async () => {
-    const storage = openFiles(temporaryDirectory());
+  it('writes to more files than it keeps open', async () => {
+    const storage = openFileStorage(temporaryDirectory());
     for (let round = 0; round < 2; round += 1)
       for (let index = 0; index < 40; index += 1)
         storage.append(`file-${index}`, [bytes], () => undefined);
@@ -259,8 +259,8 @@ describe('files', () => {
     expect(storage.list().every((file) => file.bytes === 2)).toBe(true);
   });
 
-  it('writes thousands of pieces with one call', async () => {
-    const storage = openFiles(temporaryDirectory());
+  it('writes thousands of buffers in one call', async () => {
+    const storage = openFileStorage(temporaryDirectory());
     const failures: unknown[] = [];
     storage.append('log', Array(5000).fill(bytes), (failure) => failures.push(failure));
     await storage.close();

@@ -1,4 +1,7 @@
-/** A large file that grows under a temporary name (decision 58). Nothing of it waits for the disk on the loop. */
+/**
+ * The temporary file behind an atomic write of a large file (decision 58). Its I/O does not block
+ * the event loop.
+ */
 import { fdatasync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { promisify } from 'node:util';
@@ -7,18 +10,18 @@ import { OpenFile } from './open-file.ts';
 
 const syncData = promisify(fdatasync);
 
-/** Where writes go through the page cache, a sync of much more would keep those of other files waiting. */
+/** With buffered I/O, a much larger sync would delay the syncs of other files. */
 const UNSYNCED_BYTES_MAX = 8 * 1024 * 1024;
 
-/** One call at a time. All methods throw what Node's files do. */
-export class DraftFile {
+/** Calls must not overlap. All methods throw the errors of `node:fs`. */
+export class TemporaryFile {
   private readonly path: string;
   private readonly direct: DirectWrites;
   private file: OpenFile | undefined;
   private writtenBytes = 0;
   private syncedBytes = 0;
-  /** Less than a block, which waits for more: only whole ones pass by the page cache. */
-  private rest: Uint8Array = new Uint8Array(0);
+  /** The trailing partial block, held back because only whole blocks can use direct I/O. */
+  private partialBlock: Uint8Array = new Uint8Array(0);
 
   constructor(path: string, direct: DirectWrites) {
     this.path = path;
@@ -26,15 +29,15 @@ export class DraftFile {
   }
 
   async append(pieces: readonly Uint8Array[]): Promise<void> {
-    const bytes = Buffer.concat([this.rest, ...pieces]);
-    const whole = bytes.length - (bytes.length % BLOCK_BYTES);
-    this.rest = bytes.subarray(whole);
-    if (whole > 0) await this.write(bytes.subarray(0, whole), UNSYNCED_BYTES_MAX);
+    const bytes = Buffer.concat([this.partialBlock, ...pieces]);
+    const alignedBytes = bytes.length - (bytes.length % BLOCK_BYTES);
+    this.partialBlock = bytes.subarray(alignedBytes);
+    if (alignedBytes > 0) await this.write(bytes.subarray(0, alignedBytes), UNSYNCED_BYTES_MAX);
   }
 
-  /** All of it is on the disk afterwards, but for its name. */
+  /** Makes the content durable. The caller must still rename the file and sync the directory. */
   async finish(): Promise<void> {
-    await this.write(this.rest, 0);
+    await this.write(this.partialBlock, 0);
     await this.close();
   }
 

@@ -42,7 +42,7 @@ async function join(role: Role, extra: { noEcho?: boolean } = {}) {
   return connected.transport;
 }
 
-/** Waits until `condition`; the test's own time limit ends it. */
+/** Polls until `condition` holds, or the test times out. */
 async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise((resolve) => setTimeout(resolve, 10));
 }
@@ -62,7 +62,7 @@ describe('transport over NATS', () => {
     expect(got[7]?.reply).toBe(`${client.inbox}.7`);
   });
 
-  it('hands over what was sent to a member of a queue before it drained, and tells when that is all', async () => {
+  it('delivers all messages sent to a queue group member before it drained, and then signals completion', async () => {
     const [one, other, client] = [await join('coord'), await join('coord'), await join('client')];
     const got: string[] = [];
     const gotWhenDrained: number[] = [];
@@ -73,7 +73,7 @@ describe('transport over NATS', () => {
       queue: 'coords',
     };
     const draining = one.serve(endpoint, ({ payload }) => {
-      // With the first one: many more are behind it in what the server has sent to this connection.
+      // Drain at the first message, while the server has already sent many more to this connection.
       if (gotOfOne === 0) draining.drain(() => gotWhenDrained.push(gotOfOne));
       gotOfOne += 1;
       got.push(plain(payload));
@@ -90,7 +90,7 @@ describe('transport over NATS', () => {
     expect(gotOfOne).toBeGreaterThan(1);
   });
 
-  it('has drained at once without a connection', async () => {
+  it('drains immediately while disconnected', async () => {
     const own = await startNatsServer();
     const connected = await connectTransport({
       url: own.url,
@@ -108,14 +108,14 @@ describe('transport over NATS', () => {
     await new Promise<void>((resolve) => subscription.drain(resolve));
   });
 
-  it('gives each connection an inbox of its own below that of its role', async () => {
+  it('gives each connection a unique inbox under the prefix of its role', async () => {
     const [one, two] = [await join('agent'), await join('agent')];
     expect(one.inbox).toMatch(/^_MZ_INBOX\.agent\.[0-9a-f]+$/);
     expect(two.inbox).not.toBe(one.inbox);
     expect((await join('client')).inbox).toMatch(/^_INBOX\.[0-9a-f]+$/);
   });
 
-  it('tells a caller that nobody listens, with the status 503', async () => {
+  it('reports no responders with status 503', async () => {
     const client = await join('client');
     const got: Delivery[] = [];
     client.subscribe(`${client.inbox}.>`, (delivery) => got.push(delivery));
@@ -125,7 +125,7 @@ describe('transport over NATS', () => {
     expect(got[0]?.payload).toHaveLength(0);
   });
 
-  it('refuses what is larger than the server takes', async () => {
+  it("rejects a payload above the server's limit", async () => {
     const client = await join('client');
     expect(client.maxPayloadBytes).toBe(limits.natsPayloadBytes);
     expect(() =>
@@ -133,7 +133,7 @@ describe('transport over NATS', () => {
     ).toThrow(expect.objectContaining({ code: 'PAYLOAD_TOO_LARGE' }) as Error);
   });
 
-  it('does not hear itself with noEcho', async () => {
+  it('does not receive its own messages with noEcho', async () => {
     const [quiet, other] = [await join('coord', { noEcho: true }), await join('coord')];
     const [own, others]: [string[], string[]] = [[], []];
     quiet.subscribe('mz.quorum.all', ({ payload }) => own.push(plain(payload)));
@@ -147,7 +147,7 @@ describe('transport over NATS', () => {
     expect(own).toEqual(['yours']);
   });
 
-  it('puts an error into the NATS service headers, one printable line of it', async () => {
+  it('puts an error into the NATS service headers as one printable line', async () => {
     const [coord, client] = [await join('coord'), await join('client')];
     coord.subscribe('mz.znode.get', ({ reply = '' }) =>
       coord.publish(reply, text('{}'), {
@@ -164,7 +164,7 @@ describe('transport over NATS', () => {
     await bare.close();
   });
 
-  it('refuses wrong credentials with AUTH_FAILED', async () => {
+  it('rejects wrong credentials with AUTH_FAILED', async () => {
     await expect(
       connectTransport({
         url: server.url,
@@ -177,7 +177,7 @@ describe('transport over NATS', () => {
     ).rejects.toMatchObject({ code: 'AUTH_FAILED' });
   });
 
-  it('says UNAVAILABLE when no server answers in time', async () => {
+  it('throws UNAVAILABLE if no server answers in time', async () => {
     await expect(
       connectTransport({
         url: 'nats://127.0.0.1:1',
@@ -200,7 +200,7 @@ describe('services', () => {
     schema: taskRequests.submit,
   };
 
-  it('are seen by PING, INFO and STATS while an endpoint is offered, and not afterwards', async () => {
+  it('appear in PING, INFO and STATS only while an endpoint is served', async () => {
     const master = await join('master');
     const bare = await connect({ servers: server.url });
     const discovery = bare.services.client({
@@ -279,16 +279,16 @@ describe('services', () => {
   });
 });
 
-describe('a connection that the package has closed for good', () => {
-  it('is told, since nothing is heard on it any more; one that was closed here is not', async () => {
+describe('a connection that the package has closed permanently', () => {
+  it('is reported, unless the application closed it', async () => {
     const ends: MesozooError[] = [];
     const options = { url: server.url, role: 'client', name: 'client-test', log } as const;
     const ended = (error: MesozooError) => ends.push(error);
-    const closedHere = await connectTransport({ ...options, ended });
+    const closedHere = await connectTransport({ ...options, onClosed: ended });
     await closedHere.close();
-    const drainedHere = await connectTransport({ ...options, ended });
+    const drainedHere = await connectTransport({ ...options, onClosed: ended });
     await drainedHere.drain();
-    const closedElsewhere = await connectTransport({ ...options, ended });
+    const closedElsewhere = await connectTransport({ ...options, onClosed: ended });
     const { connection } = closedElsewhere.transport as unknown as { connection: NatsConnection };
     await connection.close();
     await until(() => ends.length > 0);
@@ -317,7 +317,7 @@ describe('a server that goes away', () => {
     await own.stop();
   });
 
-  it('is found again after kill -9, with every subscription; what is published meanwhile never throws', async () => {
+  it('is reconnected after kill -9 with all subscriptions, and publishing meanwhile never throws', async () => {
     const own = await startNatsServer();
     const connected = await connectTransport({
       url: own.url,
@@ -345,7 +345,7 @@ describe('a server that goes away', () => {
     await own.stop();
   });
 
-  it('is given up when it is paused, whatever waits to be written, and used again when it goes on', async () => {
+  it('is dropped when paused, even with unsent data, and used again when it resumes', async () => {
     const own = await startNatsServer();
     const connected = await connectTransport({
       url: own.url,
@@ -363,17 +363,18 @@ describe('a server that goes away', () => {
     transport.subscribe('mz.quorum.all', ({ payload }) => got.push(plain(payload.slice(0, 5))));
     await settle(transport);
     own.signal('SIGSTOP');
-    // More than the kernel's buffers take: the rest waits in the socket.
+    // More than the kernel buffers hold, so the rest stays queued in the socket.
     for (let index = 0; index < 30; index += 1)
       transport.publish('mz.quorum.all', new Uint8Array(1024 * 1024));
     await until(() => !transport.isConnected());
-    // Long enough for dials that time out, whose sockets the server will find when it goes on.
+    // Long enough for dials to time out. The server finds their sockets when it resumes.
     await new Promise((resolve) => setTimeout(resolve, 2000));
     own.signal('SIGCONT');
     await until(() => transport.isConnected());
     transport.publish('mz.quorum.all', text('after'));
     await until(() => got.includes('after'));
-    // Past the time at which the server closes the abandoned sockets: they do not touch the live connection.
+    // Wait until the server has closed the abandoned sockets, which must not affect the live
+    // connection.
     await new Promise((resolve) => setTimeout(resolve, 2500));
     expect(changes).toEqual([false, true]);
     expect(transport.isConnected()).toBe(true);
@@ -381,7 +382,7 @@ describe('a server that goes away', () => {
   });
 });
 
-/** Everything that was sent before has been taken by the server. */
+/** Waits until the server has processed everything sent so far. */
 async function settle(transport: { inbox: string } & ConnectedTransport['transport']) {
   await new Promise<void>((resolve) => {
     const subscription = transport.subscribe(`${transport.inbox}.settle`, () => {

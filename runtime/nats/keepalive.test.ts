@@ -1,16 +1,16 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { SilenceWatch } from './nats-silence.ts';
+import { Keepalive } from './keepalive.ts';
 
 const told: string[] = [];
-let watch: SilenceWatch;
+let watch: Keepalive;
 
 beforeEach(() => {
   vi.useFakeTimers();
   told.length = 0;
-  watch = new SilenceWatch({
-    quietMs: 1000,
+  watch = new Keepalive({
+    idleMs: 1000,
     ping: () => told.push('ping'),
-    giveUp: () => told.push('give up'),
+    onStale: () => told.push('give up'),
   });
   watch.start();
 });
@@ -19,23 +19,23 @@ afterEach(() => vi.useRealTimers());
 test('a server that keeps sending is never pinged', () => {
   for (let beat = 0; beat < 20; beat++) {
     vi.advanceTimersByTime(500);
-    watch.heard();
+    watch.onData();
   }
   expect(told).toEqual([]);
 });
 
-test('a quiet one is pinged again after each answer, and given up when none comes', () => {
+test('an idle server is pinged again after each reply, and declared stale if none arrives', () => {
   vi.advanceTimersByTime(2700);
-  watch.heard();
+  watch.onData();
   vi.advanceTimersByTime(2700);
   expect(told).toEqual(['ping', 'ping']);
   vi.advanceTimersByTime(10_000);
   expect(told).toEqual(['ping', 'ping', 'give up']);
 });
 
-test('without a connection nothing is asked, whatever still comes', () => {
+test('a stopped keepalive sends no pings, even if data still arrives', () => {
   watch.stop();
-  watch.heard();
+  watch.onData();
   vi.advanceTimersByTime(10_000);
   expect(told).toEqual([]);
 });

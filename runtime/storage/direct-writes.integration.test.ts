@@ -1,10 +1,10 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { Saved } from '../../actors/ports/actor.ts';
+import type { SaveCallback } from '../../actors/ports/actor.ts';
 import { silentLog } from '../../actors/testing/silent-log.ts';
-import { SeededRandom } from '../../simulation/random.ts';
-import { openFiles } from './files.ts';
+import { SeededRandom } from '../../simulation/core/random.ts';
+import { openFileStorage } from './files.ts';
 
 const disk = vi.hoisted(() => ({
   /** Descriptors that were opened for direct writes. */
@@ -55,7 +55,7 @@ vi.mock('node:fs', async (original) => {
 });
 
 const BLOCK = 4096;
-/** More than is written on the loop. */
+/** Too large to be written on the event loop. */
 const LARGE = 256 * BLOCK;
 
 beforeEach(() => {
@@ -71,7 +71,7 @@ describe.each([
   ['quick', 0, 'direct'],
   ['slow', 10, 'cached'],
 ])('writes to a %s disk', (_, syncMs, smallWrite) => {
-  /** Of one that is direct. */
+  /** Direct writes only. */
   const directBytes = smallWrite === 'direct' ? BLOCK : LARGE;
 
   function directory() {
@@ -80,17 +80,20 @@ describe.each([
       nowMs += syncMs;
       return nowMs;
     });
-    // Some temporary directories lie in memory, where no write is direct.
+    // Some temporary directories are on tmpfs, which has no direct I/O.
     const path = mkdtempSync(join('/var/tmp', 'mesozoo-'));
     const logged: string[] = [];
-    const storage = openFiles(path, { ...silentLog, info: (message) => logged.push(message) });
+    const storage = openFileStorage(path, {
+      ...silentLog,
+      info: (message) => logged.push(message),
+    });
     onTestFinished(async () => {
       clock.mockRestore();
       await storage.close();
       rmSync(path, { recursive: true });
       expect(disk.direct.size).toBe(0);
     });
-    const done = (ask: (saved: Saved) => void) =>
+    const done = (ask: (saved: SaveCallback) => void) =>
       new Promise<string | undefined>((resolve) => ask((failure) => resolve(failure?.code)));
     return {
       storage,
@@ -102,7 +105,7 @@ describe.each([
     };
   }
 
-  it('are synced each, wait on the loop for a quick disk only, and read the first block of a log only', async () => {
+  it('are each synced, block the event loop only on a fast disk, and read only the first block of a log', async () => {
     const { write, content } = directory();
     await write(0, Buffer.from('head'));
     await write(4, Buffer.alloc(5000, 1), Buffer.alloc(LARGE - 5004));
@@ -120,7 +123,7 @@ describe.each([
     expect(content().equals(Buffer.concat(parts, 2 * LARGE))).toBe(true);
   });
 
-  it('go on where the system has taken only some blocks', async () => {
+  it('continue after a short write', async () => {
     const { write, content } = directory();
     await write(0, Buffer.from('head'));
     disk.takenBytesMax = BLOCK;
@@ -129,7 +132,7 @@ describe.each([
     expect(content().equals(Buffer.concat([Buffer.from('head'), bytes]))).toBe(true);
   });
 
-  it('are direct again after a file could not be opened for another reason', async () => {
+  it('use direct I/O again after an unrelated open failure', async () => {
     const { write } = directory();
     await write(0, Buffer.from('head'));
     disk.openError = 'EMFILE';
@@ -139,7 +142,7 @@ describe.each([
     expect(disk.calls.join(' ')).toBe('cached sync cached-elsewhere sync direct-elsewhere sync');
   });
 
-  it('leave what plain ones would, among appends, cuts, renamings and another file', async () => {
+  it('give the same content as buffered writes, mixed with appends, truncations, renames and another file', async () => {
     const { storage, done, content } = directory();
     const random = new SeededRandom(`direct/${syncMs}`);
     const upTo = (most: number) => Math.floor(random.next() * (most + 1));
@@ -178,7 +181,7 @@ describe.each([
   });
 
   it.each(['openError', 'writeError'] as const)(
-    'go through the cache where direct ones are refused: %s',
+    'fall back to the page cache if direct I/O is unsupported: %s',
     async (error) => {
       const { write, content, logged } = directory();
       await write(0, Buffer.from('head'));
@@ -187,7 +190,7 @@ describe.each([
       disk[error] = undefined;
       expect(await write(directBytes, Buffer.alloc(directBytes, 1))).toBeUndefined();
       expect(disk.calls.join()).not.toContain('direct');
-      expect(logged).toEqual([expect.stringContaining('direct writes are refused')]);
+      expect(logged).toEqual([expect.stringContaining('direct I/O is not supported')]);
       expect(content().toString('latin1')).toBe('head'.padEnd(2 * directBytes, '\u0001'));
     },
   );
@@ -195,7 +198,7 @@ describe.each([
   it.each([
     ['ENOSPC', 'DISK_FULL'],
     ['EIO', 'DISK_FAILED'],
-  ])('are not made again when they fail with %s', async (error, code) => {
+  ])('are not retried when they fail with %s', async (error, code) => {
     const { write, content } = directory();
     await write(0, Buffer.from('head'));
     disk.writeError = error;
@@ -203,9 +206,9 @@ describe.each([
     expect(content().toString()).toBe('head');
   });
 
-  it('of a draft are made on another thread, in whole blocks but for the last, and synced at the end', async () => {
+  it('of an atomic file use the thread pool, in whole blocks except the last, and are synced at the end', async () => {
     const { storage, done, content } = directory();
-    const draft = storage.draft('snapshot');
+    const draft = storage.createAtomic('snapshot');
     const pieces = [10, BLOCK, BLOCK - 20, 3 * BLOCK].map((size, at) => Buffer.alloc(size, at + 1));
     for (const piece of pieces) await done((taken) => draft.append([piece], taken));
     await done((saved) => draft.finish(saved));
@@ -213,9 +216,9 @@ describe.each([
     expect(content('snapshot').equals(Buffer.concat(pieces))).toBe(true);
   });
 
-  it('of a draft are synced every 8 MiB', async () => {
+  it('of an atomic file are synced every 8 MiB', async () => {
     const { storage, done } = directory();
-    const draft = storage.draft('snapshot');
+    const draft = storage.createAtomic('snapshot');
     for (let count = 0; count < 4; count++)
       await done((taken) => draft.append([Buffer.alloc(4 * LARGE)], taken));
     expect(disk.calls.join(' ')).toMatch(/^(direct-elsewhere direct-elsewhere sync ?){2}$/);
@@ -224,16 +227,16 @@ describe.each([
   it.each([
     ['EINVAL', undefined, ['snapshot']],
     ['ENOSPC', 'DISK_FULL', []],
-  ])('of a draft that fail with %s end with %s', async (error, code, names) => {
+  ])('of an atomic file that fail with %s are reported as %s', async (error, code, names) => {
     const { storage, done } = directory();
-    const draft = storage.draft('snapshot');
+    const draft = storage.createAtomic('snapshot');
     disk.writeError = error;
     expect(await done((taken) => draft.append([Buffer.alloc(BLOCK)], taken))).toBe(code);
     expect(await done((saved) => draft.finish(saved))).toBe(code);
     expect(storage.list().map(({ name }) => name)).toEqual(names);
   });
 
-  it('are read as they stand, also from a block that was read before and while the next are under way', async () => {
+  it('are visible to reads, also in a block that was read earlier and while later writes are in flight', async () => {
     const { storage, write } = directory();
     await write(0, Buffer.alloc(LARGE));
     const record = (number: number) => Buffer.alloc(directBytes + 100, number);
@@ -254,7 +257,7 @@ describe.each([
     }
   });
 
-  it('go through the cache when they are larger than the window', async () => {
+  it('use the page cache if they are larger than the window', async () => {
     const { write, content } = directory();
     await write(0, Buffer.alloc(BLOCK, 1));
     await write(1, Buffer.alloc(9 * 1024 * 1024 - 1, 2));

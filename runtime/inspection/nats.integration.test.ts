@@ -1,4 +1,6 @@
-/** The inspection over a real nats-server: two processes, one listener, and programs that share no code with ours. */
+/**
+ * Tests inspection over a real nats-server, with two processes, a listener, and plain NATS clients.
+ */
 import { connect } from 'nats';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { Lifecycle } from '../../actors/core/lifecycle.ts';
@@ -65,8 +67,8 @@ async function listen() {
     clock: systemClock,
     random: systemRandom,
     cluster: 'mz',
-    heard: (event) => heard.push(event),
-    trouble: () => undefined,
+    onEvent: (event) => heard.push(event),
+    onErrorChange: () => undefined,
   });
   closing.push(() => listener.end());
   const inShort = () =>
@@ -77,13 +79,13 @@ async function listen() {
   return { listener, heard, inShort };
 }
 
-/** Waits until `condition`; the test's own time limit ends it. */
+/** Polls until `condition` holds, or the test times out. */
 async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise((resolve) => setTimeout(resolve, 10));
 }
 
-describe('the inspection over NATS', () => {
-  it('is asked for once and answered by every process, whose actors are told from their beginning', async () => {
+describe('inspection over NATS', () => {
+  it('one request reaches every process, and each sends initial snapshots', async () => {
     const [master, agent] = [await processOf('master'), await processOf('agent')];
     const doors = [master.door('master.1'), agent.door('attempt.hello-x.abc.1')];
     const { listener, heard, inShort } = await listen();
@@ -101,7 +103,7 @@ describe('the inspection over NATS', () => {
     ]);
   });
 
-  it('goes on after the server was killed and came back', async () => {
+  it('continues after the server was killed and restarted', async () => {
     const { door } = await processOf('coord');
     const coordinator = door('coordinator.1');
     const { listener, heard, inShort } = await listen();
@@ -117,7 +119,7 @@ describe('the inspection over NATS', () => {
     await until(() => inShort().at(-1) === 'coord-1 snapshot coordinator.1 "closed"');
   });
 
-  it('answers in the form of the question, and a plain publish begins a lease as well', async () => {
+  it('replies in the encoding of the request, and a plain publish also starts a lease', async () => {
     const { door, inspection } = await processOf('master');
     door('master.1');
     const bare = await connect({ servers: server.url });

@@ -1,15 +1,18 @@
 /**
- * Endpoints as NATS services (ADR-32): answers `$SRV.PING`, `INFO` and `STATS`.
+ * Registers endpoints as NATS services (ADR-32), and answers `$SRV.PING`, `INFO` and `STATS`.
  *
- * The `nats` package has services too, but cannot take a single endpoint back, as a leader does that is deposed, and
- * counts a request as answered when its handler returns, while our actors answer later. So this is our own: an
- * endpoint's time runs until the answer is published, and an answer with an error counts as one.
+ * The service API of the `nats` package does not fit. It cannot remove a single endpoint, which a
+ * deposed leader must do, and it counts a request as answered when the handler returns, whereas
+ * actors reply later. Here the processing time runs until the reply is published, and error replies
+ * count as errors.
  */
 import type { z } from 'zod';
 import type { Delivery, Endpoint } from '../../actors/ports/actor.ts';
 import { isInbox, type ServiceName, services } from '../../protocol/nats/subjects.ts';
 
-/** Requests whose time is measured at one time; beyond it the oldest are counted without one. */
+/**
+ * Limit on requests that are timed concurrently. Beyond it, the oldest are counted but not timed.
+ */
 const OPEN_REQUESTS_MAX = 20_000;
 const INVALID_NAME = /[^A-Za-z0-9_-]/;
 
@@ -19,7 +22,7 @@ export interface ServiceHost {
   nowMs(): number;
   newId(): string;
   readonly version: string;
-  /** What stands in the metadata of every service: who offers it. */
+  /** Included in the metadata of every service; identifies the process. */
   readonly metadata: Readonly<Record<string, string>>;
 }
 
@@ -39,12 +42,12 @@ interface Service {
   readonly subscriptions: { unsubscribe(): void }[];
 }
 
-const text = new TextEncoder();
+const textEncoder = new TextEncoder();
 
 export class ServiceRegistry {
   private readonly host: ServiceHost;
   private readonly services = new Map<string, Service>();
-  /** By reply subject. */
+  /** Keyed by reply subject. */
   private readonly openRequests = new Map<
     string,
     { readonly endpoint: OpenEndpoint; readonly startedMs: number }
@@ -56,7 +59,7 @@ export class ServiceRegistry {
 
   add(endpoint: Endpoint): { received(reply: string | undefined): void; remove(): void } {
     if (INVALID_NAME.test(endpoint.name))
-      throw new TypeError(`not a name of a NATS endpoint: ${endpoint.name}`);
+      throw new TypeError(`invalid NATS endpoint name: ${endpoint.name}`);
     const service = this.services.get(endpoint.service) ?? this.open(endpoint.service);
     const open: OpenEndpoint = {
       endpoint,
@@ -75,8 +78,8 @@ export class ServiceRegistry {
     };
   }
 
-  /** To be told of everything that is published. */
-  published(subject: string, error: string | undefined): void {
+  /** Must be called for every published message, so that replies are matched to their requests. */
+  onPublish(subject: string, error: string | undefined): void {
     if (this.openRequests.size === 0) return;
     const request = this.openRequests.get(subject);
     if (request === undefined) return;
@@ -112,7 +115,7 @@ export class ServiceRegistry {
       ['INFO', () => this.info(service)],
       ['STATS', () => this.stats(service)],
     ];
-    for (const [verb, answer] of verbs)
+    for (const [verb, buildReply] of verbs)
       for (const subject of [
         `$SRV.${verb}`,
         `$SRV.${verb}.${name}`,
@@ -121,7 +124,7 @@ export class ServiceRegistry {
         service.subscriptions.push(
           this.host.subscribe(subject, ({ reply }) => {
             if (reply !== undefined && isInbox(reply))
-              this.host.publish(reply, text.encode(JSON.stringify(answer())));
+              this.host.publish(reply, textEncoder.encode(JSON.stringify(buildReply())));
           }),
         );
     this.services.set(name, service);
@@ -148,7 +151,7 @@ export class ServiceRegistry {
       name: endpoint.name,
       subject: endpoint.subject,
       queue_group: endpoint.queue,
-      metadata: metadataOf(endpoint),
+      metadata: buildMetadata(endpoint),
     }));
     return { ...this.identity(service, 'info'), description: services[service.name], endpoints };
   }
@@ -170,22 +173,22 @@ export class ServiceRegistry {
 }
 
 /**
- * ADR-32 leaves the words of the metadata, which are strings, to the service: the description, and the schema of the
- * request as a JSON Schema.
+ * ADR-32 lets a service choose its metadata, a map of strings. Ours has the description and the
+ * request's JSON Schema.
  */
-function metadataOf({ description, schema }: Endpoint): Record<string, string> {
+function buildMetadata({ description, schema }: Endpoint): Record<string, string> {
   return {
     ...(description !== undefined && { description }),
-    ...(schema !== undefined && { request_schema: requestSchema(schema) }),
+    ...(schema !== undefined && { request_schema: getRequestSchema(schema) }),
   };
 }
 
-/** Made when somebody asks for the first time: a conversion takes about a millisecond. */
+/** Filled lazily, because a conversion takes about a millisecond. */
 const requestSchemas = new WeakMap<z.ZodType, string>();
 
-function requestSchema(schema: z.ZodType): string {
-  const made = requestSchemas.get(schema);
-  if (made !== undefined) return made;
+function getRequestSchema(schema: z.ZodType): string {
+  const cached = requestSchemas.get(schema);
+  if (cached !== undefined) return cached;
   const json = JSON.stringify(
     schema.toJSONSchema({
       io: 'input',

@@ -1,4 +1,4 @@
-/** Processes of ours as whoever starts them sees them: exit codes, and the last line of the log. */
+/** Tests server processes from the outside: their exit codes and last log line. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -41,25 +41,25 @@ function start(kind: 'coord' | 'master' | 'agent', args: readonly string[], secr
   return { child, ended, log: () => log };
 }
 
-describe('a process of ours', () => {
+describe('a server process', () => {
   let server: TestNatsServer | undefined;
   afterEach(() => server?.stop());
 
-  it('that is given wrong arguments ends with 64 and names them', async () => {
+  it('exits with 64 and lists the invalid arguments', async () => {
     const { code, last } = await start('coord', ['--member', '0']).ended;
     expect(code).toBe(64);
     expect(last).toMatchObject({ message: 'crashed', code: 'BAD_ARGUMENT' });
     expect(last.reason).toMatch(/--member.*--data/);
   });
 
-  it('whose secret is refused ends with 77', async () => {
+  it('exits with 77 if its secret is rejected', async () => {
     server = await startNatsServer();
     const { code, last } = await start('master', ['--id', 'm1', '--nats', server.url]).ended;
     expect(code).toBe(77);
     expect(last).toMatchObject({ code: 'AUTH_FAILED' });
   });
 
-  it('whose data directory is in use ends with 78', async () => {
+  it('exits with 78 if its data directory is in use', async () => {
     const release = await lockDirectory(directory);
     const { code, last } = await start('agent', ['--data', directory]).ended;
     expect(code).toBe(78);
@@ -67,7 +67,7 @@ describe('a process of ours', () => {
     release();
   });
 
-  it('that waits for NATS says so, and a signal ends it in good order', async () => {
+  it('logs that it is waiting for NATS, and shuts down gracefully on a signal', async () => {
     const { child, ended, log } = start('agent', [
       ...['--data', directory, '--nats', 'nats://127.0.0.1:1'],
     ]);

@@ -1,4 +1,4 @@
-/** The form of what is published, held against the typings and the receiver of `@statelyai/inspect`. */
+/** Checks the published events against the types and the receiver of `@statelyai/inspect`. */
 import { readFileSync } from 'node:fs';
 import type {
   StatelyActorEvent,
@@ -24,12 +24,12 @@ import type {
 } from '../../protocol/cluster/inspection-api.ts';
 import { limits } from '../../protocol/core/limits.ts';
 import {
-  definitionOf,
-  EventForm,
+  type ActorCapture,
+  EventBuilder,
   encodeEvent,
-  type Moment,
   STATELY_INSPECT_VERSION,
-} from './form.ts';
+  serializeDefinition,
+} from './events.ts';
 
 const machine = setup({ types: { context: {} as { text: string } } }).createMachine({
   id: 'thing',
@@ -40,7 +40,7 @@ const machine = setup({ types: { context: {} as { text: string } } }).createMach
     two: { type: 'final' },
   },
 });
-const momentOf = (text: string): Moment => ({
+const momentOf = (text: string): ActorCapture => ({
   kind: 'task',
   id: 'a',
   machine,
@@ -55,8 +55,8 @@ const idsOf = (node: AnyStateNode): string[] => [
   ...Object.values(node.states).flatMap(idsOf),
 ];
 
-describe('the form of @statelyai/inspect', () => {
-  it('is that of its typings, but for lists that cannot be written to', () => {
+describe('the event format of @statelyai/inspect', () => {
+  it('matches its types, except for readonly arrays', () => {
     type Writable<Type> = { -readonly [Key in keyof Type]: Type[Key] };
     expectTypeOf<Writable<EventEvent>>().toExtend<Omit<StatelyEventEvent, never>>();
     expectTypeOf<ActorEvent>().toExtend<Omit<StatelyActorEvent, 'snapshot'>>();
@@ -67,14 +67,14 @@ describe('the form of @statelyai/inspect', () => {
     expectTypeOf<InspectionEvent['type']>().toEqualTypeOf<StatelyInspectionEvent['type']>();
   });
 
-  it('is that of the version which is installed', () => {
+  it('matches the installed version', () => {
     const url = new URL('../../node_modules/@statelyai/inspect/package.json', import.meta.url);
     const { version } = JSON.parse(readFileSync(url, 'utf8')) as { version: string };
     expect(STATELY_INSPECT_VERSION).toBe(version);
   });
 
-  it('has every field that their own inspector gives, and a machine that xstate can make again', () => {
-    const event = new EventForm('master-1', 'r').actor(momentOf('x'), 'full');
+  it("has every field that Stately's inspector sends, and a definition that XState can load", () => {
+    const event = new EventBuilder('master-1', 'r').actor(momentOf('x'), 'full');
     const given = ['type', 'name', 'sessionId', 'createdAt', '_version', 'rootId', 'parentId'];
     for (const field of [...given, 'id', 'definition', 'snapshot'])
       expect(event).toHaveProperty(field);
@@ -85,19 +85,19 @@ describe('the form of @statelyai/inspect', () => {
   it.each(charts.map((chart) => [chart.name, chart] as const))(
     'keeps every state of the chart %s in its definition',
     (_name, { machine: chart }) => {
-      const again = createMachine(JSON.parse(definitionOf(chart)) as object);
+      const again = createMachine(JSON.parse(serializeDefinition(chart)) as object);
       expect(idsOf(again.root)).toEqual(idsOf(chart.root));
     },
   );
 });
 
 describe('charts', () => {
-  /** A new name here is one that is shown to everybody who inspects. */
+  /** Any field added here becomes visible to everyone who may inspect. */
   const shown = new Set(['attemptId', 'graceMs', 'givenUp', 'attemptsLeft', 'killRequested']);
   shown.add('failoverTimeoutMs').add('mayVote').add('held').add('failuresMax').add('failures');
 
   it.each(charts.map((chart) => [chart.name, chart] as const))(
-    'show nothing of %s that is secret',
+    'expose no secret of %s',
     (_name, { machine: chart, inputs, samples }) => {
       const contexts = inputs.map((input) => getInitialSnapshot(chart, input).context as object);
       const payloads: Omit<EventObject, 'type'>[] = Object.values(samples ?? {}).flat();
@@ -108,9 +108,9 @@ describe('charts', () => {
 });
 
 describe('an event that is larger than a message', () => {
-  const form = new EventForm('master-1', 'r');
+  const form = new EventBuilder('master-1', 'r');
 
-  it('loses context and payload, with a mark', () => {
+  it('has its context and payload replaced by a marker', () => {
     const event = form.snapshot(
       momentOf('x'.repeat(4000)),
       { type: 'GO', why: 'y' } as EventObject,
@@ -132,14 +132,14 @@ describe('an event that is larger than a message', () => {
     });
   });
 
-  it('loses its definition too when that is what is large', () => {
+  it('also loses its definition if that is too large', () => {
     const bytes = encodeEvent(form.actor(momentOf('x'), 'full'), 350);
     expect(bytes.length).toBeLessThanOrEqual(350);
     expect(read(bytes)).toMatchObject({ cut: true, sessionId: 'task.a' });
     expect(read(bytes)).not.toHaveProperty('definition');
   });
 
-  it('is bounded even where the server takes more', () => {
+  it('is limited even if the server accepts more', () => {
     const machine = createMachine({
       context: { lists: Array(50).fill(Array(99).fill('x'.repeat(4000))) },
     });

@@ -1,0 +1,63 @@
+/**
+ * Keepalive: detects an unresponsive NATS server. Any received data counts as a sign of life, so
+ * only an idle connection is pinged.
+ */
+
+/** Slightly longer than the interval at which the master pings its agents. */
+export const KEEPALIVE_IDLE_MS = 1100;
+/**
+ * The timeout is counted in timer steps, so that a process that was paused reads pending data
+ * before its next step.
+ */
+const STEP_MS = 900;
+const STEPS = 2;
+
+export interface KeepaliveOptions {
+  /**
+   * The server is pinged after this long without data. The connection is considered stale 1.8 s
+   * later.
+   */
+  readonly idleMs: number;
+  readonly ping: () => void;
+  readonly onStale: () => void;
+}
+
+export class Keepalive {
+  private readonly options: KeepaliveOptions;
+  private idleTimer: NodeJS.Timeout | undefined;
+  private staleTimer: NodeJS.Timeout | undefined;
+
+  constructor(options: KeepaliveOptions) {
+    this.options = options;
+  }
+
+  /** Call after each connect and reconnect. */
+  start(): void {
+    this.stop();
+    this.idleTimer = setTimeout(() => {
+      this.options.ping();
+      this.wait(STEPS);
+    }, this.options.idleMs);
+  }
+
+  stop(): void {
+    clearTimeout(this.idleTimer);
+    clearTimeout(this.staleTimer);
+    this.idleTimer = undefined;
+    this.staleTimer = undefined;
+  }
+
+  onData(): void {
+    this.idleTimer?.refresh();
+    if (this.staleTimer === undefined) return;
+    clearTimeout(this.staleTimer);
+    this.staleTimer = undefined;
+  }
+
+  private wait(steps: number): void {
+    this.staleTimer = setTimeout(() => {
+      if (steps > 1) this.wait(steps - 1);
+      else this.options.onStale();
+    }, STEP_MS);
+  }
+}

@@ -1,0 +1,43 @@
+/** V8 garbage collector and compiler flags for the server processes. */
+import { setFlagsFromString } from 'node:v8';
+
+/**
+ * For masters and coords: starts the next major GC when the heap has tripled since the last one.
+ * With V8's default headroom, a new leader can hit two major GCs of a second each during takeover,
+ * and a coord one per second because of short-lived buffers.
+ */
+export function reduceMajorGcFrequency(): void {
+  setFlagsFromString('--heap-growing-percent=200');
+  // For a young generation of 8 MB, four threads use more CPU time than one.
+  setFlagsFromString('--no-parallel-scavenge');
+}
+
+/**
+ * For coords: a write passes through dozens of small functions, and by default V8 inlines only a
+ * few of them (decision 59).
+ */
+export function raiseInliningLimits(): void {
+  setFlagsFromString('--max-inlined-bytecode-size=900');
+  setFlagsFromString('--max-inlined-bytecode-size-cumulative=3000');
+}
+
+/**
+ * For large heaps. Without this flag, every few large buffers trigger a major GC, during which each
+ * buffer allocation spends milliseconds on incremental marking.
+ */
+export function countBuffersWithHeap(): void {
+  setFlagsFromString('--external-memory-accounted-in-global-limit');
+}
+
+/**
+ * For coords: long-lived data is stored off-heap, and almost every other object dies when its write
+ * is answered (decision 55).
+ */
+export function tuneForShortLivedObjects(): void {
+  // Young buffers are collected at twice this size. By default, V8 would reach its external memory
+  // limit first.
+  setFlagsFromString('--scavenger-max-new-space-capacity-mb=4');
+  // Otherwise one scavenge that finds in-flight writes alive makes V8 allocate all later writes in
+  // the old generation.
+  setFlagsFromString('--no-allocation-site-pretenuring');
+}
