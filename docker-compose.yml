@@ -1,5 +1,5 @@
 # A complete cluster in containers: three clustered NATS servers, three coords, two masters and three agents. It survives
-# the loss of any one container. Run "npm run secrets" first. Usage: docs/guides/containers.md.
+# the loss of any one container. Run "npm run secrets" first. Usage: docs/guides/docker-compose.md.
 name: mesozoo
 
 x-mesozoo: &mesozoo
@@ -69,7 +69,7 @@ x-nats: &nats
   command: [nats-server, --config, /etc/mesozoo/nats-cluster.conf]
   restart: unless-stopped
   volumes:
-    # To add users, point MESOZOO_NATS_CONF to the output of "mesozoo user nats-config" (docs/guides/several-people.md).
+    # To add users, point MESOZOO_NATS_CONF to the output of "mesozoo user nats-config" (docs/guides/users-and-permissions.md).
     - ${MESOZOO_NATS_CONF:-./infra/nats.conf}:/etc/mesozoo/nats.conf:ro
     - ./infra/nats-cluster.conf:/etc/mesozoo/nats-cluster.conf:ro
   healthcheck:

@@ -1,11 +1,11 @@
 /**
- * `node cli/mesozoo.mjs run bench/apply.ts [NODES] [BYTES] [SETS]`: how fast the state machine alone applies, on one
+ * `node cli/launcher/mesozoo.mjs run bench/apply.ts [NODES] [BYTES] [SETS]`: how fast the state machine alone applies, on one
  * core, without Paxos, disk or NATS; and what a snapshot costs.
  */
 
 import { encodeEntry } from '../actors/coord/znodes/codec/entry-codec.ts';
 import { encodeOperation } from '../actors/coord/znodes/codec/operation-codec.ts';
-import { znodeStates } from '../actors/coord/znodes/znodes.ts';
+import { znodeStates } from '../actors/coord/znodes/state-machine.ts';
 import type { MemberId, SessionId, SessionIncarnation, Slot } from '../protocol/core/ids.ts';
 import type { Operation, ZnodeOperation } from '../protocol/znodes/operations.ts';
 
@@ -83,7 +83,7 @@ apply(
         kind: 'openSession',
         password: new Uint8Array(16),
         timeoutMs: 10_000,
-        holder: 1 as MemberId,
+        owner: 1 as MemberId,
         clientNumbered: true,
       },
       0,

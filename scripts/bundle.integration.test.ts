@@ -12,7 +12,7 @@ import {
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { programStart } from '../runtime/process/programs.ts';
+import { getProgramArgs } from '../runtime/process/programs.ts';
 import { bundleProgram, makeRequiresLazy } from './bundle.ts';
 
 const root = fileURLToPath(new URL('../', import.meta.url));
@@ -120,7 +120,7 @@ describe('the code cache', () => {
 describe('a server', () => {
   /** Starts a coord without options and returns the stack of its configuration error. */
   function captureStack(env: object): string {
-    const { stderr, status } = spawnSync(process.execPath, programStart('coord'), {
+    const { stderr, status } = spawnSync(process.execPath, getProgramArgs('coord'), {
       env: { ...env },
       encoding: 'utf8',
     });

@@ -8,7 +8,7 @@ import { MesozooError } from '../protocol/core/errors.ts';
 import { readCredentials, resolveCredentialsPath } from '../runtime/auth/credentials.ts';
 import type { ConnectedTransport } from '../runtime/nats/nats.ts';
 import { EXIT_INTERNAL } from '../runtime/process/exit-codes.ts';
-import { giveBackSpareMemory } from '../runtime/process/spare-memory.ts';
+import { startIdleGc } from '../runtime/process/idle-gc.ts';
 import type { ChildExit } from './children/child.ts';
 import {
   findOrphans,
@@ -115,7 +115,7 @@ export class Supervisor {
           stopRequested,
           isStopping: () => this.isStopping,
         });
-        giveBackSpareMemory();
+        startIdleGc();
         await stopRequested;
       }
     } catch (error) {

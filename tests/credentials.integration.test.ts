@@ -63,10 +63,10 @@ describe('credentials', () => {
     });
     await expect(wrong).rejects.toMatchObject({
       code: 'AUTH_FAILED',
-      message: `${url} refuses the token`,
+      message: `${url} rejected the token`,
     });
     await expect(canRoundTrip({ url, cluster: 'mz' })).rejects.toThrow(
-      'refuses a connection without credentials',
+      'rejected a connection without credentials',
     );
   });
 
@@ -86,6 +86,6 @@ describe('credentials', () => {
   test('a server without TLS is reported as such', async () => {
     const url = await start('');
     const connecting = connectCluster({ url, cluster: 'mz', tls: {} });
-    await expect(connecting).rejects.toThrow(/over TLS, which it does not speak/);
+    await expect(connecting).rejects.toThrow(/over TLS \(the server does not support TLS\)/);
   });
 });

@@ -224,14 +224,14 @@ test('a command gets an error when NATS denies a request or revokes its login', 
   const credentials = { kind: 'user', user: 'ada', password: getLogin('ada').pass } as const;
   const address = { url: cluster.natsUrl, cluster: 'mz', credentials };
   const ada = await connectCluster(address);
-  const longDeadline = { deadlineMs: 600_000, patienceMs: 600_000 };
+  const longDeadline = { deadlineMs: 600_000, retryTimeoutMs: 600_000 };
   await expect(ada.request('mz.task.kill', {}, longDeadline)).rejects.toMatchObject({
     code: 'NOT_ALLOWED',
-    message: expect.stringContaining('the user ada ask on mz.task.kill'),
+    message: expect.stringContaining('the user ada to send requests on mz.task.kill'),
   });
   const waiting = ada.request(ada.subjects.task('get'), {}, longDeadline);
   tree.set({ ada: { isRemoved: true } });
-  await expect(waiting).rejects.toThrow('does not take the user ada any more');
+  await expect(waiting).rejects.toThrow('no longer accepts the user ada');
   await ada.close();
-  await expect(connectCluster(address)).rejects.toThrow('he was removed, or has another password');
+  await expect(connectCluster(address)).rejects.toThrow('the user was removed or the password has changed');
 });

@@ -6,30 +6,33 @@
 import { join, resolve } from 'node:path';
 import { createSubjects } from '../../protocol/nats/subjects.ts';
 import { DAY_MS } from '../../protocol/tasks/history-api.ts';
-import { Cgroups } from '../../runtime/agent/cgroups/cgroups.ts';
-import { ContainedProcesses } from '../../runtime/agent/containers/contained-processes.ts';
-import { AgentStop } from '../../runtime/agent/host/agent-stop.ts';
-import { makeRoomToStart } from '../../runtime/agent/host/disk-reserve.ts';
-import { machineResources } from '../../runtime/agent/host/machine-resources.ts';
-import { hostUsage } from '../../runtime/agent/host/machine-use.ts';
+import { CgroupManager } from '../../runtime/agent/cgroups/cgroup-manager.ts';
+import { ContainerProcesses } from '../../runtime/agent/containers/container-processes.ts';
+import { detectHostResources } from '../../runtime/agent/host/host-resources.ts';
+import { createHostUsage } from '../../runtime/agent/host/host-usage.ts';
 import { Nvidia } from '../../runtime/agent/host/nvidia.ts';
-import { ownIp } from '../../runtime/agent/host/own-ip.ts';
-import { makePassable } from '../../runtime/agent/host/passable.ts';
-import { removeStopNote, writeStopNote } from '../../runtime/agent/host/stop-note.ts';
-import { uptime } from '../../runtime/agent/host/uptime.ts';
+import {
+  removeShutdownReport,
+  writeShutdownReport,
+} from '../../runtime/agent/host/shutdown-report.ts';
+import { ShutdownTrigger } from '../../runtime/agent/host/shutdown-trigger.ts';
+import { readUptime } from '../../runtime/agent/host/uptime.ts';
 import { openVolumeDirectories } from '../../runtime/agent/host/volume-directories.ts';
-import { LocalTaskFiles, urlOf } from '../../runtime/agent/task-files/task-files.ts';
-import { getCurrentAccount } from '../../runtime/auth/own-account.ts';
+import { freeDiskForStartup } from '../../runtime/agent/sandbox/disk-reserve.ts';
+import { buildAgentUrl, LocalTaskFiles } from '../../runtime/agent/task-files/task-files.ts';
+import { getCurrentAccount } from '../../runtime/auth/current-account.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
 import { systemRandom } from '../../runtime/basics/random.ts';
-import { Stranger } from '../../runtime/nats/stranger.ts';
+import { AnonymousProbe } from '../../runtime/nats/anonymous-probe.ts';
 import { openHttp } from '../../runtime/net/http/http.ts';
 import { followNatsAnonymousAccess, readHttpSettings } from '../../runtime/net/http/settings.ts';
-import { processSeries } from '../../runtime/process/process-facts.ts';
+import { findLocalIp } from '../../runtime/net/local-address.ts';
+import { collectProcessMetrics } from '../../runtime/process/process-info.ts';
 import { runProcess } from '../../runtime/process/run.ts';
 import { version } from '../../runtime/process/version.ts';
 import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
-import { openFiles } from '../../runtime/storage/files.ts';
+import { openFileStorage } from '../../runtime/storage/files.ts';
+import { makeTraversable } from '../../runtime/storage/traversable.ts';
 import { Seal } from '../shared/auth/seal.ts';
 import { AgentActor } from './agent.ts';
 import { relayThroughLeader } from './master/presence/joined-host-presence.ts';
@@ -46,31 +49,31 @@ void runProcess({
   name: (config) => config.name ?? config.hostname,
   async prepare(config, log) {
     const requestedHttp = await readHttpSettings(config);
-    makePassable(config.data);
+    makeTraversable(config.data);
     const unlock = await lockDirectory(config.data);
     const sandboxes = resolve(config.data, 'sandboxes');
-    await makeRoomToStart(config.data, sandboxes, log);
-    const storage = openFiles(join(config.data, 'state'));
-    const cgroups = new Cgroups(config);
-    const processes = new ContainedProcesses(sandboxes, log, cgroups, config);
-    const capabilities: Capability[] = [...cgroups.abilities()];
-    capabilities.push(...(await processes.containerAbilities()));
+    await freeDiskForStartup(config.data, sandboxes, log);
+    const storage = openFileStorage(join(config.data, 'state'));
+    const cgroups = new CgroupManager(config);
+    const processes = new ContainerProcesses(sandboxes, log, cgroups, config);
+    const capabilities: Capability[] = [...cgroups.getCapabilities()];
+    capabilities.push(...(await processes.probeContainerCapabilities()));
     const nvidia = new Nvidia(config);
-    const { gpus, ability } = await nvidia.find(process.env.CUDA_VISIBLE_DEVICES);
-    capabilities.push(ability);
+    const { gpus, capability } = await nvidia.find(process.env.CUDA_VISIBLE_DEVICES);
+    capabilities.push(capability);
     log.info('isolation', { abilities: formatCapabilities(capabilities) });
-    const stop = new AgentStop(config);
+    const stop = new ShutdownTrigger(config);
     if (config.isolation === 'required' && !stop.onlyCleansUp) requireIsolation(capabilities);
     const connected = await stop.connect(log);
     const settings = stop.onlyCleansUp
       ? requestedHttp && { ...requestedHttp, anonymous: 'none' as const }
-      : await followNatsAnonymousAccess(requestedHttp, new Stranger(config.nats, log));
-    removeStopNote(config.data);
+      : await followNatsAnonymousAccess(requestedHttp, new AnonymousProbe(config.nats, log));
+    removeShutdownReport(config.data);
     const http = openHttp();
     const { machine } = config;
     const digest = machine === undefined ? `system:${config.systemSecret}` : config.machineSecret!;
-    const url = config.url ?? urlOf(config.httpHost, config.port, config.hostname);
-    const ip = config.ip ?? (await ownIp(config.httpHost, config.hostname));
+    const url = config.url ?? buildAgentUrl(config.httpHost, config.port, config.hostname);
+    const ip = config.ip ?? (await findLocalIp(config.httpHost, config.hostname));
     const common = {
       clock: systemClock,
       random: systemRandom,
@@ -87,7 +90,7 @@ void runProcess({
       url: config.http === 'on' ? url : undefined,
       sandboxes,
       discard: (directory) => processes.trash.add(directory),
-      bounds: config,
+      limits: config,
     });
     let actor: AgentActor | undefined;
     return {
@@ -95,14 +98,14 @@ void runProcess({
         ...common,
         files,
         storage,
-        hostUsage: hostUsage(config.busyGpus === 'skip' ? nvidia : undefined),
+        hostUsage: createHostUsage(config.busyGpus === 'skip' ? nvidia : undefined),
         volumes: openVolumeDirectories(join(config.data, 'volumes')),
         processes,
         http,
       },
       create(ports: AgentPorts) {
         const overrides = { ...config, gpus: gpus?.own.length };
-        const total = machineResources(config.data, overrides, config.agentsOnMachine);
+        const total = detectHostResources(config.data, overrides, config.agentsOnMachine);
         const { outputDays, outputMib = Math.max(1024, total.disk / 4) } = config;
         actor = new AgentActor(ports, {
           cluster: config.cluster,
@@ -120,10 +123,10 @@ void runProcess({
           attributes: { ...toAttributes(capabilities), ...config.attributes },
           version,
           dataDirectory: resolve(config.data),
-          uptime,
+          uptime: readUptime,
           tasksAtStop: () => stop.tasks,
           onlyCleansUp: stop.onlyCleansUp,
-          series: processSeries,
+          series: collectProcessMetrics,
           ...(settings && { http: settings }),
           digest,
         });
@@ -133,12 +136,12 @@ void runProcess({
         return actor;
       },
       isReady: () => connected.transport.isConnected() && actor?.state() === 'registered',
-      whenToStop: () => stop.whenAsked(() => actor?.state() === 'registered'),
+      waitForStop: () => stop.waitForTrigger(() => actor?.state() === 'registered'),
       async close() {
         http.close();
         files.close();
         await Promise.all([connected.drain(), storage.close()]);
-        if (actor?.shutdownReport) writeStopNote(config.data, actor.shutdownReport);
+        if (actor?.shutdownReport) writeShutdownReport(config.data, actor.shutdownReport);
         unlock();
       },
     };

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import type { SessionState } from '../../machines/quorum/session.ts';
 import { limits } from '../../protocol/core/limits.ts';
-import { SimulatedProcess } from '../../simulation/process.ts';
+import { SimulatedProcess } from '../../simulation/world/process.ts';
 import { CLUSTER, Cluster } from '../coord/testing/cluster.ts';
 import type { HostedPorts } from '../core/host.ts';
 import type { Actor } from '../ports/actor.ts';
@@ -139,7 +139,7 @@ describe('a session against three real coords', () => {
       for (const [index, member] of cluster.members.entries()) {
         write(30);
         cluster.run(2);
-        if (index % 2 === 0) member.process.crash('machine');
+        if (index % 2 === 0) member.process.crash('host');
         else member.process.pause();
         write(30);
         cluster.run(3_500);

@@ -7,16 +7,20 @@ import { join } from 'node:path';
 import { openSasl } from '../../runtime/auth/sasl.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
 import { systemRandom } from '../../runtime/basics/random.ts';
+import { AnonymousProbe } from '../../runtime/nats/anonymous-probe.ts';
 import { connectRole } from '../../runtime/nats/role-connection.ts';
-import { Stranger } from '../../runtime/nats/stranger.ts';
 import { openHttp } from '../../runtime/net/http/http.ts';
 import { openTcp } from '../../runtime/net/tcp.ts';
 import { openClientTls } from '../../runtime/net/tls/client-tls.ts';
-import { collectSeldom, expectEarlyDeaths, inlineMore } from '../../runtime/process/collector.ts';
-import { processFacts } from '../../runtime/process/process-facts.ts';
+import { readProcessInfo } from '../../runtime/process/process-info.ts';
 import { runProcess } from '../../runtime/process/run.ts';
+import {
+  raiseInliningLimits,
+  reduceMajorGcFrequency,
+  tuneForShortLivedObjects,
+} from '../../runtime/process/v8-flags.ts';
 import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
-import { openFiles } from '../../runtime/storage/files.ts';
+import { openFileStorage } from '../../runtime/storage/files.ts';
 import type { Gss, Http, Ports, Storage, Tcp, Transport } from '../ports/actor.ts';
 import { redactSecrets } from './api/zookeeper/config/properties.ts';
 import { developmentDefaults, withPorts } from './api/zookeeper/config/settings.ts';
@@ -34,23 +38,23 @@ const LOOPBACK = '127.0.0.1';
  */
 const BULK_QUIET_MS = 5_000;
 
-collectSeldom();
-expectEarlyDeaths();
-inlineMore();
+reduceMajorGcFrequency();
+tuneForShortLivedObjects();
+raiseInliningLimits();
 
 void runProcess({
   kind: 'coord',
   name: (config) => `coord-${config.member}`,
   async prepare(config, log) {
     const unlock = await lockDirectory(config.data);
-    const storage = openFiles(join(config.data, 'state'), log);
+    const storage = openFileStorage(join(config.data, 'state'), log);
     const name = `coord-${config.member}`;
     // `noEcho`: a member handles its own broadcasts in process and must not receive them from NATS.
     const [main, bulk] = await Promise.all([
       connectRole('coord', name, config, log, { noEcho: true }),
       connectRole('coord', `${name}-bulk`, config, log.child({ connection: 'bulk' }), {
         noEcho: true,
-        quietMs: BULK_QUIET_MS,
+        keepaliveIdleMs: BULK_QUIET_MS,
       }),
     ]);
     const { bootstrapCluster, bootstrapMembers } = config;
@@ -67,9 +71,9 @@ void runProcess({
     // If NATS requires credentials, unauthenticated ZooKeeper clients must not reconfigure the
     // quorum either.
     const anonymousProbe =
-      port !== undefined && settings.reconfigByAnyone && new Stranger(config.nats, log);
-    if (anonymousProbe) await anonymousProbe.begin();
-    const isLocked = () => anonymousProbe && !anonymousProbe.isLetIn();
+      port !== undefined && settings.reconfigByAnyone && new AnonymousProbe(config.nats, log);
+    if (anonymousProbe) await anonymousProbe.start();
+    const isLocked = () => anonymousProbe && !anonymousProbe.isAllowed();
     const tls = settings.secure && openClientTls(settings.secure, log);
     const sasl = settings.sasl && openSasl(settings.sasl);
     const tcp = openTcp({ tls, log });
@@ -109,7 +113,7 @@ void runProcess({
               host: config.zookeeperHost ?? settings.clientPortAddress ?? LOOPBACK,
               port,
               settings: { ...settings, isLocked },
-              process: processFacts(config.data, redactSecrets(zooCfg)),
+              process: readProcessInfo(config.data, redactSecrets(zooCfg)),
               saslUsers: sasl?.users,
             },
           }),

@@ -7,30 +7,30 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { isRoot } from '../../protocol/auth/accounts.ts';
 import { DAY_MS } from '../../protocol/tasks/history-api.ts';
-import { ownIp } from '../../runtime/agent/host/own-ip.ts';
 import { getCurrentAccount } from '../../runtime/auth/current-account.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
 import { systemRandom } from '../../runtime/basics/random.ts';
+import { AnonymousProbe } from '../../runtime/nats/anonymous-probe.ts';
 import { connectRole } from '../../runtime/nats/role-connection.ts';
-import { Stranger } from '../../runtime/nats/stranger.ts';
 import { openHttp } from '../../runtime/net/http/http.ts';
 import {
   followNatsAnonymousAccess,
   isOnlyAtLocalhost,
   readHttpSettings,
 } from '../../runtime/net/http/settings.ts';
-import { collectSeldom, countBuffersWithHeap } from '../../runtime/process/collector.ts';
-import { processSeries } from '../../runtime/process/process-facts.ts';
+import { findLocalIp } from '../../runtime/net/local-address.ts';
+import { collectProcessMetrics } from '../../runtime/process/process-info.ts';
 import { runProcess } from '../../runtime/process/run.ts';
+import { countBuffersWithHeap, reduceMajorGcFrequency } from '../../runtime/process/v8-flags.ts';
 import { version } from '../../runtime/process/version.ts';
 import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
-import { openFiles } from '../../runtime/storage/files.ts';
+import { openFileStorage } from '../../runtime/storage/files.ts';
 import { SqliteHistory } from '../../runtime/storage/history/store.ts';
 import { withWebUi } from '../../web/server/middleware.ts';
 import { bundledTasks } from '../framework/tasks/tasks-framework.ts';
 import { MasterActor } from './master.ts';
 
-collectSeldom();
+reduceMajorGcFrequency();
 countBuffersWithHeap();
 
 void runProcess({
@@ -38,21 +38,22 @@ void runProcess({
   name: (config) => config.id,
   async prepare(config, log) {
     const settings = await readHttpSettings(config);
-    const ip = config.ip ?? (await ownIp(config.httpHost, config.hostname));
+    const ip = config.ip ?? (await findLocalIp(config.httpHost, config.hostname));
     // Clients connect to the hostname that the master advertises.
     const isNameWrong = config.hostname === hostname() && isOnlyAtLocalhost(settings);
     const { history: directory, historyMib = directory === undefined ? 32 : 1024 } = config;
     const unlock = directory === undefined ? undefined : await lockDirectory(directory);
     const history = directory === undefined ? undefined : new SqliteHistory(directory, log);
-    const storage = directory === undefined ? undefined : openFiles(join(directory, 'secrets'));
+    const storage =
+      directory === undefined ? undefined : openFileStorage(join(directory, 'secrets'));
     if (history === undefined) log.warn('history is kept in memory only: give --history DIR');
     const connected = await connectRole('master', config.id, config, log);
-    const anonymousProbe = new Stranger(config.nats, log);
+    const anonymousProbe = new AnonymousProbe(config.nats, log);
     const guarded = await followNatsAnonymousAccess(settings, anonymousProbe);
     // With the shared secret of docker-compose.yml, all clients are the user `local` and read their
     // tasks from the znodes.
     const isSingleUser = config.httpSecret !== undefined;
-    if (!isSingleUser) await anonymousProbe.begin();
+    if (!isSingleUser) await anonymousProbe.start();
     const http = withWebUi(openHttp(), {
       transport: connected.transport,
       clock: systemClock,
@@ -84,9 +85,9 @@ void runProcess({
           ip,
           port: config.port,
           version,
-          series: processSeries,
+          series: collectProcessMetrics,
           http: guarded,
-          requiresCredentials: () => !isSingleUser && !anonymousProbe.isLetIn(),
+          requiresCredentials: () => !isSingleUser && !anonymousProbe.isAllowed(),
           digest: `system:${config.systemSecret}`,
           executor: config.executor,
           policy: config.policy,

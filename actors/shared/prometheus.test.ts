@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { readPrometheus } from '../../tests/support/prometheus.ts';
+import { parsePrometheus } from '../../tests/support/prometheus.ts';
 import { formatPrometheus, toMetricFamily } from './prometheus.ts';
 
 test('numbers, labels and summaries are in Prometheus’ text format', () => {
@@ -41,7 +41,7 @@ test('numbers, labels and summaries are in Prometheus’ text format', () => {
       '',
     ].join('\n'),
   );
-  const families = readPrometheus(text);
+  const families = parsePrometheus(text);
   expect([...families.keys()]).toEqual(['alone', 'many_total', 'latency']);
   expect(families.get('latency')?.samples.get('_count')).toBe(8);
 });
@@ -56,5 +56,5 @@ test.each([
   ['no number', '# HELP a a\n# TYPE a gauge\na null\n'],
   ['no sample', '# HELP a a\n# TYPE a gauge\n'],
 ])('the parser that the tests use rejects %s', (_, text) => {
-  expect(() => readPrometheus(text)).toThrow(SyntaxError);
+  expect(() => parsePrometheus(text)).toThrow(SyntaxError);
 });

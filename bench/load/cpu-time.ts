@@ -55,7 +55,7 @@ export function cpuMsOf(run: () => void): number {
 
 /** Of this thread so far, in milliseconds. */
 export function threadCpuMs(): number {
-  // Brings it up to date: findings/a-threads-cpu-time-lags-by-a-tick.sh.
+  // Brings it up to date: findings/node-thread-cpu-usage-lags.sh.
   process.cpuUsage();
   const { user, system } = process.threadCpuUsage();
   return (user + system) / 1000;

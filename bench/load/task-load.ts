@@ -1,12 +1,12 @@
 /** Load of task requests: submitted with a number outstanding, timed from the submission to the event of the final state. */
 import { connect } from 'nats';
 import type { Login } from '../../protocol/auth/logins.ts';
-import { ownerOfLogin } from '../../protocol/auth/logins.ts';
-import { inboxPrefixOf } from '../../protocol/auth/owners.ts';
+import { getLoginOwner } from '../../protocol/auth/logins.ts';
+import { getInboxPrefix } from '../../protocol/auth/owners.ts';
 import { decode } from '../../protocol/core/codec.ts';
-import { subjectsOf } from '../../protocol/nats/subjects.ts';
-import type { TaskEvent } from '../../protocol/tasks/task-api.ts';
+import { createSubjects } from '../../protocol/nats/subjects.ts';
 import { isFinal } from '../../protocol/tasks/task-states.ts';
+import type { TaskEvent } from '../../protocol/tasks/task-views.ts';
 import { Histogram } from './histogram.ts';
 import { ask } from './znode-load.ts';
 
@@ -30,15 +30,15 @@ export async function connectLoad({
   cluster,
   login,
 }: Pick<TaskLoadOptions, 'url' | 'cluster' | 'login'>) {
-  const owner = ownerOfLogin(login);
-  const inboxPrefix = inboxPrefixOf(owner);
+  const owner = getLoginOwner(login);
+  const inboxPrefix = getInboxPrefix(owner);
   const connection = await connect({
     servers: url,
     user: login?.user,
     pass: login?.password,
     inboxPrefix,
   });
-  return { connection, subjects: subjectsOf(cluster, owner) };
+  return { connection, subjects: createSubjects(cluster, owner) };
 }
 
 export async function taskLoad(options: TaskLoadOptions): Promise<TaskLoadResult> {

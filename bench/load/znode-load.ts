@@ -4,7 +4,7 @@
  */
 import { connect, type Msg, type NatsConnection } from 'nats';
 import { pack, unpack } from '../../protocol/core/codec.ts';
-import { type Subjects, subjectsOf } from '../../protocol/nats/subjects.ts';
+import { createSubjects, type Subjects } from '../../protocol/nats/subjects.ts';
 import type { SessionReplies } from '../../protocol/znodes/znode-api.ts';
 import { Histogram } from './histogram.ts';
 
@@ -31,7 +31,7 @@ export async function znodeLoad(options: ZnodeLoadOptions): Promise<ZnodeLoadRes
   const connections = await Promise.all(
     Array.from({ length: Math.min(3, options.sessions) }, () => connect({ servers: options.url })),
   );
-  const subjects = subjectsOf(options.cluster);
+  const subjects = createSubjects(options.cluster);
   const measure = new Measure();
   const root = `/bench-${Math.random().toString(36).slice(2, 10)}`;
   await ask(connections[0] as NatsConnection, subjects.znode('create'), { path: root });
@@ -144,7 +144,7 @@ class LoadSession {
       numbered: true,
       timeoutMs: 30_000,
     })) as unknown as SessionReplies['open'];
-    await ask(connection, `${opened.holder}.create`, {
+    await ask(connection, `${opened.ownerSubject}.create`, {
       sessionId: opened.sessionId,
       number: 1,
       path,
@@ -178,9 +178,13 @@ class LoadSession {
           ? { ...base, number: ++this.number, data: this.data }
           : { ...base, path: `${this.path}/${request}`, number: ++this.number, data: this.data };
     this.sentAt.set(request, performance.now());
-    this.connection.publish(this.subjects.atHolder(this.opened.holder, operation), pack(body), {
-      reply: `${this.inbox}.${request}`,
-    });
+    this.connection.publish(
+      this.subjects.atSessionOwner(this.opened.ownerSubject, operation),
+      pack(body),
+      {
+        reply: `${this.inbox}.${request}`,
+      },
+    );
   }
 
   private answered(message: Msg): void {

@@ -1,12 +1,12 @@
 /** After kill -9: time until the next successful write, and until the next task runs. */
 import type { NatsConnection } from 'nats';
-import { ask, pause, startCluster, type TestCluster } from '../../tests/cluster/harness.ts';
+import { pause, requestJson, startCluster, type TestCluster } from '../../tests/cluster/harness.ts';
 import type { Figure } from '../report.ts';
 
 export async function measureFailover(options: { rounds: number }): Promise<Figure[]> {
   const cluster = await startCluster();
   const client = await cluster.client();
-  await ask(client, 'mz.znode.create', { path: '/failover', data: '0' });
+  await requestJson(client, 'mz.znode.create', { path: '/failover', data: '0' });
   const writes: number[] = [];
   const launches: number[] = [];
   for (let round = 0; round < options.rounds; round++) {
@@ -36,7 +36,7 @@ async function gap(
   part: string,
   succeed: () => Promise<void>,
 ): Promise<number> {
-  await cluster.untilWell();
+  await cluster.waitUntilHealthy();
   let last = performance.now();
   let longest = 0;
   let going = true;
@@ -61,17 +61,17 @@ async function gap(
   await pause(1500);
   going = false;
   await Promise.all(workers);
-  await cluster.untilWell();
+  await cluster.waitUntilHealthy();
   return longest / 1000;
 }
 
 async function write(client: NatsConnection): Promise<void> {
-  const answer = await ask(client, 'mz.znode.set', { path: '/failover', data: 'x' }, 250);
+  const answer = await requestJson(client, 'mz.znode.set', { path: '/failover', data: 'x' }, 250);
   if (answer.error !== undefined) throw new Error('refused');
 }
 
 async function launch(client: NatsConnection): Promise<void> {
-  const { taskId, error } = await ask(
+  const { taskId, error } = await requestJson(
     client,
     'mz.task.submit',
     { name: 'failover', command: 'true' },
@@ -79,7 +79,7 @@ async function launch(client: NatsConnection): Promise<void> {
   );
   if (error !== undefined) throw new Error('refused');
   for (;;) {
-    const task = await ask(client, 'mz.task.get', { taskId }, 500);
+    const task = await requestJson(client, 'mz.task.get', { taskId }, 500);
     if (task.state === 'TASK_FINISHED') return;
     await pause(20);
   }

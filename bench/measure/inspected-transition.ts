@@ -6,7 +6,7 @@
 import { Lifecycle } from '../../actors/core/lifecycle.ts';
 import type { Clock, Transport } from '../../actors/ports/actor.ts';
 import type { Inspection } from '../../actors/ports/inspection.ts';
-import { subscriptionOf } from '../../actors/testing/subscription.ts';
+import { createSubscription } from '../../actors/testing/subscription.ts';
 import { frameworkMachine } from '../../machines/scheduling/framework.ts';
 import { encode } from '../../protocol/core/codec.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
@@ -71,12 +71,12 @@ function inspected(clock: Clock): { inspection: Inspection; ask: (detail: string
     inbox: '_INBOX.bench',
     maxPayloadBytes: 1024 * 1024,
     publish: () => undefined,
-    serve: () => subscriptionOf(() => undefined),
+    serve: () => createSubscription(() => undefined),
     isConnected: () => true,
     onConnection: () => undefined,
     subscribe: (_subject, handler) => {
       request = handler;
-      return subscriptionOf(() => undefined);
+      return createSubscription(() => undefined);
     },
   };
   const inspection = new ProcessInspection({

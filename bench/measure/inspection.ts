@@ -120,11 +120,11 @@ async function look(url: string, wanted: InspectStartInput) {
     clock: systemClock,
     random: systemRandom,
     cluster: 'mz',
-    heard: () => {
+    onEvent: () => {
       events++;
       begun();
     },
-    trouble: (message) => {
+    onErrorChange: (message) => {
       if (message !== undefined) console.error(message);
     },
   });

@@ -15,7 +15,7 @@ const OUTSTANDING = 256;
 type Load = (login: Login | undefined, count: number) => Promise<unknown>;
 
 export async function measureOwners(options: { rounds: number; tasks: number }): Promise<Figure[]> {
-  const cluster = await startCluster({ executor: 'noop', people: true });
+  const cluster = await startCluster({ executor: 'noop', auth: true });
   const { login } = await cluster.connectAs('ada');
   const where = { url: cluster.natsUrl, cluster: 'mz' };
   const local = await connectLoad(where);

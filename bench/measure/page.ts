@@ -52,7 +52,7 @@ async function framesOf(seconds: number): Promise<number[]> {
     for (; sent < due; sent += 1) events.next();
   }, beatMs);
   try {
-    await page.waitForSelector('.state.is-lit');
+    await page.waitForSelector('.state.is-highlighted');
     // Charts are laid out, and the engine has met its hot paths.
     await new Promise((resolve) => setTimeout(resolve, 3000));
     await page.tracing.start({ categories });

@@ -9,7 +9,7 @@ import { systemRandom } from '../../runtime/basics/random.ts';
 import { connectTransport } from '../../runtime/nats/nats.ts';
 import { DataDirectory } from '../../supervisor/config/data-directory.ts';
 import { pause, startCluster, type TestCluster } from '../../tests/cluster/harness.ts';
-import { freePort } from '../../tests/support/nats-server.ts';
+import { reservePort } from '../../tests/support/nats-server.ts';
 import { cpuTimeMs } from '../load/cpu-time.ts';
 import type { Figure } from '../report.ts';
 import { EmulatedAgents } from '../scheduler/new-leader/agents.ts';
@@ -122,7 +122,7 @@ async function emulateAgents(cluster: TestCluster) {
     name: 'bench',
     log: silentLog,
     user: 'agent',
-    pass: new DataDirectory(cluster.directory).secrets().agent,
+    pass: new DataDirectory(cluster.directory).loadSecrets().agent,
   });
   const agents = new EmulatedAgents(
     { clock: systemClock, random: systemRandom, log: silentLog, transport: connected.transport },
@@ -130,7 +130,7 @@ async function emulateAgents(cluster: TestCluster) {
     new Map(Array.from({ length: AGENTS }, (_, index) => [agentIdOf(index), []])),
   );
   agents.states = ['TASK_RUNNING'];
-  const { id, epoch } = (await cluster.untilWell()).leadingMaster!;
+  const { id, epoch } = (await cluster.waitUntilHealthy()).leadingMaster!;
   agents.leaderSeen(id as MasterId, epoch as Epoch);
   while (agents.registered.size < AGENTS) await pause(100);
   return connected;
@@ -140,16 +140,16 @@ async function withMaster<Result>(
   agents: number,
   measure: (master: Master) => Promise<Result>,
 ): Promise<Result> {
-  const probePort = await freePort();
+  const probePort = await reservePort();
   const env = {
     NODE_OPTIONS: `--import=${import.meta.resolve('./probe.ts')}`,
     PROBE_PORT: `${probePort}`,
   };
-  const cluster = await startCluster({ coords: 1, masters: 1, agents, pages: true, env });
+  const cluster = await startCluster({ coords: 1, masters: 1, agents, http: true, env });
   const look = async (what: string) =>
     (await (await fetch(`http://127.0.0.1:${probePort}/${what}`)).json()) as Probed;
   try {
-    return await measure({ cluster, port: cluster.pagePorts.masters[0]!, look });
+    return await measure({ cluster, port: cluster.httpPorts.masters[0]!, look });
   } finally {
     await cluster.stop();
   }

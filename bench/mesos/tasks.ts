@@ -27,7 +27,7 @@ async function costsMs(
   rounds: number,
   load: { tasks: number; outstanding: number },
 ) {
-  const cluster = await startCluster({ agents: 1, executor, pages: true });
+  const cluster = await startCluster({ agents: 1, executor, http: true });
   const usedMs = () => cpuTimeWithChildrenMs(withDescendants([process.pid]).slice(1));
   const costMs = async (run: () => Promise<unknown>) => {
     const beforeMs = usedMs();
@@ -35,7 +35,7 @@ async function costsMs(
     return (usedMs() - beforeMs) / load.tasks;
   };
   try {
-    const port = cluster.pagePorts.masters[Number((await cluster.leadingMaster()).at(-1)) - 1]!;
+    const port = cluster.httpPorts.masters[Number((await cluster.leadingMaster()).at(-1)) - 1]!;
     const [http, nats]: [number[], number[]] = [[], []];
     for (let round = 0; round <= rounds; round++) {
       const framework = await new HttpFramework(port).subscribe();

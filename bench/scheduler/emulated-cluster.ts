@@ -3,9 +3,9 @@
 import {
   type AllocateOptions,
   Allocator,
-  PLACED_A_TURN,
+  PLACEMENTS_PER_TURN,
 } from '../../actors/master/scheduling/allocator/allocator.ts';
-import { type Holding, Ledger } from '../../actors/master/scheduling/ledger/ledger.ts';
+import { type Allocation, Ledger } from '../../actors/master/scheduling/ledger/ledger.ts';
 import type { PolicyName } from '../../actors/master/scheduling/policies/contract.ts';
 import { policies } from '../../actors/master/scheduling/policies/policies.ts';
 import { Roles } from '../../actors/master/scheduling/roles/roles.ts';
@@ -31,7 +31,7 @@ export class EmulatedCluster {
   private readonly ledger = new Ledger(new Roles());
   private readonly allocator: Allocator;
   private readonly size: ClusterSize;
-  private readonly held: Holding[] = [];
+  private readonly held: Allocation[] = [];
   private ended = 0;
   private submitted = 0;
 
@@ -52,8 +52,8 @@ export class EmulatedCluster {
     for (let index = 0; index < waiting; index++) this.submit();
     for (let index = 0; index < takers; index++) {
       const id = `framework-${index}` as FrameworkId;
-      this.allocator.addTaker(id, `role-${index % 50}`, {
-        refuses: () => false,
+      this.allocator.addOfferConsumer(id, `role-${index % 50}`, {
+        excludes: () => false,
         isFull: () => false,
       });
       this.allocator.activateFramework(id);
@@ -68,21 +68,24 @@ export class EmulatedCluster {
   /** Places so many: as tasks end others take their place, and new ones are submitted. */
   churn(count: number): void {
     for (let placed = 0; placed < count; ) {
-      const { placements } = this.turn({ placedMax: PLACED_A_TURN, takersToo: false });
+      const { placements } = this.turn({
+        placedMax: PLACEMENTS_PER_TURN,
+        includeOfferQueues: false,
+      });
       placed += placements.length;
-      for (const { holding } of placements) {
-        this.held.push(holding);
+      for (const { allocation } of placements) {
+        this.held.push(allocation);
         this.submit();
       }
-      if (placements.length < PLACED_A_TURN) this.end(PLACED_A_TURN);
+      if (placements.length < PLACEMENTS_PER_TURN) this.end(PLACEMENTS_PER_TURN);
       this.check();
     }
   }
 
   offerAll(): void {
     for (let more = true; more; ) {
-      const turn = this.turn({ placedMax: PLACED_A_TURN, takersToo: true });
-      for (const { holding } of turn.placements) this.held.push(holding);
+      const turn = this.turn({ placedMax: PLACEMENTS_PER_TURN, includeOfferQueues: true });
+      for (const { allocation } of turn.placements) this.held.push(allocation);
       more = turn.more;
       this.check();
     }
@@ -110,14 +113,14 @@ export class EmulatedCluster {
 
   private end(count: number): void {
     for (let index = 0; index < count && this.ended < this.held.length; index++)
-      this.ledger.give(this.held[this.ended++]!);
+      this.ledger.release(this.held[this.ended++]!);
   }
 
   private submit(cpus = 1): void {
     const { applications = 1 } = this.size;
     const index = this.submitted++;
     const application = index % applications;
-    this.allocator.requestWaits({
+    this.allocator.enqueue({
       requestId: `task-${index}` as RequestId,
       frameworkId: `app-${application}` as FrameworkId,
       role: `team-${application % 10}/app-${application}`,
@@ -131,6 +134,6 @@ export class EmulatedCluster {
 
   private check(): void {
     const wrong = this.ledger.takeUnbalanced();
-    if (wrong.length > 0) throw new Error(`the books of ${wrong[0]} do not balance`);
+    if (wrong.length > 0) throw new Error(`resource accounting mismatch on agent ${wrong[0]}`);
   }
 }

@@ -6,7 +6,7 @@
  */
 
 import { type PolicyName, policyNames } from '../../actors/master/scheduling/policies/contract.ts';
-import { collectSeldom } from '../../runtime/process/collector.ts';
+import { reduceMajorGcFrequency } from '../../runtime/process/v8-flags.ts';
 import { collectGarbage, cpuMsOf } from '../load/cpu-time.ts';
 import { median } from '../load/histogram.ts';
 import { readOptions } from '../options.ts';
@@ -158,7 +158,7 @@ function print({ what, reference, wanted, unit, make, measure }: Row): void {
 }
 
 // As a master does; its young generation is set in package.json.
-collectSeldom();
+reduceMajorGcFrequency();
 for (const [name, row] of Object.entries(rows)) if (only.includes(name)) print(row);
 if (only.includes('leader')) {
   const tasks = 10 * agents;

@@ -39,7 +39,7 @@ export interface SourceDeps {
 type Source = ShellDirective | ((deps: SourceDeps) => SourceResult | Promise<SourceResult>);
 
 /** The user is waiting at the prompt, so a slow reply counts as none. */
-const options = { deadlineMs: 600, patienceMs: 0, repeatable: true };
+const options = { deadlineMs: 600, retryTimeoutMs: 0, idempotent: true };
 const TASKS_MAX = limits.listPage;
 
 /** Keyed by the placeholder's name in the usage text. */
@@ -104,7 +104,7 @@ function toCandidates(values: readonly string[]): SourceResult {
 }
 
 async function completeTasks({ connect, target }: SourceDeps, kind = 'all'): Promise<SourceResult> {
-  const { subjects, ask } = await connect();
+  const { subjects, request: ask } = await connect();
   const isLive = ['kill', 'hold', 'release', 'change', 'exec', 'stats'].includes(
     target.command.name(),
   );
@@ -127,8 +127,8 @@ async function completeTasks({ connect, target }: SourceDeps, kind = 'all'): Pro
 }
 
 async function completeQueues({ connect }: SourceDeps): Promise<SourceResult> {
-  const { subjects, ask } = await connect();
-  const metrics = await ask<Metrics>(subjects.metrics(), {}, options);
+  const { subjects, request } = await connect();
+  const metrics = await request<Metrics>(subjects.metrics(), {}, options);
   return {
     candidates: Object.entries(metrics.queues).map(([value, { waiting, running }]) => ({
       value,
@@ -138,28 +138,28 @@ async function completeQueues({ connect }: SourceDeps): Promise<SourceResult> {
 }
 
 async function completeSchedules({ connect }: SourceDeps): Promise<SourceResult> {
-  const { subjects, ask } = await connect();
+  const { subjects, request: ask } = await connect();
   const request = { limit: limits.listPage };
   const page = await ask<CronReplies['list']>(subjects.cron('list'), request, options);
   return toCandidates(page.schedules.map(({ name }) => name));
 }
 
 async function completeVolumes({ connect }: SourceDeps): Promise<SourceResult> {
-  const { subjects, ask } = await connect();
+  const { subjects, request: ask } = await connect();
   const request = { limit: limits.listPage };
   const page = await ask<VolumeReplies['list']>(subjects.volume('list'), request, options);
   return toCandidates(page.volumes.map(({ id, name, role }) => (role ? id : name)));
 }
 
 async function completeUsers({ connect }: SourceDeps): Promise<SourceResult> {
-  const { subjects, ask } = await connect();
+  const { subjects, request: ask } = await connect();
   const request = { limit: limits.listPage };
   const page = await ask<UserReplies['list']>(subjects.user('list'), request, options);
   return toCandidates(page.users.map(({ name }) => name));
 }
 
 async function completeRoles({ connect }: SourceDeps): Promise<SourceResult> {
-  const { subjects, ask } = await connect();
+  const { subjects, request: ask } = await connect();
   const request = { limit: limits.listPage };
   const page = await ask<RoleReplies['list']>(subjects.role('list'), request, options);
   return {
@@ -171,7 +171,7 @@ async function completeRoles({ connect }: SourceDeps): Promise<SourceResult> {
 }
 
 async function completeAgents({ connect, target }: SourceDeps): Promise<SourceResult> {
-  const { subjects, ask } = await connect();
+  const { subjects, request: ask } = await connect();
   if (target.command.parent?.name() === 'agent') {
     const request = { limit: limits.listPage };
     const page = await ask<AgentReplies['agents']>(subjects.agents('agents'), request, options);
@@ -195,8 +195,8 @@ async function completeAgents({ connect, target }: SourceDeps): Promise<SourceRe
 }
 
 async function completeCoords({ connect }: SourceDeps): Promise<SourceResult> {
-  const { subjects, ask } = await connect();
-  const state = await ask<ClusterState>(subjects.clusterState(), {}, options);
+  const { subjects, request } = await connect();
+  const state = await request<ClusterState>(subjects.clusterState(), {}, options);
   return {
     candidates: state.coords.map(({ id, role }) => ({ value: String(id), description: role })),
   };
@@ -206,8 +206,8 @@ async function completeCoords({ connect }: SourceDeps): Promise<SourceResult> {
 async function completeActors({ connect, target }: SourceDeps): Promise<SourceResult> {
   const [kind, id] = target.prefix.split('.');
   if (id === undefined) return { ...toCandidates(actorKinds), isOpen: true };
-  const { subjects, ask } = await connect();
-  const state = await ask<ClusterState>(subjects.clusterState(), {}, options);
+  const { subjects, request } = await connect();
+  const state = await request<ClusterState>(subjects.clusterState(), {}, options);
   const ids: Readonly<Record<string, readonly (string | number)[]>> = {
     coordinator: state.coords.map((coord) => coord.id),
     quiescence: state.coords.map((coord) => coord.id),
@@ -227,10 +227,10 @@ async function completeZnodes({ connect, target }: SourceDeps): Promise<SourceRe
   const slash = prefix.lastIndexOf('/');
   if (slash < 0)
     return prefix === '' ? { candidates: [{ value: '/' }], isOpen: true } : toCandidates([]);
-  const { subjects, ask } = await connect();
+  const { subjects, request } = await connect();
   const identity = auth === undefined ? {} : { auth: [{ scheme: 'digest', auth }] };
   const listChildren = (path: string) =>
-    ask<ZnodeReplies['children']>(
+    request<ZnodeReplies['children']>(
       subjects.znode('children'),
       { path, linearizable: false, ...identity },
       options,

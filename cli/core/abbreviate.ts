@@ -13,13 +13,13 @@ const TASK_ID = /(?<![\w/.-])(key-[0-9a-f]{16}|[\w-]+-[0-9a-f]{10})(?:_\d+)?(?![
 const AGENT_ID = /[\w-]+-S\d{1,4}\b/g;
 const TASK_STATE = new RegExp(`\\b(${taskStates.join('|')})\\b`, 'g');
 /** The lookup is cosmetic, so it must not delay the message for long. */
-const LOOKUP = { deadlineMs: 1_000, patienceMs: 0 };
+const LOOKUP = { deadlineMs: 1_000, retryTimeoutMs: 0 };
 
 /** Replaces task ids by `12 (report)` and TASK_RUNNING by `running`. An id that cannot be looked up stays. */
 export async function abbreviateTaskIds(connection: Connection, text: string): Promise<string> {
   const taskIds = new Set(Array.from(text.matchAll(TASK_ID), ([, taskId]) => taskId!));
   const lookUp = async (taskId: string) => {
-    const reply = connection.ask<TaskView>(connection.subjects.task('get'), { taskId }, LOOKUP);
+    const reply = connection.request<TaskView>(connection.subjects.task('get'), { taskId }, LOOKUP);
     return [taskId, await orUndefined(reply)] as const;
   };
   const tasks = new Map(await Promise.all(Array.from(taskIds, lookUp)));

@@ -61,13 +61,13 @@ export async function listAgents(
   }
 }
 
-async function readAllPages({ ask, subjects }: Connection): Promise<AgentReplies['agents']> {
+async function readAllPages({ request, subjects }: Connection): Promise<AgentReplies['agents']> {
   const all: AgentEntry[] = [];
   for (;;) {
-    const page = await ask<AgentReplies['agents']>(
+    const page = await request<AgentReplies['agents']>(
       subjects.agents('agents'),
       { limit: limits.listPage, ...(all.length > 0 && { after: all.at(-1)!.agentId }) },
-      { repeatable: true },
+      { idempotent: true },
     );
     all.push(...page.agents);
     if (!page.more || page.agents.length === 0) return { ...page, agents: all };

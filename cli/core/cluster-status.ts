@@ -7,7 +7,7 @@ import type { ClusterState, Metrics } from '../../protocol/cluster/cluster-api.t
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
 import type { ZnodeReplies } from '../../protocol/znodes/znode-api.ts';
-import type { AskOptions, Connection } from '../../runtime/nats/client-connection.ts';
+import type { Connection, RequestOptions } from '../../runtime/nats/client-connection.ts';
 import { decodeReplyData } from '../format/reply-bytes.ts';
 
 /** A master, as described by the MasterInfo in its election znode. */
@@ -34,14 +34,14 @@ export interface Status {
 }
 
 /** Reads what is available. Parts that get no answer are undefined or empty. */
-export async function readStatus(connection: Connection, options: AskOptions): Promise<Status> {
+export async function readStatus(connection: Connection, options: RequestOptions): Promise<Status> {
   const { subjects } = connection;
   const ask = <Reply>(subject: string) =>
-    orUndefined(connection.ask<Reply>(subject, {}, { ...options, repeatable: true }));
+    orUndefined(connection.request<Reply>(subject, {}, { ...options, idempotent: true }));
   const [state, metrics, masters] = await Promise.all([
     ask<ClusterState>(subjects.clusterState()),
     ask<Metrics>(subjects.metrics()),
-    orUndefined(readMasters(connection, { ...options, repeatable: true })),
+    orUndefined(readMasters(connection, { ...options, idempotent: true })),
   ]);
   return { state, metrics, masters: masters ?? [], coordsRespond: masters !== undefined };
 }
@@ -49,10 +49,10 @@ export async function readStatus(connection: Connection, options: AskOptions): P
 /** Lists the masters in election order, the leader first. */
 export async function readMasters(
   connection: Connection,
-  options: AskOptions,
+  options: RequestOptions,
 ): Promise<MasterEntry[]> {
   const { subjects } = connection;
-  const { children } = await connection.ask<ZnodeReplies['children']>(
+  const { children } = await connection.request<ZnodeReplies['children']>(
     subjects.znode('children'),
     { path: treePaths.masters },
     options,
@@ -62,7 +62,7 @@ export async function readMasters(
     candidates.map(async (name): Promise<MasterEntry | undefined> => {
       const znode = `${treePaths.masters}/${name}`;
       const reply = await orUndefined(
-        connection.ask<ZnodeReplies['get']>(subjects.znode('get'), { path: znode }, options),
+        connection.request<ZnodeReplies['get']>(subjects.znode('get'), { path: znode }, options),
       );
       if (reply === undefined) return undefined;
       const info = JSON.parse(Buffer.from(decodeReplyData(reply)).toString('utf8')) as MasterInfo;

@@ -1,7 +1,7 @@
 /** Exit codes of the command line, and the error messages that go with them. */
 import { CommanderError } from 'commander';
 import { MesozooError } from '../../protocol/core/errors.ts';
-import { NoConnection } from '../../runtime/nats/client-connection.ts';
+import { NoConnectionError } from '../../runtime/nats/client-connection.ts';
 
 export const exitCodes = { ok: 0, failed: 1, usage: 2, noConnection: 3 } as const;
 
@@ -41,7 +41,7 @@ export function signalToExitCode(signal: string): number {
 
 export function errorToExitCode(error: unknown): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? exitCodes.ok : exitCodes.usage;
-  if (error instanceof NoConnection) return exitCodes.noConnection;
+  if (error instanceof NoConnectionError) return exitCodes.noConnection;
   if (error instanceof MesozooError && error.code === 'BAD_ARGUMENT') return exitCodes.usage;
   return exitCodes.failed;
 }

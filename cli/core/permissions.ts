@@ -7,7 +7,8 @@ import type { UserReplies } from '../../protocol/auth/user-api.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
 
 /** The user `local` is always an operator, so that case needs no leading master. */
-export async function isOperator({ owner, ask, subjects }: Connection): Promise<boolean> {
+export async function isOperator({ owner, request, subjects }: Connection): Promise<boolean> {
   if (owner === LOCAL_USER) return true;
-  return (await ask<UserReplies['get']>(subjects.user('get'), {}, { repeatable: true })).isOperator;
+  return (await request<UserReplies['get']>(subjects.user('get'), {}, { idempotent: true }))
+    .isOperator;
 }

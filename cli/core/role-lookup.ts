@@ -3,13 +3,13 @@ import { limits } from '../../protocol/core/limits.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
 
 /** Lists all roles, following pagination. */
-export async function listRoles({ ask, subjects }: Connection): Promise<readonly RoleView[]> {
+export async function listRoles({ request, subjects }: Connection): Promise<readonly RoleView[]> {
   const all: RoleView[] = [];
   for (;;) {
-    const page = await ask<RoleReplies['list']>(
+    const page = await request<RoleReplies['list']>(
       subjects.role('list'),
       { limit: limits.listPage, ...(all.length > 0 && { after: all.at(-1)!.role }) },
-      { repeatable: true },
+      { idempotent: true },
     );
     all.push(...page.roles);
     if (!page.more || page.roles.length === 0) return all;

@@ -30,7 +30,7 @@ export async function runWithCluster(
   try {
     // Without this race, a command that only subscribes would never notice that NATS has revoked
     // its login.
-    const thrownOut = connection.thrownOut?.then((error) => Promise.reject(error));
+    const thrownOut = connection.loginRevoked?.then((error) => Promise.reject(error));
     const running = run(createContext(platform, connection, json));
     deps.setExitCode(await (thrownOut ? Promise.race([running, thrownOut]) : running));
   } catch (error) {

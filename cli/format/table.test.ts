@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { editDistance, nearest } from '../../runtime/basics/suggest.ts';
+import { editDistance, findClosestWord } from '../../runtime/basics/suggest.ts';
 import {
   collectStates,
   parseNumber,
@@ -86,5 +86,5 @@ test.each([
   ['statsu', 'status'],
   ['xyzzy', undefined],
 ])('%s suggests %s', (word, meant) => {
-  expect(nearest(word, ['submit', 'status', 'ps'])).toBe(meant);
+  expect(findClosestWord(word, ['submit', 'status', 'ps'])).toBe(meant);
 });

@@ -4,7 +4,7 @@ import { createInspectorServer } from '@statelyai/inspect/server';
 import { describe, expect, it, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import type { InspectionEvent } from '../../protocol/cluster/inspection-api.ts';
-import { freePort } from '../../tests/support/nats-server.ts';
+import { reservePort } from '../../tests/support/nats-server.ts';
 import { FakeCluster, taskView } from '../testing/fake-cluster.ts';
 import { InspectionFormatter } from './formatter.ts';
 
@@ -180,7 +180,7 @@ describe('mesozoo inspect', () => {
 
   it("--serve prints the page's URL, and exits on Ctrl-C", async () => {
     const cluster = new FakeCluster();
-    const port = await freePort();
+    const port = await reservePort();
     const running = cluster.run('inspect', '--serve', '--port', String(port));
     await vi.waitFor(
       async () => expect((await fetch(`http://127.0.0.1:${port}/`)).status).toBe(200),
@@ -197,7 +197,7 @@ describe('mesozoo inspect', () => {
 
 describe("mesozoo inspect --stately, to Stately's own server", () => {
   it('sends events that the inspector understands', async () => {
-    const port = await freePort();
+    const port = await reservePort();
     const stately = createInspectorServer({ port, autoOpen: false });
     const got: Record<string, unknown>[] = [];
     const watcher = new WebSocket(`ws://127.0.0.1:${port}`);
@@ -223,7 +223,7 @@ describe("mesozoo inspect --stately, to Stately's own server", () => {
   });
 
   it('reports an unreachable receiver', async () => {
-    const port = await freePort();
+    const port = await reservePort();
     const result = await new FakeCluster().run('inspect', '--stately', `ws://127.0.0.1:${port}`);
     expect(result.exitCode).toBe(1);
     expect(result.stderr).toMatch(/cannot connect to an inspector receiver at ws:.*ECONNREFUSED/);

@@ -21,7 +21,7 @@ export async function printEvents(
       kind !== undefined && id !== undefined
         ? subjects.inspect(kind, id)
         : subjects.inspectAll(kind),
-    heard: (event) => {
+    onEvent: (event) => {
       if (context.json) {
         context.printJson(event, 'line');
         return;
@@ -29,7 +29,7 @@ export async function printEvents(
       const line = formatter.line(event);
       if (line !== undefined) context.print(`${line}\n`);
     },
-    trouble: (message) => {
+    onErrorChange: (message) => {
       if (message !== undefined) context.report(`mesozoo: ${sanitize(message)}`);
     },
   });

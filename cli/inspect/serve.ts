@@ -1,7 +1,7 @@
 /** `mesozoo inspect --serve`: serves the inspector's web page until Ctrl-C. */
 import { spawn } from 'node:child_process';
 import { version } from '../../runtime/process/version.ts';
-import { serveInspection } from '../../web/server/inspector/server.ts';
+import { serveInspection } from '../../web/server/inspector-server.ts';
 import { type Context, waitForInterrupt } from '../core/context.ts';
 import { signalToExitCode } from '../core/exit-codes.ts';
 

@@ -5,7 +5,7 @@ import type { InspectionTarget } from '../../protocol/cluster/inspection-api.ts'
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { InspectionListener } from '../../runtime/inspection/listener.ts';
 import { Feed } from '../../web/server/inspector/feed.ts';
-import { StatelyFilter, statelyWanted } from '../../web/server/inspector/stately.ts';
+import { StatelyFilter, toStatelyLeases } from '../../web/server/inspector/stately.ts';
 import { type Context, waitForInterrupt } from '../core/context.ts';
 import { signalToExitCode } from '../core/exit-codes.ts';
 import { sanitize } from '../format/sanitize.ts';
@@ -25,14 +25,14 @@ export async function sendToStately(
   const listener = new InspectionListener({
     ...ports,
     cluster,
-    heard: (event) => {
-      if (filter.takes(event)) feed.add(JSON.stringify(event));
+    onEvent: (event) => {
+      if (filter.accepts(event)) feed.add(JSON.stringify(event));
     },
-    trouble: (message) => {
+    onErrorChange: (message) => {
       if (message !== undefined) context.report(`mesozoo: ${sanitize(message)}`);
     },
   });
-  listener.watch(statelyWanted(selected));
+  listener.watch(toStatelyLeases(selected));
   context.report(`Sending the events of "${cluster}" to ${url}. Press Ctrl-C to stop.`);
   const closed = once(socket, 'close').then(() => undefined);
   const signal = await Promise.race([waitForInterrupt(context), closed]);

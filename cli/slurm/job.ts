@@ -5,7 +5,7 @@ import { LOCAL_USER } from '../../protocol/auth/owners.ts';
 import { fillPattern } from '../../protocol/tasks/spec/file-patterns.ts';
 import { isFinal, type TaskState } from '../../protocol/tasks/task-states.ts';
 import type { AttemptView, ExplainReply, TaskView } from '../../protocol/tasks/task-views.ts';
-import { getCurrentAccount } from '../../runtime/auth/own-account.ts';
+import { getCurrentAccount } from '../../runtime/auth/current-account.ts';
 import { getAllocation } from '../tasks/allocation.ts';
 import { matchesNodeName } from './allocation.ts';
 import { failUsage, requestTask, type SlurmContext } from './command.ts';

@@ -8,7 +8,7 @@ import { hostname } from 'node:os';
 import { quoteShellWord } from '../../protocol/core/shell-quote.ts';
 import { parseIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
 import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
-import { entropy } from '../../runtime/basics/entropy.ts';
+import { readRandomBytes } from '../../runtime/basics/entropy.ts';
 import { type Allocation, distributeTasks, getTasksPerNode } from './allocation.ts';
 import { commandsDirectory, DEFAULT_PARTITION } from './command.ts';
 import type { Options } from './getopt.ts';
@@ -157,6 +157,6 @@ function buildJobInfo({ name, options, allocation }: JobStart): JobInfo {
     cpusPerNode: allocation.resources.cpus,
     overcommits: options.has('overcommit'),
     appends: options.get('open-mode') === 'append',
-    secret: Buffer.from(entropy(16)).toString('hex'),
+    secret: Buffer.from(readRandomBytes(16)).toString('hex'),
   };
 }

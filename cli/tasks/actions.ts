@@ -8,7 +8,7 @@ import { MesozooError } from '../../protocol/core/errors.ts';
 import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
 import type { TaskState } from '../../protocol/tasks/task-states.ts';
 import { formatTaskNumber } from '../../protocol/tasks/text/task-label.ts';
-import type { AskOptions, Connection } from '../../runtime/nats/client-connection.ts';
+import type { Connection, RequestOptions } from '../../runtime/nats/client-connection.ts';
 import { abbreviateTaskIds } from '../core/abbreviate.ts';
 import { findAgent } from '../core/agent-lookup.ts';
 import { collectStates } from '../core/arguments.ts';
@@ -52,7 +52,7 @@ const UNCONFIRMED_MAX = 10;
 /**
  * A long deadline: 100,000 tasks take seconds, and a resent request would report that none matched.
  */
-const BULK_REQUEST: AskOptions = { repeatable: true, deadlineMs: 60_000 };
+const BULK_REQUEST: RequestOptions = { idempotent: true, deadlineMs: 60_000 };
 
 export function addTaskAction<Options>(
   program: Command,
@@ -122,10 +122,10 @@ async function runOnEach(
           'BAD_ARGUMENT',
           `${action} takes a whole array, or one of the elements listed by: mesozoo ps --array ${task.number}`,
         );
-      const reply = await connection.ask<TaskReplies['kill']>(
+      const reply = await connection.request<TaskReplies['kill']>(
         connection.subjects.task(action),
         { taskId: task.taskId, ...(elements && { elements }), ...(await fields()) },
-        { repeatable: true },
+        { idempotent: true },
       );
       done.push(reply);
       // A retry is a new task, with a number of its own.
@@ -158,7 +158,7 @@ async function runInBulk(
     const replies: TaskReplies['bulk'][] = [];
     for (const filter of filters)
       replies.push(
-        await connection.ask(
+        await connection.request(
           connection.subjects.task('bulk'),
           { do: action, ...filter, ...(await fields()), ...more },
           BULK_REQUEST,

@@ -147,7 +147,7 @@ export async function* listTaskPages(
 }
 
 function readTaskPage(connection: Connection, request: object): Promise<TaskReplies['list']> {
-  return connection.ask(connection.subjects.task('list'), request, { repeatable: true });
+  return connection.request(connection.subjects.task('list'), request, { idempotent: true });
 }
 
 async function getTask(connection: Connection, taskId: string): Promise<TaskView | undefined> {
@@ -158,10 +158,10 @@ async function getTask(connection: Connection, taskId: string): Promise<TaskView
     return task && element !== undefined ? getTask(connection, task.taskId + element) : task;
   }
   try {
-    return await connection.ask<TaskView>(
+    return await connection.request<TaskView>(
       connection.subjects.task('get'),
       { taskId },
-      { repeatable: true },
+      { idempotent: true },
     );
   } catch (error) {
     if (error instanceof MesozooError && ['NO_TASK', 'BAD_REQUEST'].includes(error.code))

@@ -282,10 +282,10 @@ class TaskStream {
     name: Name,
     request: object,
   ): Promise<TaskReplies[Name]> {
-    return this.connection.ask(this.connection.subjects.task(name), request, {
-      repeatable: true,
+    return this.connection.request(this.connection.subjects.task(name), request, {
+      idempotent: true,
       // Output can be read later, but following cannot continue without the task's state.
-      patienceMs: name === 'get' ? STATE_TIMEOUT_MS : 0,
+      retryTimeoutMs: name === 'get' ? STATE_TIMEOUT_MS : 0,
     });
   }
 }

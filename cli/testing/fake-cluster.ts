@@ -11,7 +11,7 @@ import type { TaskState } from '../../protocol/tasks/task-states.ts';
 import type { TaskView } from '../../protocol/tasks/task-views.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
 import { systemRandom } from '../../runtime/basics/random.ts';
-import { type Connection, NoConnection } from '../../runtime/nats/client-connection.ts';
+import { type Connection, NoConnectionError } from '../../runtime/nats/client-connection.ts';
 import type { InputSource, Interrupt, Platform, Terminal } from '../core/context.ts';
 import { runCommandLine } from '../program.ts';
 
@@ -64,7 +64,7 @@ export class FakeCluster {
       readStdin: async () => Buffer.from(this.stdin),
       connect: async ({ url, cluster }) => {
         this.addresses.push(`${url} ${cluster}`);
-        if (!this.reachable) throw new NoConnection(`No cluster answers at ${url}`);
+        if (!this.reachable) throw new NoConnectionError(`No cluster answers at ${url}`);
         return this.connection(cluster);
       },
       onInterrupt: (handler) => {
@@ -128,7 +128,7 @@ export class FakeCluster {
           },
         },
       },
-      ask: async (subject, request) => {
+      request: async (subject, request) => {
         const name = subject.slice(cluster.length + 1);
         this.requests.push({ subject: name, request: request as Record<string, unknown> });
         const respond = this.replies[name];

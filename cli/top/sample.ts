@@ -31,7 +31,7 @@ export interface Sample extends Status {
 
 /** Short, because a frame that reports no response is better than a frozen screen. */
 const DEADLINE_MS = 1_500;
-const options = { deadlineMs: DEADLINE_MS, patienceMs: 0, repeatable: true };
+const options = { deadlineMs: DEADLINE_MS, retryTimeoutMs: 0, idempotent: true };
 
 export async function readSample(connection: Connection, query: TaskQuery): Promise<Sample> {
   const { clock, transport } = connection.ports;
@@ -55,7 +55,7 @@ async function readTasks(connection: Connection, query: TaskQuery): Promise<Task
   const page = async (states: readonly TaskState[] | undefined) => {
     const request = { order: query.order, limit: query.limit, ...(states && { states }) };
     const subject = connection.subjects.task('list');
-    return (await connection.ask<TaskReplies['list']>(subject, request, options)).tasks;
+    return (await connection.request<TaskReplies['list']>(subject, request, options)).tasks;
   };
   const states = taskFilters[query.filter];
   if (states !== 'live') return page(states);

@@ -41,8 +41,8 @@ async function runExample(file: string, natsUrl: string, terminal: Terminal): Pr
     const run = `example-${randomBytes(4).toString('hex')}`;
     const submitted = await submitJob(job, run, {
       submit: (request) =>
-        connection.ask<TaskReplies['submit']>(connection.subjects.task('submit'), request, {
-          repeatable: true,
+        connection.request<TaskReplies['submit']>(connection.subjects.task('submit'), request, {
+          idempotent: true,
         }),
     });
     const finished = await Promise.all(

@@ -21,11 +21,11 @@ export const treePaths = {
   grants: '/mesozoo/grants',
   audit: '/mesozoo/audit',
   /** The host registry: joined hosts and pending invitations. Created with the first invitation. */
-  roster: '/mesozoo/roster',
+  hostRegistry: '/mesozoo/hosts',
   /** Written in order to read the cluster's time from its Stat. */
   clock: '/mesozoo/clock',
   /** The maintenance schedule of hosts. Created on first use. */
-  machines: '/mesozoo/machines',
+  hostMaintenance: '/mesozoo/host-maintenance',
   /** Agents that were stopped with running tasks and are expected back. Created on first use. */
   restarts: '/mesozoo/restarts',
   /** Frameworks' reservations. Created on first use. */

@@ -9,7 +9,7 @@ import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { MesozooError } from '../../protocol/core/errors.ts';
-import { makePassable } from '../../runtime/agent/host/passable.ts';
+import { makeTraversable } from '../../runtime/storage/traversable.ts';
 import { stopSupervisor } from '../children/stop-cluster.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { isAlive } from '../core/process-identity.ts';
@@ -155,7 +155,7 @@ function writeUnit(systemd: Systemd, data: DataDirectory, rawOptions: RawOptions
   const command = [program, ...buildUpArguments(data, rawOptions)] as const;
   const text = renderUnit({ scope: systemd.scope, data: data.path, environmentFile, command });
   const unit = systemd.findUnit(data.path) ?? findFreeUnitName(systemd.directory);
-  if (rawOptions.coords === undefined) makePassable(data.path);
+  if (rawOptions.coords === undefined) makeTraversable(data.path);
   else data.openCluster(Number(rawOptions.coords));
   writeFileSync(environmentFile, renderEnvironment(process.env), { mode: 0o600 });
   mkdirSync(systemd.directory, { recursive: true });

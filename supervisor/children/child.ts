@@ -9,7 +9,7 @@ import { Lifecycle } from '../../actors/core/lifecycle.ts';
 import type { Inspection } from '../../actors/ports/inspection.ts';
 import { type ChildContext, childMachine } from '../../machines/supervisor/child.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
-import { hopelessExitCodes } from '../../runtime/process/exit-codes.ts';
+import { fatalExitCodes } from '../../runtime/process/exit-codes.ts';
 import { type ProcessIdentity, readStartTime } from '../core/process-identity.ts';
 import { openLog, readCrashReason } from './log-file.ts';
 
@@ -138,7 +138,7 @@ export class Child {
     // The restart is scheduled before any callback runs, so a failing callback cannot prevent it.
     this.lifecycle.send({
       type: 'EXITED',
-      isFatal: code !== undefined && hopelessExitCodes.has(code),
+      isFatal: code !== undefined && fatalExitCodes.has(code),
     });
     if (this.lifecycle.matches('stopped')) {
       for (const resolve of this.stopWaiters.splice(0)) resolve();

@@ -1,5 +1,5 @@
 /** Builds the command line that starts a coord, master or agent. */
-import { programStart } from '../../runtime/process/programs.ts';
+import { getProgramArgs } from '../../runtime/process/programs.ts';
 
 export type ServerKind = 'coord' | 'master' | 'agent';
 
@@ -21,5 +21,5 @@ export const SERVER_ENV = { MALLOC_ARENA_MAX: '1' } as const;
 /** Returns Node, its flags and the program. The caller appends the server's options. */
 export function buildServerCommand(kind: ServerKind): [string, ...string[]] {
   const compilers = kind === 'agent' ? QUICK_COMPILERS_ONLY : [];
-  return [process.execPath, ...SMALL_YOUNG_GENERATION, ...compilers, ...programStart(kind)];
+  return [process.execPath, ...SMALL_YOUNG_GENERATION, ...compilers, ...getProgramArgs(kind)];
 }

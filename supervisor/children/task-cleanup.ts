@@ -11,7 +11,7 @@ import { createSubjects } from '../../protocol/nats/subjects.ts';
 import { isFinal } from '../../protocol/tasks/task-states.ts';
 import type { TaskEvent } from '../../protocol/tasks/task-views.ts';
 import { formatStateName, formatTaskLabel } from '../../protocol/tasks/text/task-label.ts';
-import { readStopNote } from '../../runtime/agent/host/stop-note.ts';
+import { readShutdownReport } from '../../runtime/agent/host/shutdown-report.ts';
 import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import type { Reporter } from '../core/reporter.ts';
@@ -91,7 +91,7 @@ export function reportStoppedTasks(
 ): void {
   let stoppedCount = 0;
   for (const name of agents) {
-    const stopRecord = readStopNote(data.resolve(name));
+    const stopRecord = readShutdownReport(data.resolve(name));
     if (stopRecord !== undefined && stopRecord.atMs >= sinceMs) stoppedCount += stopRecord.ended;
     if (mayHaveTasks(data, name))
       reporter.error(`tasks of ${name} may still be running: see ${data.logPath(name)}`);
@@ -103,7 +103,7 @@ export function reportStoppedTasks(
 
 function mayHaveTasks(data: DataDirectory, name: string): boolean {
   const sandboxes = `${data.resolve(name)}/sandboxes`;
-  if (readStopNote(data.resolve(name))?.running === 0 || !existsSync(sandboxes)) return false;
+  if (readShutdownReport(data.resolve(name))?.running === 0 || !existsSync(sandboxes)) return false;
   return readdirSync(sandboxes).some((sandbox) => !sandbox.startsWith('.'));
 }
 

@@ -6,8 +6,11 @@
 import { randomBytes } from 'node:crypto';
 import { availableParallelism } from 'node:os';
 import type { Inspection } from '../../actors/ports/inspection.ts';
-import { portShare } from '../../runtime/agent/host/machine-resources.ts';
-import { END_TASKS_SIGNAL, REQUEUE_TASKS_SIGNAL } from '../../runtime/agent/host/stop-note.ts';
+import { getPortShare } from '../../runtime/agent/host/host-resources.ts';
+import {
+  END_TASKS_SIGNAL,
+  REQUEUE_TASKS_SIGNAL,
+} from '../../runtime/agent/host/shutdown-report.ts';
 import { Child, type ChildExit } from '../children/child.ts';
 import { buildServerCommand, SERVER_ENV } from '../children/server-command.ts';
 import { cleanUpTasks } from '../children/task-cleanup.ts';
@@ -345,7 +348,7 @@ export class Cluster {
   }
 
   private buildAgentCommand(number: number): readonly string[] {
-    const [first, last] = portShare(number, this.options.agents);
+    const [first, last] = getPortShare(number, this.options.agents);
     const { portOffset, taskPorts, getExtraArguments } = this.options;
     const port = getHttpPort('agent', number, portOffset);
     const command = this.buildNodeCommand('agent', this.natsUrl, [

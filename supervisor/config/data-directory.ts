@@ -18,8 +18,8 @@ import {
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import { MesozooError } from '../../protocol/core/errors.ts';
-import { makePassable } from '../../runtime/agent/host/passable.ts';
 import { version } from '../../runtime/process/version.ts';
+import { makeTraversable } from '../../runtime/storage/traversable.ts';
 import type { ProcessIdentity } from '../core/process-identity.ts';
 
 /**
@@ -108,7 +108,7 @@ export class DataDirectory {
    * WRONG_DATA_DIRECTORY if the existing cluster has another format or another number of coords.
    */
   openCluster(coords: number | undefined): ClusterRecord {
-    makePassable(this.path);
+    makeTraversable(this.path);
     mkdirSync(join(this.path, 'logs'), { recursive: true, mode: 0o700 });
     const existing = this.readCluster();
     if (existing === undefined) {

@@ -5,7 +5,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { MesozooError } from '../../protocol/core/errors.ts';
-import { attributes, ownResources } from '../../runtime/agent/host/agent-traits.ts';
+import { attributes, customResources } from '../../runtime/process/agent-attributes.ts';
 import { isPackage } from '../../runtime/process/version.ts';
 import { DEFAULT_DATA_DIRECTORY } from '../core/paths.ts';
 import { DataDirectory } from './data-directory.ts';
@@ -40,7 +40,7 @@ const schema = z.strictObject({
   resources: z
     .string()
     .refine(
-      (text) => ownResources.safeParse(text).success,
+      (text) => customResources.safeParse(text).success,
       'expected custom resources with amounts, such as licence:3;token:0.5',
     )
     .optional(),

@@ -62,10 +62,10 @@ export function decodeConfiguration(reply: ZnodeReplies['get']): ConfiguredCoord
 }
 
 export async function fetchConfiguration(connection: Connection): Promise<ConfiguredCoord[]> {
-  const reply = await connection.ask<ZnodeReplies['get']>(
+  const reply = await connection.request<ZnodeReplies['get']>(
     connection.subjects.znode('get'),
     { path: CONFIG_PATH },
-    { repeatable: true },
+    { idempotent: true },
   );
   return decodeConfiguration(reply);
 }
@@ -78,10 +78,10 @@ export async function fetchCoordStatuses(
   const [configured, state] = await Promise.all([
     fetchConfiguration(connection),
     connection
-      .ask<ClusterState>(
+      .request<ClusterState>(
         connection.subjects.clusterState(),
         {},
-        { patienceMs, deadlineMs: patienceMs, repeatable: true },
+        { retryTimeoutMs: patienceMs, deadlineMs: patienceMs, idempotent: true },
       )
       .catch((error: unknown) => {
         if (error instanceof MesozooError) return undefined;

@@ -30,7 +30,7 @@ export async function reconfigure(
   let indefiniteError: MesozooError | undefined;
   for (;;) {
     try {
-      const reply = await connection.ask<ZnodeReplies['reconfig']>(
+      const reply = await connection.request<ZnodeReplies['reconfig']>(
         connection.subjects.znode('reconfig'),
         change,
         { deadlineMs: DEADLINE_MS },

@@ -14,8 +14,8 @@ import type { HostReplies, HostRequest } from '../../protocol/cluster/host-api.t
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { limits } from '../../protocol/core/limits.ts';
 import { CONFIG_PATH, treePaths } from '../../protocol/znodes/paths.ts';
-import { ownIp } from '../../runtime/agent/host/own-ip.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { findLocalIp } from '../../runtime/net/local-address.ts';
 import { encodePublicKey } from '../../runtime/net/tls/host-key.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { DataDirectory, Secrets } from '../config/data-directory.ts';
@@ -187,7 +187,7 @@ export class HostController {
       );
     }
     return this.registerFirstHost(
-      address ?? previous?.address ?? (await ownIp('0.0.0.0', hostname())),
+      address ?? previous?.address ?? (await findLocalIp('0.0.0.0', hostname())),
     );
   }
 
@@ -231,7 +231,7 @@ export class HostController {
     if (this.watches.length > 0) return;
     const { tree } = this.deps;
     this.watches = [
-      tree.follow('get', treePaths.roster, (answer) => {
+      tree.follow('get', treePaths.hostRegistry, (answer) => {
         if (answer.ok && answer.value.kind === 'get')
           void this.applyRegistry(parseRegistry(answer.value.data, answer.value.version));
       }),

@@ -12,7 +12,7 @@ import type { HostReplies, HostRequest, HostRequestName } from '../../protocol/c
 import { decode, encode } from '../../protocol/core/codec.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { createSubjects, queues } from '../../protocol/nats/subjects.ts';
-import { connectionOver } from '../../runtime/nats/client-connection.ts';
+import { createConnection } from '../../runtime/nats/client-connection.ts';
 import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { DataDirectory, Secrets } from '../config/data-directory.ts';
@@ -277,7 +277,7 @@ export class LocalHost {
       portOffset: options.portOffset,
       masters: options.masters,
       agents: options.agents,
-      connection: connectionOver(tree.ports, DEFAULT_CLUSTER, () => Promise.resolve()),
+      connection: createConnection(tree.ports, DEFAULT_CLUSTER, () => Promise.resolve()),
       enrollment: () => this.enrollment,
       enroll: (enrollment) => this.enroll(enrollment),
       applyStatus: (status) => this.applyStatus(status),

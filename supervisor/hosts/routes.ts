@@ -91,14 +91,14 @@ export class RouteManager {
     while (!signal.aborted) {
       const connected = await connectTransport({
         url: formatNatsUrls([server]),
-        staysWithUrl: true,
+        ignoreClusterUpdates: true,
         tls: { ca: tls.ca },
         role: 'client',
         name: 'probe',
         user: 'client',
         pass: clientSecret,
         log: createLogger({ level: 'silent', fields: {} }),
-        ended: () => undefined,
+        onClosed: () => undefined,
         firstConnectTimeoutMs: CONNECT_MS,
       }).catch((error: unknown) => {
         if (!(error instanceof MesozooError)) throw error;

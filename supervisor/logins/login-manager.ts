@@ -13,7 +13,7 @@ import { LOCAL_USER } from '../../protocol/auth/owners.ts';
 import type { UserRecord } from '../../protocol/auth/user-api.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import type { NatsLogin } from '../../protocol/nats/nats-config.ts';
-import { connectionOver } from '../../runtime/nats/client-connection.ts';
+import { createConnection } from '../../runtime/nats/client-connection.ts';
 import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { DataDirectory, Secrets } from '../config/data-directory.ts';
@@ -208,9 +208,9 @@ export class LoginManager {
   }
 
   private async addUser(name: string): Promise<void> {
-    const connection = connectionOver(this.tree!.ports, DEFAULT_CLUSTER, async () => undefined);
+    const connection = createConnection(this.tree!.ports, DEFAULT_CLUSTER, async () => undefined);
     try {
-      await connection.ask(connection.subjects.user('add'), { name }, { repeatable: true });
+      await connection.request(connection.subjects.user('add'), { name }, { idempotent: true });
     } finally {
       await connection.close();
     }

@@ -13,7 +13,7 @@ import {
   proveAccount,
   send,
 } from '../../runtime/auth/local-auth.ts';
-import { freePort } from '../../tests/support/nats-server.ts';
+import { reservePort } from '../../tests/support/nats-server.ts';
 import { type LoginResolver, startLoginServer } from './login-server.ts';
 
 const password = `u_${'0'.repeat(40)}`;
@@ -24,7 +24,7 @@ let loginOf: LoginResolver;
 let proven: [number, string | undefined][];
 
 beforeEach(async () => {
-  port = await freePort();
+  port = await reservePort();
   proven = [];
   loginOf = async () => ({ user: getCurrentAccount(), password });
   server = await startLoginServer(port, (uid, owner) => {
@@ -108,5 +108,5 @@ test('a connection flood evicts the oldest connection', async () => {
 
 test('a port has one login server, and a port without one is not an error', async () => {
   await expect(startLoginServer(port, loginOf)).rejects.toMatchObject({ code: 'PORT_TAKEN' });
-  expect(await proveAccount(await freePort(), options)).toBeUndefined();
+  expect(await proveAccount(await reservePort(), options)).toBeUndefined();
 });

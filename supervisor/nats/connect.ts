@@ -30,8 +30,8 @@ export async function connectSupervisor(
       pass: secrets.master,
       log: createLogger({ level: 'silent', fields: {} }),
       firstConnectTimeoutMs: CONNECT_MS,
-      quietMs: QUIET_MS,
-      ended: onClosed,
+      keepaliveIdleMs: QUIET_MS,
+      onClosed: onClosed,
     });
   } catch (error) {
     if (error instanceof MesozooError && error.code === 'AUTH_FAILED')

@@ -159,7 +159,7 @@ describe('the rules allow', () => {
     ['actors/master/x.ts', "// the Date of it: Date.now()\nconst text = 'await Promise.all(';"],
     ['actors/client/session/async.ts', 'export async function f() { await g(); }'],
     ['actors/master/x.ts', 'clock.setTimeout(1); const attached = { async: true };'],
-    ['actors/coord/x.test.ts', "import { World } from '../../simulation/world.ts';"],
+    ['actors/coord/x.test.ts', "import { World } from '../../simulation/world/world.ts';"],
     ['simulation/x.ts', `const bug = '${injectedBugNames()[0]}';`],
     ['web/chart/x.ts', "import { a } from '../model/history.ts';"],
     ['web/view/x.ts', 'const box = document.body;'],

@@ -150,7 +150,7 @@ test(
     await endTask(taskId, 'before');
     await expect(connectToFirst()).rejects.toThrow(/Authorization/);
     // The saved context lets the command line find the cluster, but contains no credentials.
-    expect((await psByContext()).all).toMatch(/tls:.* refuses a connection without credentials/);
+    expect((await psByContext()).all).toMatch(/tls:.* rejected a connection without credentials/);
     // That context does not become the default when the cluster runs on the same host.
     expect((await mesozoo('ps')).all).not.toContain('tls:');
   },
@@ -212,7 +212,7 @@ test(
     const coords = async () => (await machines()).map((machine) => machine.coords);
     await expect.poll(coords).toEqual([[1], [], [4], [5]]);
     await expect.poll(() => readEnrollment(getData(agentHost))?.servers.length).toBe(3);
-    expect((await psByContext()).all).toContain('refuses a connection without credentials');
+    expect((await psByContext()).all).toContain('rejected a connection without credentials');
     // Pause instead of killing, so that no connection is closed, as in a power loss.
     signalAll('first', 'SIGSTOP');
     operatorHost = 'd';

@@ -123,7 +123,7 @@ it.runIf(process.getuid?.() === 0)(
     expect(response.json()).toMatchObject({ name: 'nobody', isOperator: false });
     expect(await asNobody('log-level')).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('NATS does not let the user nobody ask on mz.log.level'),
+      stderr: expect.stringContaining('NATS does not allow the user nobody to send requests on mz.log.level'),
     });
 
     await mesozoo('user', 'rm', 'nobody');

@@ -55,7 +55,7 @@ export function testCommands(at: ExecutorFixture): void {
   it('opens no output that the account may not write', async () => {
     const output = { stdout: { path: join(at.listed, 'out'), append: false } };
     const end = await at.run('echo ran >&2', { user: 'nobody', output });
-    expect(end).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/with room\n$/) });
+    expect(end).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/with free space\n$/) });
   });
 
   it('distinguishes a missing program from one that is not executable', async () => {

@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from 'vitest';
 import { shapeOf } from '../../protocol/mesos/codec/shapes.ts';
-import type { Json, Request } from '../mesos/answer.ts';
+import type { Json, Request } from '../mesos/http-response.ts';
 import { machines, reserved, schedule, volume } from '../mesos/operator/calls.ts';
 import { group, launch, task } from '../mesos/scheduler/frameworks.ts';
 import { createObjectsOfAda, MESSAGE, MultiUserCluster, SECRET } from './multi-user-cluster.ts';
@@ -96,7 +96,7 @@ const teardowns: readonly Row[] = [
 ];
 
 test('every path and every operator call has a rule', () => {
-  const listed = [...users.cluster.ask({ path: '/help' }).text.matchAll(/href="(.*?)"/g)];
+  const listed = [...users.cluster.request({ path: '/help' }).text.matchAll(/href="(.*?)"/g)];
   const names = [...paths, ...calls, ...teardowns].map(([name]) => name);
   expect(new Set([...names, '/api/v1', '/api/v1/scheduler'])).toEqual(
     new Set([...listed.map(([, path]) => path), ...listCallTypes('master.Call')]),
@@ -131,7 +131,7 @@ test('task events are redacted per subscriber, and end when the user is removed'
   expect(later.map((text) => text.includes(SECRET))).toEqual([true, false]);
   const { password } = users.do('local', 'user.add', { name: 'tom' });
   users.cluster.run(500);
-  const toms = users.cluster.ask({
+  const toms = users.cluster.request({
     ...call('SUBSCRIBE', 'everybody')[2],
     headers: {
       'Content-Type': 'application/json',
@@ -150,7 +150,7 @@ test.each([...paths, ...calls].filter(([, rule]) => rule !== 'operators'))(
     users.cluster.run(100);
     expect([401, 403]).not.toContain(answer.status);
     expect(answer.text).not.toMatch(new RegExp(`${SECRET}|${MESSAGE}`));
-    expect(users.cluster.ask(payload).status === 401).toBe(rule !== 'open');
+    expect(users.cluster.request(payload).status === 401).toBe(rule !== 'open');
   },
 );
 
@@ -192,16 +192,16 @@ describe('the scheduler API', () => {
     (type) => {
       expect(payloads).toHaveProperty(type);
       const headers = { 'Mesos-Stream-Id': web.stream.headers['mesos-stream-id']! };
-      const payload = { path, body: web.bodyOf(type, payloads[type]) };
+      const payload = { path, body: web.buildCall(type, payloads[type]) };
       for (const user of ['eve', 'mia', 'oli'])
         expect(users.http(user, { ...payload, headers }).text).toBe('Framework web belongs to ada');
-      expect(users.cluster.ask(payload).status).toBe(401);
+      expect(users.cluster.request(payload).status).toBe(401);
     },
   );
 
   test("a user cannot subscribe as another user's framework, or in a role without a grant", () => {
     const getRejection = (...own: Parameters<MultiUserCluster['framework']>) =>
-      users.framework(...own).heard('ERROR')[0]?.message;
+      users.framework(...own).received('ERROR')[0]?.message;
     const countAudited = () =>
       users
         .do('local', 'user.audit', { user: 'eve', action: 'framework' })
@@ -221,7 +221,7 @@ test.each([...teardowns, ...[...paths, ...calls].filter(([, rule]) => rule === '
   (_, rule, payload) => {
     const refused = rule === 'owner' ? ['nil', 'eve'] : ['nil', 'eve', 'ada', 'mia'];
     for (const user of refused) expect(users.http(user, payload).status, user).toBe(403);
-    expect(users.cluster.ask(payload).status).toBe(401);
+    expect(users.cluster.request(payload).status).toBe(401);
     expect(web.stream.isEnded).toBe(false);
     if (rule === 'operators') expect([401, 403]).not.toContain(users.http('oli', payload).status);
   },

@@ -1,7 +1,7 @@
 /** A virtual cluster with several users, and the objects that one of them has created. */
 import { expect } from 'vitest';
 import { CLUSTER } from '../../simulation/nodes/node.ts';
-import type { Answer, Json, Request } from '../mesos/answer.ts';
+import type { Json, Request, TestResponse } from '../mesos/http-response.ts';
 import { HttpFramework } from '../mesos/scheduler/frameworks.ts';
 import { VirtualCluster, type VirtualOptions } from '../mesos/virtual-cluster.ts';
 
@@ -36,7 +36,7 @@ export class MultiUserCluster {
   /** `name` is an endpoint such as `task.submit`. */
   ask(user: string, name: string, request: object = {}): Json {
     const prefix = user === 'local' ? CLUSTER : `${CLUSTER}.as.${user}`;
-    return this.cluster.askNats(`${prefix}.${name}`, request);
+    return this.cluster.requestNats(`${prefix}.${name}`, request);
   }
 
   /** Sends a request that must succeed. */
@@ -62,9 +62,12 @@ export class MultiUserCluster {
     return { Authorization: `Basic ${btoa(`${user}:${this.passwords.get(user)}`)}` };
   }
 
-  http(user: string, payload: Request): Answer {
+  http(user: string, payload: Request): TestResponse {
     const headers = { 'Content-Type': 'application/json', ...payload.headers };
-    return this.cluster.ask({ ...payload, headers: { ...headers, ...this.authorization(user) } });
+    return this.cluster.request({
+      ...payload,
+      headers: { ...headers, ...this.authorization(user) },
+    });
   }
 
   framework(user: string, id: string, info: object = {}): HttpFramework {

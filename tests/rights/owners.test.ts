@@ -4,7 +4,7 @@ import { decode } from '../../protocol/core/codec.ts';
 import type { TaskId } from '../../protocol/core/ids.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
 import { CLUSTER } from '../../simulation/nodes/node.ts';
-import type { Json } from '../mesos/answer.ts';
+import type { Json } from '../mesos/http-response.ts';
 import { failOver, launch, scalars, task } from '../mesos/scheduler/frameworks.ts';
 import { VirtualCluster } from '../mesos/virtual-cluster.ts';
 import { MultiUserCluster, request, SECRET } from './multi-user-cluster.ts';
@@ -31,7 +31,7 @@ test('ownership survives failover and archiving; keys, names and singletons are 
   users.framework('ada', 'web', { roles: [] });
   users.cluster.run(2_000);
   failOver(users.cluster);
-  expect(users.framework('eve', 'web').heard('ERROR')[0].message).toMatch(/belongs to ada/);
+  expect(users.framework('eve', 'web').received('ERROR')[0].message).toMatch(/belongs to ada/);
   expect([ofAda, ofEve, second].map((id) => users.getState(id))).toEqual([
     'TASK_RUNNING',
     'TASK_RUNNING',
@@ -157,7 +157,7 @@ test("tasks, their notifications and their file grants use the owner's account",
   expect(tasks).toMatchObject([{ owner: 'ada', attempts: 1 }]);
   const web = users.framework('ada', 'web', { user: 'root' });
   web.accept(web.offers, launch(task('a', web.offers[0])));
-  expect(web.last('a').message).toMatch(/its owner is "a123", and only tasks of root/);
+  expect(web.lastStatus('a').message).toMatch(/its owner is "a123", and only tasks of root/);
 });
 
 test('a non-root agent runs only the tasks of its own user, whatever account they name', () => {
@@ -165,7 +165,7 @@ test('a non-root agent runs only the tasks of its own user, whatever account the
   const [ofAda, ofEve] = ['ada', 'eve'].map((user) => users.submit(user)) as [string, string];
   const web = users.framework('eve', 'web', { user: 'ada' });
   web.accept(web.offers, launch(task('a', web.offers[0])));
-  expect([users.getState(ofAda), users.getState(ofEve), web.last('a').state]).toEqual([
+  expect([users.getState(ofAda), users.getState(ofEve), web.lastStatus('a').state]).toEqual([
     'TASK_RUNNING',
     'TASK_QUEUED',
     'TASK_FAILED',
@@ -188,7 +188,7 @@ test("removing a user or revoking a grant stops the user's schedules and framewo
   expect(Math.min(...runs)).toBeGreaterThan(0);
   for (const framework of frameworks) {
     framework.run(2_000);
-    expect(framework.heard('ERROR')[0].message).toMatch(
+    expect(framework.received('ERROR')[0].message).toMatch(
       /may not submit in the role "lab" any more/,
     );
   }
@@ -222,7 +222,7 @@ test("a framework can neither use nor undo another user's reservations and volum
     { type: 'DESTROY', destroy: { volumes } },
     { type: 'UNRESERVE', unreserve: { resources: disk } },
   );
-  expect(ofEve.last('t').message).toMatch(/the volume "data" belongs to ada/);
+  expect(ofEve.lastStatus('t').message).toMatch(/the volume "data" belongs to ada/);
   expect(offered()).toEqual(before);
 });
 
@@ -249,9 +249,9 @@ test('requiring credentials restricts them too, permanently and without any user
     agents: 1,
     master: { requiresCredentials: () => isLocked },
   });
-  const submit = () => cluster.askNats(`${CLUSTER}.task.submit`, request()).taskId;
+  const submit = () => cluster.requestNats(`${CLUSTER}.task.submit`, request()).taskId;
   const getRejection = (taskId: TaskId) =>
-    cluster.askNats(`${CLUSTER}.znode.get`, { path: treePaths.task(taskId) }).error?.code;
+    cluster.requestNats(`${CLUSTER}.znode.get`, { path: treePaths.task(taskId) }).error?.code;
   const before = submit();
   expect(getRejection(before)).toBeUndefined();
   isLocked = true;

@@ -3,10 +3,10 @@ import { describe, expect, it } from 'vitest';
 import type { StatusUpdate } from '../../../protocol/agents/messages.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { SimulatedDisk } from '../../../simulation/disk.ts';
-import { Life } from '../../../simulation/life.ts';
-import { SeededRandom } from '../../../simulation/random.ts';
-import { Scheduler } from '../../../simulation/scheduler.ts';
+import { Lifetime } from '../../../simulation/core/lifetime.ts';
+import { SeededRandom } from '../../../simulation/core/random.ts';
+import { Scheduler } from '../../../simulation/core/scheduler.ts';
+import { SimulatedDisk } from '../../../simulation/world/disk.ts';
 import { silentLog } from '../../testing/silent-log.ts';
 import { FakeClock, FakeStorage } from '../testing/fakes.ts';
 import { launchMessage } from '../testing/world.ts';
@@ -251,7 +251,7 @@ describe('the journal', () => {
       const scheduler = new Scheduler();
       const disk = new SimulatedDisk(scheduler, new SeededRandom(seed));
       const attached = () => {
-        const journal = new Journal(disk.attach(new Life('agent')), silentLog, {
+        const journal = new Journal(disk.attach(new Lifetime('agent')), silentLog, {
           compactBytes: 100_000,
         });
         return { journal, found: [...journal.recover().attempts.keys()] };
@@ -268,7 +268,7 @@ describe('the journal', () => {
       disk.crash('process');
       const { found } = attached();
       if (found.includes('b.1' as AttemptId)) recovered++;
-      disk.crash('machine');
+      disk.crash('host');
       expect(attached().found).toEqual(found);
     }
     // The failed sync may have left any prefix.

@@ -1,7 +1,7 @@
 /** Tests the agent's Prometheus metrics. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { readPrometheus } from '../../../tests/support/prometheus.ts';
+import { parsePrometheus } from '../../../tests/support/prometheus.ts';
 import { formatPrometheus } from '../../shared/prometheus.ts';
 import { AgentWorld } from '../testing/world.ts';
 
@@ -12,7 +12,7 @@ test('reports resources, attempts and rejections', () => {
   world.launch('b.1', { resources: { cpus: 99, mem: 1, disk: 0, gpus: 0, ports: [] } });
   world.sendFromMaster({ type: 'abandon', attemptId: 'c.1' as never }, { epoch: 9 });
   world.run(2_000);
-  const families = readPrometheus(formatPrometheus(world.agent.metricFamilies()));
+  const families = parsePrometheus(formatPrometheus(world.agent.metricFamilies()));
   const value = (name: string, labels = '') =>
     families.get(`mesozoo_agent_${name}`)?.samples.get(labels);
   expect(value('registered')).toBe(1);
@@ -26,7 +26,7 @@ test('reports resources, attempts and rejections', () => {
   expect(value('master_messages_rejected_total', '{type="abandon"}')).toBe(1);
 
   const guide = readFileSync(
-    new URL('../../../docs/guides/who-gets-what.md', import.meta.url),
+    new URL('../../../docs/guides/scheduling.md', import.meta.url),
     'utf8',
   );
   const listed = [...guide.matchAll(/^\| `(mesozoo_agent_\w+)`/gm)].map(([, name]) => name!);

@@ -226,7 +226,7 @@ describe('a lock against three real coords', () => {
       for (const index of programs.keys()) again(index, 0);
       for (const member of cluster.members) {
         cluster.run(1_000);
-        member.process.crash('machine');
+        member.process.crash('host');
         cluster.run(3_000);
         member.process.start();
       }

@@ -39,7 +39,7 @@ describe('a quorum', () => {
         requestReconfig(cluster, client, `first-${step}`, { newMembers });
         cluster.run(random.between(1, 40));
         const victim = random.pick(cluster.members);
-        victim.process.crash(random.chance(0.5) ? 'process' : 'machine');
+        victim.process.crash(random.chance(0.5) ? 'process' : 'host');
         // A quorum of two needs both members, so restart this one before the next request.
         client.send(subjects.znode('create'), { path, data: '' });
         cluster.run(random.between(100, 1500));

@@ -92,7 +92,7 @@ describe('an observer', () => {
   it('that is down blocks nothing, and catches up when it returns, with or without its disk', () => {
     const { cluster, client, observer } = observed();
     for (const path of ['/kept', '/emptied']) {
-      observer.process.crash('machine');
+      observer.process.crash('host');
       if (path === '/emptied') observer.disk.wipe();
       expect(create(client, path)).toBeUndefined();
       observer.process.start();
@@ -144,7 +144,7 @@ describe('the leader', () => {
     expect(leader.process.actor!.describe()).toMatchObject({ role: 'observing' });
     // Two of the three are needed, and the former observer is one of them.
     const away = cluster.member(others.find((id) => id !== cluster.leader()?.id)!);
-    away.process.crash('machine');
+    away.process.crash('host');
     expect(create(client, '/two')).toBeUndefined();
     reconfigureTo(cluster, client, [1, 2, 3, 4]);
     const another = cluster.members.find(
@@ -152,7 +152,7 @@ describe('the leader', () => {
     )!;
     away.process.start();
     cluster.until('it is back', () => away.process.actor?.describe().isServing === true);
-    another.process.crash('machine');
+    another.process.crash('host');
     expect(create(client, '/three')).toBeUndefined();
     expect(describeMembers(cluster)).toBe('1,2,3,4');
     another.process.start();

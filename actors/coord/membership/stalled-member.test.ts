@@ -25,7 +25,7 @@ it.each([
   cluster.run(quietMs);
   const { process } = whom === 'leader' ? cluster.leader()! : cluster.follower();
   if (how === 'paused') process.pause();
-  else process.crash('machine');
+  else process.crash('host');
   cluster.run(NOTICED_MS);
   const answers = Array.from({ length: 40 }, () =>
     client.send(subjects.znode('get'), { path: '/a' }),
@@ -66,7 +66,7 @@ it('a follower that died during quiescence is not kept alive when quiescence res
   const cluster = new Cluster().ready();
   cluster.run(QUIESCENT_MS);
   const dead = cluster.follower();
-  dead.process.crash('machine');
+  dead.process.crash('host');
   cluster.run(QUIESCENT_MS);
   onContinued.mockClear();
   cluster.run(2000);

@@ -37,7 +37,7 @@ describe('three members', () => {
     const client = cluster.client();
     client.request(subjects.znode('create'), { path: '/kept', data: 'x' });
     const former = cluster.leader()!;
-    former.process.crash('machine');
+    former.process.crash('host');
     const answer = client.requestWithRetry(subjects.znode('create'), { path: '/later', data: 'y' });
     expect(errorCode(answer)).toBeUndefined();
     expect(cluster.leader()?.id).not.toBe(former.id);
@@ -98,7 +98,7 @@ describe('empty containers and expired TTL nodes', () => {
 });
 
 describe('a leader whose process has died', () => {
-  const succeededAfterMs = (death: 'process' | 'machine', seed: number) => {
+  const succeededAfterMs = (death: 'process' | 'host', seed: number) => {
     const cluster = new Cluster({ seed, timing: { electionTimeoutMs: 4000 } }).ready();
     const leader = cluster.leader()!;
     const diedMs = cluster.world.nowMs;
@@ -112,7 +112,7 @@ describe('a leader whose process has died', () => {
     'is replaced long before the election timeout, because NATS reports it gone (seed %i)',
     (seed) => {
       expect(succeededAfterMs('process', seed)).toBeLessThan(1000);
-      expect(succeededAfterMs('machine', seed)).toBeGreaterThan(3500);
+      expect(succeededAfterMs('host', seed)).toBeGreaterThan(3500);
     },
   );
 
@@ -174,7 +174,7 @@ describe('a member whose disk has failed to sync once', () => {
         expect(member.process.actor!.describe().disk, when).toBe(disk);
         client.requestWithRetry(subjects.znode('create'), { path: `/${when}`, data: 'x' });
         cluster.waitForAgreement();
-        if (when === 'after the failure') member.process.crash('machine');
+        if (when === 'after the failure') member.process.crash('host');
       }
     },
   );
@@ -186,7 +186,7 @@ describe('a member whose disk was wiped', () => {
     const client = cluster.client();
     client.request(subjects.znode('create'), { path: '/kept', data: 'x' });
     const wiped = cluster.follower();
-    wiped.process.crash('machine');
+    wiped.process.crash('host');
     wiped.disk.wipe();
     wiped.bootstrap = false;
     wiped.process.start();
@@ -197,7 +197,7 @@ describe('a member whose disk was wiped', () => {
     expect(wiped.process.actor!.describe().disk).not.toBe(`test-${wiped.id}`);
     expect(wiped.process.actor!.describe().clusterId).toBe('test');
     const other = cluster.members.find((member) => member !== wiped && member !== cluster.leader());
-    other?.process.crash('machine');
+    other?.process.crash('host');
     expect(
       errorCode(client.requestWithRetry(subjects.znode('create'), { path: '/with-it' })),
     ).toBeUndefined();
@@ -213,7 +213,7 @@ describe('writes in flight when the leader dies', () => {
       const leader = cluster.leader()!;
       const { sessionId, ownerSubject: at } = openSessionAt(client, owner, { numbered: true });
       const writes = Array.from({ length: 60 }, (_, index) => {
-        if (index === 30) leader.process.crash('machine');
+        if (index === 30) leader.process.crash('host');
         const pending = client.send(`${at}.create`, {
           sessionId,
           number: index + 1,
@@ -466,7 +466,7 @@ describe('snapshots', () => {
       const older = Number(snapshots.sort()[0]!.slice('snapshot-'.length));
       expect(older).toBeGreaterThan(100);
       expect(files).not.toContain('log-0000000001');
-      member.process.crash('machine');
+      member.process.crash('host');
     }
     cluster.start();
     const before = client.requestWithRetry(subjects.znode('children'), {
@@ -481,7 +481,7 @@ describe('snapshots', () => {
     const cluster = new Cluster({ limits: coordLimits, print: (line) => lines.push(line) }).ready();
     const client = cluster.client();
     const away = cluster.follower();
-    away.process.crash('machine');
+    away.process.crash('host');
     write(cluster, client, 200, 'b');
     away.process.start();
     cluster.until('it is back', () => away.process.actor?.describe().isServing === true);
@@ -489,7 +489,7 @@ describe('snapshots', () => {
     expect(new Set(cluster.running().map(({ digest }) => digest)).size).toBe(1);
     expect(away.process.actor!.tree().exists('/b199')).toBeDefined();
     expect(lines.some((line) => line.includes('snapshot installed'))).toBe(true);
-    away.process.crash('machine');
+    away.process.crash('host');
     away.process.start();
     cluster.until('it is back again', () => away.process.actor?.describe().isServing === true);
     expect(away.process.actor!.describe().disk).toBe(`test-${away.id}`);
@@ -500,7 +500,7 @@ describe('snapshots', () => {
     const cluster = new Cluster({ limits: few }).ready();
     const client = cluster.client();
     const away = cluster.follower();
-    away.process.crash('machine');
+    away.process.crash('host');
     for (let index = 0; index < 14; index++) {
       const body = { path: `/large${index}`, data: 'x'.repeat(limits.znodeDataBytes) };
       expect(client.requestWithRetry(subjects.znode('create'), body)).toHaveProperty('stat');
@@ -519,7 +519,7 @@ describe('snapshots', () => {
     write(cluster, client, 150, 'c');
     cluster.run(1000);
     const hurt = cluster.follower();
-    hurt.process.crash('machine');
+    hurt.process.crash('host');
     const newest = listFiles(hurt)
       .filter((name) => /^snapshot-/.test(name))
       .sort()

@@ -2,14 +2,14 @@
 import { decode, encode, type PayloadFormat } from '../../../protocol/core/codec.ts';
 import type { MemberId } from '../../../protocol/core/ids.ts';
 import { createSubjects, inboxPrefixes } from '../../../protocol/nats/subjects.ts';
-import { Truth } from '../../../simulation/checkers/truth.ts';
-import { SimulatedDisk } from '../../../simulation/disk.ts';
-import { Life } from '../../../simulation/life.ts';
+import { Lifetime } from '../../../simulation/core/lifetime.ts';
 import { SimulatedConnection } from '../../../simulation/network/connection.ts';
 import { PLAIN_NETWORK } from '../../../simulation/network/settings.ts';
 import { simulatedGateway } from '../../../simulation/nodes/coord.ts';
-import { isDiskFailure, SimulatedProcess } from '../../../simulation/process.ts';
-import { World } from '../../../simulation/world.ts';
+import { LogOracle } from '../../../simulation/oracles/log-oracle.ts';
+import { SimulatedDisk } from '../../../simulation/world/disk.ts';
+import { isDiskFailure, SimulatedProcess } from '../../../simulation/world/process.ts';
+import { World } from '../../../simulation/world/world.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Delivery } from '../../ports/actor.ts';
 import type { CoordLimits } from '../config/limits.ts';
@@ -50,7 +50,7 @@ export interface Member {
 
 export class Cluster {
   readonly world: World;
-  readonly truth: Truth;
+  readonly logOracle: LogOracle;
   readonly members: Member[] = [];
   private readonly options: ClusterOptions;
   private readonly size: number;
@@ -64,7 +64,7 @@ export class Cluster {
       ...(options.print && { print: options.print }),
     });
     this.world.server.settings = PLAIN_NETWORK;
-    this.truth = new Truth(this.world.violations);
+    this.logOracle = new LogOracle(this.world.violations);
     const count = this.size + (options.spare ?? 0);
     for (let id = 1; id <= count; id++) this.members.push(this.makeMember(id as MemberId));
   }
@@ -154,7 +154,7 @@ export class Cluster {
         disk,
         bulk: true,
         listens: options.hasGateway ?? false,
-        mayFail: isDiskFailure,
+        isExpectedFailure: isDiskFailure,
         create: (ports) =>
           new CoordActor(ports as CoordPorts, {
             cluster: CLUSTER,
@@ -165,7 +165,7 @@ export class Cluster {
             ...(options.timing && { timing: options.timing }),
             ...(options.injectedBugs && { injectedBugs: options.injectedBugs }),
             ...(options.hasGateway === true && { zookeeper: simulatedGateway }),
-            observe: { applied: (slot) => this.truth.applied(name, slot) },
+            observe: { applied: (slot) => this.logOracle.applied(name, slot) },
           }),
       }),
     };
@@ -174,7 +174,7 @@ export class Cluster {
 }
 
 export function listFiles({ disk }: Member): string[] {
-  const storage = disk.attach(new Life('reader'));
+  const storage = disk.attach(new Lifetime('reader'));
   return storage.list().map(({ name }) => name);
 }
 
@@ -198,7 +198,7 @@ export class Client {
 
   constructor(cluster: Cluster, name: string) {
     this.cluster = cluster;
-    this.connection = new SimulatedConnection(cluster.world.server, new Life(name), {
+    this.connection = new SimulatedConnection(cluster.world.server, new Lifetime(name), {
       node: name,
       inbox: `_INBOX.${name}`,
     });

@@ -267,7 +267,7 @@ export class NatsLink implements SchedulerLink {
       this.log.debug('subscription failed; will retry', {
         reason: outcome.kind === 'error' ? outcome.error.code : outcome.kind,
       });
-      this.lifecycle.send({ type: 'PUT_OFF' });
+      this.lifecycle.send({ type: 'DEFERRED' });
       return;
     }
     const { error } = outcome;

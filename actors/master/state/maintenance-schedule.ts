@@ -23,7 +23,7 @@ const window = z.object({
   machine_ids: z.array(machine).readonly(),
   unavailability: z.object({ start: time, duration: time.optional() }),
 });
-/** Data of `/mesozoo/machines/schedule`. */
+/** Data of `/mesozoo/host-maintenance/schedule`. */
 const record = z.object({ windows: z.array(window), down: z.array(z.string()) });
 
 /** Matches the agents that have all of the given fields. */
@@ -56,7 +56,7 @@ export class MaintenanceSchedule {
   private machines = new Map<string, ScheduledMachine>();
   /** Agents that were rejected because their host is down. */
   private readonly rejectedAgents = new Set<AgentId>();
-  private readonly znodes = new ZnodeRecords<'schedule'>(treePaths.machines);
+  private readonly znodes = new ZnodeRecords<'schedule'>(treePaths.hostMaintenance);
 
   constructor(deps: MaintenanceScheduleDeps) {
     this.deps = deps;

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePort } from '../../../tests/support/nats-server.ts';
+import { reservePort } from '../../../tests/support/nats-server.ts';
 import { untilLed } from '../four-letters.ts';
 import { ZOOKEEPER_JAR } from '../load/java-client.ts';
 import { type Rival, ZOOKEEPER } from './rival.ts';
@@ -19,9 +19,9 @@ export async function startZookeeper(): Promise<Rival> {
   for (const id of [1, 2, 3])
     members.push({
       id,
-      client: await freePort(),
-      quorum: await freePort(),
-      election: await freePort(),
+      client: await reservePort(),
+      quorum: await reservePort(),
+      election: await reservePort(),
     });
   const ensemble = members.map(
     ({ id, quorum, election }) => `server.${id}=127.0.0.1:${quorum}:${election}`,

@@ -1,19 +1,19 @@
 /**
- * Ten thousand agents behind one connection. They keep to protocol/agents/orders.ts as real ones do, but have no processes: what
+ * Ten thousand agents behind one connection. They keep to protocol/agents/messages.ts as real ones do, but have no processes: what
  * they had before goes on running, and what is launched now has finished at once.
  */
 import type { Ports, Timer } from '../../../actors/ports/actor.ts';
 import {
+  AGENT_PROTOCOL_VERSION,
   type AgentMessageBody,
   type AttemptReport,
   type AttemptState,
-  type MasterOrder,
-  ORDERS_VERSION,
-  readLeading,
-} from '../../../protocol/agents/orders.ts';
+  type MasterMessage,
+  readLeaderAnnouncement,
+} from '../../../protocol/agents/messages.ts';
 import { pack, unpack } from '../../../protocol/core/codec.ts';
 import type { AgentId, AttemptId, Epoch, MasterId } from '../../../protocol/core/ids.ts';
-import { subjectsOf } from '../../../protocol/nats/subjects.ts';
+import { createSubjects } from '../../../protocol/nats/subjects.ts';
 import { RESOURCES } from './records.ts';
 
 /** As real ones: each time twice as long. */
@@ -33,14 +33,14 @@ export class EmulatedAgents {
 
   constructor(ports: Ports, cluster: string, attempts: ReadonlyMap<AgentId, readonly AttemptId[]>) {
     this.ports = ports;
-    this.subjects = subjectsOf(cluster);
+    this.subjects = createSubjects(cluster);
     this.attempts = attempts;
     ports.transport.subscribe(this.subjects.toAgent('*' as AgentId), ({ subject, payload }) => {
       const agentId = subject.slice(subject.lastIndexOf('.') + 1) as AgentId;
-      this.obey(agentId, unpack(payload) as MasterOrder);
+      this.obey(agentId, unpack(payload) as MasterMessage);
     });
-    ports.transport.subscribe(this.subjects.whoLeads(), ({ payload }) => {
-      const { masterId, epoch, spreadMs } = readLeading(payload);
+    ports.transport.subscribe(this.subjects.leaderAnnouncement(), ({ payload }) => {
+      const { masterId, epoch, spreadMs } = readLeaderAnnouncement(payload);
       this.leaderSeen(masterId, epoch, spreadMs);
     });
   }
@@ -69,7 +69,7 @@ export class EmulatedAgents {
         total: { cpus: 20, mem: 64 * 1024, disk: 100_000, gpus: 0, ports: [[31_000, 32_000]] },
         attributes: { rack: `r${agentId.slice(-2)}` },
         version: '1',
-        orders: ORDERS_VERSION,
+        protocolVersion: AGENT_PROTOCOL_VERSION,
       },
       attempts: this.attempts.get(agentId)!.map(
         (attemptId): AttemptReport => ({
@@ -84,7 +84,7 @@ export class EmulatedAgents {
     this.registerAfter((nextMs * (1 + this.ports.random.next())) / 2, agentId, nextMs);
   }
 
-  private obey(agentId: AgentId, order: MasterOrder): void {
+  private obey(agentId: AgentId, order: MasterMessage): void {
     const { epoch } = order;
     if (order.type === 'registered') {
       this.registered.add(agentId);

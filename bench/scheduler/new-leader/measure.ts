@@ -4,7 +4,7 @@
  */
 
 import type { CoordClient } from '../../../actors/client/contract.ts';
-import { watchLeader } from '../../../actors/client/watches/leader-watch.ts';
+import { watchLeader } from '../../../actors/client/recipes/election.ts';
 import { silentLog } from '../../../actors/testing/silent-log.ts';
 import type { Epoch, MasterId } from '../../../protocol/core/ids.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
@@ -36,8 +36,8 @@ export async function measureNewLeader(
   tasksPerAgent: number,
   successor: Successor,
 ): Promise<NewLeaderFigures> {
-  const cluster = await startCluster({ coords: 1, masters: 2, agents: 0, pages: true });
-  const secrets = new DataDirectory(cluster.directory).secrets();
+  const cluster = await startCluster({ coords: 1, masters: 2, agents: 0, http: true });
+  const secrets = new DataDirectory(cluster.directory).loadSecrets();
   const config = { nats: cluster.natsUrl, natsSecret: secrets.agent };
   const connected = await connectRole('agent', 'agents', config, silentLog);
   const { ports, client } = openTreeSession(connected.transport, secrets.system);
@@ -50,7 +50,7 @@ export async function measureNewLeader(
     const tasks = new RunningTasks(client, `system:${secrets.system}`, agents, tasksPerAgent);
     await tasks.fill();
     if (successor === 'waiting') {
-      await untilReadAhead(cluster.pagePorts.masters[secondIndex]!, 2 * tasks.count);
+      await untilReadAhead(cluster.httpPorts.masters[secondIndex]!, 2 * tasks.count);
       await tasks.replaceOldest(Math.ceil(tasks.count / 20));
     } else cluster.start(second);
     const all = new EmulatedAgents(ports, 'mz', tasks.byAgent());

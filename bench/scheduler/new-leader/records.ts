@@ -1,22 +1,21 @@
 /** What the tree holds of a cluster in which each agent runs so many tasks: the records that a master writes of them. */
 
+import type { WriteGroup } from '../../../actors/client/system/bundled-framework.ts';
 import { systemAcl } from '../../../actors/client/system-acl.ts';
+import { toTaskInfo } from '../../../actors/framework/tasks/lifecycle/translation.ts';
 import { taskChart } from '../../../actors/framework/tasks/model/chart.ts';
-import {
-  creationOf as creationOfTask,
-  type Task,
-} from '../../../actors/framework/tasks/model/task.ts';
-import { attemptIdOf } from '../../../actors/framework/tasks/submit/identity.ts';
-import { whatRuns } from '../../../actors/framework/tasks/submit/translation.ts';
-import type { Framework } from '../../../actors/master/frameworks/framework.ts';
-import { launchChart } from '../../../actors/master/launches/chart.ts';
-import { creationOf as creationOfLaunch } from '../../../actors/master/launches/launch.ts';
-import type { WriteGroup } from '../../../actors/shared/scheduler/bundled.ts';
+import { buildAttemptId } from '../../../actors/framework/tasks/model/identity.ts';
+import type { Task } from '../../../actors/framework/tasks/model/task.ts';
+import { buildCreateWrites as creationOfTask } from '../../../actors/framework/tasks/model/task-codec.ts';
+import type { Framework } from '../../../actors/master/model/framework.ts';
+import { buildCreateWrite as creationOfLaunch } from '../../../actors/master/model/launch.ts';
+import { launchChart } from '../../../actors/master/model/launch-chart.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import { DEFAULT_ROLE } from '../../../protocol/cluster/role-names.ts';
 import type { AgentId, AttemptId, FrameworkId, TaskId } from '../../../protocol/core/ids.ts';
-import type { FrameworkInfo, Offer, TaskInfo } from '../../../protocol/frameworks/framework-api.ts';
+import type { FrameworkInfo, TaskInfo } from '../../../protocol/frameworks/framework-api.ts';
+import type { Offer } from '../../../protocol/frameworks/framework-events.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
+import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
 import { submitRequest } from '../../../protocol/tasks/task-request.ts';
 
 export const RESOURCES: Resources = { cpus: 1, mem: 1024, disk: 0, gpus: 0, ports: [] };
@@ -46,7 +45,7 @@ export function runningTask(
   digest: string,
 ): { readonly attemptId: AttemptId; readonly records: WriteGroup } {
   const id = `work-${order.toString(16).padStart(10, '0')}` as TaskId;
-  const attemptId = attemptIdOf({ id, submittedAtMs: atMs, order }, 1);
+  const attemptId = buildAttemptId({ id, submittedAtMs: atMs, order }, 1);
   const hostname = `${agentId}.example.org`;
   const request = { ...REQUEST, command: `./work --part ${order} --input data/${order}.csv` };
   const states = ['TASK_QUEUED', 'TASK_STAGING', 'TASK_STARTING', 'TASK_RUNNING'] as const;
@@ -79,7 +78,7 @@ export function runningTask(
     attemptId,
     agentId,
     resources: RESOURCES,
-    info: whatRuns(task, task.attempt!, offer, 0) as TaskInfo,
+    info: toTaskInfo(task, task.attempt!, offer, 0) as TaskInfo,
     role: DEFAULT_ROLE,
     user: LOCAL_USER,
     kind: request.name,
@@ -87,10 +86,10 @@ export function runningTask(
     chart: launchChart.restore({ value: 'running', context: { killRequested: false } }),
     stagedAtMs: atMs,
     updateNumber: 2,
-    statuses: 2,
+    statusCount: 2,
     pending: [],
-    holdings: [],
-    decided: true,
+    allocations: [],
+    isCommitted: true,
   };
   const acl = systemAcl(digest);
   return { attemptId, records: [...creationOfTask(task, acl), ...creationOfLaunch(launch, acl)] };

@@ -1,7 +1,7 @@
 /** The tasks of a large cluster, written into the tree behind the back of its leader. */
 
 import type { CoordClient } from '../../../actors/client/contract.ts';
-import type { WriteGroup } from '../../../actors/shared/scheduler/bundled.ts';
+import type { WriteGroup } from '../../../actors/client/system/bundled-framework.ts';
 import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
 import { agentIdOf, runningTask } from './records.ts';
 

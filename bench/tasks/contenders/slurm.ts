@@ -9,7 +9,7 @@ import { globSync, writeFileSync } from 'node:fs';
 import { hostname, userInfo } from 'node:os';
 import { dirname, join } from 'node:path';
 import { pause } from '../../../tests/cluster/harness.ts';
-import { freePort } from '../../../tests/support/nats-server.ts';
+import { reservePort } from '../../../tests/support/nats-server.ts';
 import { runProgram } from '../run-command.ts';
 import type { StartContender } from './contender.ts';
 import { unpack } from './debian.ts';
@@ -85,8 +85,8 @@ async function configuration(directory: string, plugins: string): Promise<string
   const { username } = userInfo();
   return `ClusterName=bench
 SlurmctldHost=${hostname().split('.')[0]}(127.0.0.1)
-SlurmctldPort=${await freePort()}
-SlurmdPort=${await freePort()}
+SlurmctldPort=${await reservePort()}
+SlurmdPort=${await reservePort()}
 SlurmUser=${username}
 SlurmdUser=${username}
 AuthInfo=socket=${directory}/munge

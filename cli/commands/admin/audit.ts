@@ -54,7 +54,7 @@ Examples:
 }
 
 async function readNewestEntries(
-  { ask, subjects }: Connection,
+  { request, subjects }: Connection,
   options: Options,
 ): Promise<AuditEntry[]> {
   const { user, action, since: sinceMs } = options;
@@ -62,10 +62,10 @@ async function readNewestEntries(
   const all: AuditEntry[] = [];
   for (;;) {
     const limit = Math.min(limits.listPage, last - all.length);
-    const page = await ask<UserReplies['audit']>(
+    const page = await request<UserReplies['audit']>(
       subjects.user('audit'),
       { user, action, sinceMs, limit, before: all.at(-1)?.id },
-      { repeatable: true },
+      { idempotent: true },
     );
     all.push(...page.entries);
     if (!page.more || all.length >= last) return all;

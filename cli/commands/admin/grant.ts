@@ -81,9 +81,11 @@ async function changeGrant(
   action: 'grant' | 'revoke',
   grant: object,
 ): Promise<number> {
-  const { ask, subjects } = context.connection;
+  const { request, subjects } = context.connection;
   const repeatable = action === 'grant';
-  const reply = await ask<UserReplies[typeof action]>(subjects.user(action), grant, { repeatable });
+  const reply = await request<UserReplies[typeof action]>(subjects.user(action), grant, {
+    idempotent: repeatable,
+  });
   if (context.json) context.printJson(reply);
   else {
     const summary = `${action === 'grant' ? 'Granted to' : 'Revoked from'} ${reply.to}`;
@@ -94,9 +96,9 @@ async function changeGrant(
 }
 
 async function listGrants(context: Context): Promise<number> {
-  const { ask, subjects } = context.connection;
-  const options = { repeatable: true };
-  const { grants } = await ask<UserReplies['grants']>(subjects.user('grants'), {}, options);
+  const { request, subjects } = context.connection;
+  const options = { idempotent: true };
+  const { grants } = await request<UserReplies['grants']>(subjects.user('grants'), {}, options);
   if (context.json) context.printJson(grants);
   else if (grants.length > 0) context.print(formatGrantsTable(grants));
   else context.print('There are no grants: only "local" may submit.\n');

@@ -41,8 +41,8 @@ Examples:
       const request = policy === undefined ? undefined : { policy, strict };
       validateRequest(request, strict);
       await runWithCluster(deps, command, async (context) => {
-        const { subjects, ask } = context.connection;
-        const options = { repeatable: true };
+        const { subjects, request: ask } = context.connection;
+        const options = { idempotent: true };
         const reply =
           request === undefined
             ? await ask<PolicyReplies['get']>(subjects.policy('get'), {}, options)

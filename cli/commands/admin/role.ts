@@ -110,14 +110,14 @@ Examples:
       const { connection } = context;
       const fields = Object.keys(roleSettingFields) as Field[];
       const changed = fields.filter((field) => options[field] !== undefined);
-      const reply = await connection.ask<RoleReplies['set']>(
+      const reply = await connection.request<RoleReplies['set']>(
         connection.subjects.role('set'),
         {
           role: name,
           ...Object.fromEntries(changed.map((field) => [field, toRequestValue(options[field])])),
           ...(options.force === true && { force: true }),
         },
-        { repeatable: true },
+        { idempotent: true },
       );
       if (context.json) context.printJson(reply);
       else context.print(`${sanitize(reply.role)}: ${formatSettings(reply)}\n`);
@@ -137,7 +137,7 @@ function addRemove(role: Command, deps: CommandDeps): void {
     runWithCluster(deps, command, async (context) => {
       const { connection } = context;
       const subject = connection.subjects.role('remove');
-      const reply = await connection.ask<RoleReplies['remove']>(subject, { role: name });
+      const reply = await connection.request<RoleReplies['remove']>(subject, { role: name });
       if (context.json) context.printJson(reply);
       else context.print(`Removed the settings of ${sanitize(reply.role)}\n`);
       return exitCodes.ok;

@@ -57,7 +57,7 @@ function addAdd(user: Command, deps: CommandDeps): void {
   addClusterOptions(command).action(
     async (name: string, { account, group }: { account?: string; group?: string[] | false }) =>
       runWithCluster(deps, command, async (context) => {
-        const { ask, subjects } = context.connection;
+        const { request: ask, subjects } = context.connection;
         const request = { name, account, groups: group === false ? [] : group };
         const added = await ask<UserReplies['add']>(subjects.user('add'), request);
         if (added.password !== undefined)
@@ -111,8 +111,8 @@ function addPassword(user: Command, deps: CommandDeps): void {
   addClusterOptions(command).action(
     async (name: string | undefined, { renew }: { renew?: boolean }) =>
       runWithCluster(deps, command, async (context) => {
-        const { ask, subjects } = context.connection;
-        const reply = await ask<UserReplies['password']>(subjects.user('password'), {
+        const { request, subjects } = context.connection;
+        const reply = await request<UserReplies['password']>(subjects.user('password'), {
           name,
           renew,
         });
@@ -132,8 +132,8 @@ function addRemove(user: Command, deps: CommandDeps): void {
     .addHelpText('after', '\nExamples:\n  mesozoo user rm ada && mesozoo kill --user ada');
   addClusterOptions(command).action(async (name: string) =>
     runWithCluster(deps, command, async (context) => {
-      const { ask, subjects } = context.connection;
-      const removed = await ask<UserReplies['remove']>(subjects.user('remove'), { name });
+      const { request, subjects } = context.connection;
+      const removed = await request<UserReplies['remove']>(subjects.user('remove'), { name });
       if (context.json) context.printJson(removed);
       else
         context.print(
@@ -156,14 +156,14 @@ function addNatsConfig(user: Command, deps: CommandDeps): void {
     );
   addClusterOptions(command).action(async () =>
     runWithCluster(deps, command, async (context) => {
-      const { ask, subjects, cluster } = context.connection;
+      const { request, subjects, cluster } = context.connection;
       const logins: NatsLogin[] = [];
       for (const { name, isOperator } of await listUsers(context.connection)) {
         if (name === LOCAL_USER) continue;
-        const { password } = await ask<UserReplies['password']>(
+        const { password } = await request<UserReplies['password']>(
           subjects.user('password'),
           { name },
-          { repeatable: true },
+          { idempotent: true },
         );
         const permissions = userPermissions(cluster, name, isOperator);
         logins.push({ user: toLoginName(name), password, permissions });
@@ -198,13 +198,13 @@ async function waitUntilNatsAccepts(
   }
 }
 
-async function listUsers({ ask, subjects }: Connection): Promise<readonly UserView[]> {
+async function listUsers({ request, subjects }: Connection): Promise<readonly UserView[]> {
   const all: UserView[] = [];
   for (;;) {
-    const page = await ask<UserReplies['list']>(
+    const page = await request<UserReplies['list']>(
       subjects.user('list'),
       { limit: limits.listPage, after: all.at(-1)?.name },
-      { repeatable: true },
+      { idempotent: true },
     );
     all.push(...page.users);
     if (!page.more) return all;

@@ -58,7 +58,9 @@ function addCreate(volume: Command, deps: CommandDeps): void {
           ...(agent !== undefined && { agentId: (await findAgent(connection, agent)).agentId }),
         };
         const subject = connection.subjects.volume('create');
-        const created = await connection.ask<VolumeView>(subject, request, { repeatable: true });
+        const created = await connection.request<VolumeView>(subject, request, {
+          idempotent: true,
+        });
         if (context.json) context.printJson(created);
         else
           context.print(
@@ -93,11 +95,11 @@ function addRemove(volume: Command, deps: CommandDeps): void {
     .addHelpText('after', '\nExamples:\n  mesozoo volume rm cache');
   addClusterOptions(command).action(async (name: string) =>
     runWithCluster(deps, command, async (context) => {
-      const { ask, subjects } = context.connection;
-      const removed = await ask<VolumeView>(
+      const { request, subjects } = context.connection;
+      const removed = await request<VolumeView>(
         subjects.volume('remove'),
         { name },
-        { repeatable: false },
+        { idempotent: false },
       );
       const later =
         removed.state === 'away' ? '; its files will be deleted when its agent returns' : '';
@@ -108,13 +110,13 @@ function addRemove(volume: Command, deps: CommandDeps): void {
   );
 }
 
-async function listVolumes({ ask, subjects }: Connection): Promise<readonly VolumeView[]> {
+async function listVolumes({ request, subjects }: Connection): Promise<readonly VolumeView[]> {
   const all: VolumeView[] = [];
   for (;;) {
-    const page = await ask<VolumeReplies['list']>(
+    const page = await request<VolumeReplies['list']>(
       subjects.volume('list'),
       { limit: limits.listPage, after: all.at(-1)?.id ?? '' },
-      { repeatable: true },
+      { idempotent: true },
     );
     all.push(...page.volumes);
     if (!page.more) return all;

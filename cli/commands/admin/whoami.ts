@@ -53,8 +53,8 @@ export function addWhoami(program: Command, deps: CommandDeps): void {
 }
 
 async function printUser(context: Context): Promise<void> {
-  const { ask, subjects } = context.connection;
-  const user = await ask<UserReplies['get']>(subjects.user('get'), {}, { repeatable: true });
+  const { request, subjects } = context.connection;
+  const user = await request<UserReplies['get']>(subjects.user('get'), {}, { idempotent: true });
   if (context.json) context.printJson(user);
   else {
     const groups = user.groups.length === 0 ? '' : `, groups: ${user.groups.join(', ')}`;
@@ -100,10 +100,10 @@ async function printVariables(context: Context, url: string): Promise<void> {
   else context.print(`export ${words.join(' ')}\n`);
 }
 
-async function readExternalAddress({ ask, subjects }: Connection) {
+async function readExternalAddress({ request, subjects }: Connection) {
   try {
-    const options = { repeatable: true, patienceMs: 2_000 };
-    return (await ask<HostReplies['list']>(subjects.machine('list'), {}, options)).outside;
+    const options = { idempotent: true, retryTimeoutMs: 2_000 };
+    return (await request<HostReplies['list']>(subjects.machine('list'), {}, options)).outside;
   } catch (error) {
     // No supervisor serves this request when the cluster runs in containers or on an external NATS
     // server.

@@ -167,10 +167,10 @@ async function changeAgent(
 ): Promise<AgentEntry> {
   const { connection } = context;
   const { agentId } = await findAgent(connection, word);
-  const reply = await connection.ask<AgentReplies[typeof name]>(
+  const reply = await connection.request<AgentReplies[typeof name]>(
     connection.subjects.agents(name),
     { agentId, ...more },
-    { repeatable: true },
+    { idempotent: true },
   );
   if (context.json) context.printJson(reply);
   return reply;

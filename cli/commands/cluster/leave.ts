@@ -83,7 +83,11 @@ async function decommissionThisHost(data: DataDirectory, now: boolean): Promise<
 
 async function decommissionHost(context: Context, name: string, now: boolean): Promise<number> {
   const { connection } = context;
-  await connection.ask(connection.subjects.machine('leave'), { name, now }, { repeatable: true });
+  await connection.request(
+    connection.subjects.machine('leave'),
+    { name, now },
+    { idempotent: true },
+  );
   const reportProgress = onlyChanges((text) => context.report(`${name}: ${text}`));
   for (;;) {
     await pause(POLL_INTERVAL_MS);

@@ -39,10 +39,10 @@ Examples:
   invite.action(({ coord, master, address }: Record<string, unknown>) =>
     runWithCluster(deps, invite, async (context) => {
       const { connection } = context;
-      const reply = await connection.ask<HostReplies['invite']>(
+      const reply = await connection.request<HostReplies['invite']>(
         connection.subjects.machine('invite'),
         { coord, master, address },
-        { deadlineMs: limits.inviteDeadlineMs + 1_000, isSlow: true },
+        { deadlineMs: limits.inviteDeadlineMs + 1_000, isLongRunning: true },
       );
       if (context.json) context.printJson(reply);
       else {
@@ -62,7 +62,7 @@ export function addMachines(program: Command, deps: CommandDeps): void {
 }
 
 export function listHosts({ connection }: Context): Promise<HostReplies['list']> {
-  return connection.ask(connection.subjects.machine('list'), {}, { repeatable: true });
+  return connection.request(connection.subjects.machine('list'), {}, { idempotent: true });
 }
 
 async function printHosts(context: Context): Promise<number> {

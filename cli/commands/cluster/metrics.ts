@@ -46,8 +46,8 @@ Examples:
       if (role !== undefined && roles !== undefined)
         throw new MesozooError('BAD_ARGUMENT', 'specify either one role or --roles, not both');
       await runWithCluster(deps, command, async (context) => {
-        const { subjects, ask } = context.connection;
-        const metrics = await ask<Metrics>(subjects.metrics(), {}, { repeatable: true });
+        const { subjects, request } = context.connection;
+        const metrics = await request<Metrics>(subjects.metrics(), {}, { idempotent: true });
         const series = role === undefined ? metrics : getRoleMetrics(metrics, role);
         if (context.json) context.printJson(series);
         else

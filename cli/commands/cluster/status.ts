@@ -33,7 +33,7 @@ Examples:
   addClusterOptions(command).action(async () =>
     runWithCluster(deps, command, async (context) => {
       const status = await readStatus(context.connection, {
-        patienceMs: TIMEOUT_MS,
+        retryTimeoutMs: TIMEOUT_MS,
         deadlineMs: TIMEOUT_MS,
       });
       if (context.json) context.printJson(status);

@@ -9,8 +9,8 @@ import type { Command } from 'commander';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { TaskView } from '../../../protocol/tasks/task-views.ts';
 import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
-import { piecesOf } from '../../../runtime/agent/task-files/client.ts';
-import { fileError } from '../../../runtime/agent/task-files/failures.ts';
+import { toFileError } from '../../../runtime/agent/file-readers/file-errors.ts';
+import { readChunks } from '../../../runtime/agent/task-files/client.ts';
 import { parseInteger } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
@@ -81,7 +81,7 @@ export function addLs(program: Command, deps: CommandDeps): void {
       const ask = await openTaskDirectory(context.connection, taskId, options.rank);
       const all = await listEntries({ taskId, ask, path }, options.recursive ? undefined : 1).catch(
         (error) => {
-          throw fileError(error, word);
+          throw toFileError(error, word);
         },
       );
       const entries = all[0]!.kind === 'directory' ? all.slice(1) : all;
@@ -136,7 +136,7 @@ async function copyAll(
         const number = taskId.startsWith(task.taskId)
           ? formatTaskNumber({ ...task, taskId })
           : taskId;
-        const { message } = fileError(error, directory === '' ? word : `${number}:${path}`);
+        const { message } = toFileError(error, directory === '' ? word : `${number}:${path}`);
         report(
           message.endsWith('no such file')
             ? `${message} (mesozoo ls ${number} lists its files)`
@@ -170,6 +170,6 @@ async function* listRuns(
 
 async function printFile(context: Context, { ask, path }: Source): Promise<void> {
   const read = (offset: number, length: number) => ask({ do: 'read', path, offset, length });
-  for await (const data of piecesOf(read, 0, (await read(0, 1)).size))
+  for await (const data of readChunks(read, 0, (await read(0, 1)).size))
     await new Promise<void>((resolve) => context.stdout.write(data, () => resolve()));
 }

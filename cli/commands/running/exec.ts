@@ -84,7 +84,9 @@ async function requestExec({ connection }: Context, request: object): Promise<Ex
   for (;;) {
     try {
       // Safe to resend: the command starts only after this client has attached.
-      return await connection.ask(connection.subjects.task('exec'), request, { repeatable: true });
+      return await connection.request(connection.subjects.task('exec'), request, {
+        idempotent: true,
+      });
     } catch (error) {
       const isEarly = error instanceof MesozooError && error.code === 'NOT_RUNNING';
       if (!isEarly || clock.monotonicMs() > untilMs) throw error;

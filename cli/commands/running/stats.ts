@@ -91,10 +91,10 @@ async function resolveTaskId(connection: Connection, word: string): Promise<stri
 async function listStats(connection: Connection, filter: object): Promise<TaskStats[]> {
   const tasks: TaskStats[] = [];
   for (;;) {
-    const page = await connection.ask<TaskReplies['stats']>(
+    const page = await connection.request<TaskReplies['stats']>(
       connection.subjects.task('stats'),
       { ...filter, after: tasks.at(-1)?.attemptId, limit: limits.listPage },
-      { repeatable: true },
+      { idempotent: true },
     );
     tasks.push(...page.tasks);
     if (!page.more) return tasks;

@@ -61,11 +61,11 @@ Examples:
     );
     return command.action((name: string) =>
       runWithCluster(deps, command, async (context) => {
-        const { ask, subjects } = context.connection;
+        const { request: ask, subjects } = context.connection;
         const repeatable = request !== 'remove';
         return printSchedule(
           context,
-          await ask(subjects.cron(request), { name }, { repeatable }),
+          await ask(subjects.cron(request), { name }, { idempotent: repeatable }),
           text,
         );
       }),
@@ -132,7 +132,7 @@ Examples:
     const options = command.opts<AddOptions>();
     const { tz: timeZone = getLocalTimeZone(), missed, overlap, replace } = options;
     await runWithCluster(deps, command, async (context) => {
-      const { ask, subjects } = context.connection;
+      const { request: ask, subjects } = context.connection;
       const baseRequest = await buildRequest(context.connection, words, options);
       const submitEnvironment = createSubmitEnvironment(context, options);
       const task = submitEnvironment.apply(baseRequest);
@@ -144,7 +144,7 @@ Examples:
         ...(overlap && { overlap }),
         ...(replace && { replace }),
       };
-      const adding = ask<ScheduleView>(subjects.cron('add'), request, { repeatable: true });
+      const adding = ask<ScheduleView>(subjects.cron('add'), request, { idempotent: true });
       return printSchedule(context, await adding.finally(submitEnvironment.cleanUp), formatStatus);
     });
   });
@@ -170,13 +170,13 @@ function getLocalTimeZone(): string {
 }
 
 async function listSchedules(context: Context): Promise<number> {
-  const { ask, subjects } = context.connection;
+  const { request: ask, subjects } = context.connection;
   const all: ScheduleView[] = [];
   for (let more = true; more; ) {
     const last = all.at(-1);
     const request = last === undefined ? {} : { after: last.id };
     const page = await ask<CronReplies['list']>(subjects.cron('list'), request, {
-      repeatable: true,
+      idempotent: true,
     });
     all.push(...page.schedules);
     more = page.more;

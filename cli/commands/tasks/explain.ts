@@ -29,10 +29,10 @@ export function addExplain(program: Command, deps: CommandDeps): void {
     runWithCluster(deps, command, async (context) => {
       const { connection } = context;
       const task = await findTask(connection, word);
-      const reply = await connection.ask<ExplainReply>(
+      const reply = await connection.request<ExplainReply>(
         connection.subjects.task('explain'),
         { taskId: task.taskId },
-        { repeatable: true },
+        { idempotent: true },
       );
       const nowMs = connection.ports.clock.wallMs();
       if (context.json)

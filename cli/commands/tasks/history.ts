@@ -27,10 +27,10 @@ export function addHistory(program: Command, deps: CommandDeps): void {
   addClusterOptions(command).action(async ({ acceptLoss = false }: { acceptLoss?: boolean }) =>
     runWithCluster(deps, command, async (context) => {
       const { connection } = context;
-      const view = await connection.ask<HistoryView>(
+      const view = await connection.request<HistoryView>(
         connection.subjects.task('history'),
         { acceptLoss },
-        { repeatable: true },
+        { idempotent: true },
       );
       if (context.json) context.printJson(view);
       else context.print(formatHistory(view));

@@ -260,7 +260,7 @@ async function runSubmit(
 async function runDryRun(context: Context, request: SubmitInput): Promise<number> {
   const { connection } = context;
   const subject = connection.subjects.task('plan');
-  const reply = await connection.ask<PlanReply>(subject, request, { repeatable: true });
+  const reply = await connection.request<PlanReply>(subject, request, { idempotent: true });
   if (context.json) context.printJson(reply);
   else context.print(formatPlan(await abbreviateExplanation(connection, reply)));
   return exitCodes.ok;

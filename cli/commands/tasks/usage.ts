@@ -85,14 +85,14 @@ async function readUsage(
 ): Promise<UsageRow[]> {
   const rows: UsageRow[] = [];
   for (let sinceMs = since; ; sinceMs = rows.at(-1)!.dayMs + DAY_MS) {
-    const { usage, more } = await connection.ask<TaskReplies['usage']>(
+    const { usage, more } = await connection.request<TaskReplies['usage']>(
       connection.subjects.task('usage'),
       {
         sinceMs,
         ...(until !== undefined && { untilMs: until + DAY_MS }),
         ...(user !== undefined && { owner: user }),
       },
-      { repeatable: true },
+      { idempotent: true },
     );
     rows.push(...usage);
     if (!more) return rows;

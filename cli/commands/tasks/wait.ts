@@ -158,7 +158,7 @@ function selectLatestBatch(tasks: readonly TaskView[]): TaskView[] {
  * leads, because tasks keep running then.
  */
 async function pollUntilEnded(
-  { connection: { ask, subjects, ports }, report }: Context,
+  { connection: { request, subjects, ports }, report }: Context,
   taskIds: readonly string[],
   any: boolean,
   untilMs: number,
@@ -169,10 +169,10 @@ async function pollUntilEnded(
   do {
     const roundMs = Math.max(0, Math.min(LONG_POLL_MS, untilMs - clock.monotonicMs()));
     try {
-      reply = await ask<WaitReply>(
+      reply = await request<WaitReply>(
         subjects.task('wait'),
         { taskIds, any, timeoutSeconds: roundMs / 1000 },
-        { deadlineMs: roundMs + SLACK_MS, patienceMs: 0, isSlow: true },
+        { deadlineMs: roundMs + SLACK_MS, retryTimeoutMs: 0, isLongRunning: true },
       );
     } catch (error) {
       if (!(error instanceof MesozooError && TRANSIENT_ERRORS.includes(error.code))) throw error;

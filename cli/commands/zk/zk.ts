@@ -166,10 +166,10 @@ export function requestZnode<Name extends ZnodeRequestName>(
   const isRead = ['get', 'exists', 'children', 'acl.get', 'sync'].includes(name);
   const { connection } = context;
   return connection
-    .ask<ZnodeReplies[Name]>(
+    .request<ZnodeReplies[Name]>(
       connection.subjects.znode(name),
       { ...request, ...auth },
-      { repeatable: isRead },
+      { idempotent: isRead },
     )
     .catch((error: unknown) => {
       throw addPathToError(error, (request as { path?: string }).path);

@@ -45,10 +45,10 @@ export async function attach(
   options: AttachmentOptions = {},
 ): Promise<Attachment> {
   const { rank = 0 } = options;
-  const reply = await connection.ask<TaskReplies['attach']>(
+  const reply = await connection.request<TaskReplies['attach']>(
     connection.subjects.task('attach'),
     { taskId, rank },
-    { repeatable: true },
+    { idempotent: true },
   );
   return new Attachment(connection, reply, options);
 }

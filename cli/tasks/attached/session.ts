@@ -222,7 +222,7 @@ class Session {
     const { connection } = context;
     this.isKilled = true;
     connection
-      .ask(connection.subjects.task('kill'), { taskId }, { repeatable: true })
+      .request(connection.subjects.task('kill'), { taskId }, { idempotent: true })
       .catch((error: Error) => {
         if (!(error instanceof MesozooError && error.code === 'TASK_ENDED'))
           context.report(`mesozoo: ${error.message}`);
@@ -232,10 +232,10 @@ class Session {
   private async explain(): Promise<void> {
     const { connection, report } = this.context;
     try {
-      const { why: reason, state } = await connection.ask<ExplainReply>(
+      const { why: reason, state } = await connection.request<ExplainReply>(
         connection.subjects.task('explain'),
         { taskId: this.taskId },
-        { repeatable: true },
+        { idempotent: true },
       );
       if (!isFinal(state))
         report(

@@ -7,21 +7,21 @@ import { mkdir, realpath, rename, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { FileEntry } from '../../../protocol/tasks/spec/task-files.ts';
+import { toFileError } from '../../../runtime/agent/file-readers/file-errors.ts';
 import {
-  type AskFiles,
   download,
-  forEach,
-  piecesOf,
-  type ReadPiece,
+  type FileRequester,
+  forEachConcurrently,
+  type ReadChunk,
+  readChunks,
 } from '../../../runtime/agent/task-files/client.ts';
-import { fileError } from '../../../runtime/agent/task-files/failures.ts';
 import { walk } from '../../../runtime/agent/task-files/walk.ts';
 
 const CONCURRENT_COPIES = 4;
 
 export interface Source {
   readonly taskId: string;
-  readonly ask: AskFiles;
+  readonly ask: FileRequester;
   readonly path: string;
 }
 export type Entry = FileEntry & { readonly path: string };
@@ -47,7 +47,7 @@ export async function copyTo(
   const entries = await listEntries(source);
   if (entries[0]!.kind === 'other') throw new MesozooError('NO_FILE', 'not a regular file');
   const copied: Copied[] = [];
-  await forEach(entries, CONCURRENT_COPIES, async (entry) => {
+  await forEachConcurrently(entries, CONCURRENT_COPIES, async (entry) => {
     const path = join(target, relative(source.path, entry.path));
     if (entry.kind === 'other')
       return report(`skipping ${entry.path}: not a regular file of the task`);
@@ -58,7 +58,7 @@ export async function copyTo(
         report(`${entry.path} changed while it was being copied`);
       copied.push({ path, bytes: entry.bytes });
     } catch (error) {
-      throw fileError(error, `not copied to ${path}`);
+      throw toFileError(error, `not copied to ${path}`);
     }
   });
   return copied;
@@ -69,7 +69,7 @@ async function copyFile({ ask, taskId }: Source, entry: Entry, target: string): 
   // Write through a symbolic link, as cp(1) does.
   const path = await realpath(target).catch(() => target);
   let isUnchanged = true;
-  const read: ReadPiece = async (offset, length) => {
+  const read: ReadChunk = async (offset, length) => {
     const piece = await ask({ do: 'read', path: entry.path, offset, length });
     isUnchanged &&= piece.modifiedAtMs === entry.modifiedAtMs;
     return piece;
@@ -84,7 +84,7 @@ async function copyFile({ ask, taskId }: Source, entry: Entry, target: string): 
   if (existing?.ino === entry.inode && hasSameAge && existing.mtimeMs >= entry.modifiedAtMs)
     return true;
   // Do not replace a special file such as /dev/null.
-  if (existing?.isFile() === false) await writeFile(path, piecesOf(read, 0, entry.bytes));
+  if (existing?.isFile() === false) await writeFile(path, readChunks(read, 0, entry.bytes));
   else {
     // The name is deterministic, so repeating the command resumes the download unless the file has
     // changed.

@@ -2,8 +2,8 @@
 
 import { isFinal } from '../../../protocol/tasks/task-states.ts';
 import type { TaskView } from '../../../protocol/tasks/task-views.ts';
-import type { AskFiles } from '../../../runtime/agent/task-files/client.ts';
-import { fileError } from '../../../runtime/agent/task-files/failures.ts';
+import { toFileError } from '../../../runtime/agent/file-readers/file-errors.ts';
+import type { FileRequester } from '../../../runtime/agent/task-files/client.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import {
   followTask,
@@ -29,10 +29,10 @@ export async function followOutputFiles(
   );
   if (streams.length === 0) return;
   const miss = (error: unknown) =>
-    handlers.missed?.(fileError(error, streams.map((stream) => names[stream]).join(', ')));
+    handlers.missed?.(toFileError(error, streams.map((stream) => names[stream]).join(', ')));
   if ((options.attempt ?? attempts) !== attempts)
     return miss(new Error('a later attempt has overwritten the file; remove --try'));
-  let opened: { attemptId: string; ask: AskFiles } | undefined;
+  let opened: { attemptId: string; ask: FileRequester } | undefined;
   let offsets: Partial<Record<Stream, number>> = {};
   const readNewOutput = async (attemptId: string) => {
     if (opened?.attemptId !== attemptId) {
@@ -60,7 +60,7 @@ export async function followOutputFiles(
 
 /** Passes the file's content from the given offset to the handler. Resolves with the new offset. */
 async function readOutputFile(
-  ask: AskFiles,
+  ask: FileRequester,
   stream: Stream,
   from: number,
   { output }: TaskStreamHandlers,

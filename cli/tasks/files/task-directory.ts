@@ -8,11 +8,11 @@ import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { FileAccess, FileReplies } from '../../../protocol/tasks/spec/task-files.ts';
 import {
-  type AskFiles,
-  mayPass,
-  PATIENCE_MS,
-  patiently,
+  type FileRequester,
+  isTransient,
   post,
+  RETRY_TIMEOUT_MS,
+  withRetries,
 } from '../../../runtime/agent/task-files/client.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
 
@@ -30,14 +30,15 @@ export async function openTaskDirectory(
   connection: Connection,
   taskId: string,
   rank = 0,
-): Promise<AskFiles> {
-  const access = await connection.ask<FileAccess>(
+): Promise<FileRequester> {
+  const access = await connection.request<FileAccess>(
     connection.subjects.task('files'),
     { taskId, rank },
-    { repeatable: true },
+    { idempotent: true },
   );
   const { subject, grant } = access;
-  const overNats = (request: object) => connection.ask<object>(subject, request, { patienceMs: 0 });
+  const overNats = (request: object) =>
+    connection.request<object>(subject, request, { retryTimeoutMs: 0 });
   const findUrl = async () => {
     const { url }: FileReplies['locate'] = await overNats({ do: 'locate', grant });
     // Never send the grant to a loopback URL of another host: here it would reach an unrelated
@@ -54,19 +55,19 @@ export async function openTaskDirectory(
     const url = await direct;
     const request = { ...query, grant };
     try {
-      return await patiently<never>(
+      return await withRetries<never>(
         () => (url === undefined ? overNats(request) : post(url, request)),
         patienceMs,
       );
     } catch (cause) {
-      if (!mayPass(cause)) throw cause;
+      if (!isTransient(cause)) throw cause;
       throw new MesozooError(
         'NO_AGENT',
         `agent ${getAgentName(access.agentId)} on ${access.hostname}, which has the files, does not answer; try again when it is back`,
         { cause },
       );
     } finally {
-      patienceMs = PATIENCE_MS;
+      patienceMs = RETRY_TIMEOUT_MS;
     }
   };
 }

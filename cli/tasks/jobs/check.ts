@@ -61,8 +61,8 @@ function isLarge({ request }: JobTask): boolean {
   );
 }
 
-async function plan({ ask, subjects }: Connection, { request }: JobTask): Promise<void> {
-  const { never, why } = await ask<PlanReply>(subjects.task('plan'), request, { repeatable: true });
+async function plan({ request: ask, subjects }: Connection, { request }: JobTask): Promise<void> {
+  const { never, why } = await ask<PlanReply>(subjects.task('plan'), request, { idempotent: true });
   if (never === true && request.gang !== undefined)
     throw new MesozooError('GANG_TOO_LARGE', `gang: ${why}`);
 }

@@ -11,8 +11,8 @@ import { isFinal, type TaskState } from '../../../protocol/tasks/task-states.ts'
 import type { TaskEvent, TaskView } from '../../../protocol/tasks/task-views.ts';
 import { formatExit } from '../../../protocol/tasks/text/format-result.ts';
 import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
-import { entropy } from '../../../runtime/basics/entropy.ts';
-import type { AskOptions, Connection } from '../../../runtime/nats/client-connection.ts';
+import { readRandomBytes } from '../../../runtime/basics/entropy.ts';
+import type { Connection, RequestOptions } from '../../../runtime/nats/client-connection.ts';
 import { LineSplitter } from '../../format/line-splitter.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { followTask, formatDroppedOutput, type Stream, watchTaskEvents } from '../stream.ts';
@@ -36,16 +36,16 @@ export interface JobListener {
  * Allows for a leader election. Resending after a lost reply is safe because of the idempotency
  * key.
  */
-const SUBMIT: AskOptions = { repeatable: true, patienceMs: 30_000 };
+const SUBMIT: RequestOptions = { idempotent: true, retryTimeoutMs: 30_000 };
 /**
  * For concurrent submissions, which may overload the master. The deadline is long, because
  * resending a request that is merely slow adds load. Requests lost in a failover are still resent.
  */
-const SUBMIT_PIPELINED: AskOptions = {
-  repeatable: true,
-  patienceMs: 120_000,
+const SUBMIT_PIPELINED: RequestOptions = {
+  idempotent: true,
+  retryTimeoutMs: 120_000,
   deadlineMs: 30_000,
-  tellsBusy: true,
+  failIfBusy: true,
 };
 /** How many tasks are followed concurrently. The output of the others is read later. */
 const FOLLOWED_AT_ONCE = 32;
@@ -55,7 +55,7 @@ export function submitTask(
   request: SubmitInput,
   options = SUBMIT,
 ): Promise<TaskReplies['submit']> {
-  return connection.ask(
+  return connection.request(
     connection.subjects.task('submit'),
     request.idempotencyKey === undefined ? { ...request, idempotencyKey: createRunKey() } : request,
     options,
@@ -74,7 +74,7 @@ export function submitTasks(
     submit: (request) => submitTask(connection, request, SUBMIT_PIPELINED),
     kill: (taskId) =>
       connection
-        .ask<void>(connection.subjects.task('kill'), { taskId }, { repeatable: true })
+        .request<void>(connection.subjects.task('kill'), { taskId }, { idempotent: true })
         .catch((error: MesozooError) => {
           if (error.code !== 'TASK_ENDED') throw error;
         }),
@@ -83,7 +83,7 @@ export function submitTasks(
 
 /** Returns a random idempotency key. For a job it is the common prefix of the tasks' keys. */
 export function createRunKey(): string {
-  return `${AUTOMATIC_KEY_PREFIX}${Buffer.from(entropy(9)).toString('base64url')}`;
+  return `${AUTOMATIC_KEY_PREFIX}${Buffer.from(readRandomBytes(9)).toString('base64url')}`;
 }
 
 /** Resolves with the ended tasks, in the job's order. */

@@ -10,7 +10,7 @@ import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { SECRET_NAMES_VARIABLE } from '../../../protocol/tasks/spec/task-secrets.ts';
 import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
-import { entropy } from '../../../runtime/basics/entropy.ts';
+import { readRandomBytes } from '../../../runtime/basics/entropy.ts';
 import type { Platform, WorkingDirectory } from '../../core/context.ts';
 import { signalToExitCode } from '../../core/exit-codes.ts';
 import { findExposedSecret, readSecrets } from './secrets.ts';
@@ -135,7 +135,7 @@ interface MarkerFile {
  * directory, the marker is its inode number and timestamps instead.
  */
 function createMarkerFile(directory: string, platform: Platform): MarkerFile {
-  const name = `.mesozoo-${Buffer.from(entropy(16)).toString('hex')}`;
+  const name = `.mesozoo-${Buffer.from(readRandomBytes(16)).toString('hex')}`;
   const path = join(directory, name);
   try {
     writeFileSync(path, '', { flag: 'wx' });

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Http } from '../../../actors/ports/actor.ts';
-import { freePort } from '../../../tests/support/nats-server.ts';
+import { reservePort } from '../../../tests/support/nats-server.ts';
 import { openHttp } from './http.ts';
 
 const MIB = 1024 * 1024;
@@ -16,7 +16,7 @@ async function serve(handler = echo) {
     httpArrivingBytes: 2 * MIB,
     httpUnreadBytes: 100 * MIB,
   });
-  const port = await freePort();
+  const port = await reservePort();
   onTestFinished(() => http.close());
   const address = { host, port, bodyBytesMax: MIB, ownNames: [], mayCompress: true };
   http.listen(address, handler, (reason) => expect.unreachable(reason));

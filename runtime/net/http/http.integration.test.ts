@@ -8,14 +8,14 @@ import {
   type HttpClient,
   httpConformance,
 } from '../../../tests/conformance/http.ts';
-import { freePort } from '../../../tests/support/nats-server.ts';
+import { reservePort } from '../../../tests/support/nats-server.ts';
 import { openHttp } from './http.ts';
 
 const http = openHttp();
 const requests: HttpRequest[] = [];
 let port = 0;
 beforeAll(async () => {
-  port = await freePort();
+  port = await reservePort();
   http.listen(
     { host: '127.0.0.1', port },
     (request, reply) => {
@@ -53,7 +53,7 @@ it('without a body limit no body is read, and a repeated header has both values'
 });
 
 it('a server with configured names rejects other Host names and cross-origin requests', async () => {
-  const guarded = { host: '127.0.0.1', port: await freePort(), ownNames: ['master-1'] };
+  const guarded = { host: '127.0.0.1', port: await reservePort(), ownNames: ['master-1'] };
   http.listen(
     guarded,
     (_, reply) => reply({ status: 200, contentType: 'text/plain', body: 'in' }),
@@ -93,7 +93,7 @@ const bare = openHttp();
 afterAll(() => bare.close());
 
 httpConformance('the port over Node', async () => {
-  const address = { host: '127.0.0.1', port: await freePort() };
+  const address = { host: '127.0.0.1', port: await reservePort() };
   return {
     http: bare,
     address,

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { silentLog } from '../../../actors/testing/silent-log.ts';
 import { startNatsServer } from '../../../tests/support/nats-server.ts';
-import { Stranger } from '../../nats/stranger.ts';
+import { AnonymousProbe } from '../../nats/anonymous-probe.ts';
 import { followNatsAnonymousAccess } from './settings.ts';
 
 test.each([
@@ -15,7 +15,7 @@ test.each([
     onTestFinished(() => nats.stop());
     const settings = await followNatsAnonymousAccess(
       { host: '127.0.0.1', port: 5051, anonymous },
-      new Stranger(nats.url, silentLog),
+      new AnonymousProbe(nats.url, silentLog),
     );
     expect(settings?.anonymous).toBe(admitted);
   },

@@ -1,9 +1,9 @@
 /** Derives the HTTP listen address and access rules of a master or agent from its options. */
 import type { HttpSettings } from '../../../actors/shared/http/server.ts';
-import { addressesOf } from '../../agent/host/own-ip.ts';
 import { readCredentials } from '../../auth/credentials.ts';
-import type { Stranger } from '../../nats/stranger.ts';
+import type { AnonymousProbe } from '../../nats/anonymous-probe.ts';
 import type { ProcessConfig } from '../../process/config.ts';
+import { resolveAddresses } from '../local-address.ts';
 
 type Config = ProcessConfig<'master' | 'agent'>;
 
@@ -35,17 +35,17 @@ export async function readHttpSettings(config: Config): Promise<HttpSettings | u
  */
 export async function followNatsAnonymousAccess(
   settings: HttpSettings | undefined,
-  probe: Stranger,
+  probe: AnonymousProbe,
 ): Promise<HttpSettings | undefined> {
   if (settings === undefined || settings.credentials || settings.anonymous) return settings;
-  await probe.begin();
-  const getAnonymous = () => (probe.isLetIn() ? 'loopback' : 'none');
+  await probe.start();
+  const getAnonymous = () => (probe.isAllowed() ? 'loopback' : 'none');
   return { ...settings, anonymous: getAnonymous(), getAnonymous };
 }
 
 /** Debian maps the host's name to 127.0.1.1. */
 async function findLoopbackAddress(hostname: string): Promise<string | undefined> {
-  return (await addressesOf(hostname)).find((address) => address.startsWith('127.'));
+  return (await resolveAddresses(hostname)).find((address) => address.startsWith('127.'));
 }
 
 /** Whether the server listens only on an address that the host's name does not resolve to. */

@@ -11,7 +11,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { SecureClientSettings } from '../../../actors/coord/api/zookeeper/config/settings.ts';
 import { silentLog } from '../../../actors/testing/silent-log.ts';
 import { type Authority, createAuthority, type Keys } from '../../../tests/support/certificates.ts';
-import { freePort } from '../../../tests/support/nats-server.ts';
+import { reservePort } from '../../../tests/support/nats-server.ts';
 import { openTcp } from '../tcp.ts';
 import { openClientTls } from './client-tls.ts';
 
@@ -45,7 +45,7 @@ async function open(more: Partial<SecureClientSettings>, tls: 'needed' | 'offere
     error: (_text: string, fields: Record<string, unknown> = {}) =>
       errors.push(String(fields.reason)),
   };
-  cpSync(first.both, file('store.pem'));
+  cpSync(first.keyAndCertificate, file('store.pem'));
   const store = (path: string) => ({ path, password: undefined, passwordPath: undefined });
   const ofClients = openClientTls(
     {
@@ -69,7 +69,7 @@ async function open(more: Partial<SecureClientSettings>, tls: 'needed' | 'offere
   const note = (_text: string, fields: Record<string, unknown> = {}) =>
     refusals.push(String(fields.reason));
   const tcp = openTcp({ tls: ofClients, log: { ...silentLog, info: note } });
-  const port = await freePort();
+  const port = await reservePort();
   tcp.listen(
     { host: '127.0.0.1', port, tls },
     (connection) => {
@@ -91,7 +91,7 @@ async function open(more: Partial<SecureClientSettings>, tls: 'needed' | 'offere
 
 /** Resolves with the socket and the greeting; rejects if the client is refused. */
 async function enter(port: number, keys: Keys = client, more: ConnectionOptions = {}) {
-  const own = readFileSync(keys.both);
+  const own = readFileSync(keys.keyAndCertificate);
   const socket = connect({
     host: '127.0.0.1',
     port,
@@ -126,7 +126,7 @@ describe('the TLS files', () => {
       const { port } = await open({}, tls);
       const { socket } = await enter(port);
       expect(organization(socket)).toBe('first');
-      cpSync(second.both, file('store.pem'));
+      cpSync(second.keyAndCertificate, file('store.pem'));
       await expect.poll(() => organizationNow(port), { timeout: 10_000 }).toBe('second');
       socket.write('still here');
       expect(String((await once(socket, 'data'))[0])).toBe('still here');
@@ -143,7 +143,7 @@ describe('the TLS files', () => {
       .toMatch(/ssl\.keyStore\.location: .* is neither PEM nor PKCS12/);
     expect(errors).toHaveLength(2);
     expect(await organizationNow(port)).toBe('first');
-    cpSync(second.both, file('store.pem'));
+    cpSync(second.keyAndCertificate, file('store.pem'));
     await expect.poll(() => organizationNow(port), { timeout: 10_000 }).toBe('second');
   });
 });
@@ -156,13 +156,13 @@ it('with optional TLS, a client that sends nothing in time is disconnected', asy
 
 describe('a client', () => {
   it('whose certificate has been revoked is refused, even if it resumes a session', async () => {
-    cpSync(authority.revocations('none', []), file('now.crl'));
+    cpSync(authority.createRevocationList('none', []), file('now.crl'));
     const { port, refusals } = await open({ revocationsPath: file('now.crl') });
     const { socket } = await enter(port, client, { maxVersion: 'TLSv1.2' });
     const session = socket.getSession() as Buffer;
     const resumed = await enter(port, client, { maxVersion: 'TLSv1.2', session });
     expect(resumed.socket.isSessionReused()).toBe(true);
-    cpSync(authority.revocations('one', [client]), file('now.crl'));
+    cpSync(authority.createRevocationList('one', [client]), file('now.crl'));
     const outcome = () =>
       enter(port).then(
         ({ greeting }) => greeting,

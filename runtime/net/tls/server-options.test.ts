@@ -5,8 +5,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { SecureClientSettings } from '../../../actors/coord/api/zookeeper/config/settings.ts';
 import {
   createAuthority,
+  createPkcs12TrustStore,
   type Keys,
-  pkcs12TrustStore,
   storePassword,
 } from '../../../tests/support/certificates.ts';
 import { toOpenSslCipher } from './cipher-suites.ts';
@@ -20,7 +20,7 @@ beforeAll(() => {
   const made = createAuthority(directory, 'authority');
   authority = made.certificate;
   keys = made.sign('server', '/CN=localhost');
-  revocations = () => made.revocations('revoked', [keys]);
+  revocations = () => made.createRevocationList('revoked', [keys]);
 });
 afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -40,7 +40,7 @@ const complete = (more: Partial<SecureClientSettings>): SecureClientSettings => 
   port: 2281,
   isUnified: false,
   address: undefined,
-  keyStore: store(keys.both),
+  keyStore: store(keys.keyAndCertificate),
   trustStore: undefined,
   clientAuth: 'need',
   protocols: [],
@@ -64,16 +64,19 @@ describe('the keys of the secure port', () => {
   it('trust the certificates in a PEM file or in a store without keys', () => {
     const { ca } = options({ trustStore: store(authority) });
     expect(ca).toHaveLength(1);
-    const trustStore = store(pkcs12TrustStore(directory, authority), storePassword);
+    const trustStore = store(createPkcs12TrustStore(directory, authority), storePassword);
     expect(options({ trustStore }).ca).toEqual(ca);
   });
 
   it('can include revocation lists', () => {
     const path = revocations();
     expect(options({ revocationsPath: path }).crl).toEqual([readFileSync(path, 'utf8').trim()]);
-    const settings = { keyStore: store(keys.both, 'x', 'word'), trustStore: store(authority) };
+    const settings = {
+      keyStore: store(keys.keyAndCertificate, 'x', 'word'),
+      trustStore: store(authority),
+    };
     expect(listTlsFiles({ ...complete(settings), revocationsPath: path })).toEqual([
-      ...[keys.both, 'word', authority, path],
+      ...[keys.keyAndCertificate, 'word', authority, path],
     ]);
   });
 
@@ -113,7 +116,7 @@ describe('the keys of the secure port', () => {
     ],
     [
       'a wrong password of what is trusted',
-      () => ({ trustStore: store(pkcs12TrustStore(directory, authority), 'wrong') }),
+      () => ({ trustStore: store(createPkcs12TrustStore(directory, authority), 'wrong') }),
       /ssl\.trustStore\.location: .*is the password right\?/,
     ],
     [

@@ -8,9 +8,9 @@ import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { JoinToken } from '../../../protocol/cluster/join-token.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { makePassable } from '../../../runtime/agent/host/passable.ts';
 import { encodePublicKey } from '../../../runtime/net/tls/host-key.ts';
 import { version } from '../../../runtime/process/version.ts';
+import { makeTraversable } from '../../../runtime/storage/traversable.ts';
 import { lockForSupervisor } from '../../children/orphans.ts';
 import { ports } from '../../cluster/cluster.ts';
 import type { DataDirectory } from '../../config/data-directory.ts';
@@ -64,7 +64,7 @@ export async function enroll(
         ? `${data.path} already contains a cluster: use another directory with --data DIR`
         : `this host has already joined as ${existing.name}: start it with "mesozoo up", or remove it with "mesozoo leave"`,
     );
-  makePassable(data.path);
+  makeTraversable(data.path);
   const unlock = await lockForSupervisor(data);
   try {
     const { reply, address, publicKey } = await requestJoin(data, token, options);

@@ -11,13 +11,13 @@ import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import { removeMember } from '../../coords/change.ts';
 import { type Host, isAgentOnHost } from '../model/registry.ts';
 
-const REQUEST_OPTIONS = { repeatable: true, deadlineMs: 2_000 } as const;
+const REQUEST_OPTIONS = { idempotent: true, deadlineMs: 2_000 } as const;
 
 /** Returns all agents that are not marked as gone. */
 export async function fetchAgents(connection: Connection): Promise<AgentEntry[]> {
   const agents: AgentEntry[] = [];
   for (let more = true; more; ) {
-    const page = await connection.ask<AgentReplies['agents']>(
+    const page = await connection.request<AgentReplies['agents']>(
       connection.subjects.agents('agents'),
       { limit: limits.listPage, after: agents.at(-1)?.agentId ?? '' },
       REQUEST_OPTIONS,
@@ -74,9 +74,9 @@ export async function advanceDecommission(
   for (const { agentId, drain, attempts } of agents) {
     const isDone = host.leaving?.now === true || (drain !== undefined && attempts === 0);
     if (isDone)
-      await connection.ask(connection.subjects.agents('gone'), { agentId }, REQUEST_OPTIONS);
+      await connection.request(connection.subjects.agents('gone'), { agentId }, REQUEST_OPTIONS);
     else if (drain === undefined)
-      await connection.ask(connection.subjects.agents('drain'), { agentId }, REQUEST_OPTIONS);
+      await connection.request(connection.subjects.agents('drain'), { agentId }, REQUEST_OPTIONS);
   }
   if (agents.length > 0) return false;
   for (const coord of host.coords) await removeMember(connection, coord, true);

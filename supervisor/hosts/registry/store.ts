@@ -48,7 +48,7 @@ export class HostRegistryStore {
 
   /** A linearizable read. Rejects with MesozooError. */
   async read(): Promise<VersionedRegistry> {
-    const found = await this.request('get', { path: treePaths.roster }).catch(
+    const found = await this.request('get', { path: treePaths.hostRegistry }).catch(
       ignoreCodes('NO_NODE'),
     );
     return found === undefined
@@ -92,7 +92,7 @@ export class HostRegistryStore {
       const current = await this.read();
       const data = serialize(change(current));
       if (data === serialize(current)) return current;
-      const path = treePaths.roster;
+      const path = treePaths.hostRegistry;
       const written = await (current.version < 0
         ? this.request('create', { path, data, acl: systemAcl(this.digest) })
         : this.request('set', { path, data, version: current.version })
@@ -106,10 +106,10 @@ export class HostRegistryStore {
   }
 
   private request<Name extends ZnodeRequestName>(name: Name, request: ZnodeRequest<Name>) {
-    return this.connection.ask<ZnodeReplies[Name]>(
+    return this.connection.request<ZnodeReplies[Name]>(
       this.connection.subjects.znode(name),
       { ...request, auth: [{ scheme: 'digest', auth: this.digest }] },
-      { repeatable: true, deadlineMs: DEADLINE_MS },
+      { idempotent: true, deadlineMs: DEADLINE_MS },
     );
   }
 }

@@ -18,8 +18,8 @@ import {
 } from '../../../actors/coord/log/identity.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { MemberId } from '../../../protocol/core/ids.ts';
-import { exitCodeOf } from '../../../runtime/process/exit-codes.ts';
-import { openFiles, TEMPORARY } from '../../../runtime/storage/files.ts';
+import { toExitCode } from '../../../runtime/process/exit-codes.ts';
+import { openFileStorage, TEMPORARY_PREFIX } from '../../../runtime/storage/files.ts';
 
 export interface CoordDisk {
   readonly member: MemberId;
@@ -51,7 +51,7 @@ export async function bootstrapCluster(disks: readonly CoordDisk[]): Promise<str
 function hasData(state: string): boolean {
   return (
     existsSync(state) &&
-    readdirSync(state).some((name) => name !== BOOTSTRAP_FILE && !name.startsWith(TEMPORARY))
+    readdirSync(state).some((name) => name !== BOOTSTRAP_FILE && !name.startsWith(TEMPORARY_PREFIX))
   );
 }
 
@@ -80,7 +80,7 @@ function readBootstrapRecord(path: string): Bootstrap | undefined {
 }
 
 async function writeBootstrapRecord(state: string, record: Uint8Array): Promise<void> {
-  const files = openFiles(state);
+  const files = openFileStorage(state);
   await new Promise<void>((resolve, reject) => {
     files.replace(BOOTSTRAP_FILE, record, (failure) => {
       if (failure === undefined) resolve();
@@ -108,6 +108,6 @@ if (import.meta.main) {
     console.log(clusterId === undefined ? 'the cluster exists' : `bootstrapped ${clusterId}`);
   } catch (error) {
     console.error(error instanceof MesozooError ? error.message : error);
-    process.exitCode = exitCodeOf(error);
+    process.exitCode = toExitCode(error);
   }
 }

@@ -8,7 +8,7 @@ import { closeSync, fchmodSync, openSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { exitCodeOf } from '../../../runtime/process/exit-codes.ts';
+import { toExitCode } from '../../../runtime/process/exit-codes.ts';
 
 const names = ['COORD', 'MASTER', 'AGENT', 'CLIENT', 'SYSTEM', 'ROUTE'] as const;
 /** The ports on which docker-compose.yml publishes the three NATS servers. */
@@ -71,6 +71,6 @@ if (import.meta.main) {
     );
   } catch (error) {
     console.error(error instanceof Error ? error.message : error);
-    process.exitCode = exitCodeOf(error);
+    process.exitCode = toExitCode(error);
   }
 }

@@ -66,6 +66,6 @@ function classify(lines: readonly string[]): Outcome {
     failures: lines.filter((line) => findDifference(line) === undefined),
     intentional: lines
       .filter(findDifference)
-      .map((line) => ({ line, purpose: findDifference(line)! })),
+      .map((line) => ({ line, difference: findDifference(line)! })),
   };
 }

@@ -149,7 +149,7 @@ export class StreamComparison {
         const use = this.steps.find(
           ({ request }) => findPlaceholders(request, 'offer-id')[0] === id,
         );
-        return { id, agent: findPlaceholders(use?.request, 'agent-id')[0], forms: candidates };
+        return { id, agent: findPlaceholders(use?.request, 'agent-id')[0], candidates };
       })
       .sort((a, b) => Number(a.agent === undefined) - Number(b.agent === undefined));
   }

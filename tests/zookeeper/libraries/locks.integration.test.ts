@@ -42,9 +42,9 @@ describe.skipIf(foreignClientsMissing !== undefined)(
     afterAll(() => cluster?.stop());
 
     it.each([
-      ['is a partitioned follower', 'follows', 'silence'],
-      ['is a follower that can receive but not send', 'follows', 'mute'],
-      ['is a partitioned leader', 'leads', 'silence'],
+      ['is a partitioned follower', 'follows', 'pauseTraffic'],
+      ['is a follower that can receive but not send', 'follows', 'pauseOutbound'],
+      ['is a partitioned leader', 'leads', 'pauseTraffic'],
     ] as const)(
       '%s',
       async (_what, role, cut) => {

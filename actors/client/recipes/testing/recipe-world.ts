@@ -2,7 +2,7 @@
  * Test fixture for the recipes: simulated client processes with sessions, against real coords in
  * virtual time.
  */
-import { SimulatedProcess } from '../../../../simulation/process.ts';
+import { SimulatedProcess } from '../../../../simulation/world/process.ts';
 import { CLUSTER, Cluster } from '../../../coord/testing/cluster.ts';
 import type { HostedPorts } from '../../../core/host.ts';
 import type { Actor } from '../../../ports/actor.ts';

@@ -111,7 +111,7 @@ describe('a coord whose messages are lost', () => {
 });
 
 describe('a lock holder keeps its connection', () => {
-  it.each(['process', 'machine'] as const)('when the %s of the leader dies', (what) => {
+  it.each(['process', 'host'] as const)('when the %s of the leader dies', (what) => {
     for (const options of holders) {
       const { cluster, holder } = new HeldLock('follows', options);
       cluster.run(options.timeoutMs * 1.3);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { readPrometheus } from '../../../../../tests/support/prometheus.ts';
+import { parsePrometheus } from '../../../../../tests/support/prometheus.ts';
 import { leadingReport, recordedReport } from '../testing/report.ts';
 import { adminCommandNames, adminReset, runAdminCommand } from './commands.ts';
 import { formatJson, type HttpEndpoints, handleHttp } from './http.ts';
@@ -184,5 +184,5 @@ it('Prometheus gets each number once, with its type', () => {
       'readlatency_count 8\nreadlatency_sum 12\n',
   );
   expect(text).not.toContain('server_state');
-  expect(readPrometheus(text).get('readlatency')?.samples.get('_count')).toBe(8);
+  expect(parsePrometheus(text).get('readlatency')?.samples.get('_count')).toBe(8);
 });

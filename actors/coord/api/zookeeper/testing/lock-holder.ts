@@ -3,8 +3,8 @@
  * its connection.
  */
 import type { SessionId } from '../../../../../protocol/core/ids.ts';
-import { Life } from '../../../../../simulation/life.ts';
-import type { World } from '../../../../../simulation/world.ts';
+import { Lifetime } from '../../../../../simulation/core/lifetime.ts';
+import type { World } from '../../../../../simulation/world/world.ts';
 import type { TcpConnection } from '../../../../ports/actor.ts';
 import { opcodes, specialXids } from '../wire/opcodes.ts';
 import { connectRequest, parseConnectResponse, readBody, request } from './frames.ts';
@@ -36,7 +36,7 @@ export class LockHolder {
     this.options = options;
     this.receivedMs = world.nowMs;
     this.sentMs = world.nowMs;
-    this.connection = world.tcp.dial(this.name, new Life(this.name), member, {
+    this.connection = world.tcp.dial(this.name, new Lifetime(this.name), member, {
       data: (bytes) => {
         this.receivedMs = world.nowMs;
         if (this.session === undefined) this.readConnectResponse(bytes);

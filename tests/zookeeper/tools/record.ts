@@ -2,16 +2,16 @@
  * Runs all cases against a real ZooKeeper and records the transcripts, for hosts that have no
  * ZooKeeper.
  *
- * Usage: `mesozoo run tests/zookeeper/record.ts [FILTER]`. With a filter, only prints the cases
+ * Usage: `mesozoo run tests/zookeeper/tools/record.ts [FILTER]`. With a filter, only prints the cases
  * whose name contains it. With MESOZOO_ZOOKEEPER_NEWER (see zookeeper-server.ts), records only
  * where the newer version differs.
  */
 import { writeFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
-import { rowGroups } from './cases/all.ts';
-import { olderAnswers, recordings } from './recorded.ts';
-import { play, type Transcript } from './row.ts';
-import { newerClassPath, startZooKeeper } from './support/zookeeper-server.ts';
+import { rowGroups } from '../cases/all.ts';
+import { olderAnswers, recordings } from '../recorded.ts';
+import { play, type Transcript } from '../row.ts';
+import { newerClassPath, startZooKeeper } from '../support/zookeeper-server.ts';
 
 const [part] = process.argv.slice(2);
 const recorded: Record<string, Transcript> = {};
