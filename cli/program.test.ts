@@ -126,7 +126,10 @@ describe('the connection', () => {
 
 test('a request without a responder suggests mesozoo status', async () => {
   const result = await new FakeCluster().run('ps');
-  expect(result).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/\(run mesozoo status/) });
+  expect(result).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringMatching(/\(run mesozoo status/),
+  });
 });
 
 test('--help groups the commands by purpose', async () => {

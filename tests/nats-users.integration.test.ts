@@ -233,5 +233,7 @@ test('a command gets an error when NATS denies a request or revokes its login', 
   tree.set({ ada: { isRemoved: true } });
   await expect(waiting).rejects.toThrow('no longer accepts the user ada');
   await ada.close();
-  await expect(connectCluster(address)).rejects.toThrow('the user was removed or the password has changed');
+  await expect(connectCluster(address)).rejects.toThrow(
+    'the user was removed or the password has changed',
+  );
 });

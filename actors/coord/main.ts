@@ -15,7 +15,6 @@ import { openClientTls } from '../../runtime/net/tls/client-tls.ts';
 import { readProcessInfo } from '../../runtime/process/process-info.ts';
 import { runProcess } from '../../runtime/process/run.ts';
 import {
-  raiseInliningLimits,
   reduceMajorGcFrequency,
   tuneForShortLivedObjects,
 } from '../../runtime/process/v8-flags.ts';
@@ -40,14 +39,13 @@ const BULK_QUIET_MS = 5_000;
 
 reduceMajorGcFrequency();
 tuneForShortLivedObjects();
-raiseInliningLimits();
 
 void runProcess({
   kind: 'coord',
   name: (config) => `coord-${config.member}`,
   async prepare(config, log) {
     const unlock = await lockDirectory(config.data);
-    const storage = openFileStorage(join(config.data, 'state'), log);
+    const storage = openFileStorage(join(config.data, 'state'));
     const name = `coord-${config.member}`;
     // `noEcho`: a member handles its own broadcasts in process and must not receive them from NATS.
     const [main, bulk] = await Promise.all([

@@ -1,7 +1,7 @@
 /** A container of a local image from its launch to its removal, beside `docker run --rm` with the same settings, in turns. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { RESOURCES, TestAgent, createTask } from '../../tests/executors/agent.ts';
+import { createTask, RESOURCES, TestAgent } from '../../tests/executors/agent.ts';
 import { IMAGE, TestEngine } from '../../tests/executors/engine.ts';
 import { ensurePrograms } from '../../tests/executors/programs.ts';
 import type { Figure } from '../report.ts';

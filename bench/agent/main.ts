@@ -32,7 +32,7 @@ if (
 }
 
 const rig = new ProcessFixture();
-console.error(`An agent here ${formatCapabilities(rig.cgroups.capabilities())}`);
+console.error(`An agent here ${formatCapabilities(rig.cgroups.getCapabilities())}`);
 await rig.close();
 const figures: Figure[] = [];
 for (const name of values.only) figures.push(...(await measures[name]!(rounds, tasks)));

@@ -4,10 +4,10 @@ import { cpuTimeMs, stolenShareFromNow } from '../load/cpu-time.ts';
 import { median } from '../load/histogram.ts';
 import type { Comparison, Goal } from './comparison.ts';
 import { longestWithoutWrite } from './failover.ts';
-import { untilLed } from './four-letters.ts';
 import { drive } from './load/drive.ts';
 import { type Load, type LoadName, loads } from './load/loads.ts';
 import { residentBytes, withDescendants } from './process-tree.ts';
+import { untilLed } from './rivals/four-letter-words.ts';
 import type { Rival } from './rivals/rival.ts';
 
 /** What ours has to be, for the sake of which anyone would change. */

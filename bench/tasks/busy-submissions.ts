@@ -4,7 +4,7 @@ import { listTasks } from '../../cli/tasks/lookup.ts';
 import { taskStates } from '../../protocol/tasks/task-states.ts';
 import { connectCluster } from '../../runtime/nats/client-connection.ts';
 import type { Figure } from '../report.ts';
-import { runCommand, withJob } from './run-command.ts';
+import { runCommand, withJob } from './contenders/run-command.ts';
 
 const BUSY = 'timeout 1 sh -c "while :; do :; done"; true';
 const STATS_MS = 2_000;

@@ -5,7 +5,7 @@ import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
 import { connectCluster } from '../../runtime/nats/client-connection.ts';
 import { pause } from '../../tests/cluster/harness.ts';
 import type { Figure } from '../report.ts';
-import { type CommandCost, runCommand, withJob } from './run-command.ts';
+import { type CommandCost, runCommand, withJob } from './contenders/run-command.ts';
 
 export const SWEEP_TASKS = 500;
 

@@ -93,8 +93,11 @@ describe('the event format of @statelyai/inspect', () => {
 
 describe('charts', () => {
   /** Any field added here becomes visible to everyone who may inspect. */
-  const shown = new Set(['attemptId', 'graceMs', 'givenUp', 'attemptsLeft', 'killRequested']);
-  shown.add('failoverTimeoutMs').add('mayVote').add('held').add('failuresMax').add('failures');
+  const shown = new Set([
+    ...['attemptId', 'graceMs', 'abandoned', 'attemptsLeft', 'killRequested', 'failoverTimeoutMs'],
+    ...['mayVote', 'held', 'failuresMax', 'failures', 'round', 'wokenMs', 'deadlineMs', 'nowMs'],
+    ...['closing', 'isDrained', 'isStopping', 'isRestarting', 'isInMassFailure', 'backoffMs'],
+  ]);
 
   it.each(charts.map((chart) => [chart.name, chart] as const))(
     'expose no secret of %s',

@@ -5,18 +5,13 @@
  * `NodeTransport` is subclassed to destroy an abandoned socket. The stock transport flushes a stale
  * connection before it closes it, which never finishes if the server is paused. It also leaks the
  * socket of a dial that timed out, and mistakes that socket's later close for the end of the live
- * connection. The subclass has a faster read path as well.
+ * connection.
  *
  * `setTransportFactory` installs the subclass and a DNS resolver with a short timeout.
  * `NatsConnectionImpl` connects without resetting the factory, as the public `connect` would, and
- * exposes the parser and the server pool.
- *
- * The re-exports are public API, taken from the internal module so that the package's entry point
- * need not be loaded at startup.
+ * exposes the server pool.
  */
 import { Resolver } from 'node:dns/promises';
-import { once } from 'node:events';
-import { createConnection, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import type { ConnectionOptions, NatsConnection } from 'nats';
 import { NatsConnectionImpl, setTransportFactory } from 'nats/lib/nats-base-client/internal_mod.js';
@@ -31,10 +26,6 @@ export {
 } from 'nats/lib/nats-base-client/internal_mod.js';
 
 const DNS_TIMEOUT_MS = 1000;
-/** Shared by all connections, because each read is copied out immediately. */
-const readBuffer = Buffer.allocUnsafeSlow(512 * 1024);
-/** Smaller than the buffer, because a retained payload keeps its whole read in memory. */
-const DEFAULT_READ_BYTES = 64 * 1024;
 
 /**
  * Resolves a host name, or returns it unchanged if DNS has no address for it. A server that is down
@@ -58,20 +49,10 @@ export async function resolveWithTimeout(
 export interface SocketOptions extends ConnectionOptions {
   /** Called whenever bytes arrive from the server. */
   readonly onData: () => void;
-  /**
-   * Enables larger reads, because the package repeatedly copies a message that spans several reads.
-   */
-  readonly hasLargeMessages?: boolean | undefined;
-  /**
-   * The package's parser, set by `connectWithSocketTransport`. Calling it directly avoids one promise per read.
-   */
-  parse?: (bytes: Uint8Array) => void;
 }
 
 class SocketTransport extends NodeTransport {
   private isAbandoned = false;
-  /** Resolves the package's pending read, if there is one. */
-  private reader: ((read: IteratorResult<Uint8Array>) => void) | undefined;
 
   override async connect(
     server: { hostname: string; port: number; tlsName: string },
@@ -82,54 +63,19 @@ class SocketTransport extends NodeTransport {
       this.socket?.destroy();
       return;
     }
-    // Replaces the package's handler, which resolves the same promise on every read; Node reports
-    // each of those.
-    this.socket?.removeAllListeners('data').on('data', (bytes: Buffer) => {
-      // The transport factory is global, so an application's own connections use this class after a
-      // reconnect, without our options.
-      options.onData?.();
-      if (options.parse !== undefined && this.reader !== undefined)
-        this.parse(options.parse, bytes);
-      else {
-        this.yields.push(bytes);
-        this.deliverPendingRead();
-      }
-    });
+    // The transport factory is global, so an application's own connections use this class after a
+    // reconnect, without our options.
+    this.socket?.on('data', () => options.onData?.());
   }
 
-  /**
-   * Reads with `onread`, because for short messages the socket's stream costs more than parsing.
-   * TLS sockets use their own stream.
-   */
-  override async dial({ hostname, port }: { hostname: string; port: number }): Promise<Socket> {
-    const callback = (length: number) => {
-      socket.emit('data', Buffer.from(readBuffer.subarray(0, length)));
-      return true;
-    };
-    const { hasLargeMessages } = this.options as Partial<SocketOptions>;
-    const buffer = hasLargeMessages ? readBuffer : readBuffer.subarray(0, DEFAULT_READ_BYTES);
-    const onread = { buffer, callback };
-    const socket: Socket = createConnection({ host: hostname, port, noDelay: true, onread });
-    await once(socket, 'connect');
-    return socket;
-  }
-
-  /** Allocates one promise per read. The package's transpiled async generator allocates several. */
+  /** Destroys the socket if the parser rejects its bytes. The package would only stop reading. */
   override iterate(): AsyncIterableIterator<Uint8Array> {
-    const reads: AsyncIterableIterator<Uint8Array> = {
-      next: () =>
-        new Promise((resolve) => {
-          this.reader = resolve;
-          this.deliverPendingRead();
-        }),
-      [Symbol.asyncIterator]: () => reads,
+    const reads = super.iterate();
+    reads.return = async () => {
+      this.socket?.destroy();
+      return { done: true, value: undefined };
     };
     return reads;
-  }
-
-  /** Omits the package's unused promise. A failed write closes the socket anyway. */
-  override send(frame: Uint8Array): void {
-    if (!this.isClosed) this.socket?.write(frame);
   }
 
   /** Called with an error when a dial failed. */
@@ -153,22 +99,6 @@ class SocketTransport extends NodeTransport {
     this.socket?.destroy();
     super.disconnect();
   }
-
-  /** A protocol error closes the socket, which triggers a reconnect. */
-  private parse(parse: (bytes: Uint8Array) => void, bytes: Uint8Array): void {
-    try {
-      parse(bytes);
-    } catch (error) {
-      this.socket?.destroy(error as Error);
-    }
-  }
-
-  private deliverPendingRead(): void {
-    const { reader } = this;
-    if (reader === undefined || this.yields.length === 0) return;
-    this.reader = undefined;
-    reader({ done: false, value: this.yields.shift()! });
-  }
 }
 
 /**
@@ -183,7 +113,6 @@ export async function connectWithSocketTransport(options: SocketOptions): Promis
   });
   const connection = await NatsConnectionImpl.connect({ ...options, ignoreClusterUpdates: true });
   const { protocol } = connection as NatsConnectionImpl;
-  (protocol.options as SocketOptions).parse = (bytes) => protocol.parser.parse(bytes);
   if (options.ignoreClusterUpdates) return connection;
   protocol.options.ignoreClusterUpdates = false;
   protocol.servers.update(protocol.info!, protocol.transport.isEncrypted());

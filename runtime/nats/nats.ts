@@ -157,7 +157,6 @@ async function connectWithRetries(
         ignoreClusterUpdates: options.ignoreClusterUpdates ?? false,
         timeout: Math.min(DIAL_TIMEOUT_MS, options.firstConnectTimeoutMs ?? DIAL_TIMEOUT_MS),
         onData,
-        hasLargeMessages: options.role === 'coord',
         reconnect: true,
         maxReconnectAttempts: -1,
         reconnectDelayHandler: () => RECONNECT_WAIT_MS + Math.random() * RECONNECT_JITTER_MS,

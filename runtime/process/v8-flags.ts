@@ -1,4 +1,4 @@
-/** V8 garbage collector and compiler flags for the server processes. */
+/** V8 garbage collector flags for the server processes. */
 import { setFlagsFromString } from 'node:v8';
 
 /**
@@ -10,15 +10,6 @@ export function reduceMajorGcFrequency(): void {
   setFlagsFromString('--heap-growing-percent=200');
   // For a young generation of 8 MB, four threads use more CPU time than one.
   setFlagsFromString('--no-parallel-scavenge');
-}
-
-/**
- * For coords: a write passes through dozens of small functions, and by default V8 inlines only a
- * few of them (decision 59).
- */
-export function raiseInliningLimits(): void {
-  setFlagsFromString('--max-inlined-bytecode-size=900');
-  setFlagsFromString('--max-inlined-bytecode-size-cumulative=3000');
 }
 
 /**

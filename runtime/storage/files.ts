@@ -6,9 +6,8 @@
  * directory.
  *
  * Only reads and `truncate`, which are meant for recovery and small ranges, block the event loop;
- * so do writes if the disk is faster than a handoff to the thread pool (sync-pace.ts). Positioned
- * writes use direct I/O (direct-writes.ts). Slow work that is not urgent runs in a separate
- * background queue: writing atomic files, and freeing large files.
+ * so do writes if the disk is faster than a handoff to the thread pool (sync-policy.ts). Slow work
+ * that is not urgent runs in a separate background queue: writing atomic files, and freeing large files.
  */
 import {
   close,
@@ -28,14 +27,12 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import type {
   AtomicFileWriter,
-  Logger,
   SaveCallback,
   Storage,
   StorageFailure,
 } from '../../actors/ports/actor.ts';
 import { assert, InvariantError, MesozooError } from '../../protocol/core/errors.ts';
 import { readRangeSync, syncDirectorySync, truncateAndSync } from './blocking-files.ts';
-import { DirectWrites } from './direct-writes.ts';
 import { type FileWrite, OpenFile, SMALL_BYTES_MAX } from './open-file.ts';
 import { SyncPolicy } from './sync-policy.ts';
 import { TemporaryFile } from './temporary-file.ts';
@@ -71,11 +68,8 @@ type Operation =
     };
 
 /** Opens the directory, creating it if necessary. Throws MesozooError DISK_FAILED or DISK_FULL. */
-export function openFileStorage(
-  directory: string,
-  log?: Logger,
-): Storage & { close(): Promise<void> } {
-  return new FileStorage(directory, log);
+export function openFileStorage(directory: string): Storage & { close(): Promise<void> } {
+  return new FileStorage(directory);
 }
 
 class FileStorage implements Storage {
@@ -85,8 +79,6 @@ class FileStorage implements Storage {
   private processing: Promise<void> | undefined;
   private closed = false;
   private readonly syncPolicy = new SyncPolicy();
-  private readonly direct: DirectWrites;
-  private readonly backgroundDirect = new DirectWrites();
   /** The tail of the background queue. */
   private background: Promise<void> = Promise.resolve();
   /** Atomic writers that are neither finished nor abandoned. */
@@ -100,14 +92,8 @@ class FileStorage implements Storage {
    */
   private failure: StorageFailure | undefined;
 
-  constructor(directory: string, log: Logger | undefined) {
+  constructor(directory: string) {
     this.directory = directory;
-    this.direct = new DirectWrites((error) =>
-      log?.info('direct I/O is not supported; writes use the page cache', {
-        directory,
-        error,
-      }),
-    );
     withStorageErrors(`open ${directory}`, () => {
       const created = mkdirSync(directory, { recursive: true, mode: 0o700 });
       if (created !== undefined) syncDirectorySync(dirname(created));
@@ -166,7 +152,7 @@ class FileStorage implements Storage {
       this.directory,
       `${TEMPORARY_PREFIX}${++this.atomicWriterCount}-${name}`,
     );
-    const file = new TemporaryFile(temporary, this.backgroundDirect);
+    const file = new TemporaryFile(temporary);
     const step = (run: () => Promise<void>, isLast = false) => {
       assert(this.atomicWriters.has(writer), `the atomic write of ${name} has ended`);
       if (isLast) this.atomicWriters.delete(writer);
@@ -328,7 +314,7 @@ class FileStorage implements Storage {
 
   private async writeInThreadPool(operation: Write): Promise<void> {
     const openFiles = this.openFiles.get(operation.name);
-    const file = openFiles ?? (await OpenFile.open(this.path(operation.name), this.direct));
+    const file = openFiles ?? (await OpenFile.open(this.path(operation.name)));
     if (openFiles === undefined) {
       await this.closeOldest();
       this.openFiles.set(operation.name, file);

@@ -84,7 +84,9 @@ describe("a task's files", { timeout: 180_000 }, () => {
       timeout: 60_000,
     });
     const closed = await runShell('mesozoo submit --uri znode:/closed -- true');
-    expect(closed.errors).toMatch(/failed: .*cannot be fetched: only world-readable znodes can be fetched/);
+    expect(closed.errors).toMatch(
+      /failed: .*cannot be fetched: only world-readable znodes can be fetched/,
+    );
   });
 
   it('stop downloading when the task is killed', async () => {

@@ -123,7 +123,9 @@ it.runIf(process.getuid?.() === 0)(
     expect(response.json()).toMatchObject({ name: 'nobody', isOperator: false });
     expect(await asNobody('log-level')).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('NATS does not allow the user nobody to send requests on mz.log.level'),
+      stderr: expect.stringContaining(
+        'NATS does not allow the user nobody to send requests on mz.log.level',
+      ),
     });
 
     await mesozoo('user', 'rm', 'nobody');

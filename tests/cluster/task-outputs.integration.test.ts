@@ -90,7 +90,11 @@ describe('results', { timeout: 120_000 }, () => {
     ['submit -o /dev/full -- "echo lost; true"', 1, /disk of \/dev\/full is full.*free some space/],
     ['submit -o /proc/none/out -- true', 1, /failed: its output cannot be written.*name a file/],
     ['submit -o %q -- true', 2, /after "%" one of/],
-    ['submit --makes model.bin -- true', 1, /cannot collect the artifact model.bin: there is no such file/],
+    [
+      'submit --makes model.bin -- true',
+      1,
+      /cannot collect the artifact model.bin: there is no such file/,
+    ],
     ['cp here there', 2, /is not TASK:PATH/],
   ])('mesozoo %s fails with a remedy', async (commandLine, exitCode, words) => {
     expect(await runShell(`mesozoo ${commandLine}`)).toMatchObject({

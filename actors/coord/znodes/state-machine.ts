@@ -21,7 +21,7 @@ import {
 import { type InjectedBugs, NO_INJECTED_BUGS } from '../../core/injected-bugs.ts';
 import type { StringInterner } from '../codec/byte-view.ts';
 import { ByteReader } from '../codec/bytes.ts';
-import { readEntryHead, scanEntry } from './codec/entry-codec.ts';
+import { isEntryComplete, readEntryHead } from './codec/entry-codec.ts';
 import { readOperation } from './codec/operation-codec.ts';
 import { failure } from './codec/result-codec.ts';
 import { computeDigest } from './digest.ts';
@@ -90,12 +90,8 @@ class ZnodeStateMachine implements ZnodeState {
   applyEach(slot: Slot, entry: Uint8Array, listener: ApplyListener): void {
     this.advance(slot);
     const { paths } = this.tree;
-    const isComplete = scanEntry(entry, (source, start, length) =>
-      paths.queuePrefetch(source, start, length),
-    );
-    paths.prefetch();
     // A malformed entry is skipped entirely.
-    if (!isComplete) return;
+    if (!isEntryComplete(entry)) return;
     const reader = new ByteReader(entry);
     const { wallMs, count } = readEntryHead(reader);
     for (let index = 0; index < count; index++) {

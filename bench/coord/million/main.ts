@@ -9,10 +9,10 @@ import { pause, startCluster, type TestCluster } from '../../../tests/cluster/ha
 import { Histogram } from '../../load/histogram.ts';
 import { readOptions } from '../../options.ts';
 import { type Figure, printFigures } from '../../report.ts';
-import { answerOf } from '../four-letters.ts';
 import { openConnection, type Server } from '../load/connection.ts';
 import { createTemplate, getTemplate, setTemplate } from '../load/frames.ts';
 import { residentBytes } from '../process-tree.ts';
+import { answerOf } from '../rivals/four-letter-words.ts';
 import { fill, KNOWN_PATH, ROOT, setMany, VALUE_BYTES, ZNODES_MIN } from './fill.ts';
 import { Stalls } from './stalls.ts';
 

@@ -1,7 +1,7 @@
 /** Three coords and the NATS between them, started by the code of `npm start`; and servers that run already. */
 import { startCluster } from '../../../tests/cluster/harness.ts';
-import { untilLed } from '../four-letters.ts';
 import type { Server } from '../load/connection.ts';
+import { untilLed } from './four-letter-words.ts';
 import type { Rival } from './rival.ts';
 
 const coords = ['coord-1', 'coord-2', 'coord-3'];

@@ -5,8 +5,8 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { reservePort } from '../../../tests/support/nats-server.ts';
-import { untilLed } from '../four-letters.ts';
 import { ZOOKEEPER_JAR } from '../load/java-client.ts';
+import { untilLed } from './four-letter-words.ts';
 import { type Rival, ZOOKEEPER } from './rival.ts';
 
 const MAIN = 'org.apache.zookeeper.server.quorum.QuorumPeerMain';

@@ -1,5 +1,5 @@
 /** Something that runs the command `true` for people. All its processes descend from this one. */
-import type { CommandCost } from '../run-command.ts';
+import type { CommandCost } from './run-command.ts';
 
 /** What it cannot do is left out. Each throws where a task fails. */
 export interface Contender {

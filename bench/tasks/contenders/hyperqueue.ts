@@ -7,8 +7,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { runProgram } from '../run-command.ts';
 import type { StartContender } from './contender.ts';
+import { runProgram } from './run-command.ts';
 
 export const startHyperQueue: StartContender = async (directory) => {
   await runProgram([

@@ -1,9 +1,9 @@
 /** What runs commands side by side on one machine, and keeps nothing. */
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
-import { runProgram } from '../run-command.ts';
 import type { StartContender } from './contender.ts';
 import { unpack } from './debian.ts';
+import { runProgram } from './run-command.ts';
 
 const fed = (tasks: number, ...argv: string[]) => ['sh', '-c', `seq ${tasks} | "$0" "$@"`, ...argv];
 

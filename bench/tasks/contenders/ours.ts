@@ -1,8 +1,8 @@
 /** The cluster of `npm start`: NATS, three coords, two masters, an agent, everything on disk. */
 import { startCluster } from '../../../tests/cluster/harness.ts';
 import { taskLoad } from '../../load/task-load.ts';
-import { runCommand } from '../run-command.ts';
 import type { StartContender } from './contender.ts';
+import { runCommand } from './run-command.ts';
 
 const OUTSTANDING = 256;
 /** Ten at a time for each cpu; Slurm is set up for thirty in all. */

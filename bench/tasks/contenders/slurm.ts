@@ -10,9 +10,9 @@ import { hostname, userInfo } from 'node:os';
 import { dirname, join } from 'node:path';
 import { pause } from '../../../tests/cluster/harness.ts';
 import { reservePort } from '../../../tests/support/nats-server.ts';
-import { runProgram } from '../run-command.ts';
 import type { StartContender } from './contender.ts';
 import { unpack } from './debian.ts';
+import { runProgram } from './run-command.ts';
 
 const PACKAGES =
   'slurmctld slurmd slurm-client slurm-wlm-basic-plugins munge libmunge2 libhwloc15 libnuma1';

@@ -3,9 +3,7 @@
  * operations, then each operation (operation-codec.ts) prefixed with its length.
  */
 import { assert, MesozooError } from '../../../../protocol/core/errors.ts';
-import type { ByteView } from '../../codec/byte-view.ts';
 import { ByteReader, ByteWriter, decodeError } from '../../codec/bytes.ts';
-import { skipToNewPath } from './operation-codec.ts';
 import { encodeFrames, type OperationFrames } from './operation-frames.ts';
 
 const ENTRY_FORMAT = 1;
@@ -54,38 +52,19 @@ export function readEntryHead(reader: ByteReader): { wallMs: number; count: numb
   return { wallMs, count };
 }
 
-/**
- * Returns whether the entry's framing is complete; a single operation may still be malformed. Calls
- * `newPath` with the path of each create outside a multi, for the prefetch in store/path-index.ts.
- */
-export function scanEntry(bytes: Uint8Array, newPath: PathVisitor): boolean {
+/** Returns whether the entry's framing is complete. A single operation may still be malformed. */
+export function isEntryComplete(bytes: Uint8Array): boolean {
   const reader = new ByteReader(bytes);
   try {
     const { count } = readEntryHead(reader);
     for (let index = 0; index < count; index++) {
       const size = reader.varuint();
       if (size > reader.remaining) return false;
-      reader.end = reader.position + size;
-      visitNewPath(reader, newPath);
-      reader.position = reader.end;
-      reader.end = bytes.length;
+      reader.position += size;
     }
     return reader.remaining === 0;
   } catch (error) {
     if (error instanceof MesozooError) return false;
     throw error;
-  }
-}
-
-type PathVisitor = (source: ByteView, start: number, length: number) => void;
-
-function visitNewPath(reader: ByteReader, visit: PathVisitor): void {
-  try {
-    if (!skipToNewPath(reader)) return;
-    const length = reader.varuint();
-    if (length <= reader.remaining) visit(reader.source, reader.position, length);
-  } catch (error) {
-    // A malformed operation fails when it is applied, without affecting the others.
-    if (!(error instanceof MesozooError)) throw error;
   }
 }

@@ -4,7 +4,7 @@ import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { MemberId, SessionId, SessionIncarnation } from '../../../../protocol/core/ids.ts';
 import type { Operation, ZnodeOperation } from '../../../../protocol/znodes/operations.ts';
 import { create, multi, openAclEntries, set } from '../testing/driver.ts';
-import { decodeEntry, encodeEntry, scanEntry } from './entry-codec.ts';
+import { decodeEntry, encodeEntry, isEntryComplete } from './entry-codec.ts';
 import { decodeOperation, encodeOperation } from './operation-codec.ts';
 
 const text = fc.string({ unit: 'binary', maxLength: 200 });
@@ -198,34 +198,18 @@ describe('entries', () => {
     );
   });
 
-  test('report the paths of their creates', () => {
-    fc.assert(
-      fc.property(fc.array(operation, { maxLength: 8 }), (operations) => {
-        const entry = Buffer.from(encodeEntry(1, operations.map(encodeOperation)));
-        const notified: string[] = [];
-        scanEntry(entry, (span, start, length) => notified.push(span.text(start, length)));
-        expect(notified).toEqual(
-          operations.flatMap(({ body }) => (body.kind === 'create' ? [body.path] : [])),
-        );
-      }),
-    );
-  });
-
   test('are complete only with exactly their bytes', () => {
     const entry = encodeEntry(1, [sample, { ...sample, body: create('/a') }].map(encodeOperation));
     const longer = Uint8Array.of(...entry, 0);
     for (let length = 0; length <= longer.length; length++)
-      expect(scanEntry(longer.subarray(0, length), () => undefined)).toBe(length === entry.length);
+      expect(isEntryComplete(longer.subarray(0, length))).toBe(length === entry.length);
   });
 
-  test('do not report a truncated path', () => {
+  test('are complete even if one operation is truncated', () => {
     const whole = encodeOperation({ ...sample, body: create('/a/path') });
-    const pathEnd = Buffer.from(whole).indexOf('/a/path') + '/a/path'.length;
     for (let length = 0; length <= whole.length; length++) {
-      let count = 0;
       const entry = encodeEntry(1, [whole.subarray(0, length), encodeOperation(sample)]);
-      expect(scanEntry(entry, () => count++)).toBe(true);
-      expect(count).toBe(length >= pathEnd ? 1 : 0);
+      expect(isEntryComplete(entry)).toBe(true);
     }
   });
 

@@ -336,21 +336,6 @@ function readCreate(reader: ByteReader, paths: StringInterner): ZnodeOperation {
   return create;
 }
 
-/**
- * If the operation at the current position is a create, advances to its path and returns true.
- * Throws like `readOperation`.
- */
-export function skipToNewPath(reader: ByteReader): boolean {
-  if (reader.u8() !== kindCodes.create) return false;
-  reader.hex8();
-  reader.varuint();
-  reader.varuint();
-  reader.u32();
-  reader.skip(reader.varuint());
-  if ((reader.u8() & TTL) !== 0) reader.varuint();
-  return true;
-}
-
 function readVersion(reader: ByteReader): number {
   const version = reader.varint();
   if ((version | 0) !== version) throw decodeError('a version is too large');

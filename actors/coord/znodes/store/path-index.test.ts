@@ -76,16 +76,10 @@ describe('the path index', () => {
     }
   });
 
-  test('inserts the given path, whatever was looked up or prefetched in between', () => {
+  test('inserts the given path, whatever was looked up in between', () => {
     const { store, index, there, add } = indexed();
     const tooLong = toView(`/${'a'.repeat(20_000)}`);
-    const between = [
-      () => index.queuePrefetch(toView('/other'), 0, 6),
-      () => index.queuePrefetch(tooLong, 0, tooLong.length),
-      () => index.intern(tooLong, 0, tooLong.length),
-      () => index.get('/other'),
-      () => index.prefetch(),
-    ];
+    const between = [() => index.intern(tooLong, 0, tooLong.length), () => index.get('/other')];
     for (const [at, look] of between.entries()) {
       index.intern(toView(`/${at}`), 0, 2);
       look();

@@ -17,7 +17,6 @@ const TABLES = 1 << TABLE_BITS;
 const BUCKET_WORDS = 2;
 const INITIAL_BUCKETS = 4;
 const LOAD_FACTOR_MAX = 0.75;
-const PATH_CACHE_SIZE = 1024;
 
 export class PathIndex {
   private readonly store: NodeStore;
@@ -27,19 +26,10 @@ export class PathIndex {
   );
   private readonly counts = new Int32Array(TABLES);
   private count = 0;
-  /**
-   * Path cache: buckets of recently found paths in one small array. A lookup in `tables` touches
-   * three memory locations (decision 59).
-   */
-  private readonly pathCache = new Int32Array(PATH_CACHE_SIZE * BUCKET_WORDS);
   private readonly key = new PathKey();
   /** The last path passed to `intern`, with its node in `lastNumber`; '' is not a valid path. */
   private lastPath = '';
   private lastNumber = NO_NODE;
-  /** Hashes of the paths to prefetch. */
-  private prefetchQueue: number[] = [];
-  /** Unused value that keeps V8 from optimizing the prefetch reads away. */
-  private prefetchSink = 0;
 
   constructor(store: NodeStore) {
     this.store = store;
@@ -65,22 +55,6 @@ export class PathIndex {
     // has no node either.
     if (fits) this.key.text = this.lastPath;
     return this.lastPath;
-  }
-
-  /**
-   * Queues a path that is about to be created for `prefetch`. Its bucket is not in the CPU cache;
-   * loading the buckets of a whole entry in one loop overlaps the cache misses (decision 59).
-   */
-  queuePrefetch(source: ByteView, start: number, length: number): void {
-    if (this.key.setBytes(source, start, length)) this.prefetchQueue.push(this.key.hash);
-  }
-
-  prefetch(): void {
-    for (const hash of this.prefetchQueue) {
-      const table = this.selectTable(hash);
-      this.prefetchSink ^= table[firstBucket(hash, table)]!;
-    }
-    this.prefetchQueue = [];
   }
 
   /** Inserts a new node under a valid path. Returns false, changing nothing, if the path exists. */
@@ -114,22 +88,14 @@ export class PathIndex {
     this.key.setText(path);
     const { hash } = this.key;
     const table = this.selectTable(hash);
-    this.pathCache[firstBucket(hash, this.pathCache)] = NO_NODE;
     closeGap(table, this.findBucket(table));
     this.counts[hash & (TABLES - 1)]! -= 1;
     this.count -= 1;
   }
 
   private lookUpKey(): number {
-    const { key, pathCache } = this;
-    const at = firstBucket(key.hash, pathCache);
-    const cached = pathCache[at + 1] === key.hash ? pathCache[at]! : NO_NODE;
-    if (cached !== NO_NODE && this.store.hasPath(cached, key)) return cached;
-    const table = this.selectTable(key.hash);
-    const number = table[this.findBucket(table)]!;
-    pathCache[at] = number;
-    pathCache[at + 1] = key.hash;
-    return number;
+    const table = this.selectTable(this.key.hash);
+    return table[this.findBucket(table)]!;
   }
 
   /** Returns the key's bucket, or the empty bucket where it would be inserted. */

@@ -30,7 +30,7 @@ export class Tree {
   private readonly store = new NodeStore();
   private readonly index = new PathIndex(this.store);
   /** Interns the paths of existing nodes. */
-  readonly paths: StringInterner & Pick<PathIndex, 'queuePrefetch' | 'prefetch'> = this.index;
+  readonly paths: StringInterner = this.index;
   /** Ephemeral nodes by owning session, then by node number. */
   private readonly ephemerals = new Map<SessionId, Map<number, Znode>>();
   /** Containers and TTL nodes, by node number. */

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-const program = fileURLToPath(new URL('../../cli/mesozoo', import.meta.url));
+const program = fileURLToPath(new URL('../../../cli/mesozoo', import.meta.url));
 
 export interface CommandCost {
   /** From the start to the exit. */

@@ -1,7 +1,7 @@
 /** What a server says of itself when asked with four letters. */
 import { connect } from 'node:net';
-import { pause } from '../../tests/cluster/harness.ts';
-import type { Server } from './load/connection.ts';
+import { pause } from '../../../tests/cluster/harness.ts';
+import type { Server } from '../load/connection.ts';
 
 const ASK_TIMEOUT_MS = 2000;
 const ELECTION_TIMEOUT_MS = 60_000;

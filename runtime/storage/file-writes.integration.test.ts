@@ -1,16 +1,13 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { SaveCallback } from '../../actors/ports/actor.ts';
-import { silentLog } from '../../actors/testing/silent-log.ts';
 import { SeededRandom } from '../../simulation/core/random.ts';
 import { openFileStorage } from './files.ts';
 
 const disk = vi.hoisted(() => ({
-  /** Descriptors that were opened for direct writes. */
-  direct: new Set<number>(),
   calls: [] as string[],
-  openError: undefined as string | undefined,
   writeError: undefined as string | undefined,
   takenBytesMax: undefined as number | undefined,
 }));
@@ -19,31 +16,15 @@ vi.mock('node:fs', async (original) => {
   const { promisify } = await import('node:util');
   const failure = (code: string) => Object.assign(new Error(code), { code });
   const write = (where: string, descriptor: number, pieces: Uint8Array[], at: number) => {
-    const isDirect = disk.direct.has(descriptor);
-    if (isDirect && disk.writeError !== undefined) throw failure(disk.writeError);
-    disk.calls.push(`${isDirect ? 'direct' : 'cached'}${where}`);
-    const taken = isDirect ? [pieces[0]!.subarray(0, disk.takenBytesMax)] : pieces;
+    if (disk.writeError !== undefined) throw failure(disk.writeError);
+    disk.calls.push(`write${where}`);
+    const taken = disk.takenBytesMax ? [pieces[0]!.subarray(0, disk.takenBytesMax)] : pieces;
     return actual.writevSync(descriptor, taken, at);
   };
   type Write = [number, Uint8Array[], number];
-  const writeLater = async (...args: Write) => ({ bytesWritten: write('-elsewhere', ...args) });
+  const writeLater = async (...args: Write) => ({ bytesWritten: write('-in-pool', ...args) });
   return {
     ...actual,
-    openSync: (path: string, flags: string | number) => {
-      const isDirect = typeof flags === 'number' && (flags & actual.constants.O_DIRECT) !== 0;
-      if (isDirect && disk.openError !== undefined) throw failure(disk.openError);
-      const descriptor = actual.openSync(path, flags);
-      if (isDirect) disk.direct.add(descriptor);
-      return descriptor;
-    },
-    closeSync: (descriptor: number) => {
-      disk.direct.delete(descriptor);
-      actual.closeSync(descriptor);
-    },
-    readSync: (...args: [number, Uint8Array, number, number, number]) => {
-      disk.calls.push('read');
-      return actual.readSync(...args);
-    },
     writevSync: (...args: Write) => write('', ...args),
     writev: Object.assign(() => undefined, { [promisify.custom]: writeLater }),
     fdatasync: (_: number, done: () => void) => {
@@ -61,43 +42,32 @@ const LARGE = 256 * BLOCK;
 beforeEach(() => {
   Object.assign(disk, {
     calls: [],
-    openError: undefined,
     writeError: undefined,
     takenBytesMax: undefined,
   });
 });
 
 describe.each([
-  ['quick', 0, 'direct'],
-  ['slow', 10, 'cached'],
-])('writes to a %s disk', (_, syncMs, smallWrite) => {
-  /** Direct writes only. */
-  const directBytes = smallWrite === 'direct' ? BLOCK : LARGE;
-
+  ['quick', 0],
+  ['slow', 10],
+])('writes to a %s disk', (_, syncMs) => {
   function directory() {
     let nowMs = 0;
     const clock = vi.spyOn(performance, 'now').mockImplementation(() => {
       nowMs += syncMs;
       return nowMs;
     });
-    // Some temporary directories are on tmpfs, which has no direct I/O.
-    const path = mkdtempSync(join('/var/tmp', 'mesozoo-'));
-    const logged: string[] = [];
-    const storage = openFileStorage(path, {
-      ...silentLog,
-      info: (message) => logged.push(message),
-    });
+    const path = mkdtempSync(join(tmpdir(), 'mesozoo-'));
+    const storage = openFileStorage(path);
     onTestFinished(async () => {
       clock.mockRestore();
       await storage.close();
       rmSync(path, { recursive: true });
-      expect(disk.direct.size).toBe(0);
     });
     const done = (ask: (saved: SaveCallback) => void) =>
       new Promise<string | undefined>((resolve) => ask((failure) => resolve(failure?.code)));
     return {
       storage,
-      logged,
       done,
       write: (at: number, ...pieces: Uint8Array[]) =>
         done((saved) => storage.write('log', at, pieces, saved)),
@@ -105,14 +75,14 @@ describe.each([
     };
   }
 
-  it('are each synced, block the event loop only on a fast disk, and read only the first block of a log', async () => {
+  it('are each synced, and use the thread pool if they are large', async () => {
     const { write, content } = directory();
     await write(0, Buffer.from('head'));
     await write(4, Buffer.alloc(5000, 1), Buffer.alloc(LARGE - 5004));
     await write(5004, Buffer.alloc(100, 2));
     await write(5104, Buffer.alloc(LARGE, 3), Buffer.alloc(LARGE - 5104));
     expect(disk.calls.join(' ')).toBe(
-      `cached sync read direct-elsewhere sync ${smallWrite} sync direct-elsewhere sync`,
+      'write sync write-in-pool sync write sync write-in-pool sync',
     );
     const parts = [
       Buffer.from('head'),
@@ -127,24 +97,14 @@ describe.each([
     const { write, content } = directory();
     await write(0, Buffer.from('head'));
     disk.takenBytesMax = BLOCK;
-    const bytes = Buffer.alloc(3 * directBytes - 4, 'five.');
+    const bytes = Buffer.alloc(3 * BLOCK - 4, 'five.');
     await write(4, bytes);
     expect(content().equals(Buffer.concat([Buffer.from('head'), bytes]))).toBe(true);
   });
 
-  it('use direct I/O again after an unrelated open failure', async () => {
-    const { write } = directory();
-    await write(0, Buffer.from('head'));
-    disk.openError = 'EMFILE';
-    expect(await write(0, Buffer.alloc(LARGE))).toBeUndefined();
-    disk.openError = undefined;
-    await write(0, Buffer.alloc(LARGE));
-    expect(disk.calls.join(' ')).toBe('cached sync cached-elsewhere sync direct-elsewhere sync');
-  });
-
-  it('give the same content as buffered writes, mixed with appends, truncations, renames and another file', async () => {
+  it('give the same content as a model, mixed with appends, truncations, renames and another file', async () => {
     const { storage, done, content } = directory();
-    const random = new SeededRandom(`direct/${syncMs}`);
+    const random = new SeededRandom(`writes/${syncMs}`);
     const upTo = (most: number) => Math.floor(random.next() * (most + 1));
     const models = new Map([
       ['a', Buffer.alloc(0)],
@@ -177,23 +137,7 @@ describe.each([
       models.set(name, after);
       expect(content(name).equals(after), `${kind} of step ${step}`).toBe(true);
     }
-    expect(disk.calls.filter((call) => call === smallWrite).length).toBeGreaterThan(200);
   });
-
-  it.each(['openError', 'writeError'] as const)(
-    'fall back to the page cache if direct I/O is unsupported: %s',
-    async (error) => {
-      const { write, content, logged } = directory();
-      await write(0, Buffer.from('head'));
-      disk[error] = 'EINVAL';
-      expect(await write(4, Buffer.alloc(directBytes - 4, 1))).toBeUndefined();
-      disk[error] = undefined;
-      expect(await write(directBytes, Buffer.alloc(directBytes, 1))).toBeUndefined();
-      expect(disk.calls.join()).not.toContain('direct');
-      expect(logged).toEqual([expect.stringContaining('direct I/O is not supported')]);
-      expect(content().toString('latin1')).toBe('head'.padEnd(2 * directBytes, '\u0001'));
-    },
-  );
 
   it.each([
     ['ENOSPC', 'DISK_FULL'],
@@ -202,17 +146,17 @@ describe.each([
     const { write, content } = directory();
     await write(0, Buffer.from('head'));
     disk.writeError = error;
-    expect(await write(4, Buffer.alloc(directBytes - 4, 1))).toBe(code);
+    expect(await write(4, Buffer.alloc(BLOCK - 4, 1))).toBe(code);
     expect(content().toString()).toBe('head');
   });
 
-  it('of an atomic file use the thread pool, in whole blocks except the last, and are synced at the end', async () => {
+  it('of an atomic file use the thread pool and are synced at the end', async () => {
     const { storage, done, content } = directory();
     const draft = storage.createAtomic('snapshot');
     const pieces = [10, BLOCK, BLOCK - 20, 3 * BLOCK].map((size, at) => Buffer.alloc(size, at + 1));
     for (const piece of pieces) await done((taken) => draft.append([piece], taken));
     await done((saved) => draft.finish(saved));
-    expect(disk.calls.join(' ')).toBe('direct-elsewhere direct-elsewhere cached-elsewhere sync');
+    expect(disk.calls.join(' ')).toBe(`${'write-in-pool '.repeat(4)}sync`);
     expect(content('snapshot').equals(Buffer.concat(pieces))).toBe(true);
   });
 
@@ -221,11 +165,11 @@ describe.each([
     const draft = storage.createAtomic('snapshot');
     for (let count = 0; count < 4; count++)
       await done((taken) => draft.append([Buffer.alloc(4 * LARGE)], taken));
-    expect(disk.calls.join(' ')).toMatch(/^(direct-elsewhere direct-elsewhere sync ?){2}$/);
+    expect(disk.calls.join(' ')).toMatch(/^(write-in-pool write-in-pool sync ?){2}$/);
   });
 
   it.each([
-    ['EINVAL', undefined, ['snapshot']],
+    ['EIO', 'DISK_FAILED', []],
     ['ENOSPC', 'DISK_FULL', []],
   ])('of an atomic file that fail with %s are reported as %s', async (error, code, names) => {
     const { storage, done } = directory();
@@ -239,7 +183,7 @@ describe.each([
   it('are visible to reads, also in a block that was read earlier and while later writes are in flight', async () => {
     const { storage, write } = directory();
     await write(0, Buffer.alloc(LARGE));
-    const record = (number: number) => Buffer.alloc(directBytes + 100, number);
+    const record = (number: number) => Buffer.alloc(BLOCK + 100, number);
     const { length } = record(0);
     await write(0, record(1));
     for (let number = 1; number < 20; number++) {
@@ -255,13 +199,5 @@ describe.each([
         await new Promise(setImmediate);
       }
     }
-  });
-
-  it('use the page cache if they are larger than the window', async () => {
-    const { write, content } = directory();
-    await write(0, Buffer.alloc(BLOCK, 1));
-    await write(1, Buffer.alloc(9 * 1024 * 1024 - 1, 2));
-    await write(2, Buffer.from([3]));
-    expect([...content().subarray(0, 4)]).toEqual([1, 2, 3, 2]);
   });
 });

@@ -3,16 +3,16 @@
  * `npm start`, with `fdatasync` on and everything on the one machine.
  */
 
-import { measureFailover } from './measure/failover.ts';
-import { measureInspectedTransition } from './measure/inspected-transition.ts';
-import { measureInspection } from './measure/inspection.ts';
-import { measureOwners } from './measure/owners.ts';
-import { measurePage } from './measure/page.ts';
-import { measureStart } from './measure/start.ts';
-import { measureTasks } from './measure/tasks.ts';
-import { measureZnodes } from './measure/znodes.ts';
-import { readOptions } from './options.ts';
-import { printFigures } from './report.ts';
+import { readOptions } from '../options.ts';
+import { printFigures } from '../report.ts';
+import { measureFailover } from './failover.ts';
+import { measureInspectedTransition } from './inspected-transition.ts';
+import { measureInspection } from './inspection.ts';
+import { measureOwners } from './owners.ts';
+import { measurePage } from './page.ts';
+import { measureStart } from './start.ts';
+import { measureTasks } from './tasks.ts';
+import { measureZnodes } from './znodes.ts';
 
 const values = readOptions({
   rounds: { type: 'string', default: '3' },
