@@ -1,23 +1,23 @@
-/** The options of a bench. `--help`, or one that it does not have, lists them and ends the process. */
+/** Parses a benchmark's options. On `--help` or an unknown option, prints the options and exits. */
 import { type ParseArgsOptionsConfig, parseArgs } from 'node:util';
 
 export function readOptions<const Options extends ParseArgsOptionsConfig>(options: Options) {
   if (process.argv.includes('--help') || process.argv.includes('-h')) {
-    console.log(listOf(options));
+    console.log(formatOptions(options));
     process.exit(0);
   }
   try {
     return parseArgs({ options }).values;
   } catch (error) {
-    console.error(`${(error as Error).message}\n${listOf(options)}`);
+    console.error(`${(error as Error).message}\n${formatOptions(options)}`);
     process.exit(2);
   }
 }
 
-function listOf(options: ParseArgsOptionsConfig): string {
-  const lines = Object.entries(options).map(([name, { type, default: usual }]) => {
+function formatOptions(options: ParseArgsOptionsConfig): string {
+  const lines = Object.entries(options).map(([name, { type, default: defaultValue }]) => {
     if (type === 'boolean') return `  --${name}`;
-    return `  --${name} VALUE${usual === undefined ? '' : ` (${usual})`}`;
+    return `  --${name} VALUE${defaultValue === undefined ? '' : ` (${defaultValue})`}`;
   });
   return ['Options:', ...lines].join('\n');
 }

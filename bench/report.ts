@@ -1,15 +1,15 @@
-/** Figures as a table for people or as JSON. */
+/** Prints benchmark results as a table or as JSON. */
 import { cpus } from 'node:os';
 import { median } from './load/histogram.ts';
 
 export interface Figure {
   readonly what: string;
-  /** One for each round. */
+  /** One value per round. */
   readonly values: readonly number[];
   readonly unit: string;
-  /** What it should reach: at least (a rate) or at most (a time). */
+  /** The target: a minimum for rates, a maximum for times. */
   readonly goal?: { readonly atLeast: number } | { readonly atMost: number };
-  /** The values of others, by their names. */
+  /** The values of the systems compared against, keyed by name. */
   readonly peers?: Readonly<Record<string, readonly number[]>>;
 }
 
@@ -25,13 +25,14 @@ export function printFigures(figures: readonly Figure[], json: boolean): void {
   );
   const rows = figures.map((figure) => [
     figure.what,
-    `${shown(median(figure.values))} ${figure.unit}`,
-    `${shown(Math.min(...figure.values))} – ${shown(Math.max(...figure.values))}`,
-    goalOf(figure),
-    peersOf(figure),
+    `${formatNumber(median(figure.values))} ${figure.unit}`,
+    formatRange(figure.values),
+    formatGoal(figure),
+    formatPeers(figure),
   ]);
   const header = ['what', 'median', 'range', 'goal'];
-  if (figures.some(({ peers }) => peers !== undefined)) header.push('others (ours ÷ theirs)');
+  if (figures.some(({ peers }) => peers !== undefined))
+    header.push('others: median (range; ours ÷ theirs)');
   printTable([header, ...rows]);
 }
 
@@ -49,25 +50,36 @@ export function printTable([header = [], ...rows]: readonly (readonly string[])[
     );
 }
 
-function peersOf({ peers = {}, values }: Figure): string {
+function formatPeers({ peers = {}, values }: Figure): string {
   return Object.entries(peers)
     .map(
       ([name, theirs]) =>
-        `${name} ${shown(median(theirs))} (${shown(median(values) / median(theirs))}×)`,
+        `${name} ${formatNumber(median(theirs))} (${formatRange(theirs)}; ${formatNumber(median(values) / median(theirs))}×)`,
     )
     .join(', ');
 }
 
-function goalOf({ goal, values }: Figure): string {
+function formatGoal({ goal, values }: Figure): string {
   if (goal === undefined) return '';
   const reached =
     'atLeast' in goal ? median(values) >= goal.atLeast : median(values) <= goal.atMost;
-  const words =
-    'atLeast' in goal ? `at least ${shown(goal.atLeast)}` : `at most ${shown(goal.atMost)}`;
-  return `${words}: ${reached ? 'reached' : 'MISSED'}`;
+  const target =
+    'atLeast' in goal
+      ? `at least ${formatNumber(goal.atLeast)}`
+      : `at most ${formatNumber(goal.atMost)}`;
+  return `${target}: ${reached ? 'reached' : 'MISSED'}`;
 }
 
-function shown(value: number): string {
+/** Formats the values of all rounds as `median unit (min – max)`. */
+export function formatMedianAndRange(values: readonly number[], unit: string): string {
+  return `${formatNumber(median(values))} ${unit} (${formatRange(values)})`;
+}
+
+function formatRange(values: readonly number[]): string {
+  return `${formatNumber(Math.min(...values))} – ${formatNumber(Math.max(...values))}`;
+}
+
+function formatNumber(value: number): string {
   if (value >= 100) return Math.round(value).toLocaleString('en-US');
   return value.toFixed(value >= 10 ? 1 : 2);
 }

@@ -35,7 +35,7 @@ function run(...args: string[]): Promise<{ code: number | null; stdout: string; 
   const start = join(directory, 'start.cjs');
   writeFileSync(
     start,
-    `process.on('exit', () => console.error('loaded', Object.keys(require.cache).join()));\nrequire('../cli/commands/${readManifest().entry}');`,
+    `process.on('exit', () => console.error('loaded', Object.keys(require.cache).join()));\nrequire('./commands/${readManifest().entry}');`,
   );
   const child = spawn(process.execPath, [start, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
   let stdout = '';

@@ -2,7 +2,9 @@
  * `npm test` runs every tier; `npm run test:TIER` runs one. Installs what the tier needs first, and
  * ends with the line "N passed, N failed". Plain JavaScript, because it starts on the host's Node.
  */
-import { ensureInstalled } from '../cli/launcher/install.mjs';
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { ensureInstalled, root } from '../cli/launcher/install.mjs';
 import { TestRun } from './test-run.mjs';
 
 const tiers = {
@@ -22,6 +24,8 @@ const tiers = {
 /** By default Vitest leaves one core free, which is half of a small host. */
 const ALL_CORES = '--maxWorkers=100%';
 const SERIAL = '--no-file-parallelism';
+/** Suites that `runIntegration` schedules by name. */
+const SUITE_PATH = /^tests\/(limits|executors|cluster|mesos|zookeeper|chaos|hosts)\//;
 
 const [tier = 'all', ...extra] = process.argv.slice(2);
 if (!Object.hasOwn(tiers, tier) || extra.length > 0) {
@@ -52,7 +56,7 @@ async function installTestPrograms() {
   // Also a check: a program that cannot be bundled would silently run from its sources.
   await install('bundles', 'scripts/bundle-main.mjs', 'node_modules/.cache/mesozoo');
   await install('browser', 'tests/support/ensure-browser.ts');
-  await install('ZooKeeper clients', 'tests/zookeeper/support/ensure-foreign-clients.ts');
+  await install('ZooKeeper clients', 'tests/zookeeper/support/ensure-third-party-clients.ts');
   await install('archivers', 'tests/support/ensure-archivers.ts');
   await install('a kernel with cgroups v2', 'tests/limits/kernel.ts');
   await install('Slurm clients', 'tests/cluster/slurm/ensure-python-tools.ts');
@@ -64,10 +68,10 @@ async function installTestPrograms() {
 /** `background` is other work that must have ended before the containers start. */
 async function runIntegration(background) {
   const project = '--project=integration';
-  const suites = ['limits', 'executors', 'cluster', 'mesos', 'zookeeper', 'chaos', 'hosts'];
   const runSuite = (name) => run.vitest(`tests/${name}`, [project, `tests/${name}/`, SERIAL]);
-  const withoutSuites = suites.map((name) => `--exclude=tests/${name}/**`);
-  await run.vitest('components', [project, ALL_CORES, ...withoutSuites]);
+  // Vitest's --exclude does not apply to projects, so the remaining files are listed.
+  const components = listIntegrationTests().filter((path) => !SUITE_PATH.test(path));
+  await run.vitest('components', [project, ALL_CORES, ...components]);
   // These measure cpu limits, so nothing of equal priority runs beside them.
   await runSuite('limits');
   // Tests of real processes wait half of the time, so two suites run side by side.
@@ -80,4 +84,13 @@ async function runIntegration(background) {
   await runSuite('hosts');
   await background;
   await runSuite('chaos');
+}
+
+function listIntegrationTests() {
+  return readdirSync(root, { withFileTypes: true })
+    .filter((entry) => entry.isDirectory() && !/^(\.|node_modules$)/.test(entry.name))
+    .flatMap(({ name }) =>
+      readdirSync(join(root, name), { recursive: true }).map((path) => `${name}/${path}`),
+    )
+    .filter((path) => path.endsWith('.integration.test.ts'));
 }

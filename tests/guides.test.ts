@@ -10,25 +10,25 @@ const lines = [...guide.matchAll(/```json\n([\s\S]*?)```/g)].flatMap(([, text]) 
   text!.trim().split('\n'),
 );
 const messages = lines.map((line) => JSON.parse(line) as { type: string; sequence?: number });
-const typesOf = (isEvent: boolean) =>
+const listMessageTypes = (isEvent: boolean) =>
   messages.filter(({ sequence }) => (sequence !== undefined) === isEvent).map(({ type }) => type);
 
 describe('docs/guides/frameworks.md', () => {
-  test('shows every call, as the master takes it', () => {
+  test('shows a valid example of every call', () => {
     const known = frameworkCall.options.map(({ shape }) => shape.type.value);
-    expect(typesOf(false).sort()).toEqual([...known].sort());
+    expect(listMessageTypes(false).sort()).toEqual([...known].sort());
     for (const call of messages.filter(({ sequence }) => sequence === undefined))
       expect(frameworkCall.safeParse(call)).toMatchObject({ success: true });
   });
 
-  test('shows events as the SDK reads them', () => {
+  test('shows events that the SDK can parse', () => {
     const types = ['SUBSCRIBED', 'OFFERS', 'RESCIND', 'UPDATE', 'FAILURE', 'HEARTBEAT', 'ERROR'];
-    expect(typesOf(true)).toEqual(types);
+    expect(listMessageTypes(true)).toEqual(types);
     for (const line of lines.filter((each) => each.startsWith('{"sequence"')))
       expect(readEvent(new TextEncoder().encode(line)).sequence).toBeGreaterThan(0);
   });
 
-  test('shows the first example as it is', () => {
+  test('quotes the first example verbatim', () => {
     const example = read('examples/hello-framework.ts');
     expect(guide).toContain(example.slice(example.indexOf('import')).trimEnd());
   });

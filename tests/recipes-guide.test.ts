@@ -9,7 +9,7 @@ import * as sdk from '../runtime/framework.ts';
 
 const read = (path: string) => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8');
 const guide = read('docs/guides/recipes.md');
-const pieces = [
+const examples = [
   ...guide.matchAll(/## ([^\n]+)\n\n```js\n([\s\S]*?)```\n\n```\n([\s\S]*?)```/g),
 ].map(([, title, code, output]) => ({ title: title!, code: code!, output: output! }));
 
@@ -22,35 +22,35 @@ describe('docs/guides/recipes.md', () => {
   const program = open('guide');
   const recipes = createRecipes(program, program);
 
-  test('has an output for each piece', () => {
-    expect(pieces).toHaveLength(guide.match(/```js\n/g)!.length);
+  test('shows the output of each example', () => {
+    expect(examples).toHaveLength(guide.match(/```js\n/g)!.length);
   });
 
-  test.each(pieces)('$title prints what it says', async ({ code, output }) => {
+  test.each(examples)('$title prints the documented output', async ({ code, output }) => {
     const lines: string[] = [];
-    const print = (...words: unknown[]) => lines.push(words.map(String).join(' '));
-    let ended: { error?: unknown } | undefined;
+    const print = (...values: unknown[]) => lines.push(values.map(String).join(' '));
+    let outcome: { error?: unknown } | undefined;
     new AsyncFunction('recipes', 'z', 'console', code)(recipes, z, {
       log: print,
       error: print,
     }).then(
       () => {
-        ended = {};
+        outcome = {};
       },
       (error) => {
-        ended = { error };
+        outcome = { error };
       },
     );
     const endMs = cluster.world.nowMs + 30_000;
-    while (ended === undefined && cluster.world.nowMs < endMs) {
+    while (outcome === undefined && cluster.world.nowMs < endMs) {
       cluster.run(5);
       await setImmediate();
     }
-    expect(ended).toEqual({});
+    expect(outcome).toEqual({});
     expect(`${lines.join('\n')}\n`).toBe(output);
   });
 
-  test('begins with what programs can import, and links to existing files', () => {
+  test('imports only exported names, and links to existing files', () => {
     const [, names] = /import \{ ([^}]+) \} from 'mesozoo\/framework'/.exec(guide)!;
     for (const name of names!.split(', ')) expect(Object.keys(sdk)).toContain(name);
     for (const [, path] of guide.matchAll(/\]\((\.\.\/\.\.\/[^)]+\.(?:ts|md))\)/g))

@@ -21,8 +21,8 @@ async function request(client: NatsConnection, endpoint: string, body: object) {
   return reply;
 }
 
-/** Returns the id of a running task, whose statechart is photographed. */
-async function submitWorkload(client: NatsConnection): Promise<string> {
+/** Submits a mix of running, waiting, finished and failed tasks. */
+async function submitWorkload(client: NatsConnection): Promise<void> {
   const submit = async (task: SubmitInput) =>
     String((await request(client, 'task.submit', task)).taskId);
   const longJob = (name: string, queue: string, cpus: number, mem: number) => ({
@@ -54,7 +54,6 @@ async function submitWorkload(client: NatsConnection): Promise<string> {
   await submit({ ...longJob('param-sweep', 'research', 2, 4096), array: { indices: '1-12' } });
   await submit({ ...longJob('evaluate', 'research', 2, 2048), dependsOn: [training] });
   await sleep(WARM_UP_MS / 2);
-  return training;
 }
 
 async function saveImage(page: Page, name: string): Promise<void> {
@@ -76,8 +75,8 @@ async function captureOverview(browser: Browser, url: string): Promise<void> {
   await close();
 }
 
-async function captureStatechart(browser: Browser, url: string, taskId: string): Promise<void> {
-  const { page, close } = await openClusterPage(browser, `${url}#/charts?open=task.${taskId}`, {
+async function captureStatechart(browser: Browser, url: string): Promise<void> {
+  const { page, close } = await openClusterPage(browser, `${url}#/charts?open=coordinator.1`, {
     width: WIDTH,
     height: 760,
   });
@@ -99,12 +98,12 @@ const cluster = await startCluster({
   },
 });
 try {
-  const taskId = await submitWorkload(await cluster.client());
+  await submitWorkload(await cluster.client());
   const browser = await launchBrowser();
   try {
     const url = `http://localhost:${cluster.httpPorts.masters[0]}/`;
     await captureOverview(browser, url);
-    await captureStatechart(browser, url, taskId);
+    await captureStatechart(browser, url);
   } finally {
     await browser.close();
   }

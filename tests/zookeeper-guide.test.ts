@@ -10,25 +10,25 @@ const guide = readFileSync(
   new URL('../docs/guides/zookeeper-security-and-monitoring.md', import.meta.url),
   'utf8',
 );
-const blocks = (kind: string) =>
+const extractCodeBlocks = (language: string) =>
   [...guide.matchAll(/```(\w*)\n([\s\S]*?)```/g)].flatMap(([, name, text]) =>
-    name === kind ? [text as string] : [],
+    name === language ? [text as string] : [],
   );
 
-test('every zoo.cfg is read, and has no line without effect', () => {
-  const files = blocks('properties');
+test('every zoo.cfg parses without ignored lines', () => {
+  const files = extractCodeBlocks('properties');
   expect(files.length).toBeGreaterThan(1);
   for (const file of files) expect(parseZooCfg(file).ignored).toEqual([]);
 });
 
-test('the JAAS file has the users that the text names', () => {
-  const file = blocks('').find((text) => text.startsWith('Server {')) as string;
+test('the JAAS file defines the users that the text mentions', () => {
+  const file = extractCodeBlocks('').find((text) => text.startsWith('Server {')) as string;
   const login = parseJaas(file, 'Server');
   expect(login.kind === 'passwords' && [...login.users.keys()]).toEqual(['bob', 'admin']);
 });
 
 test('the JAAS file for Kerberos has a key for the server', () => {
-  const files = blocks('').filter((text) => text.startsWith('Server {'));
+  const files = extractCodeBlocks('').filter((text) => text.startsWith('Server {'));
   expect(files.map((file) => parseJaas(file, 'Server').kind)).toEqual(['passwords', 'kerberos']);
 });
 
@@ -44,7 +44,7 @@ test('every key in the tables has an effect', () => {
   }
 });
 
-test('the commands that it names are there', () => {
+test('the admin commands that it mentions exist', () => {
   const [, list = ''] = /`\/commands` lists all commands, including (.*?)\. /.exec(guide) ?? [];
   for (const [, name] of list.matchAll(/`(\w+)`/g)) expect(adminCommandNames).toContain(name);
   expect(list).not.toBe('');

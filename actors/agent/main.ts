@@ -61,7 +61,7 @@ void runProcess({
     const nvidia = new Nvidia(config);
     const { gpus, capability } = await nvidia.find(process.env.CUDA_VISIBLE_DEVICES);
     capabilities.push(capability);
-    log.info('isolation', { abilities: formatCapabilities(capabilities) });
+    log.info('isolation', { capabilities: formatCapabilities(capabilities) });
     const stop = new ShutdownTrigger(config);
     if (config.isolation === 'required' && !stop.onlyCleansUp) requireIsolation(capabilities);
     const connected = await stop.connect(log);

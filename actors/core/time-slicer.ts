@@ -3,7 +3,7 @@
  * between. Identical requests that arrive before a job starts share its result. A later request
  * waits for the next job, because the running one may miss a change that the caller has just made.
  */
-import type { Steps } from '../../protocol/mesos/codec/long-messages.ts';
+import type { Steps } from '../../protocol/mesos/codec/incremental-writer.ts';
 import type { Clock, Timer } from '../ports/actor.ts';
 
 /**

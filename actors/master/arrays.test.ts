@@ -158,7 +158,7 @@ describe('an array', () => {
     cluster.run(100);
     expect(agent.started).toHaveLength(4);
     expect(cluster.ask('task.explain', { taskId: id }).why).toMatch(
-      /^5 elements: 2 finished, 0 failed or killed, 2 running, 1 waiting; next element: no agent has enough room/,
+      /^5 elements: 2 finished, 0 failed or killed, 2 running, 1 waiting; next element: no agent has enough free resources/,
     );
     expect(cluster.crashes).toEqual([]);
   });

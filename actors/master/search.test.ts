@@ -182,7 +182,7 @@ describe('an array of 300, of which 1 has finished, 2 has failed, 3 and 4 run', 
     expect(closed.counts).toEqual({ failed: 1, running: 2, waiting: 297, killed: 0, finished: 1 });
     expect(findNames(closed)).toBe('sweep before');
     expect(findRows(closed)[0]!.statusText).toMatch(
-      /^no agent has enough room at the moment; the nearest/,
+      /^no agent has enough free resources; the nearest/,
     );
     const open = { open: [sweep] };
     expect(findNames(search('', { ...open, limit: 5 }))).toBe('sweep _2 _3 _4 _5');

@@ -1,4 +1,7 @@
-/** A container of a local image from its launch to its removal, beside `docker run --rm` with the same settings, in turns. */
+/**
+ * Measures a container of a local image from launch to removal, alternating with `docker run --rm`
+ * with the same settings.
+ */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { createTask, RESOURCES, TestAgent } from '../../tests/executors/agent.ts';
@@ -15,23 +18,23 @@ export async function measureContainers(rounds: number, tasks: number): Promise<
   const data = join(engine.directory, 'agent');
   mkdirSync(data);
   const agent = new TestAgent({ data, dockerSocket: engine.socket });
-  const same = ['--rm', '--init', '--network=host', `--memory=${RESOURCES.mem}m`];
+  const dockerFlags = ['--rm', '--init', '--network=host', `--memory=${RESOURCES.mem}m`];
   const measured = Array.from({ length: rounds }, () => ({ oursMs: 0, theirsMs: 0 }));
   for (const round of measured)
     for (let start = 0; start < starts; start++) {
-      round.theirsMs += await timeMs(() => engine.docker('run', ...same, IMAGE, 'true'));
+      round.theirsMs += await timeMs(() => engine.docker('run', ...dockerFlags, IMAGE, 'true'));
       round.oursMs += await timeMs(() => agent.run(createTask({ image: IMAGE, argv: ['true'] })));
     }
   agent.close();
   await engine.close();
   return [
     {
-      what: 'time of docker run',
+      what: 'docker run: duration',
       unit: 'ms',
       values: measured.map(({ theirsMs }) => theirsMs / starts),
     },
     {
-      what: 'containers a second, to docker run',
+      what: 'container start rate relative to docker run',
       unit: '×',
       goal: { atLeast: 0.8 },
       values: measured.map(({ oursMs, theirsMs }) => theirsMs / oursMs),
@@ -39,8 +42,8 @@ export async function measureContainers(rounds: number, tasks: number): Promise<
   ];
 }
 
-async function timeMs(work: () => Promise<unknown>): Promise<number> {
-  const begunMs = performance.now();
-  await work();
-  return performance.now() - begunMs;
+async function timeMs(action: () => Promise<unknown>): Promise<number> {
+  const startMs = performance.now();
+  await action();
+  return performance.now() - startMs;
 }

@@ -1,4 +1,4 @@
-/** `npm run bench:agent`: what it costs an agent to start tasks, to watch them, and to find them again. */
+/** `npm run bench:agent`: measures an agent's cost of starting, monitoring and recovering tasks. */
 
 import { formatCapabilities } from '../../actors/agent/model/capabilities.ts';
 import { ProcessFixture } from '../../tests/limits/process-fixture.ts';
@@ -31,9 +31,9 @@ if (
   process.exit(2);
 }
 
-const rig = new ProcessFixture();
-console.error(`An agent here ${formatCapabilities(rig.cgroups.getCapabilities())}`);
-await rig.close();
+const fixture = new ProcessFixture();
+console.error(`An agent here ${formatCapabilities(fixture.cgroups.getCapabilities())}`);
+await fixture.close();
 const figures: Figure[] = [];
 for (const name of values.only) figures.push(...(await measures[name]!(rounds, tasks)));
 printFigures(figures, values.json);

@@ -1,4 +1,7 @@
-/** A real agent with many tasks that sleep: what it costs to watch them, and how soon it has them again after kill -9. */
+/**
+ * Runs a real agent with many sleeping tasks. Measures the cost of monitoring them and the recovery
+ * time after kill -9.
+ */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ProcessTable } from '../../runtime/agent/linux/process-table.ts';
@@ -21,42 +24,46 @@ export async function measureRunning(rounds: number, tasks: number): Promise<Fig
       resources: { cpus: 0.001, mem: 1 },
       limits: { mem: 32 },
     });
-    const below = () => new ProcessTable().listDescendants(cluster.pidOf(AGENT)!);
-    const sleepers = () => below().filter(({ pid }) => proc(pid, 'comm') === 'sleep\n');
-    while (sleepers().length < tasks) await pause(1000);
-    const running = sleepers();
-    const wrapperKiB = Number(/^Pss: +(\d+)/m.exec(proc(running[0]!.parent, 'smaps_rollup'))![1]);
+    const listDescendants = () => new ProcessTable().listDescendants(cluster.pidOf(AGENT)!);
+    const listSleepers = () =>
+      listDescendants().filter(({ pid }) => readProcFile(pid, 'comm') === 'sleep\n');
+    while (listSleepers().length < tasks) await pause(1000);
+    const running = listSleepers();
+    const wrapperKiB = Number(
+      /^Pss: +(\d+)/m.exec(readProcFile(running[0]!.parent, 'smaps_rollup'))![1],
+    );
     const shares = { own: [] as number[], adopted: [] as number[] };
     const restarts: number[] = [];
     const restartsCpu: number[] = [];
-    for (let round = 0; round < rounds; round++) shares.own.push(await percentOfCore(cluster));
+    for (let round = 0; round < rounds; round++) shares.own.push(await measureCpuPercent(cluster));
     for (let round = 0; round < rounds; round++) {
-      restarts.push(await restartSeconds(cluster));
+      restarts.push(await measureRestartSeconds(cluster));
       restartsCpu.push(cpuTimeMs([cluster.pidOf(AGENT)!]) / 1000);
-      shares.adopted.push(await percentOfCore(cluster));
+      shares.adopted.push(await measureCpuPercent(cluster));
     }
-    if (running.some(({ pid }) => proc(pid, 'comm') === '')) throw new Error('tasks were lost');
+    if (running.some(({ pid }) => readProcFile(pid, 'comm') === ''))
+      throw new Error('tasks were lost');
     await requestJson(client, 'mz.task.kill', { taskId }, 60_000);
-    while (running.some(({ pid }) => proc(pid, 'comm') !== '')) await pause(200);
+    while (running.some(({ pid }) => readProcFile(pid, 'comm') !== '')) await pause(200);
     const share = { unit: '% of a core', goal: { atMost: 5 } };
     return [
-      { what: `watching ${tasks} running tasks`, values: shares.own, ...share },
-      { what: '… that a former agent has started', values: shares.adopted, ...share },
+      { what: `monitoring ${tasks} running tasks`, values: shares.own, ...share },
+      { what: '… recovered from a previous agent', values: shares.adopted, ...share },
       {
-        what: 'restart, until all are known again',
+        what: 'restart until all tasks are recovered',
         values: restarts,
         unit: 's',
         goal: { atMost: 2 },
       },
-      { what: '… its cpu time', values: restartsCpu, unit: 's' },
-      { what: 'memory of the wrapper of each', values: [wrapperKiB], unit: 'KiB' },
+      { what: '… cpu time of the restart', values: restartsCpu, unit: 's' },
+      { what: 'wrapper memory per task', values: [wrapperKiB], unit: 'KiB' },
     ];
   } finally {
     await cluster.stop();
   }
 }
 
-async function percentOfCore(cluster: TestCluster): Promise<number> {
+async function measureCpuPercent(cluster: TestCluster): Promise<number> {
   await pause(SETTLE_MS);
   const agent = [cluster.pidOf(AGENT)!];
   const beforeMs = cpuTimeMs(agent);
@@ -64,8 +71,10 @@ async function percentOfCore(cluster: TestCluster): Promise<number> {
   return ((cpuTimeMs(agent) - beforeMs) / WATCH_MS) * 100;
 }
 
-/** An agent registers with all its attempts, once it has found them. */
-async function restartSeconds(cluster: TestCluster): Promise<number> {
+/**
+ * Measures from restart to registration, which the agent sends only after recovering all attempts.
+ */
+async function measureRestartSeconds(cluster: TestCluster): Promise<number> {
   const log = join(cluster.directory, 'logs', `${AGENT}.log`);
   await cluster.kill(AGENT);
   const logged = readFileSync(log).length;
@@ -75,8 +84,8 @@ async function restartSeconds(cluster: TestCluster): Promise<number> {
   return (performance.now() - startedMs) / 1000;
 }
 
-/** Empty for a process that is gone. */
-function proc(pid: number, file: string): string {
+/** Returns an empty string if the process has exited. */
+function readProcFile(pid: number, file: string): string {
   try {
     return readFileSync(`/proc/${pid}/${file}`, 'utf8');
   } catch {

@@ -1,63 +1,67 @@
 /**
- * `node start-cost.ts WAY HEAP_MIB STARTS` prints the cpu time in ms of one `/bin/true` from its launch to its end: of this
- * process and all below it. A start through the agent's port has its sandbox, its notes and all limits.
+ * `node start-cost.ts MODE HEAP_MIB STARTS` prints the cpu time in ms to run one `/bin/true`,
+ * summed over this process and its descendants. A start through the agent's port includes the
+ * sandbox, the checkpoint files and all limits.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { ProcessTable } from '../../runtime/agent/linux/process-table.ts';
 import { collectGarbage, cpuTimeWithChildrenMs } from '../load/cpu-time.ts';
 
-/** `unlike`: each has other limits than the one before, so it needs new cgroups, as one that comes alone does. */
-export type Way = 'plain' | 'own' | 'other' | 'unlike';
+/**
+ * `plain` is a bare spawn. `own` and `other` run as the agent's user or another user. `varied`
+ * changes the limits for each start, so that it needs new cgroups, like an isolated start.
+ */
+export type StartMode = 'plain' | 'own' | 'other' | 'varied';
 
-const AT_ONCE = 8;
-const [way, heapMiB, starts] = [
-  process.argv[2] as Way,
+const CONCURRENCY = 8;
+const [mode, heapMiB, starts] = [
+  process.argv[2] as StartMode,
   Number(process.argv[3]),
   Number(process.argv[4]),
 ];
-// Commands keep no process alive.
-const alive = setInterval(() => undefined, 60_000);
-const rig =
-  way === 'plain'
+// Running commands do not keep the event loop alive.
+const keepAlive = setInterval(() => undefined, 60_000);
+const fixture =
+  mode === 'plain'
     ? undefined
     : new (await import('../../tests/limits/process-fixture.ts')).ProcessFixture();
 const ballast = Array.from({ length: heapMiB }, () => new Array(128 * 1024).fill(0.5));
 
 await startMany(starts);
 collectGarbage();
-const beforeMs = usedMs();
+const beforeMs = readCpuMs();
 await startMany(starts);
-console.log((usedMs() - beforeMs) / starts);
+console.log((readCpuMs() - beforeMs) / starts);
 ballast.length = 0;
-await rig?.close();
-clearInterval(alive);
+await fixture?.close();
+clearInterval(keepAlive);
 
 async function startMany(count: number): Promise<void> {
-  let left = count;
-  const series = async () => {
-    while (left > 0) await startOne(left--);
+  let remaining = count;
+  const runWorker = async () => {
+    while (remaining > 0) await startOne(remaining--);
   };
-  await Promise.all(Array.from({ length: AT_ONCE }, series));
+  await Promise.all(Array.from({ length: CONCURRENCY }, runWorker));
 }
 
 async function startOne(number: number): Promise<unknown> {
-  if (rig === undefined) return once(spawn('/bin/true'), 'close');
-  const task = await rig.start('', {
+  if (fixture === undefined) return once(spawn('/bin/true'), 'close');
+  const task = await fixture.start('', {
     argv: ['/bin/true'],
     cgroupLimits: {
       cpus: 1,
       cpusMax: 1,
-      memMiBMax: 64 + (way === 'unlike' ? number : 0),
+      memMiBMax: 64 + (mode === 'varied' ? number : 0),
       processesMax: 64,
     },
-    ...(way === 'other' && { user: 'nobody' }),
+    ...(mode === 'other' && { user: 'nobody' }),
   });
   const end = await task.end();
   if (end.kind !== 'exited' || end.exitCode !== 0) throw new Error(JSON.stringify(end));
 }
 
-function usedMs(): number {
-  const below = new ProcessTable().listDescendants(process.pid);
-  return cpuTimeWithChildrenMs([process.pid, ...below.map(({ pid }) => pid)]);
+function readCpuMs(): number {
+  const descendants = new ProcessTable().listDescendants(process.pid);
+  return cpuTimeWithChildrenMs([process.pid, ...descendants.map(({ pid }) => pid)]);
 }

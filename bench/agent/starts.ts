@@ -1,25 +1,28 @@
-/** What one start costs, as a ratio to a plain spawn from a small Node in the same round. */
+/**
+ * Measures the cost of one start relative to a plain spawn from a small Node process in the same
+ * round.
+ */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import type { Figure } from '../report.ts';
-import type { Way } from './start-cost.ts';
+import type { StartMode } from './start-cost.ts';
 
-const ROWS: readonly { what: string; way: Way; heapMiB: number; atMost?: number }[] = [
-  { what: 'a start with all limits, own account', way: 'own', heapMiB: 0, atMost: 1.3 },
-  { what: '… with 1 GB of heap', way: 'own', heapMiB: 1024, atMost: 1.3 },
-  { what: '… with other limits each time', way: 'unlike', heapMiB: 0 },
-  { what: 'a start with all limits, another account', way: 'other', heapMiB: 0, atMost: 2.3 },
-  { what: '… with 1 GB of heap', way: 'other', heapMiB: 1024, atMost: 2.3 },
+const ROWS: readonly { what: string; mode: StartMode; heapMiB: number; atMost?: number }[] = [
+  { what: 'start with all limits, same user', mode: 'own', heapMiB: 0, atMost: 1.3 },
+  { what: '… with 1 GB of heap', mode: 'own', heapMiB: 1024, atMost: 1.3 },
+  { what: '… with different limits each time', mode: 'varied', heapMiB: 0 },
+  { what: 'start with all limits, different user', mode: 'other', heapMiB: 0, atMost: 2.3 },
+  { what: '… with 1 GB of heap', mode: 'other', heapMiB: 1024, atMost: 2.3 },
 ];
 
 export async function measureStarts(rounds: number, starts: number): Promise<Figure[]> {
   const script = join(import.meta.dirname, 'start-cost.ts');
-  const costMs = (way: Way, heapMiB: number) =>
-    Number(execFileSync(process.execPath, [script, way, String(heapMiB), String(starts)]));
-  const rows = ROWS.filter(({ way }) => way !== 'other' || process.getuid?.() === 0);
+  const costMs = (mode: StartMode, heapMiB: number) =>
+    Number(execFileSync(process.execPath, [script, mode, String(heapMiB), String(starts)]));
+  const rows = ROWS.filter(({ mode }) => mode !== 'other' || process.getuid?.() === 0);
   const measured = Array.from({ length: rounds }, () => ({
     plainMs: costMs('plain', 0),
-    oursMs: rows.map(({ way, heapMiB }) => costMs(way, heapMiB)),
+    oursMs: rows.map(({ mode, heapMiB }) => costMs(mode, heapMiB)),
   }));
   return [
     {

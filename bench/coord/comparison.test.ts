@@ -5,7 +5,7 @@ test.each([
   ['ZooKeeper', ['set', '100 /s', '200 /s', '2.00×', 'at least 8×: MISSED']],
   ['other', ['set', '100 /s', '200 /s', '2.00×', '']],
   [undefined, ['set', '200 /s', '', '']],
-])('a goal for a ratio is judged beside ZooKeeper alone: %s', (other, row) => {
+])('ratio goals are evaluated only against ZooKeeper: %s', (other, row) => {
   const comparisons = new Comparisons();
   const figure = { what: 'set', unit: '/s', goal: { ratioAtLeast: 8 } };
   comparisons.add('ours', figure, 200);

@@ -1,25 +1,25 @@
-/** Figures of two ensembles side by side. */
+/** Compares the results of two ensembles. */
 import { cpus } from 'node:os';
 import { median } from '../load/histogram.ts';
 import { printTable } from '../report.ts';
 import { ZOOKEEPER } from './rivals/rival.ts';
 
 export type Goal =
-  /** Of ours to ZooKeeper's. */
+  /** Ratio of our result to ZooKeeper's. */
   | { readonly ratioAtLeast: number }
   | { readonly ratioAtMost: number }
-  /** Of ours alone, in the unit of the figure. */
+  /** Absolute limit for our result, in the figure's unit. */
   | { readonly atMost: number };
 
 export interface Comparison {
   readonly what: string;
   readonly unit: string;
   readonly goal?: Goal;
-  /** By the name of the ensemble: a value for each round. */
+  /** One value per round, keyed by ensemble name. */
   readonly values: ReadonlyMap<string, readonly number[]>;
 }
 
-/** Collects the rounds' values by what they say. */
+/** Collects the values of all rounds, grouped by figure title. */
 export class Comparisons {
   private readonly rows = new Map<string, Comparison & { values: Map<string, number[]> }>();
 
@@ -34,13 +34,13 @@ export class Comparisons {
   }
 }
 
-/** The names of the ensembles; there is no other in a run of one alone. */
+/** The ensembles' names. `other` is undefined if only one ensemble ran. */
 interface Sides {
   readonly ours: string;
   readonly other: string | undefined;
 }
 
-/** Median of ours by that of the other; undefined when one of them has no figure. */
+/** Returns our median divided by the other's, or undefined if either is missing. */
 function ratio({ values }: Comparison, { ours, other }: Sides): number | undefined {
   if (other === undefined) return undefined;
   const [of, to] = [values.get(ours), values.get(other)];
@@ -48,7 +48,7 @@ function ratio({ values }: Comparison, { ours, other }: Sides): number | undefin
   return median(of) / median(to);
 }
 
-/** Empty without a goal or without what it takes to judge it. */
+/** Returns an empty string if there is no goal or it cannot be evaluated. */
 function verdict(comparison: Comparison, sides: Sides): string {
   const { goal, values } = comparison;
   const mine = values.get(sides.ours);
@@ -62,7 +62,7 @@ function verdict(comparison: Comparison, sides: Sides): string {
     : `at most ${goal.ratioAtMost}×: ${times <= goal.ratioAtMost ? 'reached' : 'MISSED'}`;
 }
 
-/** The header, then a row of cells for each comparison. */
+/** Returns the header row, then one row per comparison. */
 export function tableOf(all: readonly Comparison[], ours: string): string[][] {
   const other = all.flatMap(({ values }) => [...values.keys()]).find((name) => name !== ours);
   const sides = { ours, other };

@@ -1,4 +1,4 @@
-/** The leader killed with -9: the longest time in which nobody could write. */
+/** Measures the longest write outage after the leader is killed with SIGKILL. */
 import { pause } from '../../tests/cluster/harness.ts';
 import { type LoadConnection, openConnection, type Server } from './load/connection.ts';
 import { createTemplate, setTemplate } from './load/frames.ts';
@@ -11,10 +11,13 @@ const SETTLE_MS = 2000;
 const LONGEST_MS = 30_000;
 const NODE_EXISTS = -110;
 
-/** In seconds. Rejects when no write succeeds within half a minute. Leaves the ensemble without the server it killed. */
+/**
+ * Returns seconds. Rejects if no write succeeds within 30 s. Does not restart the killed server.
+ */
 export async function longestWithoutWrite(rival: Rival, leader: number): Promise<number> {
   const pid = rival.serverPids()[leader];
-  if (pid === undefined) throw new Error('the leader is not a process of ours to kill');
+  if (pid === undefined)
+    throw new Error('cannot kill the leader: it was not started by this benchmark');
   const path = `/failover-${process.pid}`;
   await create(rival.servers, path);
   const watch = { last: performance.now(), longest: 0, going: true };
@@ -23,7 +26,8 @@ export async function longestWithoutWrite(rival: Rival, leader: number): Promise
   watch.longest = 0;
   process.kill(pid, 'SIGKILL');
   const killedAt = performance.now();
-  // Replies of before the kill may still arrive for a moment; the gap is over when writes have gone on for a while.
+  // Replies sent before the kill may still arrive, so the outage ends only once writes succeed
+  // steadily.
   await pause(SETTLE_MS);
   while (
     performance.now() - watch.last > SETTLE_MS / 4 &&
@@ -33,7 +37,8 @@ export async function longestWithoutWrite(rival: Rival, leader: number): Promise
   const { last, longest } = watch;
   watch.going = false;
   await Promise.all(writers);
-  if (performance.now() - last > LONGEST_MS - SETTLE_MS) throw new Error('no write after the kill');
+  if (performance.now() - last > LONGEST_MS - SETTLE_MS)
+    throw new Error('no write succeeded after the kill');
   return longest / 1000;
 }
 
@@ -43,7 +48,7 @@ interface Watch {
   going: boolean;
 }
 
-/** A client of one server: writes at a pace, and connects again when the connection is lost. */
+/** Writes to one server at a fixed interval, and reconnects when the connection is lost. */
 async function write(server: Server, path: string, watch: Watch): Promise<void> {
   const request = setTemplate(path, Buffer.alloc(128, 'x'));
   let connection: LoadConnection | undefined;
@@ -57,7 +62,7 @@ async function write(server: Server, path: string, watch: Watch): Promise<void> 
       }
       await pause(PACE_MS);
     } catch {
-      // The server is gone or has nobody to lead it: what is measured is how long that lasts.
+      // The server is down or has no leader. This outage is being measured, so keep retrying.
       connection?.close();
       connection = undefined;
       await pause(RECONNECT_MS);
@@ -72,5 +77,6 @@ async function create(servers: readonly Server[], path: string): Promise<void> {
   const connection = await openConnection(server);
   const error = await connection.request(createTemplate(path, Buffer.alloc(0)));
   connection.close();
-  if (error !== 0 && error !== NODE_EXISTS) throw new Error(`${path} not created: error ${error}`);
+  if (error !== 0 && error !== NODE_EXISTS)
+    throw new Error(`cannot create ${path}: error ${error}`);
 }

@@ -1,9 +1,9 @@
-/** What the processes of a server take from the machine: its own and those it started. */
+/** Lists process trees and reads their memory use from /proc. */
 import { readdirSync, readFileSync } from 'node:fs';
 
 const KIB = 1024;
 
-/** These and all that descend from them, at this moment. */
+/** Returns the given processes and all their current descendants. */
 export function withDescendants(pids: readonly number[]): number[] {
   const parents = new Map<number, number>();
   for (const name of readdirSync('/proc')) {
@@ -20,7 +20,7 @@ export function withDescendants(pids: readonly number[]): number[] {
   return [...found];
 }
 
-/** Throws for a process that is gone. */
+/** Throws if a process has exited. */
 export function residentBytes(pids: readonly number[]): number {
   return pids.reduce((sum, pid) => {
     const status = readFileSync(`/proc/${pid}/status`, 'utf8');
@@ -30,7 +30,7 @@ export function residentBytes(pids: readonly number[]): number {
   }, 0);
 }
 
-/** undefined for a process that ended meanwhile. */
+/** Returns undefined if the process has exited. */
 function parentOf(pid: number): number | undefined {
   try {
     return Number(/^PPid:\s+(\d+)$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]);

@@ -1,4 +1,4 @@
-/** What is measured of an ensemble. */
+/** Measures an ensemble's throughput, latency, memory and failover time. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { cpuTimeMs, stolenShareFromNow } from '../load/cpu-time.ts';
 import { median } from '../load/histogram.ts';
@@ -10,7 +10,7 @@ import { residentBytes, withDescendants } from './process-tree.ts';
 import { untilLed } from './rivals/four-letter-words.ts';
 import type { Rival } from './rivals/rival.ts';
 
-/** What ours has to be, for the sake of which anyone would change. */
+/** Performance goals relative to ZooKeeper, set high enough to justify a migration. */
 const goals: Readonly<Partial<Record<LoadName, { rate?: Goal; p50?: Goal; p99?: Goal }>>> = {
   set: { rate: { ratioAtLeast: 8 }, p99: { ratioAtMost: 0.25 } },
   create: { rate: { ratioAtLeast: 4 } },
@@ -106,12 +106,12 @@ export function measureMemory(rival: Rival, options: MeasureOptions): void {
   const figure = { what: 'resident memory of one server after the run', unit: 'MiB' };
   options.figure({ ...figure, goal: { ratioAtMost: 0.5 } }, median(each));
   const helpers = residentBytes(withDescendants(rival.helperPids())) / MIB;
-  options.figure({ what: 'resident memory of what they share', unit: 'MiB' }, helpers);
+  options.figure({ what: 'resident memory of shared processes (NATS)', unit: 'MiB' }, helpers);
 }
 
-/** Kills the leader, and starts it again: when all else is measured. */
+/** Kills and restarts the leader. Must run after all other measurements. */
 export async function measureFailover(rival: Rival, options: MeasureOptions): Promise<void> {
-  // Who was killed before takes a while to read a large tree.
+  // A server killed in the previous round may still be loading a large tree.
   await untilLed(rival.servers);
   const leader = await rival.leader();
   const seconds = await longestWithoutWrite(rival, leader);

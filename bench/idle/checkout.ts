@@ -1,6 +1,7 @@
 /**
- * A version of ours in a directory of its own, ready for `npm start`. It has copies of Node and nats-server: PSS divides
- * the pages of a file among all processes of the machine that run it.
+ * Checks out a version of mesozoo into its own directory, ready for `npm start`. Node and
+ * nats-server are copied, because PSS divides a file's pages among all processes on the host that
+ * map it.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -18,16 +19,16 @@ import { fileURLToPath } from 'node:url';
 import { ensureNatsServer } from '../../supervisor/nats/nats-server.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
-/** What a start writes, and Node. */
+/** Entries of node_modules that are not symlinked: Node, and those that `npm start` writes. */
 const NOT_SHARED = ['.bin', '.cache', '.mesozoo-stamp', 'node'];
 
 export interface Checkout {
   readonly directory: string;
-  /** To stand first in the PATH: with nats-server, and with the Node on which npm runs. */
+  /** Directory to prepend to PATH. Contains nats-server and the Node that runs npm. */
   readonly bin: string;
 }
 
-/** `revision`: of git; without it the files as they are now. */
+/** Checks out the git `revision`, or copies the working tree if it is undefined. */
 export async function checkOut(directory: string, revision?: string): Promise<Checkout> {
   mkdirSync(directory, { recursive: true });
   if (revision === undefined) copyWorkingFiles(directory);
@@ -39,7 +40,8 @@ export async function checkOut(directory: string, revision?: string): Promise<Ch
   for (const name of readdirSync(join(root, 'node_modules')))
     if (!NOT_SHARED.includes(name))
       symlinkSync(join(root, 'node_modules', name), join(modules, name));
-  // It runs with our packages, whatever its own lock file says: nothing is installed.
+  // Write the stamp so that the checkout uses this tree's packages instead of installing from its
+  // own lock file.
   const lock = readFileSync(join(directory, 'package-lock.json'));
   writeFileSync(join(modules, '.mesozoo-stamp'), createHash('sha256').update(lock).digest('hex'));
   const bin = join(directory, 'bin');

@@ -1,6 +1,7 @@
 /**
- * `npm run bench:idle -- [--against REVISION] [--settle-seconds 30] [--seconds 30] [--port-offset 10000]`: what the
- * cluster of `npm start` takes when its example has run and nothing happens. One version runs after the other.
+ * `npm run bench:idle -- [--against REVISION] [--settle-seconds 30] [--seconds 30] [--port-offset
+ * 10000]`: measures the resource use of an idle `npm start` cluster after its example has run.
+ * Versions run one at a time.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -12,9 +13,9 @@ import { withDescendants } from '../coord/process-tree.ts';
 import { readOptions } from '../options.ts';
 import { printFigures } from '../report.ts';
 import { type Checkout, checkOut } from './checkout.ts';
-import { nameOf, useOf } from './use.ts';
+import { readProcessName, readUsage } from './process-usage.ts';
 
-/** The last of what a start says. */
+/** Matches the last line of the startup output. */
 const STARTED = /Ctrl-C/;
 
 const options = readOptions({
@@ -46,19 +47,17 @@ try {
   });
   const total = (field: Exclude<keyof Row, 'name'>) => (rows: readonly Row[]) =>
     rows.reduce((sum, row) => sum + row[field], 0);
-  // Whoever types `mesozoo up` has no npm that waits for it.
-  const ofCluster = (rows: readonly Row[]) => rows.filter(({ name }) => name !== 'npm');
+  // A cluster started with `mesozoo up` has no npm parent process.
+  const excludeNpm = (rows: readonly Row[]) => rows.filter(({ name }) => name !== 'npm');
   printFigures(
     [
       { ...figure('cpu', '% of a core', total('cpuPercent')), goal: { atMost: 2 } },
       figure('wake-ups', '/s', total('wakeUpsPerSecond')),
       {
-        ...figure('PSS of all that npm has started', 'MiB', (rows) =>
-          total('pssMiB')(ofCluster(rows)),
-        ),
+        ...figure('PSS without npm', 'MiB', (rows) => total('pssMiB')(excludeNpm(rows))),
         goal: { atMost: 250 },
       },
-      figure('PSS with npm itself', 'MiB', total('pssMiB')),
+      figure('PSS with npm', 'MiB', total('pssMiB')),
     ],
     false,
   );
@@ -71,7 +70,7 @@ async function measureVersion(revision?: string): Promise<Row[]> {
     join(directory, revision === undefined ? 'ours' : 'theirs'),
     revision,
   );
-  const rows = await whileStarted(checkout, async (pid) => {
+  const rows = await withRunningCluster(checkout, async (pid) => {
     await pause(Number(options['settle-seconds']) * 1000);
     return measure(withDescendants([pid]), Number(options.seconds));
   });
@@ -84,44 +83,51 @@ async function measureVersion(revision?: string): Promise<Row[]> {
   return rows;
 }
 
-async function whileStarted<Result>(
+async function withRunningCluster<Result>(
   { directory, bin }: Checkout,
-  look: (npmPid: number) => Promise<Result>,
+  action: (npmPid: number) => Promise<Result>,
 ): Promise<Result> {
   const npm = spawn('npm', ['start', '--', '--port-offset', options['port-offset']], {
     cwd: directory,
     env: { HOME: process.env.HOME, PATH: `${bin}:${process.env.PATH}` },
     stdio: ['ignore', 'pipe', 'inherit'],
   });
-  // Its output is open for as long as the supervisor lives.
+  // The output stays open until the supervisor exits.
   const ended = once(npm, 'close');
   try {
-    let said = '';
+    let output = '';
     await new Promise<void>((resolve, reject) => {
       npm.stdout.on('data', (text) => {
-        said += text;
-        if (STARTED.test(said)) resolve();
+        output += text;
+        if (STARTED.test(output)) resolve();
       });
-      void ended.then(() => reject(new Error(`the cluster has not started:\n${said}`)));
+      void ended.then(() => reject(new Error(`the cluster failed to start:\n${output}`)));
     });
-    return await look(npm.pid!);
+    return await action(npm.pid!);
   } finally {
     if (npm.exitCode === null)
       for (const pid of withDescendants([npm.pid!]))
-        if (nameOf(pid) === 'supervisor') process.kill(pid, 'SIGTERM');
+        if (readProcessName(pid) === 'supervisor') process.kill(pid, 'SIGTERM');
     await ended;
   }
 }
 
 async function measure(pids: readonly number[], seconds: number): Promise<Row[]> {
-  const before = pids.map(useOf);
+  const before = pids.map(readUsage);
   await pause(seconds * 1000);
   return pids.flatMap((pid, index) => {
-    const [first, last] = [before[index], useOf(pid)];
+    const [first, last] = [before[index], readUsage(pid)];
     if (first === undefined || last === undefined) return [];
     const { pssMiB, anonymousMiB, threads } = last;
     const cpuPercent = (last.cpuMs - first.cpuMs) / seconds / 10;
     const wakeUpsPerSecond = (last.wakeUps - first.wakeUps) / seconds;
-    return { name: nameOf(pid), cpuPercent, wakeUpsPerSecond, pssMiB, anonymousMiB, threads };
+    return {
+      name: readProcessName(pid),
+      cpuPercent,
+      wakeUpsPerSecond,
+      pssMiB,
+      anonymousMiB,
+      threads,
+    };
   });
 }

@@ -1,4 +1,4 @@
-/** Latencies in milliseconds, and what people ask of them. */
+/** Collects latencies in milliseconds and computes percentiles. */
 export class Histogram {
   private readonly values: number[] = [];
   private sorted = true;
@@ -12,7 +12,7 @@ export class Histogram {
     return this.values.length;
   }
 
-  /** `fraction` in [0, 1]; NaN when nothing was measured. */
+  /** `fraction` is in [0, 1]. Returns NaN if there are no values. */
   percentile(fraction: number): number {
     if (!this.sorted) {
       this.values.sort((a, b) => a - b);

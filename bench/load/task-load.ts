@@ -1,4 +1,7 @@
-/** Load of task requests: submitted with a number outstanding, timed from the submission to the event of the final state. */
+/**
+ * Submits tasks with a fixed number in flight, and times each from submission to its final state
+ * event.
+ */
 import { connect } from 'nats';
 import type { Login } from '../../protocol/auth/logins.ts';
 import { getLoginOwner } from '../../protocol/auth/logins.ts';
@@ -8,12 +11,12 @@ import { createSubjects } from '../../protocol/nats/subjects.ts';
 import { isFinal } from '../../protocol/tasks/task-states.ts';
 import type { TaskEvent } from '../../protocol/tasks/task-views.ts';
 import { Histogram } from './histogram.ts';
-import { ask } from './znode-load.ts';
+import { sendRequest } from './znode-load.ts';
 
 export interface TaskLoadOptions {
   readonly url: string;
   readonly cluster: string;
-  /** Of a user; without it as `local`. */
+  /** Credentials of the submitting user. Defaults to `local`. */
   readonly login?: Login | undefined;
   readonly tasks: number;
   readonly outstanding: number;
@@ -41,7 +44,7 @@ export async function connectLoad({
   return { connection, subjects: createSubjects(cluster, owner) };
 }
 
-export async function taskLoad(options: TaskLoadOptions): Promise<TaskLoadResult> {
+export async function runTaskLoad(options: TaskLoadOptions): Promise<TaskLoadResult> {
   const { connection, subjects } = await connectLoad(options);
   const latency = new Histogram();
   const states: Record<string, number> = {};
@@ -68,7 +71,7 @@ export async function taskLoad(options: TaskLoadOptions): Promise<TaskLoadResult
     if (submitted === options.tasks) return;
     submitted++;
     const sentAt = performance.now();
-    ask(
+    sendRequest(
       connection,
       subjects.task('submit'),
       {
@@ -78,8 +81,8 @@ export async function taskLoad(options: TaskLoadOptions): Promise<TaskLoadResult
         limits: { mem: 32 },
       },
       60_000,
-    ).then((answer) => {
-      const taskId = answer.taskId as string;
+    ).then((reply) => {
+      const taskId = reply.taskId as string;
       submittedAt.set(taskId, sentAt);
       const state = endedEarly.get(taskId);
       if (state === undefined) return;

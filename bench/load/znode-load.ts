@@ -1,6 +1,7 @@
 /**
- * Load on the znode API over NATS, from sessions that keep a number of writes outstanding. Speaks the public
- * protocol only (protocol/znodes/znode-api.ts), so that what is measured is what a client of another language would see.
+ * Generates load on the znode API over NATS, from sessions that keep a fixed number of requests in
+ * flight. Uses only the public protocol (protocol/znodes/znode-api.ts), so the results apply to
+ * clients in any language.
  */
 import { connect, type Msg, type NatsConnection } from 'nats';
 import { pack, unpack } from '../../protocol/core/codec.ts';
@@ -22,19 +23,19 @@ export interface ZnodeLoadOptions {
 export interface ZnodeLoadResult {
   readonly operationsPerSecond: number;
   readonly latency: Histogram;
-  /** Fewest operations within one second of the measured time. */
+  /** The lowest operation count of any measured second. */
   readonly worstSecond: number;
   readonly errors: number;
 }
 
-export async function znodeLoad(options: ZnodeLoadOptions): Promise<ZnodeLoadResult> {
+export async function runZnodeLoad(options: ZnodeLoadOptions): Promise<ZnodeLoadResult> {
   const connections = await Promise.all(
     Array.from({ length: Math.min(3, options.sessions) }, () => connect({ servers: options.url })),
   );
   const subjects = createSubjects(options.cluster);
-  const measure = new Measure();
+  const measure = new LoadRecorder();
   const root = `/bench-${Math.random().toString(36).slice(2, 10)}`;
-  await ask(connections[0] as NatsConnection, subjects.znode('create'), { path: root });
+  await sendRequest(connections[0] as NatsConnection, subjects.znode('create'), { path: root });
   const sessions = await Promise.all(
     Array.from({ length: options.sessions }, (_, index) =>
       LoadSession.open(
@@ -57,7 +58,7 @@ export async function znodeLoad(options: ZnodeLoadOptions): Promise<ZnodeLoadRes
   return result;
 }
 
-class Measure {
+class LoadRecorder {
   private latency = new Histogram();
   private perSecond: number[] = [];
   private errors = 0;
@@ -67,7 +68,7 @@ class Measure {
     this.startedAt = performance.now();
   }
 
-  done(sentAt: number, failed: boolean): void {
+  record(sentAt: number, failed: boolean): void {
     if (sentAt < this.startedAt) return;
     const now = performance.now();
     if (failed) {
@@ -81,14 +82,14 @@ class Measure {
 
   end(): ZnodeLoadResult {
     const seconds = (performance.now() - this.startedAt) / 1000;
-    const whole = Array.from(
+    const fullSeconds = Array.from(
       { length: Math.floor(seconds) },
       (_, index) => this.perSecond[index] ?? 0,
     );
     const result = {
       operationsPerSecond: this.latency.count / seconds,
       latency: this.latency,
-      worstSecond: Math.min(...whole),
+      worstSecond: Math.min(...fullSeconds),
       errors: this.errors,
     };
     this.startedAt = Number.POSITIVE_INFINITY;
@@ -101,7 +102,7 @@ class LoadSession {
   private readonly connection: NatsConnection;
   private readonly subjects: Subjects;
   private readonly options: ZnodeLoadOptions;
-  private readonly measure: Measure;
+  private readonly measure: LoadRecorder;
   private readonly opened: SessionReplies['open'];
   private readonly path: string;
   private readonly data: Uint8Array;
@@ -117,7 +118,7 @@ class LoadSession {
     subjects: Subjects,
     options: ZnodeLoadOptions,
     path: string,
-    measure: Measure,
+    measure: LoadRecorder,
     opened: SessionReplies['open'],
   ) {
     this.connection = connection;
@@ -138,13 +139,13 @@ class LoadSession {
     subjects: Subjects,
     options: ZnodeLoadOptions,
     path: string,
-    measure: Measure,
+    measure: LoadRecorder,
   ): Promise<LoadSession> {
-    const opened = (await ask(connection, subjects.session('open'), {
+    const opened = (await sendRequest(connection, subjects.session('open'), {
       numbered: true,
       timeoutMs: 30_000,
     })) as unknown as SessionReplies['open'];
-    await ask(connection, `${opened.ownerSubject}.create`, {
+    await sendRequest(connection, `${opened.ownerSubject}.create`, {
       sessionId: opened.sessionId,
       number: 1,
       path,
@@ -152,7 +153,7 @@ class LoadSession {
     });
     const session = new LoadSession(connection, subjects, options, path, measure, opened);
     connection.subscribe(`${session.inbox}.*`, {
-      callback: (_, message) => session.answered(message),
+      callback: (_, message) => session.onReply(message),
     });
     await connection.flush();
     return session;
@@ -187,30 +188,30 @@ class LoadSession {
     );
   }
 
-  private answered(message: Msg): void {
+  private onReply(message: Msg): void {
     const request = Number(message.subject.slice(this.inbox.length + 1));
     const sentAt = this.sentAt.get(request);
     if (sentAt === undefined) return;
     this.sentAt.delete(request);
     const failed = message.headers !== undefined;
-    this.measure.done(sentAt, failed);
+    this.measure.record(sentAt, failed);
     if (!this.ending) this.send();
     else if (this.sentAt.size === 0) this.finish();
   }
 }
 
-/** Throws what the cluster answered as an error. */
-export async function ask(
+/** Sends a request and returns the reply. Throws if the reply is an error. */
+export async function sendRequest(
   connection: NatsConnection,
   subject: string,
   request: Record<string, unknown>,
   timeoutMs = 10_000,
 ): Promise<Record<string, unknown>> {
-  const answer = unpack(
+  const reply = unpack(
     (await connection.request(subject, pack(request), { timeout: timeoutMs })).data,
   ) as Record<string, unknown>;
-  if (answer.error !== undefined) throw new Error(`${subject}: ${JSON.stringify(answer.error)}`);
-  return answer;
+  if (reply.error !== undefined) throw new Error(`${subject}: ${JSON.stringify(reply.error)}`);
+  return reply;
 }
 
 export function sleep(milliseconds: number): Promise<void> {

@@ -1,4 +1,4 @@
-/** After kill -9: time until the next successful write, and until the next task runs. */
+/** Measures the time from kill -9 of a leader to the next successful write or completed task. */
 import type { NatsConnection } from 'nats';
 import { pause, requestJson, startCluster, type TestCluster } from '../../tests/cluster/harness.ts';
 import type { Figure } from '../report.ts';
@@ -10,8 +10,10 @@ export async function measureFailover(options: { rounds: number }): Promise<Figu
   const writes: number[] = [];
   const launches: number[] = [];
   for (let round = 0; round < options.rounds; round++) {
-    writes.push(await gap(cluster, await cluster.leadingCoord(), () => write(client)));
-    launches.push(await gap(cluster, await cluster.leadingMaster(), () => launch(client)));
+    writes.push(await measureOutage(cluster, await cluster.leadingCoord(), () => write(client)));
+    launches.push(
+      await measureOutage(cluster, await cluster.leadingMaster(), () => launch(client)),
+    );
   }
   await cluster.stop();
   return [
@@ -30,20 +32,23 @@ export async function measureFailover(options: { rounds: number }): Promise<Figu
   ];
 }
 
-/** Four workers repeat `succeed`; the longest time between two successes around the kill, in seconds. */
-async function gap(
+/**
+ * Kills a process while four workers repeat an operation. Returns the longest gap between
+ * successes, in seconds.
+ */
+async function measureOutage(
   cluster: TestCluster,
-  part: string,
-  succeed: () => Promise<void>,
+  processName: string,
+  operation: () => Promise<void>,
 ): Promise<number> {
   await cluster.waitUntilHealthy();
   let last = performance.now();
   let longest = 0;
-  let going = true;
+  let isRunning = true;
   const worker = async () => {
-    while (going) {
+    while (isRunning) {
       try {
-        await succeed();
+        await operation();
         longest = Math.max(longest, performance.now() - last);
         last = performance.now();
       } catch {
@@ -54,20 +59,20 @@ async function gap(
   const workers = Array.from({ length: 4 }, worker);
   await pause(1000);
   longest = 0;
-  cluster.signal(part, 'SIGKILL');
+  cluster.signal(processName, 'SIGKILL');
   await pause(500);
   const killedAt = last;
   while (last === killedAt && performance.now() - killedAt < 30_000) await pause(10);
   await pause(1500);
-  going = false;
+  isRunning = false;
   await Promise.all(workers);
   await cluster.waitUntilHealthy();
   return longest / 1000;
 }
 
 async function write(client: NatsConnection): Promise<void> {
-  const answer = await requestJson(client, 'mz.znode.set', { path: '/failover', data: 'x' }, 250);
-  if (answer.error !== undefined) throw new Error('refused');
+  const reply = await requestJson(client, 'mz.znode.set', { path: '/failover', data: 'x' }, 250);
+  if (reply.error !== undefined) throw new Error('refused');
 }
 
 async function launch(client: NatsConnection): Promise<void> {

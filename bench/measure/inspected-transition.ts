@@ -1,6 +1,6 @@
 /**
- * What inspection costs one transition of a chart, in processor time of one process: without the port, with the port
- * while nobody looks, and while somebody does, up to the published bytes.
+ * Measures the cpu time that inspection adds to one statechart transition, including serialization:
+ * without the inspection port, with the port but no subscriber, and with a subscriber.
  */
 
 import { Lifecycle } from '../../actors/core/lifecycle.ts';
@@ -15,22 +15,22 @@ import { ProcessInspection } from '../../runtime/inspection/process-inspection.t
 import type { Figure } from '../report.ts';
 
 const TRANSITIONS = 40_000;
-/** Of one turn of the loop, as a busy actor's. */
+/** Transitions per event loop iteration, as in a busy actor. */
 const TURN = 50;
 
-type Mode = 'without the port' | 'nobody inspects' | 'inspected as a list' | 'inspected in full';
+type Mode = 'without the port' | 'no subscriber' | 'inspected as a list' | 'inspected in full';
 
 export async function measureInspectedTransition(options: { rounds: number }): Promise<Figure[]> {
   const modes: Mode[] = [
     'without the port',
-    'nobody inspects',
+    'no subscriber',
     'inspected as a list',
     'inspected in full',
   ];
   const times = new Map<Mode, number[]>(modes.map((mode) => [mode, []]));
-  for (const mode of modes) await microsecondsOf(mode);
+  for (const mode of modes) await measureTransitionUs(mode);
   for (let round = 0; round < options.rounds; round++)
-    for (const mode of modes) times.get(mode)!.push(await microsecondsOf(mode));
+    for (const mode of modes) times.get(mode)!.push(await measureTransitionUs(mode));
   return modes.map((mode) => ({
     what: `one transition of a chart, ${mode}`,
     values: times.get(mode)!,
@@ -38,8 +38,8 @@ export async function measureInspectedTransition(options: { rounds: number }): P
   }));
 }
 
-async function microsecondsOf(mode: Mode): Promise<number> {
-  const { inspection, ask } = inspected(systemClock);
+async function measureTransitionUs(mode: Mode): Promise<number> {
+  const { inspection, ask } = createInspection(systemClock);
   const lifecycle = new Lifecycle(frameworkMachine, {
     id: 'framework.bench',
     clock: systemClock,
@@ -64,8 +64,8 @@ async function microsecondsOf(mode: Mode): Promise<number> {
   return (user + system) / TRANSITIONS;
 }
 
-/** Over a transport that takes what is published and does nothing with it. */
-function inspected(clock: Clock): { inspection: Inspection; ask: (detail: string) => void } {
+/** Creates an inspection port over a transport that discards published messages. */
+function createInspection(clock: Clock): { inspection: Inspection; ask: (detail: string) => void } {
   let request: Parameters<Transport['subscribe']>[1] = () => undefined;
   const transport: Transport = {
     inbox: '_INBOX.bench',

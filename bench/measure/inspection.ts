@@ -1,7 +1,7 @@
 /**
- * What it costs to look: throughput of tasks, and what the cluster's processes compute for each, with nobody looking,
- * with one actor inspected in full, and with a list of all actors, which hears of every task, launch and attempt. The
- * three take turns.
+ * Measures the overhead of inspection on task throughput and cpu time per task. Alternates between
+ * no inspection, one actor inspected in full, and a list of all actors, which receives events for
+ * every task, launch and attempt.
  */
 import type { InspectStartInput } from '../../protocol/cluster/inspection-api.ts';
 import { limits } from '../../protocol/core/limits.ts';
@@ -13,12 +13,12 @@ import { connectTransport } from '../../runtime/nats/nats.ts';
 import { startCluster } from '../../tests/cluster/harness.ts';
 import { cpuTimeMs } from '../load/cpu-time.ts';
 import { median } from '../load/histogram.ts';
-import { taskLoad } from '../load/task-load.ts';
+import { runTaskLoad } from '../load/task-load.ts';
 import type { Figure } from '../report.ts';
 
-/** Of the actors that there is one of, its chart moves most. */
+/** The singleton actor with the most transitions. */
 const ONE = { kind: 'framework', id: 'tasks', detail: 'full' } as const;
-const PARTS = [
+const PROCESSES = [
   'coord-1',
   'coord-2',
   'coord-3',
@@ -30,7 +30,7 @@ const PARTS = [
 ];
 const ALL = { detail: 'list' } as const;
 
-/** Nobody inspects again when the lease is over. */
+/** Time after which the inspection lease has expired. */
 const LEASE_ENDS_MS = limits.inspectLeaseMs + 500;
 
 interface Round {
@@ -43,17 +43,17 @@ export async function measureInspection(options: {
   rounds: number;
   tasks: number;
 }): Promise<Figure[]> {
-  const [nobody, one, all]: [Round[], Round[], Round[]] = [[], [], []];
+  const [baseline, one, all]: [Round[], Round[], Round[]] = [[], [], []];
   const cluster = await startCluster({ executor: 'noop' });
   try {
-    const pids = PARTS.map((part) => cluster.pidOf(part)).filter((pid) => pid !== undefined);
-    const run = (wanted?: InspectStartInput) =>
-      oneRound(cluster.natsUrl, pids, options.tasks, wanted);
-    // The first tasks are slow: code is compiled, and the tree grows to what its retention holds.
+    const pids = PROCESSES.map((part) => cluster.pidOf(part)).filter((pid) => pid !== undefined);
+    const run = (subscription?: InspectStartInput) =>
+      measureRound(cluster.natsUrl, pids, options.tasks, subscription);
+    // Warm up: the JIT compiles the code, and the tree grows to its retention limit.
     await run();
     await run();
     for (let round = 0; round < options.rounds; round++) {
-      nobody.push(await run());
+      baseline.push(await run());
       one.push(await run(ONE));
       all.push(await run(ALL));
     }
@@ -61,49 +61,60 @@ export async function measureInspection(options: {
     await cluster.stop();
   }
   const rates = (rounds: readonly Round[]) => rounds.map((round) => round.tasksPerSecond);
-  const work = (rounds: readonly Round[]) => rounds.map((round) => round.cpuMsPerTask);
-  // Of the medians: a round that the machine was busy in with something else decides nothing.
+  const cpuTimes = (rounds: readonly Round[]) => rounds.map((round) => round.cpuMsPerTask);
+  // Compare medians, so that one round disturbed by other load does not skew the result.
   const loss = (rounds: readonly Round[]) => [
-    (1 - median(rates(rounds)) / median(rates(nobody))) * 100,
+    (1 - median(rates(rounds)) / median(rates(baseline))) * 100,
   ];
-  const moreWork = (rounds: readonly Round[]) => [
-    (median(work(rounds)) / median(work(nobody)) - 1) * 100,
+  const extraCpu = (rounds: readonly Round[]) => [
+    (median(cpuTimes(rounds)) / median(cpuTimes(baseline)) - 1) * 100,
   ];
   return [
-    { what: 'tasks, nobody inspects', values: rates(nobody), unit: '/s' },
-    { what: 'tasks, one actor is inspected in full', values: rates(one), unit: '/s' },
-    { what: 'tasks, a list of all actors is inspected', values: rates(all), unit: '/s' },
+    { what: 'tasks, no inspection', values: rates(baseline), unit: '/s' },
+    { what: 'tasks, one actor inspected in full', values: rates(one), unit: '/s' },
+    { what: 'tasks, all actors listed', values: rates(all), unit: '/s' },
     {
-      what: 'loss with one actor',
+      what: 'throughput loss, one actor inspected',
       values: loss(one),
       unit: '%',
       goal: { atMost: 3 },
     },
-    { what: 'loss with a list of all', values: loss(all), unit: '%' },
-    { what: 'processor time of the cluster for a task', values: work(nobody), unit: 'ms' },
-    { what: 'more of it with one actor', values: moreWork(one), unit: '%' },
-    { what: 'more of it with a list of all', values: moreWork(all), unit: '%' },
-    { what: 'events heard of one', values: one.map((round) => round.events), unit: '' },
-    { what: 'events heard of all', values: all.map((round) => round.events), unit: '' },
+    { what: 'throughput loss, all actors listed', values: loss(all), unit: '%' },
+    { what: 'cluster cpu time per task', values: cpuTimes(baseline), unit: 'ms' },
+    { what: 'extra cpu time, one actor inspected', values: extraCpu(one), unit: '%' },
+    { what: 'extra cpu time, all actors listed', values: extraCpu(all), unit: '%' },
+    {
+      what: 'events received, one actor inspected',
+      values: one.map((round) => round.events),
+      unit: '',
+    },
+    {
+      what: 'events received, all actors listed',
+      values: all.map((round) => round.events),
+      unit: '',
+    },
   ];
 }
 
-async function oneRound(
+async function measureRound(
   url: string,
   pids: readonly number[],
   tasks: number,
-  wanted: InspectStartInput | undefined,
+  subscription: InspectStartInput | undefined,
 ): Promise<Round> {
-  const looking = wanted && (await look(url, wanted));
+  const inspector = subscription && (await startInspecting(url, subscription));
   const before = cpuTimeMs(pids);
-  const { tasksPerSecond } = await taskLoad({ url, cluster: 'mz', tasks, outstanding: 256 });
+  const { tasksPerSecond } = await runTaskLoad({ url, cluster: 'mz', tasks, outstanding: 256 });
   const cpuMsPerTask = (cpuTimeMs(pids) - before) / tasks;
-  const events = (await looking?.end()) ?? 0;
+  const events = (await inspector?.end()) ?? 0;
   return { tasksPerSecond, cpuMsPerTask, events };
 }
 
-/** Resolves once the lease has begun; `end` tells how many events were heard, and waits for the lease's end. */
-async function look(url: string, wanted: InspectStartInput) {
+/**
+ * Resolves once the lease has started. `end` waits for the lease to expire and returns the number
+ * of events received.
+ */
+async function startInspecting(url: string, subscription: InspectStartInput) {
   const connected = await connectTransport({
     url,
     role: 'client',
@@ -111,9 +122,9 @@ async function look(url: string, wanted: InspectStartInput) {
     log: createLogger({ level: 'silent', fields: {} }),
   });
   let events = 0;
-  let begun: () => void = () => undefined;
+  let onFirstEvent: () => void = () => undefined;
   const first = new Promise<void>((resolve) => {
-    begun = resolve;
+    onFirstEvent = resolve;
   });
   const listener = new InspectionListener({
     transport: connected.transport,
@@ -122,13 +133,13 @@ async function look(url: string, wanted: InspectStartInput) {
     cluster: 'mz',
     onEvent: () => {
       events++;
-      begun();
+      onFirstEvent();
     },
     onErrorChange: (message) => {
       if (message !== undefined) console.error(message);
     },
   });
-  listener.watch([wanted]);
+  listener.watch([subscription]);
   await first;
   return {
     async end(): Promise<number> {

@@ -1,6 +1,6 @@
 /**
- * `npm run bench`: the figures of this machine, as medians over rounds. Starts clusters of its own, through the code of
- * `npm start`, with `fdatasync` on and everything on the one machine.
+ * `npm run bench`: runs the general benchmarks and prints the median and range of the rounds.
+ * Starts its own clusters on this host as `npm start` does, with `fdatasync` enabled.
  */
 
 import { readOptions } from '../options.ts';

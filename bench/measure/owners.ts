@@ -1,14 +1,15 @@
 /**
- * What it costs that a request has an owner: the same load from a user, who has his right through a group, and from
- * `local`, of whom nothing is asked. They take turns on one cluster, and each goes first in every second round.
+ * Measures authorization overhead: runs the same load as a user who is authorized through a group,
+ * and as `local`, which is not checked. The two alternate on one cluster, and swap order each
+ * round.
  */
 import type { Login } from '../../protocol/auth/logins.ts';
 import { startCluster } from '../../tests/cluster/harness.ts';
-import { connectLoad, taskLoad } from '../load/task-load.ts';
-import { ask } from '../load/znode-load.ts';
+import { connectLoad, runTaskLoad } from '../load/task-load.ts';
+import { sendRequest } from '../load/znode-load.ts';
 import type { Figure } from '../report.ts';
 
-/** Of each in one round: short ones, since a machine is not equally quick for long. */
+/** Turns per caller and round. Turns are short because the host's speed varies over time. */
 const TURNS = 8;
 const OUTSTANDING = 256;
 
@@ -17,14 +18,14 @@ type Load = (login: Login | undefined, count: number) => Promise<unknown>;
 export async function measureOwners(options: { rounds: number; tasks: number }): Promise<Figure[]> {
   const cluster = await startCluster({ executor: 'noop', auth: true });
   const { login } = await cluster.connectAs('ada');
-  const where = { url: cluster.natsUrl, cluster: 'mz' };
-  const local = await connectLoad(where);
+  const target = { url: cluster.natsUrl, cluster: 'mz' };
+  const local = await connectLoad(target);
   for (const [name, request] of [
     ['add', { name: 'ada', groups: ['lab'] }],
     ['grant', { to: '@lab', right: 'submit', role: 'default' }],
     ['revoke', { to: '@everybody', right: 'submit' }],
   ] as const)
-    await ask(local.connection, local.subjects.user(name), request, 10_000);
+    await sendRequest(local.connection, local.subjects.user(name), request, 10_000);
   await local.connection.close();
 
   const compare = async (what: string, count: number, load: Load): Promise<Figure[]> => {
@@ -34,18 +35,18 @@ export async function measureOwners(options: { rounds: number; tasks: number }):
     for (let round = 0; round <= options.rounds; round++) {
       const ms = { user: 0, local: 0 };
       for (let turn = 0; turn < 2 * TURNS; turn++) {
-        const who = (turn + (turn >> 1) + round) % 2 === 0 ? 'user' : 'local';
-        const beganMs = performance.now();
-        await load(who === 'user' ? login : undefined, each);
-        ms[who] += performance.now() - beganMs;
+        const caller = (turn + (turn >> 1) + round) % 2 === 0 ? 'user' : 'local';
+        const startMs = performance.now();
+        await load(caller === 'user' ? login : undefined, each);
+        ms[caller] += performance.now() - startMs;
       }
-      const perSecond = (tookMs: number) => (1000 * each * TURNS) / tookMs;
+      const perSecond = (elapsedMs: number) => (1000 * each * TURNS) / elapsedMs;
       if (round > 0) rates.push({ user: perSecond(ms.user), local: perSecond(ms.local) });
     }
     return [
-      { what: `${what}, of a user`, values: rates.map(({ user }) => user), unit: '/s' },
+      { what: `${what}, as a user`, values: rates.map(({ user }) => user), unit: '/s' },
       {
-        what: `${what}: a user's rate to that of local`,
+        what: `${what}: user's rate relative to local`,
         values: rates.map((rate) => rate.user / rate.local),
         unit: '',
         goal: { atLeast: 0.98 },
@@ -54,24 +55,24 @@ export async function measureOwners(options: { rounds: number; tasks: number }):
   };
   const figures = [
     ...(await compare('task.get', 4 * options.tasks, (login, count) =>
-      getLoad({ ...where, login }, count),
+      runGetLoad({ ...target, login }, count),
     )),
     ...(await compare('tasks, submission to final state', options.tasks, (login, tasks) =>
-      taskLoad({ ...where, login, tasks, outstanding: OUTSTANDING }),
+      runTaskLoad({ ...target, login, tasks, outstanding: OUTSTANDING }),
     )),
   ];
   await cluster.stop();
   return figures;
 }
 
-async function getLoad(where: Parameters<typeof connectLoad>[0], count: number): Promise<void> {
-  const { connection, subjects } = await connectLoad(where);
+async function runGetLoad(target: Parameters<typeof connectLoad>[0], count: number): Promise<void> {
+  const { connection, subjects } = await connectLoad(target);
   const held = { name: 'bench', command: 'true', held: true, idempotencyKey: 'bench' };
-  const { taskId } = await ask(connection, subjects.task('submit'), held, 10_000);
-  let left = count;
-  const oneAfterAnother = async () => {
-    while (left-- > 0) await ask(connection, subjects.task('get'), { taskId }, 10_000);
+  const { taskId } = await sendRequest(connection, subjects.task('submit'), held, 10_000);
+  let remaining = count;
+  const runWorker = async () => {
+    while (remaining-- > 0) await sendRequest(connection, subjects.task('get'), { taskId }, 10_000);
   };
-  await Promise.all(Array.from({ length: OUTSTANDING }, oneAfterAnother));
+  await Promise.all(Array.from({ length: OUTSTANDING }, runWorker));
   await connection.close();
 }

@@ -1,4 +1,7 @@
-/** From the start of the processes to a leading coord, a leading master and all agents registered. */
+/**
+ * Measures the time from process start until a coord and a master are elected and all agents have
+ * registered.
+ */
 import { startCluster } from '../../tests/cluster/harness.ts';
 import type { Figure } from '../report.ts';
 

@@ -1,15 +1,18 @@
-/** Task requests with the no-op executor, from the submission to the final state that is durable in the tree. */
+/**
+ * Measures tasks on the no-op executor, from submission until the final state is durable in the
+ * tree.
+ */
 import { startCluster } from '../../tests/cluster/harness.ts';
-import { taskLoad } from '../load/task-load.ts';
+import { runTaskLoad } from '../load/task-load.ts';
 import type { Figure } from '../report.ts';
 
 export async function measureTasks(options: { rounds: number; tasks: number }): Promise<Figure[]> {
   const cluster = await startCluster({ executor: 'noop' });
   const load = { url: cluster.natsUrl, cluster: 'mz', outstanding: 256 };
-  await taskLoad({ ...load, tasks: 2000 });
+  await runTaskLoad({ ...load, tasks: 2000 });
   const results = [];
   for (let round = 0; round < options.rounds; round++)
-    results.push(await taskLoad({ ...load, tasks: options.tasks }));
+    results.push(await runTaskLoad({ ...load, tasks: options.tasks }));
   await cluster.stop();
   return [
     {

@@ -1,6 +1,6 @@
 /** Rates and latencies of the znode API over NATS. */
 import { startCluster } from '../../tests/cluster/harness.ts';
-import { type ZnodeLoadOptions, znodeLoad } from '../load/znode-load.ts';
+import { runZnodeLoad, type ZnodeLoadOptions } from '../load/znode-load.ts';
 import type { Figure } from '../report.ts';
 
 export async function measureZnodes(options: {
@@ -17,7 +17,7 @@ export async function measureZnodes(options: {
   };
   const many = { ...load, sessions: 12, outstanding: 64 };
   const rate = async (operation: ZnodeLoadOptions['operation'], name: string, atLeast?: number) => {
-    const results = await rounds(options.rounds, () => znodeLoad({ ...many, operation }));
+    const results = await rounds(options.rounds, () => runZnodeLoad({ ...many, operation }));
     return [
       {
         what: `${name}: 12 sessions, 64 outstanding each`,
@@ -39,7 +39,7 @@ export async function measureZnodes(options: {
     ];
   };
   const single = await rounds(options.rounds, () =>
-    znodeLoad({ ...load, operation: 'set', sessions: 1, outstanding: 1, warmUpSeconds: 1 }),
+    runZnodeLoad({ ...load, operation: 'set', sessions: 1, outstanding: 1, warmUpSeconds: 1 }),
   );
   const figures: Figure[] = [
     ...(await rate('set', 'znode set', 20_000)),

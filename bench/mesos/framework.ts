@@ -1,4 +1,4 @@
-/** A framework as those of Mesos are: JSON over HTTP, and a request for each acknowledgement. */
+/** A typical Mesos framework: JSON over HTTP, with one request per acknowledgement. */
 import { once } from 'node:events';
 import { Agent, type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -6,14 +6,14 @@ import { RecordReader } from '../../protocol/mesos/codec/recordio.ts';
 import type { Mesos } from '../../protocol/mesos/messages.ts';
 
 const CONNECTIONS = 64;
-/** Of cpus and of memory, for each task. */
+/** Amount of cpus and of memory per task. */
 const AMOUNT = 0.001;
 
 export interface Load {
   readonly tasks: number;
-  /** On one agent at a time. */
+  /** Maximum number of concurrent tasks per agent. */
   readonly outstanding: number;
-  /** Where each is to get to. */
+  /** The state that each task must reach. */
   readonly state: 'TASK_RUNNING' | 'TASK_FINISHED';
 }
 
@@ -33,12 +33,12 @@ export class HttpFramework {
     const framework_info = { name: 'bench', user: '' };
     const stream = await this.post({ type: 'SUBSCRIBE', subscribe: { framework_info } });
     this.headers['Mesos-Stream-Id'] = String(stream.headers['mesos-stream-id']);
-    this.events = eventsOf(stream);
+    this.events = readEvents(stream);
     this.id = (await this.nextEvent()).subscribed!.framework_id;
     return this;
   }
 
-  /** Throws when a task goes wrong, or a call is refused. */
+  /** Throws if a task fails or a call is rejected. */
   async run({ tasks, outstanding, state }: Load): Promise<void> {
     const onAgent = new Map<string, number>();
     const count = ({ value }: Mesos<'AgentID'>, more: number) =>
@@ -53,10 +53,10 @@ export class HttpFramework {
         const length = Math.min(
           tasks - this.launched,
           outstanding - count(offer.agent_id, 0),
-          roomIn(offer),
+          countFittingTasks(offer),
         );
         count(offer.agent_id, length);
-        send(this.accepting(offer, length, state === 'TASK_RUNNING' ? 3600 : 0));
+        send(this.buildAccept(offer, length, state === 'TASK_RUNNING' ? 3600 : 0));
       }
       if (update === undefined) continue;
       const { task_id, agent_id, uuid, state: now, message } = update.status;
@@ -76,12 +76,12 @@ export class HttpFramework {
     this.agent.destroy();
   }
 
-  private accepting(
+  private buildAccept(
     { id, agent_id }: Mesos<'Offer'>,
     length: number,
     refuse_seconds: number,
   ): Mesos<'scheduler.Call'> {
-    // As those of bench/load/task-load.ts.
+    // The same tasks as in bench/load/task-load.ts.
     const task_infos = Array.from(
       { length },
       (): Mesos<'TaskInfo'> => ({
@@ -110,24 +110,28 @@ export class HttpFramework {
 
   private async post(call: Mesos<'scheduler.Call'>): Promise<IncomingMessage> {
     const { agent, headers, port } = this;
-    const asking = request(`http://127.0.0.1:${port}/api/v1/scheduler`, {
+    const httpRequest = request(`http://127.0.0.1:${port}/api/v1/scheduler`, {
       method: 'POST',
       agent,
       headers,
     });
-    const [answer] = await once(asking.end(JSON.stringify(call)), 'response');
-    if (answer.statusCode >= 300) throw new Error(`${call.type}: ${await text(answer)}`);
-    return answer;
+    const [response] = await once(httpRequest.end(JSON.stringify(call)), 'response');
+    if (response.statusCode >= 300) throw new Error(`${call.type}: ${await text(response)}`);
+    return response;
   }
 }
 
-/** For how many tasks: what came free while another offer was open is offered by itself. */
-function roomIn({ resources = [] }: Mesos<'Offer'>): number {
-  const amountOf = (name: string) => resources.find((one) => one.name === name)?.scalar?.value ?? 0;
-  return Math.round(Math.min(amountOf('cpus'), amountOf('mem')) / AMOUNT);
+/**
+ * Returns how many tasks fit the offer. Offers can be small: resources freed while another offer is
+ * open are offered separately.
+ */
+function countFittingTasks({ resources = [] }: Mesos<'Offer'>): number {
+  const getAmount = (name: string) =>
+    resources.find((one) => one.name === name)?.scalar?.value ?? 0;
+  return Math.round(Math.min(getAmount('cpus'), getAmount('mem')) / AMOUNT);
 }
 
-async function* eventsOf(stream: IncomingMessage): AsyncGenerator<Mesos<'scheduler.Event'>> {
+async function* readEvents(stream: IncomingMessage): AsyncGenerator<Mesos<'scheduler.Event'>> {
   const reader = new RecordReader(2 ** 30);
   for await (const bytes of stream)
     for (const record of reader.push(bytes)) yield JSON.parse(Buffer.from(record).toString());

@@ -1,4 +1,4 @@
-/** A real master with many frameworks, or with many emulated agents and their tasks. */
+/** Measures a real master with many frameworks, or with many emulated agents and tasks. */
 import { once } from 'node:events';
 import { get } from 'node:http';
 import { finished } from 'node:stream/promises';
@@ -13,9 +13,9 @@ import { reservePort } from '../../tests/support/nats-server.ts';
 import { cpuTimeMs } from '../load/cpu-time.ts';
 import type { Figure } from '../report.ts';
 import { EmulatedAgents } from '../scheduler/new-leader/agents.ts';
-import { agentIdOf } from '../scheduler/new-leader/records.ts';
+import { buildAgentId } from '../scheduler/new-leader/records.ts';
 import { HttpFramework } from './framework.ts';
-import type { Probed } from './probe.ts';
+import type { ProbeSample } from './probe.ts';
 
 const AGENTS = 1000;
 const TASKS_PER_AGENT = 20;
@@ -25,7 +25,7 @@ const FRAMEWORKS = 500;
 interface Master {
   readonly cluster: TestCluster;
   readonly port: number;
-  readonly look: (what: 'memory' | 'waits') => Promise<Probed>;
+  readonly sample: (what: 'memory' | 'waits') => Promise<ProbeSample>;
 }
 
 export function measureState(rounds: number): Promise<Figure[]> {
@@ -40,9 +40,9 @@ export function measureState(rounds: number): Promise<Figure[]> {
     const all = [];
     for (let round = 0; round < rounds; round++)
       all.push({
-        none: await askState(master, 0),
-        one: await askState(master, 1),
-        many: await askState(master, CALLERS),
+        none: await measureStateRequests(master, 0),
+        one: await measureStateRequests(master, 1),
+        many: await measureStateRequests(master, CALLERS),
       });
     framework.close();
     await agents.close();
@@ -53,19 +53,19 @@ export function measureState(rounds: number): Promise<Figure[]> {
         all.map(({ one }) => one.cpuMs),
       ),
       ms(
-        `  for ${CALLERS} who ask at once`,
+        `  with ${CALLERS} concurrent callers`,
         all.map(({ many }) => many.cpuMs),
       ),
       {
         ...ms(
-          '  longest wait of other work, in cpu time',
+          '  longest event loop stall, cpu time',
           all.map(({ one, many }) => Math.max(one.waitCpuMs, many.waitCpuMs)),
         ),
         goal: { atMost: 20 },
-        peers: { 'nobody asks': all.map(({ none }) => none.waitCpuMs) },
+        peers: { 'no callers': all.map(({ none }) => none.waitCpuMs) },
       },
       ms(
-        '  by the clock',
+        '  longest event loop stall, wall time',
         all.map(({ one, many }) => Math.max(one.waitMs, many.waitMs)),
       ),
     ];
@@ -80,39 +80,39 @@ export async function measureFrameworks(rounds: number): Promise<Figure[]> {
     {
       ...common,
       what: `each of ${FRAMEWORKS} frameworks: heap and buffers`,
-      values: all.map(({ held }) => held),
+      values: all.map(({ retained }) => retained),
     },
     { ...common, what: '  resident memory', values: all.map(({ resident }) => resident) },
   ];
 }
 
-/** KB for each. */
-async function subscribeMany({ port, look }: Master) {
+/** Returns the memory per framework in KB. */
+async function subscribeMany({ port, sample }: Master) {
   const frameworks = [await new HttpFramework(port).subscribe()];
-  const before = await look('memory');
+  const before = await sample('memory');
   while (frameworks.length <= FRAMEWORKS) {
     frameworks.push(await new HttpFramework(port).subscribe());
-    // Its second connection.
+    // Opens the framework's second connection.
     await frameworks.at(-1)!.call({ type: 'REVIVE' });
   }
-  const after = await look('memory');
+  const after = await sample('memory');
   for (const framework of frameworks) framework.close();
-  const each = (name: keyof Probed) => (after[name] - before[name]) / FRAMEWORKS / 1000;
-  return { held: each('heldBytes'), resident: each('residentBytes') };
+  const each = (name: keyof ProbeSample) => (after[name] - before[name]) / FRAMEWORKS / 1000;
+  return { retained: each('retainedBytes'), resident: each('residentBytes') };
 }
 
-async function askState({ cluster, port, look }: Master, callers: number) {
-  const usedMs = () => cpuTimeMs([cluster.pidOf('master-1')!]);
-  const ask = async () => {
-    const [answer] = await once(get(`http://127.0.0.1:${port}/state`), 'response');
-    if (answer.statusCode !== 200) throw new Error(`/state: ${answer.statusCode}`);
-    await finished(answer.resume());
+async function measureStateRequests({ cluster, port, sample }: Master, callers: number) {
+  const readCpuMs = () => cpuTimeMs([cluster.pidOf('master-1')!]);
+  const requestState = async () => {
+    const [response] = await once(get(`http://127.0.0.1:${port}/state`), 'response');
+    if (response.statusCode !== 200) throw new Error(`/state: ${response.statusCode}`);
+    await finished(response.resume());
   };
   await pause(1000);
-  await look('waits');
-  const beforeMs = usedMs();
-  await Promise.all(callers === 0 ? [pause(2000)] : Array.from({ length: callers }, ask));
-  return { cpuMs: usedMs() - beforeMs, ...(await look('waits')) };
+  await sample('waits');
+  const beforeMs = readCpuMs();
+  await Promise.all(callers === 0 ? [pause(2000)] : Array.from({ length: callers }, requestState));
+  return { cpuMs: readCpuMs() - beforeMs, ...(await sample('waits')) };
 }
 
 async function emulateAgents(cluster: TestCluster) {
@@ -127,11 +127,11 @@ async function emulateAgents(cluster: TestCluster) {
   const agents = new EmulatedAgents(
     { clock: systemClock, random: systemRandom, log: silentLog, transport: connected.transport },
     'mz',
-    new Map(Array.from({ length: AGENTS }, (_, index) => [agentIdOf(index), []])),
+    new Map(Array.from({ length: AGENTS }, (_, index) => [buildAgentId(index), []])),
   );
   agents.states = ['TASK_RUNNING'];
   const { id, epoch } = (await cluster.waitUntilHealthy()).leadingMaster!;
-  agents.leaderSeen(id as MasterId, epoch as Epoch);
+  agents.onLeaderElected(id as MasterId, epoch as Epoch);
   while (agents.registered.size < AGENTS) await pause(100);
   return connected;
 }
@@ -146,10 +146,10 @@ async function withMaster<Result>(
     PROBE_PORT: `${probePort}`,
   };
   const cluster = await startCluster({ coords: 1, masters: 1, agents, http: true, env });
-  const look = async (what: string) =>
-    (await (await fetch(`http://127.0.0.1:${probePort}/${what}`)).json()) as Probed;
+  const sample = async (what: string) =>
+    (await (await fetch(`http://127.0.0.1:${probePort}/${what}`)).json()) as ProbeSample;
   try {
-    return await measure({ cluster, port: cluster.httpPorts.masters[0]!, look });
+    return await measure({ cluster, port: cluster.httpPorts.masters[0]!, sample });
   } finally {
     await cluster.stop();
   }

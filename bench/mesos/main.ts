@@ -1,4 +1,4 @@
-/** `npm run bench:mesos`: what the door for Mesos' clients costs, on real processes. */
+/** `npm run bench:mesos`: measures the cost of the Mesos HTTP API on real processes. */
 import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
 import { measureFrameworks, measureState } from './large-master.ts';

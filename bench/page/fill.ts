@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
 import { createSubjects } from '../../protocol/nats/subjects.ts';
 import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
-import { ask } from '../load/znode-load.ts';
+import { sendRequest } from '../load/znode-load.ts';
 
 const OUTSTANDING = 500;
 const TIMEOUT_MS = 120_000;
@@ -16,7 +16,12 @@ export function requestTasks<Name extends keyof TaskReplies>(
   name: Name,
   request: object,
 ): Promise<TaskReplies[Name]> {
-  return ask(connection, createSubjects('mz').task(name), { ...request }, TIMEOUT_MS) as never;
+  return sendRequest(
+    connection,
+    createSubjects('mz').task(name),
+    { ...request },
+    TIMEOUT_MS,
+  ) as never;
 }
 
 export async function fill(

@@ -108,11 +108,7 @@ async function measure(
   await (await browser.newPage()).goto('data:text/html,warm');
   for (let round = 0; round <= rounds; round++) {
     const { page, ms } = await firstView(browser, url);
-    record(
-      round === 0 ? 'first view, of a master that has served no page yet' : 'first view',
-      ms,
-      1000,
-    );
+    record(round === 0 ? 'first view, cold master' : 'first view', ms, 1000);
     const stop = probe(connection);
     for (const query of [...filters, ''])
       record(`filter: ${query || '(none)'}`, await timed(page, typing(query), HAS_ROWS), 100);
@@ -124,7 +120,7 @@ async function measure(
       'scroll to the middle',
       await timed(page, scroll, `document.querySelector('#task-row-${middle} a')`),
     );
-    record("meanwhile another client's longest wait for the master", await stop());
+    record('longest latency of a concurrent client', await stop());
     await page.browserContext().close();
   }
   return [...figures.values()];

@@ -1,4 +1,7 @@
-/** Ledger, roles and allocator of one leadership, with agents and frameworks that only take part in the books. */
+/**
+ * The master's ledger, roles and allocator, with agents and frameworks that exist only in the
+ * resource accounting.
+ */
 
 import {
   type AllocateOptions,
@@ -15,28 +18,28 @@ import { threadCpuMs } from '../load/cpu-time.ts';
 export interface ClusterSize {
   readonly policy: PolicyName;
   readonly agents: number;
-  /** Each waits in a role of its own. */
+  /** Each application queues its tasks in its own role. */
   readonly applications?: number;
   readonly waiting?: number;
-  /** Frameworks that take anything. */
-  readonly takers?: number;
+  /** Number of offer-based frameworks without constraints. */
+  readonly offerFrameworks?: number;
 }
 
-/** Of an agent, in tasks of the usual size. */
+/** Capacity of an agent, in default-sized tasks. */
 const TASKS_PER_AGENT = 20;
 
 export class EmulatedCluster {
-  /** Of the allocator, in milliseconds of processor time. */
+  /** The allocator's longest turn, in ms of cpu time. */
   longestTurnMs = 0;
   private readonly ledger = new Ledger(new Roles());
   private readonly allocator: Allocator;
   private readonly size: ClusterSize;
-  private readonly held: Allocation[] = [];
+  private readonly allocations: Allocation[] = [];
   private ended = 0;
   private submitted = 0;
 
   constructor(size: ClusterSize) {
-    const { policy, agents, applications = 0, waiting = 0, takers = 0 } = size;
+    const { policy, agents, applications = 0, waiting = 0, offerFrameworks = 0 } = size;
     const { roles } = this.ledger;
     this.size = size;
     this.allocator = new Allocator(this.ledger, policies[policy]({ roles, isStrict: false }));
@@ -50,7 +53,7 @@ export class EmulatedCluster {
     for (let index = 0; index < applications; index++)
       this.allocator.activateFramework(`app-${index}` as FrameworkId);
     for (let index = 0; index < waiting; index++) this.submit();
-    for (let index = 0; index < takers; index++) {
+    for (let index = 0; index < offerFrameworks; index++) {
       const id = `framework-${index}` as FrameworkId;
       this.allocator.addOfferConsumer(id, `role-${index % 50}`, {
         excludes: () => false,
@@ -60,12 +63,15 @@ export class EmulatedCluster {
     }
   }
 
-  /** They ask for more than any agent has. */
-  addImpossible(count: number): void {
+  /** Queues tasks that are too large for any agent. */
+  addUnschedulable(count: number): void {
     for (let index = 0; index < count; index++) this.submit(1000);
   }
 
-  /** Places so many: as tasks end others take their place, and new ones are submitted. */
+  /**
+   * Places `count` tasks in steady state: running tasks end to make room, and each placed task is
+   * replaced in the queue.
+   */
   churn(count: number): void {
     for (let placed = 0; placed < count; ) {
       const { placements } = this.turn({
@@ -74,29 +80,29 @@ export class EmulatedCluster {
       });
       placed += placements.length;
       for (const { allocation } of placements) {
-        this.held.push(allocation);
+        this.allocations.push(allocation);
         this.submit();
       }
       if (placements.length < PLACEMENTS_PER_TURN) this.end(PLACEMENTS_PER_TURN);
-      this.check();
+      this.checkAccounting();
     }
   }
 
   offerAll(): void {
     for (let more = true; more; ) {
       const turn = this.turn({ placedMax: PLACEMENTS_PER_TURN, includeOfferQueues: true });
-      for (const { allocation } of turn.placements) this.held.push(allocation);
+      for (const { allocation } of turn.placements) this.allocations.push(allocation);
       more = turn.more;
-      this.check();
+      this.checkAccounting();
     }
   }
 
-  returnAll(): void {
-    this.end(this.held.length);
-    this.check();
+  releaseAll(): void {
+    this.end(this.allocations.length);
+    this.checkAccounting();
   }
 
-  returnOneByOne(count: number): void {
+  releaseOneByOne(count: number): void {
     for (let index = 0; index < count; index++) {
       this.end(1);
       this.offerAll();
@@ -104,7 +110,7 @@ export class EmulatedCluster {
   }
 
   private turn(options: AllocateOptions) {
-    // Of this thread alone: others collect garbage beside it.
+    // Use thread cpu time, to exclude concurrent garbage collection.
     const beforeMs = threadCpuMs();
     const result = this.allocator.allocate(options);
     this.longestTurnMs = Math.max(this.longestTurnMs, threadCpuMs() - beforeMs);
@@ -112,8 +118,8 @@ export class EmulatedCluster {
   }
 
   private end(count: number): void {
-    for (let index = 0; index < count && this.ended < this.held.length; index++)
-      this.ledger.release(this.held[this.ended++]!);
+    for (let index = 0; index < count && this.ended < this.allocations.length; index++)
+      this.ledger.release(this.allocations[this.ended++]!);
   }
 
   private submit(cpus = 1): void {
@@ -132,8 +138,9 @@ export class EmulatedCluster {
     });
   }
 
-  private check(): void {
-    const wrong = this.ledger.takeUnbalanced();
-    if (wrong.length > 0) throw new Error(`resource accounting mismatch on agent ${wrong[0]}`);
+  private checkAccounting(): void {
+    const unbalanced = this.ledger.takeUnbalanced();
+    if (unbalanced.length > 0)
+      throw new Error(`resource accounting mismatch on agent ${unbalanced[0]}`);
   }
 }

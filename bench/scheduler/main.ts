@@ -1,25 +1,26 @@
 /**
- * `npm run bench:scheduler`: what the master costs at the size of large clusters, in processor time of this one process,
- * beside what others have published of theirs. Agents and frameworks are emulated; the allocator is measured policy by
- * policy. Also on a machine that is busy with other things processor time grows, since they share its caches: the least of
- * the rounds stands beside their median.
+ * `npm run bench:scheduler`: measures the master's cpu time at large cluster sizes, next to figures
+ * published for other schedulers. Agents and frameworks are emulated, and the allocator is measured
+ * once per policy. Reports the median and range of the rounds. Other load on the host inflates even
+ * cpu time, because caches are shared.
  */
 
 import { type PolicyName, policyNames } from '../../actors/master/scheduling/policies/contract.ts';
 import { reduceMajorGcFrequency } from '../../runtime/process/v8-flags.ts';
-import { collectGarbage, cpuMsOf } from '../load/cpu-time.ts';
+import { collectGarbage, measureCpuMs } from '../load/cpu-time.ts';
 import { median } from '../load/histogram.ts';
 import { readOptions } from '../options.ts';
+import { formatMedianAndRange } from '../report.ts';
 import { EmulatedCluster } from './emulated-cluster.ts';
-import { measureNewLeader } from './new-leader/measure.ts';
+import { measureNewLeader, type NewLeaderFigures, type Successor } from './new-leader/measure.ts';
 
-/** The one that is measured, and those that it is compared with. */
+/** The measured cluster, followed by its baselines. */
 type Clusters = [EmulatedCluster, ...EmulatedCluster[]];
 
 interface Row {
   readonly what: string;
   readonly reference: string;
-  readonly wanted: string;
+  readonly goal: string;
   readonly unit: 'ms' | '/s' | 'times';
   readonly make: (policy: PolicyName) => Clusters;
   readonly measure: (...clusters: Clusters) => number;
@@ -27,16 +28,19 @@ interface Row {
 
 const PLACED = 50_000;
 const CYCLES = 5;
-const large = (policy: PolicyName) =>
+const createLargeCluster = (policy: PolicyName) =>
   new EmulatedCluster({ policy, agents: 4_000, applications: 100, waiting: 100_000 });
-const perSecond = (cluster: EmulatedCluster) =>
-  PLACED / (cpuMsOf(() => cluster.churn(PLACED)) / 1000);
+const measurePlacementRate = (cluster: EmulatedCluster) =>
+  PLACED / (measureCpuMs(() => cluster.churn(PLACED)) / 1000);
 
-/** They take turns of some hundredths of a second: the speed of a shared machine changes within seconds. */
-function rateBeside(one: EmulatedCluster, other: EmulatedCluster): number {
+/**
+ * Returns the first cluster's placement rate relative to the second's. They alternate in short
+ * turns, because a shared host's speed varies within seconds.
+ */
+function measureRelativeRate(one: EmulatedCluster, other: EmulatedCluster): number {
   const TURNS = 20;
-  const turnMs = (cluster: EmulatedCluster) => cpuMsOf(() => cluster.churn(PLACED / TURNS));
-  // The first pays for compiling and for fresh memory.
+  const turnMs = (cluster: EmulatedCluster) => measureCpuMs(() => cluster.churn(PLACED / TURNS));
+  // Warm up: the first placements pay for JIT compilation and heap growth.
   for (const cluster of [one, other]) cluster.churn(PLACED / 10);
   let [oneMs, otherMs] = [0, 0];
   for (let turn = 0; turn < TURNS; turn += 2) {
@@ -47,19 +51,19 @@ function rateBeside(one: EmulatedCluster, other: EmulatedCluster): number {
   return otherMs / oneMs;
 }
 
-function cycle(agents: number, frameworks: number, reference: string, wanted: string): Row {
+function cycle(agents: number, frameworks: number, reference: string, goal: string): Row {
   return {
     what: `all of ${agents} agents offered to ${frameworks} frameworks`,
     reference,
-    wanted: `${wanted}, in turns of 10 ms`,
+    goal: `${goal}, in turns of 10 ms`,
     unit: 'ms',
-    make: (policy) => [new EmulatedCluster({ policy, agents, takers: frameworks })],
-    // All frameworks decline in between.
+    make: (policy) => [new EmulatedCluster({ policy, agents, offerFrameworks: frameworks })],
+    // All frameworks decline their offers between cycles.
     measure: (cluster) =>
       median(
         Array.from({ length: CYCLES }, () => {
-          cluster.returnAll();
-          return cpuMsOf(() => cluster.offerAll());
+          cluster.releaseAll();
+          return measureCpuMs(() => cluster.offerAll());
         }),
       ),
   };
@@ -67,38 +71,38 @@ function cycle(agents: number, frameworks: number, reference: string, wanted: st
 
 const rows: Readonly<Record<string, Row>> = {
   placements: {
-    what: 'placements a second: 4,000 agents, 100 applications, 100,000 waiting',
+    what: 'placements per second: 4,000 agents, 100 applications, 100,000 queued',
     reference: "YARN's CapacityScheduler: 12,600",
-    wanted: '50,000',
+    goal: '50,000',
     unit: '/s',
-    make: (policy) => [large(policy)],
-    measure: perSecond,
+    make: (policy) => [createLargeCluster(policy)],
+    measure: measurePlacementRate,
   },
   impossible: {
-    what: 'the same, with every tenth task one that can never run',
-    reference: 'Kubernetes: three quarters of the rate without',
-    wanted: '0.9 of the rate without',
+    what: 'relative placement rate when every tenth task is unschedulable',
+    reference: 'Kubernetes: 0.75 of the baseline rate',
+    goal: '0.9 of the baseline rate',
     unit: 'times',
     make: (policy) => {
-      const cluster = large(policy);
-      cluster.addImpossible(10_000);
-      return [cluster, large(policy)];
+      const cluster = createLargeCluster(policy);
+      cluster.addUnschedulable(10_000);
+      return [cluster, createLargeCluster(policy)];
     },
-    measure: (mixed, plain) => rateBeside(mixed, plain!),
+    measure: (mixed, plain) => measureRelativeRate(mixed, plain!),
   },
   cycle: cycle(1_000, 100, 'Mesos 1.8: 50 ms', '12 ms'),
   largeCycle: cycle(10_000, 1_000, 'Mesos 1.8: 1,100 ms', '275 ms'),
   change: {
-    what: 'one agent back and offered again, of 10,000, with 1,000 frameworks',
+    what: 'one of 10,000 agents released and offered again, with 1,000 frameworks',
     reference: '',
-    wanted: '1 ms',
+    goal: '1 ms',
     unit: 'ms',
     make: (policy) => {
-      const cluster = new EmulatedCluster({ policy, agents: 10_000, takers: 1_000 });
+      const cluster = new EmulatedCluster({ policy, agents: 10_000, offerFrameworks: 1_000 });
       cluster.offerAll();
       return [cluster];
     },
-    measure: (cluster) => cpuMsOf(() => cluster.returnOneByOne(500)) / 500,
+    measure: (cluster) => measureCpuMs(() => cluster.releaseOneByOne(500)) / 500,
   },
 };
 
@@ -115,29 +119,26 @@ const isKnown = only.every((name) => name === 'leader' || Object.hasOwn(rows, na
 if (policies.length === 0 || !isKnown || !(rounds >= 1) || !(agents >= 1)) {
   const names = [...Object.keys(rows), 'leader'].join(',');
   console.error(
-    `usage: npm run bench:scheduler -- [--policies ${policyNames.join(',')}] [--only ${names}] [--rounds N] [--agents N]\n\n--agents: of the new leader`,
+    `usage: npm run bench:scheduler -- [--policies ${policyNames.join(',')}] [--only ${names}] [--rounds N] [--agents N]\n\n--agents: cluster size for the leader benchmark`,
   );
   process.exit(2);
 }
 
-const shown = (value: number) =>
-  value >= 100 ? Math.round(value).toLocaleString('en') : value.toFixed(2);
-
-/** A master that has been at work has its code compiled. */
+/** Warms up the JIT, as in a long-running master. */
 function warmUp(policy: PolicyName): void {
   const cluster = new EmulatedCluster({
     policy,
     agents: 2_000,
     applications: 20,
     waiting: 10_000,
-    takers: 100,
+    offerFrameworks: 100,
   });
   cluster.churn(20_000);
-  cluster.returnOneByOne(1_000);
+  cluster.releaseOneByOne(1_000);
 }
 
-function print({ what, reference, wanted, unit, make, measure }: Row): void {
-  console.log(`\n${what}\n  ${reference === '' ? '' : `${reference}; `}wanted: ${wanted}`);
+function print({ what, reference, goal, unit, make, measure }: Row): void {
+  console.log(`\n${what}\n  ${reference === '' ? '' : `${reference}; `}goal: ${goal}`);
   for (const policy of policies) {
     const turns: number[] = [];
     warmUp(policy);
@@ -150,27 +151,34 @@ function print({ what, reference, wanted, unit, make, measure }: Row): void {
       turns.push(cluster.longestTurnMs);
       return value;
     });
-    const best = unit === 'ms' ? Math.min(...all) : Math.max(...all);
     console.log(
-      `  ${policy.padEnd(9)} ${shown(median(all))} ${unit}, at best ${shown(best)}; longest turn ${shown(median(turns))} ms, at best ${shown(Math.min(...turns))}`,
+      `  ${policy.padEnd(9)} ${formatMedianAndRange(all, unit)}; longest turn ${formatMedianAndRange(turns, 'ms')}`,
     );
   }
 }
 
-// As a master does; its young generation is set in package.json.
+async function printFailover(title: string, successor: Successor): Promise<void> {
+  const results: NewLeaderFigures[] = [];
+  for (let round = 0; round < rounds; round++)
+    results.push(await measureNewLeader(agents, 10, successor));
+  const format = (field: keyof NewLeaderFigures) => {
+    const seconds = results.map((result) => result[field] / 1000);
+    return formatMedianAndRange(seconds, 's');
+  };
+  console.log(
+    `  ${title}: master cpu ${format('masterMs')}, coord cpu ${format('coordMs')}, wall time ${format('wallMs')}`,
+  );
+}
+
+console.log(`Median (range) of ${rounds} rounds`);
+// Use the master's GC settings. The young generation size is set in package.json.
 reduceMajorGcFrequency();
 for (const [name, row] of Object.entries(rows)) if (only.includes(name)) print(row);
 if (only.includes('leader')) {
   const tasks = 10 * agents;
   console.log(
-    `\na new leader of ${agents} agents and ${tasks} tasks: from its election until all have registered and a new task has run\n  Mesos 1.5: 4.4 s; wanted: 4 s`,
+    `\na new leader of ${agents} agents and ${tasks} tasks: from its election until all have registered and a new task has run\n  Mesos 1.5: 4.4 s; goal: 4 s`,
   );
-  const waiting = Array.from({ length: rounds }, () => 'waiting' as const);
-  for (const successor of [...waiting, 'started' as const]) {
-    const { masterMs, coordMs, wallMs } = await measureNewLeader(agents, 10, successor);
-    const who = successor === 'waiting' ? 'it was waiting' : 'it was only just started';
-    console.log(
-      `  ${who}: ${shown(masterMs / 1000)} s of the master's processor time, ${shown(coordMs / 1000)} s of the coord's beside it; ${shown(wallMs / 1000)} s by the clock`,
-    );
-  }
+  await printFailover('warm standby', 'waiting');
+  await printFailover('newly started master', 'started');
 }

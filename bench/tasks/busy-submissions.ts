@@ -1,4 +1,7 @@
-/** Many submissions while the first of them keep all processors busy: is one lost, or sent again for want of an answer? */
+/**
+ * Submits many tasks while the first ones saturate all cpus, and counts submissions that are lost
+ * or resent after a timeout.
+ */
 import { connect, type ServiceStats } from 'nats';
 import { listTasks } from '../../cli/tasks/lookup.ts';
 import { taskStates } from '../../protocol/tasks/task-states.ts';
@@ -10,18 +13,18 @@ const BUSY = 'timeout 1 sh -c "while :; do :; done"; true';
 const STATS_MS = 2_000;
 
 export async function measureBusySubmissions(natsUrl: string, count: number): Promise<Figure[]> {
-  // Every tenth stands before the one that it depends on.
+  // Every tenth task is listed before its dependency.
   const tasks = Array.from({ length: count }, (_, index) => ({
     name: `busy-${index}`,
     command: BUSY,
     resources: { cpus: 0.5, mem: 16 },
     dependsOn: index % 10 === 0 && index + 1 < count ? [`busy-${index + 1}`] : [],
   }));
-  const before = await requestsSeen(natsUrl);
+  const before = await countSubmitRequests(natsUrl);
   const cost = await withJob(tasks, (path) =>
     runCommand(natsUrl, 'submit', '--detach', '-f', path),
   );
-  const sent = (await requestsSeen(natsUrl)) - before;
+  const sent = (await countSubmitRequests(natsUrl)) - before;
   const connection = await connectCluster({ url: natsUrl, cluster: 'mz' });
   const known = (await listTasks(connection, { states: taskStates })).filter(({ name }) =>
     name.startsWith('busy-'),
@@ -35,21 +38,21 @@ export async function measureBusySubmissions(natsUrl: string, count: number): Pr
       unit: '',
       goal: { atMost: 0 },
     },
-    { what: `${what}: sent again`, values: [sent - count], unit: '', goal: { atMost: 0 } },
+    { what: `${what}: resent`, values: [sent - count], unit: '', goal: { atMost: 0 } },
     { what: `${what}: rate`, values: [count / (cost.wallMs / 1000)], unit: '/s' },
   ];
 }
 
-/** As the leading master counts them. */
-async function requestsSeen(natsUrl: string): Promise<number> {
+/** Returns the leading master's count of submit requests. */
+async function countSubmitRequests(natsUrl: string): Promise<number> {
   const connection = await connect({ servers: natsUrl });
   try {
-    const answers = await connection.requestMany('$SRV.STATS.mesozoo-tasks', undefined, {
+    const replies = await connection.requestMany('$SRV.STATS.mesozoo-tasks', undefined, {
       maxWait: STATS_MS,
     });
     let seen = 0;
-    for await (const answer of answers)
-      for (const endpoint of answer.json<ServiceStats>().endpoints ?? [])
+    for await (const reply of replies)
+      for (const endpoint of reply.json<ServiceStats>().endpoints ?? [])
         if (endpoint.subject === 'mz.task.submit') seen += endpoint.num_requests;
     return seen;
   } finally {

@@ -1,7 +1,8 @@
 /**
- * `npm run bench:tasks`: what tasks cost and what people who submit them wait for, as medians over rounds, beside those of
- * the peers that can be had here (by apt-get and pip, into a temporary directory). One runs at a time. Processor time says
- * nearly the same on a machine that is busy with other things; rates and waits do not.
+ * `npm run bench:tasks`: measures task overhead and submission latency, and compares them with
+ * other task runners, which are fetched with apt-get and pip into a temporary directory. Runners
+ * are measured one at a time. Other load on the host affects rates and latencies, but hardly cpu
+ * time.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -35,12 +36,12 @@ const values = readOptions({
 const rounds = Number(values.rounds);
 const tasks = Number(values.tasks);
 const submissions = Number(values.submissions);
-/** Each on a cluster of its own: what they submit is still there afterwards. */
-const oursAlone = {
+/** Measurements without peers. Each gets its own cluster, because it leaves its tasks behind. */
+const measuresWithoutPeers = {
   file: (url: string) => measureSweep(url, rounds),
   busy: (url: string) => measureBusySubmissions(url, submissions),
 };
-const names = Object.keys({ ...measures, ...oursAlone });
+const names = Object.keys({ ...measures, ...measuresWithoutPeers });
 const peerNames = values.peers === 'none' ? [] : values.peers.split(',');
 if (
   values.only?.some((name) => !names.includes(name)) ||
@@ -54,10 +55,10 @@ if (
   process.exit(2);
 }
 
-let figures = await figuresOf('mesozoo', startOurs);
+let figures = await measureContender('mesozoo', startOurs);
 for (const name of peerNames) {
-  const theirs = await figuresOf(name, peers[name]!).catch((error: Error) => {
-    console.error(`${name} is left out: ${error.message}`);
+  const theirs = await measureContender(name, peers[name]!).catch((error: Error) => {
+    console.error(`skipping ${name}: ${error.message}`);
     return [];
   });
   figures = figures.map((figure) => {
@@ -65,21 +66,21 @@ for (const name of peerNames) {
     return same ? { ...figure, peers: { ...figure.peers, [name]: same.values } } : figure;
   });
 }
-for (const measure of chosen(oursAlone)) {
+for (const measure of selectMeasures(measuresWithoutPeers)) {
   const cluster = await startCluster();
   figures.push(...(await measure(cluster.natsUrl).finally(() => cluster.stop())));
 }
 printFigures(figures, values.json);
 process.exit(0);
 
-function chosen<Measure>(all: Readonly<Record<string, Measure>>): Measure[] {
+function selectMeasures<Measure>(all: Readonly<Record<string, Measure>>): Measure[] {
   return Object.entries(all)
     .filter(([name]) => values.only?.includes(name) ?? true)
     .map(([, measure]) => measure);
 }
 
-async function figuresOf(name: string, start: StartContender): Promise<Figure[]> {
-  if (chosen(measures).length === 0) return [];
+async function measureContender(name: string, start: StartContender): Promise<Figure[]> {
+  if (selectMeasures(measures).length === 0) return [];
   console.error(`${name} …`);
   const directory = mkdtempSync(join(tmpdir(), 'mesozoo-bench-'));
   let contender: Contender | undefined;
@@ -87,7 +88,7 @@ async function figuresOf(name: string, start: StartContender): Promise<Figure[]>
     contender = await start(directory);
     const size = { rounds, tasks: Math.min(tasks, contender.tasksMax ?? tasks) };
     const found: Figure[] = [];
-    for (const measure of chosen(measures)) found.push(...(await measure(contender, size)));
+    for (const measure of selectMeasures(measures)) found.push(...(await measure(contender, size)));
     return found;
   } finally {
     await contender?.stop?.();

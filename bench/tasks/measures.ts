@@ -1,4 +1,7 @@
-/** What is asked of every contender. One round of each is not counted: it fills caches and lets compilers work. */
+/**
+ * The measurements run against every contender. The first round of each is a warm-up and is
+ * discarded.
+ */
 import { withDescendants } from '../coord/process-tree.ts';
 import { cpuTimeWithChildrenMs } from '../load/cpu-time.ts';
 import type { Figure } from '../report.ts';
@@ -10,42 +13,45 @@ export interface Size {
   readonly tasks: number;
 }
 
-const COMMANDS_A_ROUND = 3;
-const ALONE_A_ROUND = 40;
+const COMMANDS_PER_ROUND = 3;
+const SEQUENTIAL_TASKS_PER_ROUND = 40;
 
 export const measures = {
   async commands({ list, one }, { rounds }) {
-    const lists = await repeated(rounds * COMMANDS_A_ROUND, list);
-    const ones = await repeated(rounds * COMMANDS_A_ROUND, one);
+    const lists = await repeatAfterWarmUp(rounds * COMMANDS_PER_ROUND, list);
+    const ones = await repeatAfterWarmUp(rounds * COMMANDS_PER_ROUND, one);
     return [
-      time(
+      buildTimeFigure(
         'ps: cpu time of the client',
         lists.map(({ cpuMs }) => cpuMs),
         100,
       ),
-      time(
+      buildTimeFigure(
         'submit -- true: cpu time of the client',
         ones.map(({ cpuMs }) => cpuMs),
         100,
       ),
-      time(
-        'submit -- true: from Enter to the prompt',
+      buildTimeFigure(
+        'submit -- true: wall time',
         ones.map(({ wallMs }) => wallMs),
         150,
       ),
     ];
   },
-  many: ({ many }, size) => throughput('tasks from a program', many, size),
-  array: ({ array }, size) => throughput('an array by a command', array, size),
+  many: ({ many }, size) => measureThroughput('tasks through the API', many, size),
+  array: ({ array }, size) => measureThroughput('array through the CLI', array, size),
   async alone({ alone }, { rounds }) {
-    const medians = await repeated(rounds, alone && (() => alone(ALONE_A_ROUND)));
-    return [time('one task alone from a program, p50', medians, 25)];
+    const medians = await repeatAfterWarmUp(
+      rounds,
+      alone && (() => alone(SEQUENTIAL_TASKS_PER_ROUND)),
+    );
+    return [buildTimeFigure('one task at a time through the API, p50', medians, 25)];
   },
   async sweep({ sweep }, { rounds }) {
-    const costs = await repeated(rounds, sweep && (() => sweep(SWEEP_TASKS)));
-    const what = `an array of ${SWEEP_TASKS}: from Enter to the prompt`;
+    const costs = await repeatAfterWarmUp(rounds, sweep && (() => sweep(SWEEP_TASKS)));
+    const what = `submitting an array of ${SWEEP_TASKS}: wall time`;
     return [
-      time(
+      buildTimeFigure(
         what,
         costs.map(({ wallMs }) => wallMs),
         200,
@@ -54,24 +60,24 @@ export const measures = {
   },
 } satisfies Record<string, (contender: Contender, size: Size) => Promise<Figure[]>>;
 
-/** Of all processes: servers, tasks, clients, and this one, which submits. */
-async function throughput(
+/** Counts the cpu time of all processes: servers, tasks, clients and this submitting process. */
+async function measureThroughput(
   what: string,
   run: Contender['many'],
   { rounds, tasks }: Size,
 ): Promise<Figure[]> {
   if (run === undefined) return [];
-  const usedMs = () => cpuTimeWithChildrenMs(withDescendants([process.pid]));
-  const costs = await repeated(rounds, async () => {
-    const beforeMs = usedMs();
+  const readCpuMs = () => cpuTimeWithChildrenMs(withDescendants([process.pid]));
+  const costs = await repeatAfterWarmUp(rounds, async () => {
+    const beforeMs = readCpuMs();
     const startedMs = performance.now();
     await run(tasks);
     const seconds = (performance.now() - startedMs) / 1000;
-    return { rate: tasks / seconds, cpuMs: (usedMs() - beforeMs) / tasks };
+    return { rate: tasks / seconds, cpuMs: (readCpuMs() - beforeMs) / tasks };
   });
   return [
-    time(
-      `${what}: cpu time of each`,
+    buildTimeFigure(
+      `${what}: cpu time per task`,
       costs.map(({ cpuMs }) => cpuMs),
       6,
     ),
@@ -84,13 +90,16 @@ async function throughput(
   ];
 }
 
-async function repeated<Value>(rounds: number, run?: () => Promise<Value>): Promise<Value[]> {
+async function repeatAfterWarmUp<Value>(
+  rounds: number,
+  run?: () => Promise<Value>,
+): Promise<Value[]> {
   if (run === undefined) return [];
   const values: Value[] = [];
   for (let round = 0; round <= rounds; round++) values.push(await run());
   return values.slice(1);
 }
 
-function time(what: string, values: readonly number[], atMost: number): Figure {
+function buildTimeFigure(what: string, values: readonly number[], atMost: number): Figure {
   return { what, values, unit: 'ms', goal: { atMost } };
 }

@@ -1,4 +1,4 @@
-/** Five hundred tasks of one file, as somebody tries parameters: until the shell asks for the next command. */
+/** Measures how long the CLI takes to submit a job file of 500 tasks, as in a parameter sweep. */
 
 import { listTasks } from '../../cli/tasks/lookup.ts';
 import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
@@ -19,13 +19,13 @@ export async function measureSweep(natsUrl: string, rounds: number): Promise<Fig
     const each: CommandCost[] = [];
     for (let round = 0; round < rounds; round++) {
       each.push(await runCommand(natsUrl, 'submit', '--detach', '-f', path));
-      await untilAllHaveEnded(natsUrl);
+      await waitForAllTasks(natsUrl);
     }
     return each;
   });
   return [
     {
-      what: `a job file of ${SWEEP_TASKS}: from Enter to the prompt`,
+      what: `a job file of ${SWEEP_TASKS}: wall time`,
       values: costs.map(({ wallMs }) => wallMs / 1000),
       unit: 's',
       goal: { atMost: 0.2 },
@@ -38,8 +38,8 @@ export async function measureSweep(natsUrl: string, rounds: number): Promise<Fig
   ];
 }
 
-/** Or the next round would share the machine with them. */
-async function untilAllHaveEnded(url: string): Promise<void> {
+/** Waits for all tasks to end, so that they do not compete with the next round. */
+async function waitForAllTasks(url: string): Promise<void> {
   const connection = await connectCluster({ url, cluster: 'mz' });
   const states = taskStates.filter((state) => !isFinal(state));
   while ((await listTasks(connection, { states })).length > 0) await pause(500);

@@ -73,7 +73,7 @@ describe('contexts', () => {
 
   test.each([
     ['context add a', /specify the address, for example --nats/],
-    ['context add a --nats http://b', /--nats: "http:\/\/b" is no address/],
+    ['context add a --nats http://b', /--nats: "http:\/\/b" is not a NATS server address/],
     ['context add a! --nats b', /"a!" is not a valid context name: letters, digits/],
     ['context add a --nats b --user me', /--user and --password-stdin must be used together/],
     ['context add a --nats b --token-stdin', /on stdin, but it was empty/],

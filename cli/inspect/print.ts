@@ -26,6 +26,8 @@ export async function printEvents(
         context.printJson(event, 'line');
         return;
       }
+      // An idle quorum changes its quiescence state several times a second, which would bury the rest.
+      if (kind === undefined && event.sessionId.startsWith('quiescence.')) return;
       const line = formatter.line(event);
       if (line !== undefined) context.print(`${line}\n`);
     },

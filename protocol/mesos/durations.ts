@@ -1,4 +1,7 @@
-/** Durations as Mesos writes them in queries, flags and an executor's environment: `1.5secs`. */
+/**
+ * Parses and formats Mesos durations such as `1.5secs`, used in queries, flags and executor
+ * environments.
+ */
 import { MesozooError } from '../core/errors.ts';
 
 const NANOSECONDS = new Map([
@@ -12,31 +15,31 @@ const NANOSECONDS = new Map([
   ['ns', 1],
 ]);
 
-/** Throws BAD_REQUEST with Mesos' text: `Invalid duration '1'`. */
+/** Throws BAD_REQUEST with Mesos' error text, such as `Invalid duration '1'`. */
 export function parseDurationMs(text: string): number {
-  const refused = (why: string) => new MesozooError('BAD_REQUEST', why);
+  const badRequest = (message: string) => new MesozooError('BAD_REQUEST', message);
   const unitAt = text.search(/[^\d.]/);
-  if (unitAt === -1) throw refused(`Invalid duration '${text}'`);
+  if (unitAt === -1) throw badRequest(`Invalid duration '${text}'`);
   const [digits, unit] = [text.slice(0, unitAt), text.slice(unitAt)];
   if (digits === '' || Number.isNaN(Number(digits)))
-    throw refused(`Failed to convert '${digits}' to number`);
-  const each = NANOSECONDS.get(unit);
-  if (each === undefined)
-    throw refused(
+    throw badRequest(`Failed to convert '${digits}' to number`);
+  const unitNs = NANOSECONDS.get(unit);
+  if (unitNs === undefined)
+    throw badRequest(
       `Unknown duration unit '${unit}'; supported units are 'ns', 'us', 'ms', 'secs', 'mins', 'hrs', 'days', and 'weeks'`,
     );
-  const nanoseconds = Number(digits) * each;
+  const nanoseconds = Number(digits) * unitNs;
   if (nanoseconds > 2 ** 63)
-    throw refused(
+    throw badRequest(
       "Argument out of the range that a Duration can represent due to int64_t's size limit",
     );
   return nanoseconds / 1e6;
 }
 
-/** In the greatest unit that gives a whole number: `15mins`, `1500ms`. */
+/** Uses the largest unit that gives an integer: `15mins`, `1500ms`. */
 export function formatDuration(durationMs: number): string {
   const nanoseconds = Math.round(durationMs * 1e6);
-  for (const [unit, each] of NANOSECONDS)
-    if (nanoseconds !== 0 && nanoseconds % each === 0) return `${nanoseconds / each}${unit}`;
+  for (const [unit, unitNs] of NANOSECONDS)
+    if (nanoseconds !== 0 && nanoseconds % unitNs === 0) return `${nanoseconds / unitNs}${unit}`;
   return '0ns';
 }

@@ -1,4 +1,4 @@
-/** The types of Mesos' messages, derived from the tables in `schema/`. */
+/** TypeScript types of the Mesos messages, derived from the tables in `schema/`. */
 import type { enums, messages } from './schema/all.ts';
 
 type Messages = typeof messages;
@@ -8,8 +8,9 @@ export type MessageName = keyof Messages;
 export type EnumName = keyof Enums;
 
 /**
- * A message in its JSON form, `Mesos<'scheduler.Call'>`, or the names of an enum, `Mesos<'TaskState'>`. Bytes are base64.
- * Integers of 64 bits are numbers, exact up to 2^53. A double may be infinite, and is never NaN.
+ * A message in its JSON form (`Mesos<'scheduler.Call'>`) or the names of an enum
+ * (`Mesos<'TaskState'>`). Bytes are base64. 64-bit integers are numbers, exact up to 2^53. A double
+ * may be infinite but is never NaN.
  */
 export type Mesos<Name extends MessageName | EnumName> = ByName[Name];
 

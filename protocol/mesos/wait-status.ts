@@ -1,17 +1,20 @@
-/** Ends and signals as Mesos tells them: by the numbers of Linux. */
+/** Converts exit codes and signals to the Linux numbers that Mesos reports. */
 
-/** From 1 on. */
+/** Signal names in numeric order, starting at 1. */
 const signals = [
   'HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT',
   'CHLD CONT STOP TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS',
 ].flatMap((line) => line.split(' ').map((name) => `SIG${name}`));
 
-export function signalOfNumber(number: number): string | undefined {
+export function getSignalName(number: number): string | undefined {
   return signals[number - 1];
 }
 
-/** As wait(2) gives it: 256 for exit code 1, 9 for SIGKILL. As in shells, 128 + n stands for signal n. */
-export function waitStatusOf({
+/**
+ * Encodes as wait(2) does: 256 for exit code 1, 9 for SIGKILL. As in shells, exit code 128 + n
+ * means signal n.
+ */
+export function toWaitStatus({
   exitCode,
   signal = '',
 }: {
@@ -19,5 +22,5 @@ export function waitStatusOf({
   readonly signal?: string;
 }): number | undefined {
   if (exitCode === undefined) return signals.indexOf(signal) + 1 || undefined;
-  return signalOfNumber(exitCode - 128) ? exitCode - 128 : exitCode * 256;
+  return getSignalName(exitCode - 128) ? exitCode - 128 : exitCode * 256;
 }

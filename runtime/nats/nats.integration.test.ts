@@ -239,7 +239,7 @@ describe('services', () => {
       oneOf: [{ required: ['command'] }, { required: ['argv'] }, { required: ['image'] }],
       additionalProperties: false,
       properties: {
-        dependsOn: { maxItems: 10_000, description: expect.stringMatching(/finished/) },
+        dependsOn: { maxItems: 10_000, description: expect.stringMatching(/must finish/) },
       },
     });
     const [stats] = await collect(await discovery.stats());

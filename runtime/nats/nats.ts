@@ -81,7 +81,7 @@ export interface ConnectOptions {
   /** The connection does not receive its own messages. */
   readonly noEcho?: boolean;
   /**
-   * Idle time before a keepalive ping (nats-silence.ts). By default, an unresponsive server is
+   * Idle time before a keepalive ping (keepalive.ts). By default, an unresponsive server is
    * dropped after three seconds.
    */
   readonly keepaliveIdleMs?: number;

@@ -83,10 +83,10 @@ describe.skipIf(missing !== undefined)('docker compose', () => {
       cluster.zookeeperPorts.map((port) => openSession({ host: '127.0.0.1', port })),
     );
     const [first, second] = sessions;
-    const created = await first!.ask(create('/compose'));
+    const created = await first!.request(create('/compose'));
     expect(created.error).toBe(0);
-    await second!.ask(sync('/compose'));
-    expect((await second!.ask(getData('/compose'))).error).toBe(0);
+    await second!.request(sync('/compose'));
+    expect((await second!.request(getData('/compose'))).error).toBe(0);
     for (const session of sessions) session.drop();
   });
 

@@ -1,7 +1,8 @@
 /**
- * The guides are true: their examples are taken out of the pages and run on a real cluster, and must print what stands
- * beside them ("…" is whatever differs from run to run). Python and Go, whose clients are not on every machine, are
- * held against the definitions: every subject and every field that they name exists.
+ * Runs the examples of the task guides on a real cluster, and compares their output with the output
+ * in the guide ("…" matches text that varies between runs). The Python and Go clients are not
+ * installed on every host, so those examples are checked against the API schemas: every subject and
+ * field that they use must exist.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { chmodSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -26,22 +27,22 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-function page(name: string): string {
+function readGuide(name: string): string {
   return readFileSync(join(root, 'docs', 'guides', name), 'utf8');
 }
 
-function blocks(text: string, language: string): string[] {
+function extractCodeBlocks(text: string, language: string): string[] {
   const found = [...text.matchAll(/^```(\w*)\n(.*?)^```$/gms)];
   return found.filter(([, each]) => each === language).map(([, , code]) => code!);
 }
 
-interface Ran {
+interface RunResult {
   readonly exitCode: number | null;
   readonly lines: string[];
   readonly stderr: string;
 }
 
-function run(program: string, args: readonly string[], path = ''): Promise<Ran> {
+function run(program: string, args: readonly string[], path = ''): Promise<RunResult> {
   const child = spawn(program, args, {
     cwd: directory,
     env: {
@@ -53,8 +54,8 @@ function run(program: string, args: readonly string[], path = ''): Promise<Ran> 
   });
   let stdout = '';
   let stderr = '';
-  child.stdout.on('data', (piece) => (stdout += piece));
-  child.stderr.on('data', (piece) => (stderr += piece));
+  child.stdout.on('data', (chunk) => (stdout += chunk));
+  child.stderr.on('data', (chunk) => (stderr += chunk));
   return new Promise((done) => {
     child.on('close', (exitCode) =>
       done({ exitCode, lines: stdout.trimEnd().split('\n'), stderr }),
@@ -62,21 +63,21 @@ function run(program: string, args: readonly string[], path = ''): Promise<Ran> 
   });
 }
 
-/** What differs from run to run is put out of both. */
-function expectPrinted(ran: Ran, text: string): void {
-  const expected = blocks(text, 'text').join('').trimEnd().split('\n');
-  const shown = ran.lines.map((line, index) => {
+/** Compares the output with the guide's text blocks, in which "…" is a wildcard. */
+function expectGuideOutput(result: RunResult, text: string): void {
+  const expected = extractCodeBlocks(text, 'text').join('').trimEnd().split('\n');
+  const normalized = result.lines.map((line, index) => {
     const parts = expected[index]?.split('…') ?? [];
     const pattern = parts.map((part) => part.replace(/[^\w\s]/g, '\\$&')).join('.*');
     return parts.length > 1 && new RegExp(`^${pattern}$`).test(line) ? expected[index] : line;
   });
-  expect({ ...ran, lines: shown }).toEqual({ exitCode: 0, lines: expected, stderr: '' });
+  expect({ ...result, lines: normalized }).toEqual({ exitCode: 0, lines: expected, stderr: '' });
 }
 
 describe('publish tasks', () => {
   it('with the nats command line', async () => {
-    const text = page('publish-tasks.md');
-    // The real one would fill in the `{{.ID}}` of a reader's command.
+    const text = readGuide('publish-tasks.md');
+    // The real nats CLI would expand `{{.ID}}` in the user's command as a template.
     expect(text).not.toMatch(/nats (req|pub)( --raw)? mz\.task\.submit/);
     const bin = join(directory, 'bin-');
     const programs = mkdtempSync(bin);
@@ -104,9 +105,11 @@ console.log(typeof value === 'string' ? value : JSON.stringify(value));
 `,
     );
     const script = join(directory, 'guide.sh');
-    // A second is enough for a listener to begin on a machine that has nothing else to do: here it is waited for.
-    const patience = `sleep() { command sleep "$1"; while ls starts-* > ls.txt 2>&1; do command sleep 0.1; done; }
-# And so is the last thing that each listener is to hear.
+    // The guide sleeps a second for a subscriber to start, which is too short on a busy host.
+    // Override `sleep` to wait for the subscription, and `kill` to wait for the subscriber's last
+    // message.
+    const prelude = `sleep() { command sleep "$1"; while ls starts-* > ls.txt 2>&1; do command sleep 0.1; done; }
+# The last message that each subscriber must receive before it is killed.
 last=('"end":true' 'watched.*TASK_FAILED' plain) files=(followed events events) killed=0
 kill() {
   until grep -q "\${last[killed]}" "\${files[killed]}.txt"; do command sleep 0.1; done
@@ -114,30 +117,31 @@ kill() {
   command kill "$1"
 }
 `;
-    writeFileSync(script, patience + blocks(text, 'sh').join('\n'));
-    const ran = await run('bash', ['-eu', script], programs);
-    expectPrinted(ran, text);
+    writeFileSync(script, prelude + extractCodeBlocks(text, 'sh').join('\n'));
+    const result = await run('bash', ['-eu', script], programs);
+    expectGuideOutput(result, text);
     const followed = readFileSync(join(directory, 'followed.txt'), 'utf8').trim().split('\n');
-    const pieces = followed.map((line) => JSON.parse(line) as { data: string; end?: boolean });
-    expect('line 1\nline 2\nline 3\nline 4\n').toContain(pieces.map(({ data }) => data).join(''));
+    const chunks = followed.map((line) => JSON.parse(line) as { data: string; end?: boolean });
+    expect('line 1\nline 2\nline 3\nline 4\n').toContain(chunks.map(({ data }) => data).join(''));
   }, 180_000);
 
   it('from JavaScript', async () => {
-    const text = page('publish-tasks-javascript.md');
-    writeFileSync(join(directory, 'tasks.mjs'), blocks(text, 'js').join('\n'));
-    expectPrinted(await run(process.execPath, ['tasks.mjs']), text);
+    const text = readGuide('publish-tasks-javascript.md');
+    writeFileSync(join(directory, 'tasks.mjs'), extractCodeBlocks(text, 'js').join('\n'));
+    expectGuideOutput(await run(process.execPath, ['tasks.mjs']), text);
   }, 180_000);
 
-  it('from Python, as far as Python is here: it compiles', () => {
-    const code = blocks(page('publish-tasks-python.md'), 'python').join('\n\n');
+  it('the Python example compiles', () => {
+    const code = extractCodeBlocks(readGuide('publish-tasks-python.md'), 'python').join('\n\n');
     writeFileSync(join(directory, 'tasks.py'), code);
     const compiled = spawnSync('python3', ['-m', 'py_compile', 'tasks.py'], {
       cwd: directory,
       encoding: 'utf8',
     });
-    // A machine without Python has only the definitions to hold it against, below.
-    const isAbsent = (compiled.error as NodeJS.ErrnoException | undefined)?.code === 'ENOENT';
-    expect(isAbsent ? 0 : compiled.status, compiled.stderr).toBe(0);
+    // Without Python, only the schema checks below apply.
+    const isPythonMissing =
+      (compiled.error as NodeJS.ErrnoException | undefined)?.code === 'ENOENT';
+    expect(isPythonMissing ? 0 : compiled.status, compiled.stderr).toBe(0);
     expect(code).toMatch(/^asyncio\.run\(main\(\)\)$/m);
   });
 });
@@ -148,13 +152,13 @@ describe.each([
   'publish-tasks-python.md',
   'publish-tasks-go.md',
 ])('%s', (name) => {
-  it('names subjects that exist', () => {
+  it('uses only existing subjects', () => {
     const patterns = subjectTable.map(({ pattern }) => pattern.split('.'));
-    const named = [...page(name).matchAll(/\bmz\.((?:task|znode|session)\.[a-z.]*[a-z])/g)].map(
-      ([, subject]) => subject!.split('.'),
-    );
-    expect(named.length).toBeGreaterThan(10);
-    for (const subject of named)
+    const subjects = [
+      ...readGuide(name).matchAll(/\bmz\.((?:task|znode|session)\.[a-z.]*[a-z])/g),
+    ].map(([, subject]) => subject!.split('.'));
+    expect(subjects.length).toBeGreaterThan(10);
+    for (const subject of subjects)
       expect(
         patterns.some((pattern) => subject.every((token, index) => pattern[index] === token)),
         subject.join('.'),
@@ -162,8 +166,10 @@ describe.each([
   });
 });
 
-/** What stands between a bracket and the one that closes it, without what stands in brackets inside. */
-function inside(text: string, from: number): string {
+/**
+ * Returns the text between the bracket at `from` and its closing bracket, without nested brackets.
+ */
+function extractBracketContent(text: string, from: number): string {
   let depth = 0;
   let found = '';
   for (const character of text.slice(from)) {
@@ -179,14 +185,14 @@ describe.each([
   ['publish-tasks-python.md', 'python', /\bask\((?=\s*nc,\s*"mz\.task\.(\w+)")/g, /\b(\w+)=/g],
   ['publish-tasks-go.md', 'go', /"mz\.task\.(\w+)", object\{/g, /"(\w+)":/g],
 ] as const)('%s', (name, language, call, field) => {
-  it('asks with fields that exist, but for the request that shows an error', () => {
-    const code = blocks(page(name), language).join('\n');
+  it('uses only existing request fields, except in the error example', () => {
+    const code = extractCodeBlocks(readGuide(name), language).join('\n');
     const unknown: string[] = [];
     let count = 0;
     for (const match of code.matchAll(call)) {
       const shape = taskRequests[match[1] as TaskRequestName].shape;
       const bracket = match.index + match[0].length - 1;
-      for (const [, key] of inside(code, bracket).matchAll(field)) {
+      for (const [, key] of extractBracketContent(code, bracket).matchAll(field)) {
         count += 1;
         if (!Object.hasOwn(shape, key!)) unknown.push(`${match[1]}: ${key}`);
       }

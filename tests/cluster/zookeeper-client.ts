@@ -5,7 +5,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import {
   type Address,
-  type Hello,
+  type ConnectRequest,
   type Incoming,
   WireConnection,
 } from '../zookeeper/wire/connection.ts';
@@ -31,7 +31,7 @@ export class ZooKeeperClient {
   private readonly timeoutMs: number;
   private nextAddressIndex: number;
   private connection: WireConnection | undefined;
-  private session: Pick<Hello, 'sessionId' | 'password'> = {};
+  private session: Pick<ConnectRequest, 'sessionId' | 'password'> = {};
   private lastZxid = 0n;
 
   /** `first` is the index of the address to try first. */
@@ -73,7 +73,12 @@ export class ZooKeeperClient {
 
   private async handshake(connection: WireConnection): Promise<boolean> {
     const { timeoutMs, lastZxid } = this;
-    connection.sayHello({ timeoutMs, lastZxidSeen: lastZxid, readOnly: false, ...this.session });
+    connection.sendConnectRequest({
+      timeoutMs,
+      lastZxidSeen: lastZxid,
+      readOnly: false,
+      ...this.session,
+    });
     const incoming = await connection.next(REPLY_TIMEOUT_MS);
     // A server that is behind this client's zxid, or has no leader, closes the connection without a
     // reply.

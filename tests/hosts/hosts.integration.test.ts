@@ -163,7 +163,7 @@ describe.skipIf(await ensurePrograms()).each(servers)(
       expect(output).toContain('the harvest is in');
       const home = '/usr/local/lib/node_modules/mesozoo';
       const page = await first.runOk(
-        `node ${import.meta.dirname}/load-page.mjs http://localhost:5050/`,
+        `node ${import.meta.dirname}/load-web-ui.mjs http://localhost:5050/`,
       );
       expect(page).toMatch(/^200 \/web\/lib\/preact[\s\S]*^200 \/web\/cluster\/main/m);
       expect(page).not.toMatch(/^(?!200)/m);

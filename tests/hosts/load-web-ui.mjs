@@ -1,5 +1,5 @@
 /**
- * `load-page.mjs URL`: fetches the web UI and every resource that it references, and prints "STATUS
+ * `load-web-ui.mjs URL`: fetches the web UI and every resource that it references, and prints "STATUS
  * PATH" for each. Runs on any Node version.
  */
 const seen = new Set([process.argv[2]]);

@@ -3,7 +3,7 @@
  * callers.
  */
 import { describe, expect, test } from 'vitest';
-import { shapeOf } from '../../protocol/mesos/codec/shapes.ts';
+import { getDescriptor } from '../../protocol/mesos/codec/descriptors.ts';
 import type { Json, Request } from '../mesos/http-response.ts';
 import { machines, reserved, schedule, volume } from '../mesos/operator/calls.ts';
 import { group, launch, task } from '../mesos/scheduler/frameworks.ts';
@@ -38,7 +38,7 @@ const call = (type: string, rule: Rule, payload?: object): Row => [
   { path: '/api/v1', body: { type, [type.toLowerCase()]: payload } },
 ];
 const listCallTypes = (name: 'master.Call' | 'scheduler.Call') =>
-  Object.keys(shapeOf(name).byName.get('type')!.values!);
+  Object.keys(getDescriptor(name).byName.get('type')!.values!);
 const none = { agent_id: { value: 'none' } };
 
 /** A new path or call needs a row here. */

@@ -10,32 +10,36 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => cluster.stop());
 
-const page = (path: string, member = 0) => fetch(`${cluster.adminUrls[member]}${path}`);
+const fetchAdmin = (path: string, member = 0) => fetch(`${cluster.adminUrls[member]}${path}`);
 
-async function told(name: string, member = 0): Promise<Record<string, unknown>> {
-  const answer = await page(`/commands/${name}`, member);
-  expect(answer.status).toBe(200);
-  expect(answer.headers.get('content-type')).toBe('application/json');
-  return (await answer.json()) as Record<string, unknown>;
+async function runAdminCommand(name: string, member = 0): Promise<Record<string, unknown>> {
+  const response = await fetchAdmin(`/commands/${name}`, member);
+  expect(response.status).toBe(200);
+  expect(response.headers.get('content-type')).toBe('application/json');
+  return (await response.json()) as Record<string, unknown>;
 }
 
 describe('the admin commands', () => {
   it('are listed', async () => {
-    const answer = await page('/commands');
-    expect(answer.status).toBe(200);
-    expect(await answer.text()).toContain('<a href="/commands/stats">stats</a>');
-    expect((await page('/')).status).toBe(404);
+    const response = await fetchAdmin('/commands');
+    expect(response.status).toBe(200);
+    expect(await response.text()).toContain('<a href="/commands/stats">stats</a>');
+    expect((await fetchAdmin('/')).status).toBe(404);
     expect((await fetch(`${cluster.adminUrls[0]}/commands/ruok`, { method: 'POST' })).status).toBe(
       405,
     );
   });
 
   it('respond under their full and short names', async () => {
-    expect(await told('ruok')).toEqual({ command: 'ruok', error: null });
-    expect(await told('isro')).toEqual({ command: 'is_read_only', error: null, read_only: false });
+    expect(await runAdminCommand('ruok')).toEqual({ command: 'ruok', error: null });
+    expect(await runAdminCommand('isro')).toEqual({
+      command: 'is_read_only',
+      error: null,
+      read_only: false,
+    });
     const { port } = cluster.zookeeperAddresses[0]!;
     const address = expect.stringMatching(/^127\.0\.0\.1:\d+$/) as string;
-    expect(await told('voting_view')).toMatchObject({
+    expect(await runAdminCommand('voting_view')).toMatchObject({
       current_config: {
         1: {
           server_addresses: [address],
@@ -45,58 +49,61 @@ describe('the admin commands', () => {
         },
       },
     });
-    expect(await told('zabstate')).toMatchObject({
+    expect(await runAdminCommand('zabstate')).toMatchObject({
       myid: 1,
       voting: true,
       zabstate: 'broadcast',
       quorum_address: { one: address },
     });
-    expect(await told('conf', 1)).toMatchObject({
+    expect(await runAdminCommand('conf', 1)).toMatchObject({
       command: 'configuration',
       client_port: cluster.zookeeperAddresses[1]?.port,
       server_id: 2,
     });
-    expect(await told('mntr')).toMatchObject({ command: 'monitor', quorum_size: 3 });
-    expect(await told('nonsense')).toEqual({
+    expect(await runAdminCommand('mntr')).toMatchObject({ command: 'monitor', quorum_size: 3 });
+    expect(await runAdminCommand('nonsense')).toEqual({
       command: 'nonsense',
       error: 'Unknown command: nonsense',
     });
   });
 
   it('do not support restore', async () => {
-    const answer = await fetch(`${cluster.adminUrls[0]}/commands/restore`, {
+    const response = await fetch(`${cluster.adminUrls[0]}/commands/restore`, {
       method: 'POST',
       body: 'a snapshot',
     });
-    expect(answer.status).toBe(503);
-    expect(await answer.json()).toMatchObject({ command: 'restore' });
+    expect(response.status).toBe(503);
+    expect(await response.json()).toMatchObject({ command: 'restore' });
   });
 
   it('agree on the leader', async () => {
-    const members = await Promise.all([0, 1, 2].map((member) => told('leader', member)));
+    const members = await Promise.all([0, 1, 2].map((member) => runAdminCommand('leader', member)));
     expect(members.filter(({ is_leader }) => is_leader === true)).toHaveLength(1);
     expect(new Set(members.map(({ leader_id }) => leader_id)).size).toBe(1);
   });
 
   it("show a client's connection and watches, and the same digests on all members", async () => {
     const session: OpenSession = await openSession(cluster.zookeeperAddresses[0]!);
-    await session.ask(create('/seen', { flags: 1 }));
-    for (let number = 0; number < 300; number += 1) await session.ask(setData('/seen', 'x', -1));
-    await session.ask(getData('/seen', true));
-    const text = await (await page('/commands/connections')).text();
+    await session.request(create('/seen', { flags: 1 }));
+    for (let number = 0; number < 300; number += 1)
+      await session.request(setData('/seen', 'x', -1));
+    await session.request(getData('/seen', true));
+    const text = await (await fetchAdmin('/commands/connections')).text();
     expect(text).toContain(`"session_id": ${session.id},`);
-    expect(await (await page('/commands/watches')).text()).toContain(`"${session.id}": [`);
-    expect(await told('wchp')).toHaveProperty(['path_to_session_ids', '/seen']);
-    expect(await told('dump', 2)).toHaveProperty([
+    expect(await (await fetchAdmin('/commands/watches')).text()).toContain(`"${session.id}": [`);
+    expect(await runAdminCommand('wchp')).toHaveProperty(['path_to_session_ids', '/seen']);
+    expect(await runAdminCommand('dump', 2)).toHaveProperty([
       'session_id_to_ephemeral_paths',
       String(session.id),
     ]);
-    expect(await told('stats')).toMatchObject({
+    expect(await runAdminCommand('stats')).toMatchObject({
       server_stats: { num_alive_client_connections: 1 },
     });
     await expect
       .poll(async () => {
-        const hashes = await Promise.all([0, 1, 2].map((member) => told('hash', member)));
+        const hashes = await Promise.all(
+          [0, 1, 2].map((member) => runAdminCommand('hash', member)),
+        );
         const digests = hashes.map(({ digests }) => digests as { readonly zxid: number }[]);
         return {
           least: Math.min(...digests.map((all) => all.length)) >= 2,
@@ -104,17 +111,17 @@ describe('the admin commands', () => {
         };
       })
       .toEqual({ least: true, different: 1 });
-    await told('srst');
-    await told('crst');
-    expect(await told('srvr')).toMatchObject({ server_stats: { packets_received: 0 } });
+    await runAdminCommand('srst');
+    await runAdminCommand('crst');
+    expect(await runAdminCommand('srvr')).toMatchObject({ server_stats: { packets_received: 0 } });
     session.drop();
   });
 });
 
 it('/metrics uses the metric names of mntr', async () => {
-  const answer = await page('/metrics');
-  expect(answer.headers.get('content-type')).toMatch(/^text\/plain; version=0\.0\.4/);
-  const text = await answer.text();
+  const response = await fetchAdmin('/metrics');
+  expect(response.headers.get('content-type')).toMatch(/^text\/plain; version=0\.0\.4/);
+  const text = await response.text();
   expect(text).toMatch(/^# TYPE znode_count gauge\nznode_count \d+$/m);
   for (const name of ['updatelatency_count', 'connection_request_count'])
     expect(text).toMatch(new RegExp(`^${name} [1-9]\\d*$`, 'm'));

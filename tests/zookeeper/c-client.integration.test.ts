@@ -4,46 +4,46 @@
  */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { startCluster, type TestCluster } from '../cluster/harness.ts';
-import { foreignClientsMissing, programsOfC } from './support/foreign-clients.ts';
-import { Interactive } from './support/interactive.ts';
+import { InteractiveProcess } from './support/interactive.ts';
+import { cClientDirectory, thirdPartyClientsMissing } from './support/third-party-clients.ts';
 
-const LIMIT_MS = 180_000;
+const TIMEOUT_MS = 180_000;
 
-describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's C client", () => {
+describe.skipIf(thirdPartyClientsMissing !== undefined)("ZooKeeper's C client", () => {
   let cluster: TestCluster;
   let servers: string[];
-  let programs: Interactive[] = [];
+  let programs: InteractiveProcess[] = [];
   beforeAll(async () => {
     cluster = await startCluster({ masters: 1, agents: 0 });
     servers = cluster.zookeeperAddresses.map(({ host, port }) => `${host}:${port}`);
-  }, LIMIT_MS);
+  }, TIMEOUT_MS);
   afterEach(async () => {
     await Promise.all(programs.map((program) => program.stop()));
     programs = [];
   });
   afterAll(() => cluster?.stop());
 
-  function start(name: string, ...args: string[]): Interactive {
-    const program = new Interactive(`${programsOfC}/${name}`, args);
+  function start(name: string, ...args: string[]): InteractiveProcess {
+    const program = new InteractiveProcess(`${cClientDirectory}/${name}`, args);
     programs.push(program);
     return program;
   }
 
   /** Starts a shell, which connects to the first server in the list that accepts it. */
-  async function shell(among: readonly string[]): Promise<Interactive> {
-    const program = start('cli_mt', '-h', among.join());
-    await program.until('Got a new session id: 0x');
+  async function shell(addresses: readonly string[]): Promise<InteractiveProcess> {
+    const program = start('cli_mt', '-h', addresses.join());
+    await program.waitFor('Got a new session id: 0x');
     return program;
   }
 
   /** Types each command, and waits for the expected parts of its output in order. */
-  async function converse(
-    program: Interactive,
-    ...turns: readonly (readonly [string, ...string[]])[]
+  async function expectOutputs(
+    program: InteractiveProcess,
+    ...steps: readonly (readonly [string, ...string[]])[]
   ): Promise<void> {
-    for (const [command, ...answer] of turns) {
+    for (const [command, ...expected] of steps) {
       program.type(command);
-      for (const part of answer) await program.until(part);
+      for (const part of expected) await program.waitFor(part);
     }
   }
 
@@ -51,7 +51,7 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's C client", () 
     'creates, reads, writes and deletes',
     async () => {
       const client = await shell(servers);
-      await converse(
+      await expectOutputs(
         client,
         ['create /c', '[/c]: rc = 0\n', 'name = /c\n'],
         ['create /c', '[/c]: rc = -110\n'],
@@ -74,20 +74,20 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's C client", () 
         ['get /zookeeper/quota', '/zookeeper/quota: rc = 0\n'],
       );
       client.type('quit');
-      expect(await client.ended()).toBe(0);
+      expect(await client.waitForExit()).toBe(0);
       const later = await shell(servers);
-      await converse(later, ['sync /c', 'rc = 0\n'], ['get /c/e', '/c/e: rc = -101\n']);
+      await expectOutputs(later, ['sync /c', 'rc = 0\n'], ['get /c/e', '/c/e: rc = -101\n']);
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 
   it(
     'fails to authenticate with an unknown scheme',
     async () => {
       const client = await shell(servers);
-      await converse(client, ['addauth none x', 'Authentication failure. Shutting down...\n']);
+      await expectOutputs(client, ['addauth none x', 'Authentication failure. Shutting down...\n']);
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 
   it(
@@ -95,14 +95,14 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's C client", () 
     async () => {
       const load = start('load_gen', servers.join(), '/load', '500');
       for (let round = 0; round < 3; round += 1)
-        for (const what of ['write', 'read', 'delete'])
-          await load.until(`Starting the ${what} cycle for path /load\n`);
+        for (const phase of ['write', 'read', 'delete'])
+          await load.waitFor(`Starting the ${phase} cycle for path /load\n`);
       await load.stop();
-      const broom = start('load_gen', servers.join(), '/load', 'clean');
-      await broom.until('Successfully deleted a subtree starting at /load');
-      expect(await broom.ended()).toBe(0);
+      const cleanup = start('load_gen', servers.join(), '/load', 'clean');
+      await cleanup.waitFor('Successfully deleted a subtree starting at /load');
+      expect(await cleanup.waitForExit()).toBe(0);
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 
   // Must be the last test, because it kills a member.
@@ -112,8 +112,8 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's C client", () 
       // Wait until the first member serves, so that the moving client connects to it.
       await shell(servers.slice(0, 1));
       const moving = await shell(servers);
-      const acting = await shell(servers.slice(1));
-      await converse(
+      const writer = await shell(servers.slice(1));
+      await expectOutputs(
         moving,
         ['create /moving', 'name = /moving\n'],
         ['create +e /moving/own', 'name = /moving/own\n'],
@@ -122,19 +122,19 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's C client", () 
         ['ls /moving/own', '/moving/own: rc = 0\n'],
       );
       await cluster.kill('coord-1');
-      await moving.until('state = CONNECTING_STATE\n');
-      const meanwhile = await moving.until('state = CONNECTED_STATE\n');
+      await moving.waitFor('state = CONNECTING_STATE\n');
+      const meanwhile = await moving.waitFor('state = CONNECTED_STATE\n');
       expect(meanwhile).not.toContain('EXPIRED');
-      await converse(acting, ['set /moving x', 'rc = 0'], ['create /moving/later', 'rc = 0']);
-      const changed = await moving.until(
+      await expectOutputs(writer, ['set /moving x', 'rc = 0'], ['create /moving/later', 'rc = 0']);
+      const changed = await moving.waitFor(
         'CHANGED_EVENT state = CONNECTED_STATE for path /moving\n',
       );
       expect(changed).not.toContain('Got a new session id');
-      await moving.until('CREATED_EVENT state = CONNECTED_STATE for path /moving/later\n');
-      await converse(acting, ['sync /moving', 'rc = 0'], ['get /moving/own', 'rc = 0']);
-      await converse(acting, ['delete /moving/own', 'rc = 0']);
-      await moving.until('DELETED_EVENT state = CONNECTED_STATE for path /moving/own\n');
+      await moving.waitFor('CREATED_EVENT state = CONNECTED_STATE for path /moving/later\n');
+      await expectOutputs(writer, ['sync /moving', 'rc = 0'], ['get /moving/own', 'rc = 0']);
+      await expectOutputs(writer, ['delete /moving/own', 'rc = 0']);
+      await moving.waitFor('DELETED_EVENT state = CONNECTED_STATE for path /moving/own\n');
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 });

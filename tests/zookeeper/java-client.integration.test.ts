@@ -1,36 +1,36 @@
 /** Runs ZooKeeper's unmodified Java client against a mesozoo ensemble. */
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { startCluster, type TestCluster } from '../cluster/harness.ts';
-import { JavaHost } from './java/java-host.ts';
-import { foreignClientsMissing } from './support/foreign-clients.ts';
-import { untilGone } from './until-gone.ts';
+import { JavaScenarioRunner } from './java/scenario-runner.ts';
+import { thirdPartyClientsMissing } from './support/third-party-clients.ts';
+import { waitForDeletion } from './wait-for-deletion.ts';
 
-if (foreignClientsMissing !== undefined) console.warn(foreignClientsMissing);
-const LIMIT_MS = 180_000;
+if (thirdPartyClientsMissing !== undefined) console.warn(thirdPartyClientsMissing);
+const TIMEOUT_MS = 180_000;
 
-describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's Java client", () => {
+describe.skipIf(thirdPartyClientsMissing !== undefined)("ZooKeeper's Java client", () => {
   let cluster: TestCluster;
-  let host: JavaHost;
+  let runner: JavaScenarioRunner;
   beforeAll(async () => {
     cluster = await startCluster({ masters: 1, agents: 0 });
     const servers = cluster.zookeeperAddresses.map((each) => `${each.host}:${each.port}`).join();
-    host = await JavaHost.start(servers, grant);
-  }, LIMIT_MS);
+    runner = await JavaScenarioRunner.start(servers, injectFault);
+  }, TIMEOUT_MS);
   afterAll(async () => {
-    await host?.stop();
+    await runner?.stop();
     await cluster?.stop();
   });
 
-  async function grant(wish: string): Promise<void> {
-    const [verb, what] = wish.split(' ');
+  async function injectFault(fault: string): Promise<void> {
+    const [verb, target] = fault.split(' ');
     if (verb === 'kill') {
-      const member = cluster.zookeeperAddresses.findIndex(({ port }) => port === Number(what));
+      const member = cluster.zookeeperAddresses.findIndex(({ port }) => port === Number(target));
       await cluster.kill(`coord-${member + 1}`);
     } else if (verb === 'pause') {
-      host.signal('SIGSTOP');
-      await untilGone(cluster.zookeeperAddresses[0]!, what!);
-      host.signal('SIGCONT');
-    } else throw new Error(`unknown fault: ${wish}`);
+      runner.signal('SIGSTOP');
+      await waitForDeletion(cluster.zookeeperAddresses[0]!, target!);
+      runner.signal('SIGCONT');
+    } else throw new Error(`unknown fault: ${fault}`);
   }
 
   it.each([
@@ -49,5 +49,5 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's Java client", 
     'Sessions expireWithoutHeartbeats',
     // Must be the last scenario, because it kills a member.
     'Sessions keepWatchesOnAnotherMember',
-  ])('%s', (scenario) => host.carryOut(scenario), LIMIT_MS);
+  ])('%s', (scenario) => runner.run(scenario), TIMEOUT_MS);
 });

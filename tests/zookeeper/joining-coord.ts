@@ -62,7 +62,7 @@ export class JoiningCoord {
     await exited;
   }
 
-  startAgain(): void {
+  restart(): void {
     this.#child = this.#start();
   }
 }
@@ -71,7 +71,7 @@ export class JoiningCoord {
  * Registers hooks that start three coords, and a fourth that can join them, for the tests of one
  * file.
  */
-export function clusterAndFourth() {
+export function useClusterWithJoiningCoord() {
   let cluster: TestCluster;
   let fourth: JoiningCoord;
   beforeAll(async () => {
@@ -85,13 +85,13 @@ export function clusterAndFourth() {
   return {
     cluster: () => cluster,
     fourth: () => fourth,
-    portOf: (member: number) =>
+    getPort: (member: number) =>
       member === 4 ? fourth.port : cluster.zookeeperAddresses[member - 1]!.port,
   };
 }
 
 /** Creates znodes one by one until stopped. Retries each until it is known to exist. */
-export class Writer {
+export class BackgroundWriter {
   readonly acknowledged: string[] = [];
   #isStopped = false;
   readonly #done: Promise<void>;
@@ -103,12 +103,12 @@ export class Writer {
   async #run(client: NatsConnection): Promise<void> {
     for (let index = 0; !this.#isStopped; index++) {
       const name = `n-${index}`;
-      while (!(await isThere(client, `/written/${name}`, RETRY_TIMEOUT_MS))) await pause(20);
+      while (!(await tryCreate(client, `/written/${name}`, RETRY_TIMEOUT_MS))) await pause(20);
       this.acknowledged.push(name);
     }
   }
 
-  async more(): Promise<void> {
+  async waitForMoreWrites(): Promise<void> {
     const before = this.acknowledged.length;
     while (this.acknowledged.length < before + 10) await pause(20);
   }
@@ -123,27 +123,27 @@ export class Writer {
  * Tries to create the znode. Returns true if it was created now, or by an earlier attempt whose
  * reply was lost.
  */
-export async function isThere(
+export async function tryCreate(
   client: NatsConnection,
   path: string,
   timeoutMs?: number,
 ): Promise<boolean> {
-  const answer = await requestJson(client, 'mz.znode.create', { path, data: '' }, timeoutMs).catch(
+  const reply = await requestJson(client, 'mz.znode.create', { path, data: '' }, timeoutMs).catch(
     () => undefined,
   );
-  if (answer === undefined) return false;
-  return answer.error === undefined || (answer.error as { code: string }).code === 'NODE_EXISTS';
+  if (reply === undefined) return false;
+  return reply.error === undefined || (reply.error as { code: string }).code === 'NODE_EXISTS';
 }
 
-export const server = (port: number) => `127.0.0.1:${port}`;
+export const formatAddress = (port: number) => `127.0.0.1:${port}`;
 
 /**
  * Runs `reconfig` in ZooKeeper's shell. Retries while a joining member has not yet announced
  * itself.
  */
-export async function reconfigured(port: number, ...command: string[]): Promise<string> {
+export async function runReconfig(port: number, ...command: string[]): Promise<string> {
   for (;;) {
-    const written = await javaShell(server(port), ['reconfig', ...command]);
-    if (!written.includes('No quorum of new config')) return written;
+    const output = await javaShell(formatAddress(port), ['reconfig', ...command]);
+    if (!output.includes('No quorum of new config')) return output;
   }
 }

@@ -20,7 +20,7 @@ import {
 const FRAME_BYTES_MAX = 0xfffff;
 /** The xid and opcode that precede the body. */
 const HEADER_BYTES = 8;
-const ANSWER_WITHIN_MS = 30_000;
+const REPLY_TIMEOUT_MS = 30_000;
 
 let cluster: TestCluster;
 beforeAll(async () => {
@@ -32,46 +32,54 @@ afterAll(() => cluster.stop());
  * Retries until the member accepts a session. A restarted member does so only once it knows the
  * leader.
  */
-async function welcomed(address: Address): Promise<WireConnection> {
+async function connectWithRetry(address: Address): Promise<WireConnection> {
   for (;;) {
     const connection = await WireConnection.open(address).catch(() => undefined);
-    connection?.sayHello();
-    const first = await connection?.next(ANSWER_WITHIN_MS);
+    connection?.sendConnectRequest();
+    const first = await connection?.next(REPLY_TIMEOUT_MS);
     if (connection !== undefined && first?.kind === 'welcome') return connection;
     await pause(100);
   }
 }
 
 /** Pipelines the requests on a new session, and returns their replies. */
-async function ask(address: Address, ...requests: readonly Request[]): Promise<Incoming[]> {
-  const connection = await welcomed(address);
+async function sendRequests(
+  address: Address,
+  ...requests: readonly Request[]
+): Promise<Incoming[]> {
+  const connection = await connectWithRetry(address);
   connection.send(...requests);
   const replies: Incoming[] = [];
-  for (const _ of requests) replies.push(await connection.next(ANSWER_WITHIN_MS));
+  for (const _ of requests) replies.push(await connection.next(REPLY_TIMEOUT_MS));
   connection.drop();
   return replies;
 }
 
 /** Pads a request to exactly the maximum frame size. */
-function filled(request: (data: string) => Request, letter: string): Request {
+function padToFrameLimit(request: (data: string) => Request, letter: string): Request {
   const overhead = HEADER_BYTES + request('').body.length;
   return request(letter.repeat(FRAME_BYTES_MAX - overhead));
 }
 
 const paths = Array.from({ length: 8 }, (_, index) => `/large-${index}`);
-const good = { kind: 'reply', error: 0 };
+const success = { kind: 'reply', error: 0 };
 
 it('data of the maximum size is readable from every member, also after crashes', async () => {
   const [first] = cluster.zookeeperAddresses;
-  const creations = paths.map((path) => filled((data) => create(path, { data }), path.slice(-1)));
-  for (const reply of await ask(first!, ...creations)) expect(reply).toMatchObject(good);
-  const changes = paths.map((path) => filled((data) => setData(path, data), path.slice(-1)));
-  for (const reply of await ask(first!, ...changes)) expect(reply).toMatchObject(good);
+  const creations = paths.map((path) =>
+    padToFrameLimit((data) => create(path, { data }), path.slice(-1)),
+  );
+  for (const reply of await sendRequests(first!, ...creations))
+    expect(reply).toMatchObject(success);
+  const changes = paths.map((path) =>
+    padToFrameLimit((data) => setData(path, data), path.slice(-1)),
+  );
+  for (const reply of await sendRequests(first!, ...changes)) expect(reply).toMatchObject(success);
 
-  const everywhere = async () => {
+  const expectDataOnAllMembers = async () => {
     for (const address of cluster.zookeeperAddresses) {
       const reads = paths.flatMap((path): Request[] => [sync(path), getData(path)]);
-      const replies = await ask(address, ...reads);
+      const replies = await sendRequests(address, ...reads);
       paths.forEach((path, index) => {
         const { body } = replies[2 * index + 1] as Extract<Incoming, { kind: 'reply' }>;
         const { data } = body as { data: string };
@@ -81,34 +89,36 @@ it('data of the maximum size is readable from every member, also after crashes',
       });
     }
   };
-  await everywhere();
+  await expectDataOnAllMembers();
 
   cluster.signal(await cluster.leadingCoord(), 'SIGKILL');
   await cluster.waitUntilHealthy();
-  await everywhere();
-  for (const reply of await ask(first!, ...changes)) expect(reply).toMatchObject(good);
+  await expectDataOnAllMembers();
+  for (const reply of await sendRequests(first!, ...changes)) expect(reply).toMatchObject(success);
 
   await cluster.crashAndRestart();
-  await everywhere();
+  await expectDataOnAllMembers();
 }, 180_000);
 
 it('a frame one byte too long closes its connection, and affects no other', async () => {
   const [first] = cluster.zookeeperAddresses;
-  const { fields } = filled((data) => create('/too-large', { data }), 'x');
+  const { fields } = padToFrameLimit((data) => create('/too-large', { data }), 'x');
   const data = `${fields.data as string}x`;
-  expect(await ask(first!, create('/too-large', { data }))).toEqual([{ kind: 'closed' }]);
-  expect(await ask(first!, exists('/too-large'))).toMatchObject([{ kind: 'reply', error: -101 }]);
+  expect(await sendRequests(first!, create('/too-large', { data }))).toEqual([{ kind: 'closed' }]);
+  expect(await sendRequests(first!, exists('/too-large'))).toMatchObject([
+    { kind: 'reply', error: -101 },
+  ]);
 }, 60_000);
 
 it('a multi may have as many operations as fit in a frame', async () => {
   const [first, second] = cluster.zookeeperAddresses;
   const children = Array.from({ length: 10_000 }, (_, index) => create(`/many/${index}`));
   const checks = Array.from({ length: 40_000 }, () => check('/many', 0));
-  const replies = await ask(first!, create('/many'), multi(...children), multi(...checks));
-  for (const reply of replies) expect(reply).toMatchObject(good);
+  const replies = await sendRequests(first!, create('/many'), multi(...children), multi(...checks));
+  for (const reply of replies) expect(reply).toMatchObject(success);
   const { body } = replies[1] as Extract<Incoming, { kind: 'reply' }>;
   const { results } = body as { results: readonly object[] };
   expect(results.at(-1)).toEqual({ type: 1, reply: { path: '/many/9999' } });
-  const [, listed] = await ask(second!, sync('/'), getChildren('/many'));
-  expect(listed).toMatchObject({ ...good, body: { children: { length: 10_000 } } });
+  const [, listed] = await sendRequests(second!, sync('/'), getChildren('/many'));
+  expect(listed).toMatchObject({ ...success, body: { children: { length: 10_000 } } });
 }, 60_000);

@@ -3,47 +3,55 @@
  * leaves and is stopped, and another member is killed. No acknowledged write may be lost.
  */
 import { expect, it } from 'vitest';
-import { clusterAndFourth, isThere, reconfigured, server, Writer } from './joining-coord.ts';
+import {
+  BackgroundWriter,
+  formatAddress,
+  runReconfig,
+  tryCreate,
+  useClusterWithJoiningCoord,
+} from './joining-coord.ts';
 import { javaShell } from './support/java-shell.ts';
 
-const { cluster, fourth, portOf } = clusterAndFourth();
+const { cluster, fourth, getPort } = useClusterWithJoiningCoord();
 
 /** Extracts the participants' IDs from a configuration in the shell's output. */
-function membersIn(written: string): number[] {
-  return [...written.matchAll(/^server\.(\d+)=.*:participant;/gm)].map(([, id]) => Number(id));
+function parseParticipants(output: string): number[] {
+  return [...output.matchAll(/^server\.(\d+)=.*:participant;/gm)].map(([, id]) => Number(id));
 }
 
 it('members join and leave while clients write', async () => {
   const client = await cluster().client();
-  expect(await isThere(client, '/written')).toBe(true);
-  const writer = new Writer(client);
-  const line = `server.4=127.0.0.1:2888:3888:participant;${server(fourth().port)}`;
+  expect(await tryCreate(client, '/written')).toBe(true);
+  const writer = new BackgroundWriter(client);
+  const line = `server.4=127.0.0.1:2888:3888:participant;${formatAddress(fourth().port)}`;
 
-  const added = await reconfigured(portOf(1), '-add', line);
+  const added = await runReconfig(getPort(1), '-add', line);
   expect(added).toContain('Committed new configuration:');
-  expect(membersIn(added)).toEqual([1, 2, 3, 4]);
-  await writer.more();
-  expect(membersIn(await javaShell(server(fourth().port), ['config']))).toEqual([1, 2, 3, 4]);
+  expect(parseParticipants(added)).toEqual([1, 2, 3, 4]);
+  await writer.waitForMoreWrites();
+  expect(parseParticipants(await javaShell(formatAddress(fourth().port), ['config']))).toEqual([
+    1, 2, 3, 4,
+  ]);
 
   const leader = await cluster().leadingCoord();
   const leaving = Number(leader.split('-')[1]);
-  const left = [1, 2, 3, 4].filter((id) => id !== leaving);
+  const remaining = [1, 2, 3, 4].filter((id) => id !== leaving);
   // Send the request to the leader that is being removed.
-  const removed = await reconfigured(portOf(leaving), '-remove', String(leaving));
+  const removed = await runReconfig(getPort(leaving), '-remove', String(leaving));
   expect(removed).toContain('Committed new configuration:');
-  expect(membersIn(removed)).toEqual(left);
+  expect(parseParticipants(removed)).toEqual(remaining);
   await cluster().kill(leader);
-  await writer.more();
+  await writer.waitForMoreWrites();
 
   // With one of three members killed, writes succeed only if the new member votes.
-  const victim = left[0]!;
+  const victim = remaining[0]!;
   await cluster().kill(`coord-${victim}`);
-  await writer.more();
+  await writer.waitForMoreWrites();
   cluster().start(`coord-${victim}`);
-  await writer.more();
+  await writer.waitForMoreWrites();
   await writer.stop();
 
-  const listed = await javaShell(server(fourth().port), ['ls', '/written']);
+  const listed = await javaShell(formatAddress(fourth().port), ['ls', '/written']);
   const names = new Set(/^\[(.*)\]$/m.exec(listed)?.[1]?.split(', '));
   expect(writer.acknowledged.filter((name) => !names.has(name))).toEqual([]);
   expect(writer.acknowledged.length).toBeGreaterThan(30);
@@ -61,8 +69,8 @@ it.each([
 ])(
   '%s is rejected',
   async (_, command, message) => {
-    const written = await javaShell(server(fourth().port), ['reconfig', ...command]);
-    expect(written).toContain(message);
+    const output = await javaShell(formatAddress(fourth().port), ['reconfig', ...command]);
+    expect(output).toContain(message);
   },
   60_000,
 );

@@ -3,9 +3,9 @@
  * it.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { rowGroups } from './cases/all.ts';
-import { newerAnswers, olderAnswers } from './recorded.ts';
-import { play } from './row.ts';
+import { caseGroups } from './cases/all.ts';
+import { runCase } from './conformance-case.ts';
+import { newerTranscripts, olderTranscripts } from './recorded.ts';
 import {
   isZooKeeperInstalled,
   newerClassPath,
@@ -13,26 +13,26 @@ import {
   type ZooKeeperServer,
 } from './support/zookeeper-server.ts';
 
-const recorded = newerClassPath === undefined ? olderAnswers : newerAnswers;
-const names = rowGroups.flatMap(({ rows }) => rows.map(({ name }) => name));
+const recorded = newerClassPath === undefined ? olderTranscripts : newerTranscripts;
+const names = caseGroups.flatMap(({ cases }) => cases.map(({ name }) => name));
 
 describe('the conformance cases', () => {
   it('have unique names, and each has a recording', () => {
     expect(new Set(names).size).toBe(names.length);
-    for (const answers of [olderAnswers, newerAnswers])
-      expect(Object.keys(answers).sort()).toEqual([...names].sort());
+    for (const transcripts of [olderTranscripts, newerTranscripts])
+      expect(Object.keys(transcripts).sort()).toEqual([...names].sort());
   });
 });
 
 if (isZooKeeperInstalled())
-  describe.each(rowGroups)('a real ZooKeeper: $group', ({ rows, server = 'permissive' }) => {
+  describe.each(caseGroups)('a real ZooKeeper: $group', ({ cases, server = 'permissive' }) => {
     let zookeeper: ZooKeeperServer;
     beforeAll(async () => {
       zookeeper = await startZooKeeper(server);
     });
     afterAll(() => zookeeper.stop());
 
-    it.each(rows)('$name', async (row) => {
-      expect(await play(row, zookeeper.address)).toEqual(recorded[row.name]);
+    it.each(cases)('$name', async (testCase) => {
+      expect(await runCase(testCase, zookeeper.address)).toEqual(recorded[testCase.name]);
     });
   });

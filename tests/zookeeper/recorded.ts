@@ -1,7 +1,7 @@
 /** The transcripts that `record.ts` recorded from real ZooKeeper servers, by case name. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Transcript } from './row.ts';
+import type { Transcript } from './conformance-case.ts';
 
 export type Recorded = Readonly<Record<string, Transcript>>;
 
@@ -14,6 +14,6 @@ export const recordings = {
 const read = (path: string): Recorded => JSON.parse(readFileSync(path, 'utf8'));
 
 /** ZooKeeper 3.8.0. */
-export const olderAnswers = read(recordings.older);
+export const olderTranscripts = read(recordings.older);
 /** ZooKeeper 3.9.7. */
-export const newerAnswers: Recorded = { ...olderAnswers, ...read(recordings.newer) };
+export const newerTranscripts: Recorded = { ...olderTranscripts, ...read(recordings.newer) };

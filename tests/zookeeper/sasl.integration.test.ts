@@ -16,7 +16,7 @@ const MODULE = 'org.apache.zookeeper.server.auth.DigestLoginModule required';
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  const users = fileOf(
+  const users = writeConfig(
     'server.conf',
     `Server {\n  ${MODULE}\n  user_bob="secret"\n  user_root="r";\n};`,
   );
@@ -35,7 +35,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-function fileOf(name: string, text: string): string {
+function writeConfig(name: string, text: string): string {
   const path = join(directory, name);
   writeFileSync(path, text);
   return path;
@@ -43,7 +43,7 @@ function fileOf(name: string, text: string): string {
 
 it('an unauthenticated client gets an error and is disconnected', async () => {
   const session = await openSession(cluster.zookeeperAddresses[0]!);
-  expect(await session.ask(exists('/'))).toMatchObject({ error: -124 });
+  expect(await session.request(exists('/'))).toMatchObject({ error: -124 });
   expect(await session.connection.next(10_000)).toEqual({ kind: 'closed' });
 });
 
@@ -53,7 +53,7 @@ if (isZooKeeperInstalled())
       const { host, port } = cluster.zookeeperAddresses[0]!;
       const login = `Client {\n  ${MODULE}\n  username="${user}"\n  password="${password}";\n};`;
       return javaShell(`${host}:${port}`, command, {
-        'java.security.auth.login.config': fileOf(`${user}.conf`, login),
+        'java.security.auth.login.config': writeConfig(`${user}.conf`, login),
       });
     };
 
@@ -69,7 +69,7 @@ if (isZooKeeperInstalled())
     }, 60_000);
 
     it('is rejected with a wrong password', async () => {
-      const said = await shell('bob', 'wrong', 'get', '/');
-      expect(said).toContain('KeeperErrorCode = AuthFailed for /');
+      const output = await shell('bob', 'wrong', 'get', '/');
+      expect(output).toContain('KeeperErrorCode = AuthFailed for /');
     }, 60_000);
   });

@@ -5,8 +5,8 @@
 import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { longTimeout, startCluster, type TestCluster } from '../cluster/harness.ts';
-import { Masks } from './masks.ts';
-import { Speaker } from './speaker.ts';
+import { Masker } from './masker.ts';
+import { TranscriptClient } from './transcript-client.ts';
 import { multi } from './wire/multi.ts';
 import { permissions } from './wire/records.ts';
 import { addWatch, auth, create, exists, remove, setData, watchModes } from './wire/requests.ts';
@@ -17,8 +17,8 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => cluster.stop());
 
-const anns = createHash('sha1').update('ann:secret').digest('base64');
-const acl = [{ perms: permissions.all, scheme: 'digest', id: `ann:${anns}` }];
+const annDigest = createHash('sha1').update('ann:secret').digest('base64');
+const acl = [{ perms: permissions.all, scheme: 'digest', id: `ann:${annDigest}` }];
 const changes = [
   create('/secret', { acl }),
   setData('/secret', 'x'),
@@ -32,22 +32,24 @@ const changes = [
 it('watch events go only to clients that may read the znode', async () => {
   const lines: string[] = [];
   const address = cluster.zookeeperAddresses[0]!;
-  const speaker = (name: string) => new Speaker(name, address, new Masks(), lines);
-  const [ann, bob] = [speaker('ann'), speaker('bob')];
+  const createClient = (name: string) => new TranscriptClient(name, address, new Masker(), lines);
+  const [ann, bob] = [createClient('ann'), createClient('bob')];
   const client = await cluster.client();
   const events: string[] = [];
   client.subscribe('_INBOX.secret', {
     callback: (_, message) => events.push(message.json<{ event: string }>().event),
   });
-  const asked = async (subject: string, body: object) =>
+  const natsRequest = async (subject: string, body: object) =>
     (await client.request(subject, JSON.stringify(body), longTimeout)).json<
       Record<string, string>
     >();
-  const { sessionId, ownerSubject } = await asked('mz.session.open', { eventsTo: '_INBOX.secret' });
-  const watched = async () => {
+  const { sessionId, ownerSubject } = await natsRequest('mz.session.open', {
+    eventsTo: '_INBOX.secret',
+  });
+  const setNatsWatch = async () => {
     // The read must be linearizable, or the previous change could consume the watch.
-    const looked = { sessionId, path: '/secret', watch: true, linearizable: true };
-    const reply = await asked(`${ownerSubject}.exists`, looked);
+    const existsRequest = { sessionId, path: '/secret', watch: true, linearizable: true };
+    const reply = await natsRequest(`${ownerSubject}.exists`, existsRequest);
     // While the protected znode exists, the read is denied and sets no watch.
     expect(reply).toMatchObject(
       'error' in reply ? { error: { code: 'NO_AUTH' } } : { exists: false },
@@ -55,26 +57,35 @@ it('watch events go only to clients that may read the znode', async () => {
   };
 
   await ann.connect();
-  await ann.ask(auth('digest', 'ann:secret'));
-  await ann.ask(addWatch('/secret', watchModes.persistentRecursive));
-  await bob.ask<unknown>(exists('/secret', true), addWatch('/', watchModes.persistentRecursive));
-  await bob.ask(addWatch('/secret', watchModes.persistent));
+  await ann.request(auth('digest', 'ann:secret'));
+  await ann.request(addWatch('/secret', watchModes.persistentRecursive));
+  await bob.request<unknown>(
+    exists('/secret', true),
+    addWatch('/', watchModes.persistentRecursive),
+  );
+  await bob.request(addWatch('/secret', watchModes.persistent));
   for (const change of changes) {
-    await watched();
-    await ann.ask<unknown>(change);
+    await setNatsWatch();
+    await ann.request<unknown>(change);
   }
-  await watched();
-  await ann.ask<unknown>(create('/secret'), remove('/secret'));
+  await setNatsWatch();
+  await ann.request<unknown>(create('/secret'), remove('/secret'));
   await expect.poll(() => events, { timeout: 10_000 }).not.toEqual([]);
   await bob.finish();
   await ann.finish();
 
-  const heard = (name: string) =>
+  const listEvents = (name: string) =>
     lines.filter((line) => line.startsWith(`${name} < event`)).map((line) => line.split(' ', 5)[3]);
   const open = ['NodeCreated', 'NodeDeleted'];
   const all = ['NodeCreated', 'NodeDataChanged', ...open, 'NodeDeleted'];
-  expect(heard('ann')).toEqual([...all, 'NodeCreated', 'NodeDataChanged', 'NodeDeleted', ...open]);
+  expect(listEvents('ann')).toEqual([
+    ...all,
+    'NodeCreated',
+    'NodeDataChanged',
+    'NodeDeleted',
+    ...open,
+  ]);
   // Bob sees the child and the last znode named /secret, which both have an open ACL.
-  expect(heard('bob')).toEqual([...open, ...open]);
+  expect(listEvents('bob')).toEqual([...open, ...open]);
   expect(events).toEqual(['created']);
 }, 60_000);

@@ -5,7 +5,7 @@
 import { type Address, type Incoming, WireConnection } from './wire/connection.ts';
 import type { Request } from './wire/requests.ts';
 
-const WITHIN_MS = 10_000;
+const REPLY_TIMEOUT_MS = 10_000;
 
 export type Reply = Extract<Incoming, { kind: 'reply' }>;
 
@@ -13,23 +13,23 @@ export interface OpenSession {
   readonly id: bigint;
   readonly connection: WireConnection;
   /** Rejects if the connection closes before the reply. */
-  ask(request: Request): Promise<Reply>;
+  request(request: Request): Promise<Reply>;
   drop(): void;
 }
 
 export async function openSession(server: Address | WireConnection): Promise<OpenSession> {
   const connection = server instanceof WireConnection ? server : await WireConnection.open(server);
-  connection.sayHello();
-  const first = await connection.next(WITHIN_MS);
+  connection.sendConnectRequest();
+  const first = await connection.next(REPLY_TIMEOUT_MS);
   if (first.kind !== 'welcome' || first.welcome.sessionId === 0n)
     throw new Error(`could not open a session: ${first.kind}`);
   return {
     id: first.welcome.sessionId,
     connection,
-    async ask(request) {
+    async request(request) {
       connection.send(request);
       for (;;) {
-        const incoming = await connection.next(WITHIN_MS);
+        const incoming = await connection.next(REPLY_TIMEOUT_MS);
         if (incoming.kind === 'reply') return incoming;
         if (incoming.kind !== 'event') throw new Error(`${request.name}: ${incoming.kind}`);
       }

@@ -25,14 +25,14 @@ let authority: Authority;
 let server: Keys;
 let client: Keys;
 let admin: Keys;
-let stranger: Keys;
+let untrusted: Keys;
 
 beforeAll(() => {
   authority = createAuthority(directory, 'authority');
   server = authority.sign('server', '/CN=localhost');
   client = authority.sign('client', '/C=DE/O=Example, Inc/OU=Zoo/CN=client');
   admin = authority.sign('admin', '/O=Example/CN=admin');
-  stranger = createAuthority(directory, 'elsewhere').sign('stranger', '/CN=stranger');
+  untrusted = createAuthority(directory, 'elsewhere').sign('stranger', '/CN=stranger');
 });
 afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -46,20 +46,20 @@ const cluster = (...lines: readonly string[]) =>
     ),
   });
 
-const securePort = (of: TestCluster) => of.memberPorts[0]?.secure as number;
+const securePort = (target: TestCluster) => target.memberPorts[0]?.secure as number;
 
-function secured(of: TestCluster, keys?: Keys, more: ConnectionOptions = {}) {
+function connectTls(target: TestCluster, keys?: Keys, options: ConnectionOptions = {}) {
   const own = keys && {
     key: readFileSync(keys.keyAndCertificate),
     cert: readFileSync(keys.keyAndCertificate),
   };
   const socket = connect({
     host: '127.0.0.1',
-    port: securePort(of),
+    port: securePort(target),
     servername: 'localhost',
     ca: readFileSync(authority.certificate),
     ...own,
-    ...more,
+    ...options,
   });
   return WireConnection.over(socket, 'secureConnect');
 }
@@ -68,8 +68,8 @@ function secured(of: TestCluster, keys?: Keys, more: ConnectionOptions = {}) {
  * With TLS 1.3, a client learns that its certificate was rejected only after its side of the
  * handshake is done.
  */
-async function session(of: TestCluster, keys?: Keys, more: ConnectionOptions = {}) {
-  return openSession(await secured(of, keys, more));
+async function session(target: TestCluster, keys?: Keys, options: ConnectionOptions = {}) {
+  return openSession(await connectTls(target, keys, options));
 }
 
 describe('with client certificates required', () => {
@@ -85,18 +85,18 @@ describe('with client certificates required', () => {
 
   it("the certificate's subject is the client's identity", async () => {
     const one = await session(secure, client);
-    const { body } = await one.ask(whoAmI());
+    const { body } = await one.request(whoAmI());
     expect(JSON.stringify(body)).toContain('CN=client,OU=Zoo,O=Example\\\\, Inc,C=DE');
     const own = [{ perms: 31, scheme: 'x509', id: 'CN=client,OU=Zoo,O=Example\\, Inc,C=DE' }];
-    expect(await one.ask(create('/own', { acl: own }))).toMatchObject({ error: 0 });
-    expect(await one.ask(getData('/own'))).toMatchObject({ error: 0 });
-    expect(await one.ask(auth('x509', ''))).toMatchObject({ error: 0 });
+    expect(await one.request(create('/own', { acl: own }))).toMatchObject({ error: 0 });
+    expect(await one.request(getData('/own'))).toMatchObject({ error: 0 });
+    expect(await one.request(auth('x509', ''))).toMatchObject({ error: 0 });
     one.drop();
     const plain = await openSession(secure.zookeeperAddresses[0]!);
-    expect(await plain.ask(getData('/own'))).toMatchObject({ error: -102 });
-    expect(await plain.ask(auth('x509', ''))).toMatchObject({ error: -115 });
+    expect(await plain.request(getData('/own'))).toMatchObject({ error: -102 });
+    expect(await plain.request(auth('x509', ''))).toMatchObject({ error: -115 });
     const superUser = await session(secure, admin);
-    expect(await superUser.ask(getData('/own'))).toMatchObject({ error: 0 });
+    expect(await superUser.request(getData('/own'))).toMatchObject({ error: 0 });
     superUser.drop();
   });
 
@@ -110,22 +110,22 @@ describe('with client certificates required', () => {
 
   it('rejects a client without a certificate, with one from another CA, or without TLS', async () => {
     await expect(session(secure)).rejects.toThrow();
-    await expect(session(secure, stranger)).rejects.toThrow();
+    await expect(session(secure, untrusted)).rejects.toThrow();
     const plain = await WireConnection.open({ host: '127.0.0.1', port: securePort(secure) });
-    plain.sayHello();
+    plain.sendConnectRequest();
     expect(await plain.next(10_000)).toEqual({ kind: 'closed' });
   });
 
   if (isZooKeeperInstalled())
     it('ZooKeeper’s Java client connects and is identified', async () => {
-      const said = await javaShell(`localhost:${securePort(secure)}`, ['whoami'], {
+      const output = await javaShell(`localhost:${securePort(secure)}`, ['whoami'], {
         'zookeeper.client.secure': 'true',
         'zookeeper.clientCnxnSocket': 'org.apache.zookeeper.ClientCnxnSocketNetty',
         'zookeeper.ssl.keyStore.location': client.pkcs12,
         'zookeeper.ssl.keyStore.password': storePassword,
         'zookeeper.ssl.trustStore.location': authority.certificate,
       });
-      expect(said).toContain('x509: CN=client,OU=Zoo,O=Example\\, Inc,C=DE');
+      expect(output).toContain('x509: CN=client,OU=Zoo,O=Example\\, Inc,C=DE');
     }, 60_000);
 });
 
@@ -148,10 +148,10 @@ describe('with port unification', () => {
   it('TLS and plaintext clients share the client port', async () => {
     const { port } = unified.zookeeperAddresses[0]!;
     const plain = await openSession(unified.zookeeperAddresses[0]!);
-    expect(JSON.stringify((await plain.ask(whoAmI())).body)).not.toContain('x509');
+    expect(JSON.stringify((await plain.request(whoAmI())).body)).not.toContain('x509');
     const own = await session(unified, client, { port });
-    expect(JSON.stringify((await own.ask(whoAmI())).body)).toContain('CN=client');
-    await expect(session(unified, stranger, { port })).rejects.toThrow();
+    expect(JSON.stringify((await own.request(whoAmI())).body)).toContain('CN=client');
+    await expect(session(unified, untrusted, { port })).rejects.toThrow();
     const word = connectPlain(port, '127.0.0.1');
     word.write('ruok');
     expect(await text(word)).toBe('imok');
@@ -175,19 +175,19 @@ describe('with PKCS12 stores and optional client certificates', () => {
 
   it('accepts a client without a certificate as anonymous, and rejects an untrusted certificate', async () => {
     const one = await session(secure);
-    expect(JSON.stringify((await one.ask(whoAmI())).body)).not.toContain('x509');
+    expect(JSON.stringify((await one.request(whoAmI())).body)).not.toContain('x509');
     one.drop();
     const other = await session(secure, client);
-    expect(JSON.stringify((await other.ask(whoAmI())).body)).toContain('x509');
+    expect(JSON.stringify((await other.request(whoAmI())).body)).toContain('x509');
     other.drop();
-    await expect(session(secure, stranger)).rejects.toThrow();
+    await expect(session(secure, untrusted)).rejects.toThrow();
   });
 
   it('accepts only the configured protocols and cipher suites', async () => {
-    await expect(secured(secure, client, { minVersion: 'TLSv1.3' })).rejects.toThrow();
+    await expect(connectTls(secure, client, { minVersion: 'TLSv1.3' })).rejects.toThrow();
     const ciphers = 'ECDHE-RSA-AES256-GCM-SHA384';
-    await expect(secured(secure, client, { ciphers, maxVersion: 'TLSv1.2' })).rejects.toThrow();
-    (await secured(secure, client, { ciphers: 'ECDHE-RSA-AES128-GCM-SHA256' })).drop();
+    await expect(connectTls(secure, client, { ciphers, maxVersion: 'TLSv1.2' })).rejects.toThrow();
+    (await connectTls(secure, client, { ciphers: 'ECDHE-RSA-AES128-GCM-SHA256' })).drop();
   });
 });
 
@@ -222,13 +222,13 @@ describe('with a super user, a revocation list and certificate reloading', () =>
 
   it('a client is identified by its certificate, and may be the super user', async () => {
     const one = await session(secure, named);
-    expect(JSON.stringify((await one.ask(whoAmI())).body)).toContain('"CN=named"');
+    expect(JSON.stringify((await one.request(whoAmI())).body)).toContain('"CN=named"');
     expect(
-      await one.ask(create('/kept', { acl: [{ perms: 1, scheme: 'x509', id: 'eve' }] })),
+      await one.request(create('/kept', { acl: [{ perms: 1, scheme: 'x509', id: 'eve' }] })),
     ).toMatchObject({
       error: 0,
     });
-    expect(await one.ask(getData('/kept'))).toMatchObject({ error: 0 });
+    expect(await one.request(getData('/kept'))).toMatchObject({ error: 0 });
     one.drop();
   });
 
@@ -243,7 +243,7 @@ describe('with a super user, a revocation list and certificate reloading', () =>
     cpSync(authority.createRevocationList('after', [named]), file('changing.crl'));
     await expect.poll(() => outcome(named), { timeout: 20_000 }).toBe('refused');
     expect(await outcome(revoked)).toBe('accepted');
-    expect(await one.ask(getData('/kept'))).toMatchObject({ error: 0 });
+    expect(await one.request(getData('/kept'))).toMatchObject({ error: 0 });
     one.drop();
   });
 });

@@ -37,32 +37,32 @@ const address = () => ({ host: HOST, port: cluster.memberPorts[0]?.client as num
 
 describe('a zoo.cfg', () => {
   it('can require authentication and skip ACL checks', async () => {
-    const nobody = await openSession(address());
-    expect(await nobody.ask(exists('/'))).toMatchObject({ error: -124 });
+    const anonymous = await openSession(address());
+    expect(await anonymous.request(exists('/'))).toMatchObject({ error: -124 });
     const ann = await openSession(address());
-    expect(await ann.ask(auth('digest', 'ann:secret'))).toMatchObject({ error: 0 });
+    expect(await ann.request(auth('digest', 'ann:secret'))).toMatchObject({ error: 0 });
     const acl = [{ perms: 31, scheme: 'digest', id: 'eve:hash' }];
-    expect(await ann.ask(create('/of-eve', { acl }))).toMatchObject({ error: 0 });
-    expect(await ann.ask(getData('/of-eve'))).toMatchObject({ error: 0 });
+    expect(await ann.request(create('/of-eve', { acl }))).toMatchObject({ error: 0 });
+    expect(await ann.request(getData('/of-eve'))).toMatchObject({ error: 0 });
     ann.drop();
   });
 
   it('sets when emptied and never-used containers are deleted', async () => {
     const session = await openSession(address());
-    await session.ask(auth('digest', 'ann:secret'));
+    await session.request(auth('digest', 'ann:secret'));
     for (const path of ['/container', '/unused', '/used'])
-      await session.ask(createContainer(path, { flags: 4 }));
-    await session.ask(create('/used/child'));
-    await session.ask(create('/container/child'));
-    await session.ask(remove('/container/child'));
-    const errorOf = async (path: string) => (await session.ask(exists(path))).error;
+      await session.request(createContainer(path, { flags: 4 }));
+    await session.request(create('/used/child'));
+    await session.request(create('/container/child'));
+    await session.request(remove('/container/child'));
+    const getExistsError = async (path: string) => (await session.request(exists(path))).error;
     const client = await cluster.client();
     const overNats = { path: '/unused-too', container: true };
     const created = await client.request('mz.znode.create', JSON.stringify(overNats), longTimeout);
     expect(created.json()).toMatchObject({ path: '/unused-too' });
     for (const path of ['/container', '/unused', '/unused-too'])
-      await expect.poll(() => errorOf(path), { timeout: 10_000 }).toBe(NO_NODE);
-    expect(await errorOf('/used')).toBe(0);
+      await expect.poll(() => getExistsError(path), { timeout: 10_000 }).toBe(NO_NODE);
+    expect(await getExistsError('/used')).toBe(0);
     session.drop();
   });
 
@@ -71,7 +71,7 @@ describe('a zoo.cfg', () => {
     const open: WireConnection[] = [];
     for (;;) {
       const connection = await WireConnection.open(address());
-      connection.sayHello();
+      connection.sendConnectRequest();
       if ((await connection.next(10_000)).kind === 'closed') break;
       open.push(connection);
       expect(open.length).toBeLessThanOrEqual(CONNECTIONS_MAX);

@@ -89,7 +89,6 @@ class ZnodeStateMachine implements ZnodeState {
 
   applyEach(slot: Slot, entry: Uint8Array, listener: ApplyListener): void {
     this.advance(slot);
-    const { paths } = this.tree;
     // A malformed entry is skipped entirely.
     if (!isEntryComplete(entry)) return;
     const reader = new ByteReader(entry);

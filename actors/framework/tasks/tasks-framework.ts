@@ -14,7 +14,7 @@ import {
   type FrameworkInfo,
   REQUESTED_OFFERS,
 } from '../../../protocol/frameworks/framework-api.ts';
-import type { Steps } from '../../../protocol/mesos/codec/long-messages.ts';
+import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
 import { createSubjects, type Subjects } from '../../../protocol/nats/subjects.ts';
 import {
   type BundledDeps,

@@ -5,7 +5,7 @@
 
 import { limits } from '../../../protocol/core/limits.ts';
 import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
-import { waitStatusOf } from '../../../protocol/mesos/wait-status.ts';
+import { toWaitStatus } from '../../../protocol/mesos/wait-status.ts';
 import { type CheckResults, HEALTH_REASON } from '../../../protocol/tasks/check-results.ts';
 import type { TaskState } from '../../../protocol/tasks/task-states.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
@@ -76,7 +76,7 @@ export class StatusSender {
     { framework, info }: Launch,
     { exitCode, signal = '' }: TransitionDetails,
   ): void {
-    const status = waitStatusOf({ exitCode, signal });
+    const status = toWaitStatus({ exitCode, signal });
     const which = { agent_id: info.agent_id, executor_id: info.task_id };
     framework.send({
       type: 'FAILURE',

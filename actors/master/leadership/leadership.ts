@@ -8,7 +8,7 @@ import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import type { ClusterState, Metrics } from '../../../protocol/cluster/cluster-api.ts';
 import { assert } from '../../../protocol/core/errors.ts';
 import type { FrameworkId } from '../../../protocol/core/ids.ts';
-import type { Steps } from '../../../protocol/mesos/codec/long-messages.ts';
+import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
 import {
   type BundledFramework,
   concatWriteGroups,

@@ -4,7 +4,7 @@
  * (decision 54). When it is elected, it unloads those that are gone and loads the rest.
  */
 import type { AgentId, AttemptId, FrameworkId } from '../../../protocol/core/ids.ts';
-import type { Steps } from '../../../protocol/mesos/codec/long-messages.ts';
+import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
 import { forEachInSteps } from '../../core/time-slicer.ts';
 import type { Framework } from '../model/framework.ts';
 import { attachFramework, type DecodedLaunch, type Launch } from '../model/launch.ts';

@@ -5,7 +5,7 @@
 
 import { limits } from '../../../protocol/core/limits.ts';
 import type { FrameworkEvent, TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
-import { statusInForm } from '../../../protocol/mesos/status-form.ts';
+import { toWireStatus } from '../../../protocol/mesos/status-format.ts';
 import type { ChangingCall } from './calls.ts';
 import type { Framework } from './framework.ts';
 import type { Launch } from './launch.ts';
@@ -68,7 +68,7 @@ export class Activity {
       this.terminalStates.add(status.state);
       return;
     }
-    const { state, source, reason } = statusInForm(
+    const { state, source, reason } = toWireStatus(
       status,
       framework.hasCapability('PARTITION_AWARE'),
     );

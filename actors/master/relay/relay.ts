@@ -190,7 +190,7 @@ export class OutputRelay {
     });
   }
 
-  /** The agent ends the visit when he loses the right to it (agent/visits.ts). */
+  /** The agent ends the visit when he loses the right to it (actors/agent/exec/exec-sessions.ts). */
   private visitorOf(framework: Framework, asked: Attach | Exec) {
     const name = (framework.isBundled && asked.onBehalfOf) || framework.owner;
     if (name === LOCAL_USER) return {};

@@ -1,4 +1,7 @@
-/** One session that keeps a number of requests outstanding, and tells of every reply how long it took. */
+/**
+ * A ZooKeeper session that keeps a fixed number of requests in flight and reports the latency of
+ * each reply.
+ */
 import { connect, type Socket } from 'node:net';
 import {
   connectFrame,
@@ -15,12 +18,12 @@ export interface Server {
   readonly port: number;
 }
 
-/** `nowMs` of the monotonic clock; `error` is ZooKeeper's code, 0 for success. */
+/** `nowMs` is monotonic time. `error` is the ZooKeeper error code, or 0 for success. */
 export type Replied = (nowMs: number, latencyMs: number, error: number) => void;
 
 const SESSION_TIMEOUT_MS = 30_000;
 
-/** Rejects when the server takes no session: it refuses, closes the connection or says nothing in time. */
+/** Rejects if the server refuses or closes the connection, or the handshake times out. */
 export function openConnection(server: Server, waitMs = 10_000): Promise<LoadConnection> {
   return new Promise((resolve, reject) => {
     const where = `${server.host}:${server.port}`;
@@ -30,10 +33,10 @@ export function openConnection(server: Server, waitMs = 10_000): Promise<LoadCon
       clearTimeout(timer);
       reject(new Error(`${where}: ${why}`));
     };
-    const timer = setTimeout(() => fail('no session in time'), waitMs);
+    const timer = setTimeout(() => fail('handshake timed out'), waitMs);
     const cutter = new FrameCutter();
     const failed = (error: Error) => fail(error.message);
-    const closed = () => fail('closed before there was a session');
+    const closed = () => fail('connection closed during the handshake');
     const greeted = (chunk: Buffer) =>
       cutter.push(chunk, () => {
         clearTimeout(timer);
@@ -47,14 +50,16 @@ export function openConnection(server: Server, waitMs = 10_000): Promise<LoadCon
 
 export class LoadConnection {
   private readonly cutter = new FrameCutter();
-  /** When each outstanding request was sent, by the order of xids: replies come in that order. */
+  /**
+   * Send times of the requests in flight, in a ring indexed by xid. Replies arrive in xid order.
+   */
   private sentAt = new Float64Array(1);
   private nextXid = 1;
   private awaitedXid = 1;
   private replied: Replied = () => undefined;
   private more: (() => Template) | undefined;
   private drained: (() => void) | undefined;
-  /** Why it can do no more; undefined while it can. */
+  /** The error that broke the connection, or undefined while it is usable. */
   broken: Error | undefined;
   onBroken: ((error: Error) => void) | undefined;
   /** Whether requests that are ready together are sent with a single socket write. */
@@ -71,7 +76,9 @@ export class LoadConnection {
     socket.on('close', () => this.break('closed by the server'));
   }
 
-  /** From now on `outstanding` requests are under way, until `stop`. Throws when some still are. */
+  /**
+   * Keeps `outstanding` requests in flight until `stop`. Throws if requests are already in flight.
+   */
   start(outstanding: number, next: () => Template, replied: Replied): void {
     if (this.outstanding > 0) throw new Error('the connection is busy');
     this.sentAt = new Float64Array(outstanding);
@@ -80,7 +87,7 @@ export class LoadConnection {
     this.send(outstanding);
   }
 
-  /** Sends no more; resolves when all is answered, or never will be because the connection broke. */
+  /** Stops sending. Resolves when all replies have arrived or the connection breaks. */
   stop(): Promise<void> {
     this.more = undefined;
     return new Promise((resolve) => {
@@ -89,7 +96,10 @@ export class LoadConnection {
     });
   }
 
-  /** One request alone: its error code. Rejects when the connection breaks or the reply takes too long. */
+  /**
+   * Sends a single request and returns its error code. Rejects if the connection breaks or the
+   * request times out.
+   */
   async request(template: Template, waitMs = 10_000): Promise<number> {
     let code: number | undefined;
     let timer: NodeJS.Timeout | undefined;
@@ -105,7 +115,7 @@ export class LoadConnection {
     });
     await Promise.race([this.stop(), late]);
     clearTimeout(timer);
-    if (code === undefined) throw this.broken ?? new Error(`${this.where}: no reply in time`);
+    if (code === undefined) throw this.broken ?? new Error(`${this.where}: request timed out`);
     return code;
   }
 
@@ -123,10 +133,10 @@ export class LoadConnection {
     let answered = 0;
     this.cutter.push(chunk, (bytes, start) => {
       const xid = xidOf(bytes, start);
-      // Pings and watch events are no replies to a request.
+      // Pings and watch events have negative xids.
       if (xid < 0) return;
       if (xid !== this.awaitedXid) {
-        this.break(`a reply to ${xid} where one to ${this.awaitedXid} was due`);
+        this.break(`received a reply with xid ${xid}; expected ${this.awaitedXid}`);
         return;
       }
       const sentAt = this.sentAt[xid % this.sentAt.length] ?? now;
@@ -138,7 +148,7 @@ export class LoadConnection {
     if (this.outstanding === 0) this.settle();
   }
 
-  /** One write for all of them, as a client does that has many things to say. */
+  /** Sends `count` requests, with a single socket write if batching is on. */
   private send(count: number): void {
     if (this.more === undefined || this.broken !== undefined) return;
     const templates: Template[] = [];

@@ -1,10 +1,10 @@
 /**
- * The few frames of ZooKeeper's protocol that a load needs. Requests are built once and sent many times, with nothing
- * but the xid patched in: what the load costs must not be what is measured.
+ * The subset of ZooKeeper's protocol that the loads need. Requests are built once and patched for
+ * each send, so that the load generator's cost does not dominate the measurement.
  */
 
 const operation = { create: 1, get: 4, set: 5 } as const;
-/** After the length. */
+/** The xid follows the length prefix. */
 export const XID_AT = 4;
 const BODY_AT = 12;
 const REPLY_HEADER_BYTES = 16;
@@ -29,12 +29,12 @@ export function getTemplate(path: string): Template {
   return { bytes: request(operation.get, text(path), Buffer.from([0])) };
 }
 
-/** Sets whatever version is there. */
+/** Builds a setData request that matches any version. */
 export function setTemplate(path: string, data: Buffer): Template {
   return { bytes: request(operation.set, text(path), sized(data), int32(-1)) };
 }
 
-/** Persistent, open to all. */
+/** Builds a create request for a persistent znode with an open ACL. */
 export function createTemplate(path: string, data: Buffer): Template {
   const acl = [int32(1), int32(31), text('world'), text('anyone')];
   return { bytes: request(operation.create, text(path), sized(data), ...acl, int32(0)) };
@@ -62,11 +62,14 @@ export function writeNumber(target: Buffer, lastDigitAt: number, number: number)
   }
 }
 
-/** Cuts a stream of bytes into frames; those that came in pieces are put together. */
+/** Splits a byte stream into frames, reassembling those that span chunks. */
 export class FrameCutter {
   private held: Buffer | undefined;
 
-  /** Calls `frame` with where each whole frame begins (at its length) and ends; its bytes are valid only during the call. */
+  /**
+   * Calls `frame` with the start (at the length prefix) and end of each complete frame. The bytes
+   * are valid only during the call.
+   */
   push(chunk: Buffer, frame: (bytes: Buffer, start: number, end: number) => void): void {
     const bytes = this.held === undefined ? chunk : Buffer.concat([this.held, chunk]);
     let start = 0;
@@ -80,12 +83,12 @@ export class FrameCutter {
   }
 }
 
-/** Of the reply that begins at `start`. */
+/** Returns the xid of the reply at `start`. */
 export function xidOf(bytes: Buffer, start: number): number {
   return bytes.readInt32BE(start + XID_AT);
 }
 
-/** 0 is success. */
+/** Returns the error code of the reply at `start`, or 0 for success. */
 export function errorOf(bytes: Buffer, start: number): number {
   return bytes.readInt32BE(start + 4 + REPLY_HEADER_BYTES - 4);
 }

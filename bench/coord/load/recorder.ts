@@ -1,4 +1,4 @@
-/** What one load did while it was measured. */
+/** Throughput, latency and errors of one measured load. */
 import { Histogram } from '../../load/histogram.ts';
 
 export interface Tally {
@@ -22,7 +22,7 @@ export interface DriveOptions {
   readServerCpuMs(): number;
 }
 
-/** Counts replies by the second in which they came; only successes are operations. */
+/** Counts replies per second. Only successful replies count as operations. */
 export class Recorder {
   private readonly latencies = new Histogram();
   private readonly seconds: number[];
@@ -35,7 +35,7 @@ export class Recorder {
     this.seconds = new Array<number>(seconds).fill(0);
   }
 
-  /** What came before the start or after the last second is not counted. */
+  /** Ignores replies outside the measurement window. */
   record(nowMs: number, latencyMs: number, error: number): void {
     const second = Math.floor((nowMs - this.startMs) / 1000);
     const before = this.seconds[second];

@@ -1,21 +1,24 @@
-/** Fills a tree with many small znodes: a thousand to a parent, as services keep their members or queues their items. */
+/** Fills a tree with small znodes, 1,000 per parent, as in service registries and queues. */
 import { type LoadConnection, openConnection, type Server } from '../load/connection.ts';
 import { createTemplate, numbered, setTemplate, type Template } from '../load/frames.ts';
 
 const CONNECTIONS = 12;
 const OUTSTANDING = 64;
 const CHILDREN_EACH = 1000;
-/** By each connection. */
+/** Number of distinct znodes that each connection sets. */
 const SET_EACH = 1000;
-/** Every connection has a parent to itself, and made at least `SET_EACH` znodes, if the servers share them fairly. */
+/**
+ * Ensures that each connection has its own parent and creates at least `SET_EACH` znodes, if the
+ * servers treat connections fairly.
+ */
 export const ZNODES_MIN = 2 * CONNECTIONS * CHILDREN_EACH;
 export const VALUE_BYTES = 128;
 export const ROOT = '/million';
 
-/** A znode that is there once the tree is filled. */
+/** A znode that exists once the tree is filled. */
 export const KNOWN_PATH = `${ROOT}/parent-0000`;
 
-/** Returns how many a second were created. */
+/** Returns the number of creates per second. */
 export async function fill(servers: readonly Server[], znodes: number): Promise<number> {
   const value = Buffer.alloc(VALUE_BYTES, 'x');
   const parents = Math.ceil(znodes / CHILDREN_EACH);
@@ -41,7 +44,10 @@ export async function fill(servers: readonly Server[], znodes: number): Promise<
   return znodes / ((performance.now() - startedAt) / 1000);
 }
 
-/** Returns how many a second were set, of a few thousand of the `znodes` that `fill` has made. */
+/**
+ * Repeatedly sets a few thousand of the znodes that `fill` created. Returns the number of sets per
+ * second.
+ */
 export async function setMany(
   servers: readonly Server[],
   znodes: number,
@@ -52,7 +58,7 @@ export async function setMany(
   await load(servers, sets, (connection) => {
     const parents = parentsOf(connection, znodes);
     return Array.from({ length: SET_EACH }, (_, index) => {
-      // As `fill` has numbered them: its requests went to the parents in turn.
+      // Matches the numbering of `fill`, which sends its requests to the parents round-robin.
       const name = `member-${String(index).padStart(10, '0')}`;
       return setTemplate(`${parents[index % parents.length]}/${name}`, value);
     });
@@ -65,7 +71,7 @@ function parentsOf(connection: number, znodes: number): string[] {
   return parents.filter((parent) => parent % CONNECTIONS === connection).map(parentPath);
 }
 
-/** Until so many requests have been answered with success. Rejects at the first that was not. */
+/** Resolves after `count` successful replies. Rejects on the first error. */
 async function load(
   servers: readonly Server[],
   count: number,
@@ -86,7 +92,7 @@ async function load(
           OUTSTANDING,
           () => templates[next++ % templates.length] as Template,
           (_now, _latency, error) => {
-            if (error !== 0) reject(new Error(`a request was answered with the error ${error}`));
+            if (error !== 0) reject(new Error(`request failed with error ${error}`));
             answered += 1;
             if (answered === count) resolve();
           },
@@ -106,7 +112,7 @@ async function load(
 
 async function once(connection: LoadConnection, template: Template): Promise<void> {
   const error = await connection.request(template);
-  if (error !== 0) throw new Error(`a request was answered with the error ${error}`);
+  if (error !== 0) throw new Error(`request failed with error ${error}`);
 }
 
 function parentPath(parent: number): string {

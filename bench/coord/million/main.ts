@@ -1,7 +1,7 @@
 /**
- * `npm run bench:million`: three coords with a million znodes. How fast they come to be and what memory they take; how
- * long a member stands still at worst while it takes snapshots, and while another that was away is brought up; how
- * soon a member, and the whole ensemble, serves again after kill -9.
+ * `npm run bench:million`: runs three coords with a million znodes. Measures the create rate,
+ * memory use, the longest event loop pause during snapshots and catch-up, and the recovery time of
+ * one member and of the ensemble after kill -9.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -35,9 +35,9 @@ if (![sets, rounds].every((count) => count >= 1) || !(znodes >= ZNODES_MIN)) {
 }
 
 const MEMBERS = [1, 2, 3];
-/** After which nothing more is expected to happen by itself. */
+/** Time allowed for background work to finish. */
 const SETTLE_MS = 3000;
-/** A small tree may need none. */
+/** Timeout for snapshots, because a small tree may never trigger one. */
 const SNAPSHOT_MS_MAX = 60_000;
 const LOOK_MS = 20;
 const PAUSE_GOAL = { atMost: 50 };
@@ -65,18 +65,21 @@ async function measureGrowth(cluster: TestCluster, stalls: Stalls): Promise<void
   const before = pidsOf(cluster).map((pid) => residentBytes([pid]));
   const fromMs = Date.now();
   add('znodes created', await fill(cluster.zookeeperAddresses, znodes), '/s');
-  addPause('while they are created', 'a member', stalls.worst(pidsOf(cluster), fromMs));
+  addPause('during creates', 'a member', stalls.worst(pidsOf(cluster), fromMs));
   const filledMs = Date.now();
   await pause(SETTLE_MS);
   const each = pidsOf(cluster).map((pid, index) => {
     const grown = residentBytes([pid]) - (before[index] as number);
     return grown / znodes - VALUE_BYTES;
   });
-  add('resident memory a znode, beside its data', Math.max(...each), 'B', { atMost: 600 });
+  add('resident memory per znode, excluding data', Math.max(...each), 'B', { atMost: 600 });
   await measureLoneWriter(cluster, filledMs);
 }
 
-/** Until the snapshots are saved that were put off during a rush, which ended at `fromMs`. */
+/**
+ * Measures a single writer until the members have saved the snapshots deferred during the burst
+ * that ended at `fromMs`.
+ */
 async function measureLoneWriter(cluster: TestCluster, fromMs: number): Promise<void> {
   const writer = await openConnection(addressOf(cluster, 1));
   const set = setTemplate(KNOWN_PATH, Buffer.alloc(VALUE_BYTES));
@@ -102,7 +105,7 @@ async function measureSnapshots(cluster: TestCluster, stalls: Stalls): Promise<v
   add('znodes set', await setMany(cluster.zookeeperAddresses, znodes, sets), '/s');
   await pause(SETTLE_MS);
   add('snapshots taken meanwhile, by all members', snapshotsSince(cluster, fromMs), '');
-  addPause('while they are set', 'a member', stalls.worst(pidsOf(cluster), fromMs));
+  addPause('during sets', 'a member', stalls.worst(pidsOf(cluster), fromMs));
   const resident = pidsOf(cluster).map((pid) => residentBytes([pid]) / 2 ** 20);
   add('resident memory of the largest member', Math.max(...resident), 'MiB');
 }
@@ -133,12 +136,12 @@ async function measureAbsence(cluster: TestCluster, stalls: Stalls): Promise<voi
   const seconds = (performance.now() - startedAt) / 1000;
   await watched.stop();
   watched.close();
-  add(`member away for ${sets} sets: started and level with the others`, seconds, 's');
+  add(`member that missed ${sets} sets: restart and catch-up`, seconds, 's');
   const pids = others.map((member) => pidOf(cluster, member));
   addPause('meanwhile', 'the others', stalls.worst(pids, fromMs));
   add('meanwhile: slowest get at the leader', slowestMs, 'ms');
   const own = stalls.worst([pidOf(cluster, away)], servingMs);
-  addPause('meanwhile, once it serves', 'the member itself', own);
+  addPause('meanwhile, once it serves', 'the restarted member', own);
 }
 
 async function measureStarts(cluster: TestCluster): Promise<void> {
@@ -160,7 +163,7 @@ async function measureStarts(cluster: TestCluster): Promise<void> {
   });
 }
 
-// ── What the ensemble says ──────────────────────────────────────────────────────────────────────────────────────
+// ── Polling the ensemble ─ ──────────────────────────────────────────────────────────────────────────────────────
 
 async function untilServing(server: Server): Promise<void> {
   while ((await answerOf(server, 'srvr')) === '') await pause(LOOK_MS);
@@ -178,7 +181,7 @@ async function untilWriting(server: Server): Promise<void> {
   }
 }
 
-/** ZooKeeper's code; undefined from a server that takes no session yet. */
+/** Returns the ZooKeeper error code, or undefined if the server does not accept sessions yet. */
 async function tried(
   server: Server,
   template: ReturnType<typeof getTemplate>,
@@ -220,7 +223,7 @@ function pidsOf(cluster: TestCluster): number[] {
 
 function pidOf(cluster: TestCluster, member: number): number {
   const pid = cluster.pidOf(`coord-${member}`);
-  if (pid === undefined) throw new Error(`coord-${member} does not run`);
+  if (pid === undefined) throw new Error(`coord-${member} is not running`);
   return pid;
 }
 
@@ -228,10 +231,13 @@ function addressOf(cluster: TestCluster, member: number): Server {
   return cluster.zookeeperAddresses[member - 1] as Server;
 }
 
-/** On a machine with more to do than processors the clock tells of the others too. */
+/**
+ * Records both wall and cpu time, because on an overloaded host wall time includes other processes'
+ * work.
+ */
 function addPause(when: string, who: string, worst: { ms: number; cpuMs: number }): void {
   add(`${when}: longest pause of ${who}`, worst.ms, 'ms', PAUSE_GOAL);
-  add(`${when}: most processor time of ${who} between two turns`, worst.cpuMs, 'ms');
+  add(`${when}: longest pause of ${who}, in cpu time`, worst.cpuMs, 'ms');
 }
 
 function add(what: string, value: number, unit: string, goal?: Figure['goal']): void {

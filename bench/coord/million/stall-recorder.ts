@@ -1,7 +1,7 @@
 /**
- * Loaded into a process before its own code (`--import`): writes down, ten times a second, how long its event loop was
- * held up at worst and what memory it has. From within, since a client cannot tell a pause of the server from its own;
- * and with the processor time of the pause, since on a crowded machine a process may stand still and do nothing.
+ * Preloaded with `--import`. Every 100 ms, records the process's longest event loop stall and its
+ * memory use. It runs in-process because a client cannot distinguish the server's pauses from its
+ * own, and also records cpu time because a process on a busy host may stall without running.
  */
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -28,7 +28,7 @@ if (directory !== undefined) {
   }, TICK_MS).unref();
 }
 
-/** Processor time of this thread: that of V8's helpers is not what holds it up. */
+/** Uses this thread's cpu time, because V8's helper threads do not block the event loop. */
 function now(): { readonly wallMs: number; readonly cpuMs: number } {
   const { user, system } = process.threadCpuUsage();
   return { wallMs: performance.now(), cpuMs: (user + system) / 1000 };

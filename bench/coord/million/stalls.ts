@@ -1,4 +1,4 @@
-/** What stall-recorder.ts wrote down in each of the processes. */
+/** Reads the samples that stall-recorder.ts wrote for each process. */
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 
 export interface Sample {
   readonly atMs: number;
-  /** Of the longest pauses since the sample before, as a clock sees them, and as processor time of the thread. */
+  /** The longest stall since the previous sample, in wall time and in thread cpu time. */
   readonly worstMs: number;
   readonly worstCpuMs: number;
   readonly rss: number;
@@ -19,12 +19,12 @@ const recorder = fileURLToPath(new URL('./stall-recorder.ts', import.meta.url));
 export class Stalls {
   private readonly directory = mkdtempSync(join(tmpdir(), 'bench-stalls-'));
 
-  /** For the processes that are to be watched. */
+  /** Environment that enables the recorder in a process. */
   get env(): Readonly<Record<string, string>> {
     return { NODE_OPTIONS: `--import ${recorder}`, BENCH_STALLS: this.directory };
   }
 
-  /** Of one process since a wall time, in order. */
+  /** Returns the samples of one process since wall time `fromMs`, oldest first. */
   since(pid: number, fromMs: number): Sample[] {
     const file = join(this.directory, `${pid}.jsonl`);
     if (!existsSync(file)) return [];
@@ -32,7 +32,7 @@ export class Stalls {
     return lines.map((line) => JSON.parse(line) as Sample).filter(({ atMs }) => atMs >= fromMs);
   }
 
-  /** Of several processes. */
+  /** Returns the longest stall of any of the processes. */
   worst(pids: readonly number[], fromMs: number): { readonly ms: number; readonly cpuMs: number } {
     const samples = pids.flatMap((pid) => this.since(pid, fromMs));
     return {

@@ -1,4 +1,4 @@
-/** What a server says of itself when asked with four letters. */
+/** Queries a server's state with ZooKeeper's four-letter words. */
 import { connect } from 'node:net';
 import { pause } from '../../../tests/cluster/harness.ts';
 import type { Server } from '../load/connection.ts';
@@ -6,12 +6,15 @@ import type { Server } from '../load/connection.ts';
 const ASK_TIMEOUT_MS = 2000;
 const ELECTION_TIMEOUT_MS = 60_000;
 
-/** `leader`, `follower`…; undefined from a server that does not answer or serves nobody. */
+/**
+ * Returns the mode (`leader`, `follower`, …), or undefined if the server is unreachable or not
+ * serving.
+ */
 export async function modeOf(server: Server): Promise<string | undefined> {
   return /^Mode: (\w+)$/m.exec(await answerOf(server, 'srvr'))?.[1];
 }
 
-/** Empty from a server that does not answer. */
+/** Returns an empty string if the server does not respond. */
 export function answerOf(server: Server, word: string): Promise<string> {
   return new Promise((resolve) => {
     let answer = '';
@@ -20,13 +23,16 @@ export function answerOf(server: Server, word: string): Promise<string> {
     socket.on('data', (chunk) => {
       answer += chunk.toString();
     });
-    // An error is followed by a close, and says the same as no answer: it does not serve.
+    // An error is followed by 'close', and is treated like an empty response.
     socket.on('error', () => undefined);
     socket.on('close', () => resolve(answer));
   });
 }
 
-/** Until all servers serve and one of them leads: its index. Rejects after a minute. */
+/**
+ * Waits until all servers are serving and one is the leader, and returns its index. Rejects after a
+ * minute.
+ */
 export async function untilLed(servers: readonly Server[]): Promise<number> {
   const startedAt = performance.now();
   for (;;) {
@@ -35,7 +41,7 @@ export async function untilLed(servers: readonly Server[]): Promise<number> {
     if (leader >= 0 && modes.every((mode) => mode !== undefined)) return leader;
     if (performance.now() - startedAt > ELECTION_TIMEOUT_MS)
       throw new Error(
-        `no leader in time; modes: ${modes.map((mode) => mode ?? 'none').join(', ')}`,
+        `timed out waiting for a leader; modes: ${modes.map((mode) => mode ?? 'none').join(', ')}`,
       );
     await pause(100);
   }

@@ -1,4 +1,4 @@
-/** Three coords and the NATS between them, started by the code of `npm start`; and servers that run already. */
+/** Starts three coords and NATS as `npm start` does, or wraps servers that are already running. */
 import { startCluster } from '../../../tests/cluster/harness.ts';
 import type { Server } from '../load/connection.ts';
 import { untilLed } from './four-letter-words.ts';
@@ -6,13 +6,16 @@ import type { Rival } from './rival.ts';
 
 const coords = ['coord-1', 'coord-2', 'coord-3'];
 
-/** A master is there only because a cluster is not taken for well without one; nothing is counted of it. */
+/**
+ * Also starts a master, because the cluster's health check requires one. The master is not
+ * measured.
+ */
 export async function startOurs(): Promise<Rival> {
   const cluster = await startCluster({ coords: coords.length, masters: 1, agents: 0 });
   const pids = (parts: readonly string[]) =>
     parts.map((part) => {
       const pid = cluster.pidOf(part);
-      if (pid === undefined) throw new Error(`${part} does not run`);
+      if (pid === undefined) throw new Error(`${part} is not running`);
       return pid;
     });
   return {
@@ -22,14 +25,14 @@ export async function startOurs(): Promise<Rival> {
     helperPids: () => pids(['nats']),
     leader: async () => coords.indexOf(await cluster.leadingCoord()),
     signal: (server, signal) => cluster.signal(coords[server] ?? '', signal),
-    // The supervisor has done so already.
+    // The supervisor restarts killed coords.
     revive: () => undefined,
     stop: () => cluster.stop(),
   };
 }
 
 function notOurs(): never {
-  throw new Error('the servers that were given are not ours to stop or start');
+  throw new Error('cannot stop or start servers given with --servers');
 }
 
 export function startedElsewhere(servers: readonly Server[]): Rival {

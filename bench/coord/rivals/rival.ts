@@ -4,17 +4,17 @@ import type { Server } from '../load/connection.ts';
 export interface Rival {
   readonly name: string;
   readonly servers: readonly Server[];
-  /** The process of each server, in the order of `servers`; empty for servers that somebody else started. */
+  /** The pid of each server, in the order of `servers`. Empty for externally started servers. */
   serverPids(): readonly number[];
-  /** What the servers cannot do without, such as the NATS between them. */
+  /** Other processes that the servers depend on, such as NATS. */
   helperPids(): readonly number[];
-  /** Which of `servers` leads, once one does. */
+  /** Waits for a leader and returns its index in `servers`. */
   leader(): Promise<number>;
   signal(server: number, signal: NodeJS.Signals): void;
-  /** Starts a server again that was killed, where nobody else does. */
+  /** Restarts a killed server, unless a supervisor does so. */
   revive(server: number): void;
   stop(): Promise<void>;
 }
 
-/** The name of the rival to whom the goals' ratios refer. */
+/** Name of the ensemble that ratio goals refer to. */
 export const ZOOKEEPER = 'ZooKeeper';

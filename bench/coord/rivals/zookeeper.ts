@@ -1,4 +1,7 @@
-/** Debian's ZooKeeper as an ensemble of three on the loopback, with its defaults (`forceSync` among them). */
+/**
+ * Runs Debian's ZooKeeper as a three-server ensemble on loopback, with default settings (including
+ * `forceSync`).
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

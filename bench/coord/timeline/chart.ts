@@ -1,4 +1,7 @@
-/** The throughput of the rivals over time as an SVG: one panel each, over the same seconds and on a scale of its own. */
+/**
+ * Draws throughput over time as an SVG, with one panel per ensemble. Panels share the time axis but
+ * have separate scales.
+ */
 import { faults, TIMELINE_SECONDS } from './faults.ts';
 import { STEP_MS } from './throughput.ts';
 
@@ -69,7 +72,7 @@ function x(second: number): number {
   return LEFT + (second / TIMELINE_SECONDS) * (WIDTH - LEFT - RIGHT);
 }
 
-/** To 1, 2 or 5 times a power of ten. */
+/** Rounds up to 1, 2 or 5 times a power of ten. */
 function roundedUp(value: number): number {
   const power = 10 ** Math.floor(Math.log10(value));
   return (([1, 2, 5, 10] as const).find((step) => step * power >= value) ?? 10) * power;

@@ -1,4 +1,4 @@
-/** What happens to the servers while they are under load, and when. */
+/** The schedule of faults injected while the servers are under load. */
 import { pause } from '../../../tests/cluster/harness.ts';
 import type { Rival } from '../rivals/rival.ts';
 
@@ -28,7 +28,7 @@ export async function injectAll(rival: Rival, told: (line: string) => void): Pro
   }
 }
 
-/** `behind`: 0 for the leader, 1 for the server after it. */
+/** `behind` selects the server: 0 for the leader, 1 for the next one. */
 function kill(behind: number): Fault['inject'] {
   return async (rival, lastsMs) => {
     const server = await serverAfterLeader(rival, behind);

@@ -1,6 +1,6 @@
 /**
- * `npm run bench:timeline -- --out FILE.svg [--against zookeeper]`: sets a second over a minute in which servers are
- * killed and paused, drawn as a chart; says for how long nothing succeeded.
+ * `npm run bench:timeline -- --out FILE.svg [--against zookeeper]`: charts sets per second over a
+ * minute in which servers are killed and paused, and prints the longest outage.
  */
 import { writeFileSync } from 'node:fs';
 import { readOptions } from '../../options.ts';

@@ -1,4 +1,4 @@
-/** A load that goes on whatever happens to the servers, counted in short steps of time. */
+/** A load that continues through server failures, counted in short time steps. */
 import { pause } from '../../../tests/cluster/harness.ts';
 import { type LoadConnection, openConnection, type Server } from '../load/connection.ts';
 import { loads } from '../load/loads.ts';
@@ -8,10 +8,13 @@ export const STEP_MS = 200;
 const CONNECTIONS = 12;
 const RECONNECT_MS = 20;
 const CONNECT_WAIT_MS = 1000;
-/** A connection on which nothing is answered for so long is left, as a client does that has more servers to try. */
+/** A client moves to the next server after this long without a reply. */
 const SILENCE_MS = 3000;
 
-/** Successful sets in each step of `seconds`; clients connect again, to the next server, when theirs is lost. */
+/**
+ * Counts successful sets per step. A client that loses its connection reconnects to the next
+ * server.
+ */
 export class Throughput {
   readonly steps: number[];
   private readonly servers: readonly Server[];
@@ -23,7 +26,7 @@ export class Throughput {
     this.steps = new Array<number>((seconds * 1000) / STEP_MS).fill(0);
   }
 
-  /** Resolves when the time is over. */
+  /** Resolves when the measurement period ends. */
   async run(): Promise<void> {
     await createZnodes(this.servers, loads.set);
     this.startMs = performance.now();
@@ -46,13 +49,14 @@ export class Throughput {
         await this.use(connection, index);
         connection.close();
       } catch {
-        // Whoever is killed or paused refuses: how long that lasts is what is measured.
+        // A killed or paused server accepts no session. This outage is being measured, so keep
+        // retrying.
         await pause(RECONNECT_MS);
       }
     }
   }
 
-  /** Until the connection is lost, or silent, or the time is over. */
+  /** Sends requests until the connection breaks or times out, or the measurement ends. */
   private async use(connection: LoadConnection, index: number): Promise<void> {
     let heardMs = performance.now();
     const next = generateRequests(loads.set, index);

@@ -1,6 +1,6 @@
 /**
- * Ten thousand agents behind one connection. They keep to protocol/agents/messages.ts as real ones do, but have no processes: what
- * they had before goes on running, and what is launched now has finished at once.
+ * Emulates thousands of agents over one connection. They follow protocol/agents/messages.ts but run
+ * no processes: existing attempts stay running, and new launches finish immediately.
  */
 import type { Ports, Timer } from '../../../actors/ports/actor.ts';
 import {
@@ -16,19 +16,19 @@ import type { AgentId, AttemptId, Epoch, MasterId } from '../../../protocol/core
 import { createSubjects } from '../../../protocol/nats/subjects.ts';
 import { RESOURCES } from './records.ts';
 
-/** As real ones: each time twice as long. */
+/** Exponential backoff, as in real agents. */
 const FIRST_RETRY_MS = 100;
 const LAST_RETRY_MS = 5_000;
 
 export class EmulatedAgents {
-  /** Those that have accepted the epoch. */
+  /** Agents that have accepted the leader's epoch. */
   readonly registered = new Set<AgentId>();
-  /** That each launch goes through. */
+  /** The states that each launch reports, in order. */
   states: readonly AttemptState[] = ['TASK_RUNNING', 'TASK_FINISHED'];
   private readonly ports: Ports;
   private readonly subjects;
   private readonly attempts: ReadonlyMap<AgentId, readonly AttemptId[]>;
-  private readonly tries = new Map<AgentId, Timer>();
+  private readonly retryTimers = new Map<AgentId, Timer>();
   private leader: { readonly masterId: MasterId; readonly epoch: Epoch } | undefined;
 
   constructor(ports: Ports, cluster: string, attempts: ReadonlyMap<AgentId, readonly AttemptId[]>) {
@@ -37,31 +37,31 @@ export class EmulatedAgents {
     this.attempts = attempts;
     ports.transport.subscribe(this.subjects.toAgent('*' as AgentId), ({ subject, payload }) => {
       const agentId = subject.slice(subject.lastIndexOf('.') + 1) as AgentId;
-      this.obey(agentId, unpack(payload) as MasterMessage);
+      this.handleMessage(agentId, unpack(payload) as MasterMessage);
     });
     ports.transport.subscribe(this.subjects.leaderAnnouncement(), ({ payload }) => {
       const { masterId, epoch, spreadMs } = readLeaderAnnouncement(payload);
-      this.leaderSeen(masterId, epoch, spreadMs);
+      this.onLeaderElected(masterId, epoch, spreadMs);
     });
   }
 
-  /** All see it at the same time. */
-  leaderSeen(masterId: MasterId, epoch: Epoch, spreadMs = 0): void {
+  /** Notifies all agents of the new leader at once. */
+  onLeaderElected(masterId: MasterId, epoch: Epoch, spreadMs = 0): void {
     this.leader = { masterId, epoch };
-    const upToMs = Math.max(FIRST_RETRY_MS, spreadMs);
+    const backoffMs = Math.max(FIRST_RETRY_MS, spreadMs);
     for (const agentId of this.attempts.keys())
-      this.registerAfter(upToMs * this.ports.random.next(), agentId, upToMs);
+      this.registerAfter(backoffMs * this.ports.random.next(), agentId, backoffMs);
   }
 
-  private registerAfter(delayMs: number, agentId: AgentId, upToMs: number): void {
-    this.tries.get(agentId)?.cancel();
-    const timer = this.ports.clock.after(delayMs, () => this.register(agentId, upToMs));
-    this.tries.set(agentId, timer);
+  private registerAfter(delayMs: number, agentId: AgentId, backoffMs: number): void {
+    this.retryTimers.get(agentId)?.cancel();
+    const timer = this.ports.clock.after(delayMs, () => this.register(agentId, backoffMs));
+    this.retryTimers.set(agentId, timer);
   }
 
-  private register(agentId: AgentId, upToMs: number): void {
+  private register(agentId: AgentId, backoffMs: number): void {
     if (this.registered.has(agentId)) return;
-    this.say(agentId, {
+    this.send(agentId, {
       type: 'register',
       epoch: this.leader!.epoch,
       info: {
@@ -80,23 +80,23 @@ export class EmulatedAgents {
         }),
       ),
     });
-    const nextMs = Math.min(LAST_RETRY_MS, 2 * upToMs);
+    const nextMs = Math.min(LAST_RETRY_MS, 2 * backoffMs);
     this.registerAfter((nextMs * (1 + this.ports.random.next())) / 2, agentId, nextMs);
   }
 
-  private obey(agentId: AgentId, order: MasterMessage): void {
-    const { epoch } = order;
-    if (order.type === 'registered') {
+  private handleMessage(agentId: AgentId, message: MasterMessage): void {
+    const { epoch } = message;
+    if (message.type === 'registered') {
       this.registered.add(agentId);
-      this.say(agentId, { type: 'epochAccepted', epoch });
-    } else if (order.type === 'ping') this.say(agentId, { type: 'pong', epoch });
-    else if (order.type === 'launch')
+      this.send(agentId, { type: 'epochAccepted', epoch });
+    } else if (message.type === 'ping') this.send(agentId, { type: 'pong', epoch });
+    else if (message.type === 'launch')
       for (const [index, state] of this.states.entries())
-        this.say(agentId, {
+        this.send(agentId, {
           type: 'status',
           epoch,
           update: {
-            attemptId: order.attemptId,
+            attemptId: message.attemptId,
             number: index + 1,
             state,
             atMs: this.ports.clock.wallMs(),
@@ -104,7 +104,7 @@ export class EmulatedAgents {
         });
   }
 
-  private say(agentId: AgentId, message: AgentMessageBody): void {
+  private send(agentId: AgentId, message: AgentMessageBody): void {
     const subject = this.subjects.toMaster(this.leader!.masterId);
     this.ports.transport.publish(subject, pack({ ...message, agentId }));
   }

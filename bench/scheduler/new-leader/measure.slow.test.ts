@@ -1,7 +1,10 @@
-/** The bench writes the master's records itself, so it has to be run to stay true: here with a small cluster. */
+/**
+ * The benchmark writes the master's records directly, so this small run checks that they still
+ * match the master's format.
+ */
 import { expect, test } from 'vitest';
 import { measureNewLeader } from './measure.ts';
 
-test('a new leader takes over what the bench has put into the tree, and runs a task', async () => {
+test('a new leader recovers the records that the benchmark wrote, and runs a task', async () => {
   expect((await measureNewLeader(20, 3, 'waiting')).wallMs).toBeGreaterThan(0);
 });

@@ -1,6 +1,7 @@
 /**
- * A new leader of a large cluster: from its election until every agent has registered and a new task has run. Coord,
- * masters and nats-server are real processes; this one speaks for all agents.
+ * Measures master failover in a large cluster, from election until every agent has registered and a
+ * new task has run. The coord, masters and nats-server are real processes; this process emulates
+ * all agents.
  */
 
 import type { CoordClient } from '../../../actors/client/contract.ts';
@@ -13,21 +14,21 @@ import { DataDirectory } from '../../../supervisor/config/data-directory.ts';
 import { openTreeSession } from '../../../supervisor/nats/tree-session.ts';
 import { pause, startCluster } from '../../../tests/cluster/harness.ts';
 import { cpuTimeMs } from '../../load/cpu-time.ts';
-import { taskLoad } from '../../load/task-load.ts';
+import { runTaskLoad } from '../../load/task-load.ts';
 import { EmulatedAgents } from './agents.ts';
 import { RunningTasks } from './running-tasks.ts';
 
 export interface NewLeaderFigures {
-  /** Of processor time. */
+  /** Cpu time. */
   readonly masterMs: number;
   readonly coordMs: number;
-  /** By the clock, where NATS and the agents have the same processors. */
+  /** Wall time, with NATS and the emulated agents sharing the same cpus. */
   readonly wallMs: number;
 }
 
 /**
- * `waiting`: it has run beside the leader, and a twentieth of the tasks have ended and come since it has last read ahead.
- * `started`: it comes up when the leader has gone, and knows nothing.
+ * `waiting`: a warm standby; 5 % of the tasks have been replaced since it last preloaded the state.
+ * `started`: a newly started master without preloaded state.
  */
 export type Successor = 'waiting' | 'started';
 
@@ -42,7 +43,7 @@ export async function measureNewLeader(
   const connected = await connectRole('agent', 'agents', config, silentLog);
   const { ports, client } = openTreeSession(connected.transport, secrets.system);
   try {
-    // The first leader does not look at what is written behind its back.
+    // The first leader does not notice records written directly to the tree.
     const first = await cluster.leadingMaster();
     const secondIndex = first === 'master-1' ? 1 : 0;
     const second = `master-${secondIndex + 1}`;
@@ -50,22 +51,22 @@ export async function measureNewLeader(
     const tasks = new RunningTasks(client, `system:${secrets.system}`, agents, tasksPerAgent);
     await tasks.fill();
     if (successor === 'waiting') {
-      await untilReadAhead(cluster.httpPorts.masters[secondIndex]!, 2 * tasks.count);
+      await waitForPreload(cluster.httpPorts.masters[secondIndex]!, 2 * tasks.count);
       await tasks.replaceOldest(Math.ceil(tasks.count / 20));
     } else cluster.start(second);
-    const all = new EmulatedAgents(ports, 'mz', tasks.byAgent());
-    const usedMs = (part: string) => cpuTimeMs([cluster.pidOf(part)!]);
+    const all = new EmulatedAgents(ports, 'mz', tasks.groupByAgent());
+    const readCpuMs = (processName: string) => cpuTimeMs([cluster.pidOf(processName)!]);
     const now = () => ({
-      masterMs: usedMs(second),
-      coordMs: usedMs('coord-1'),
+      masterMs: readCpuMs(second),
+      coordMs: readCpuMs('coord-1'),
       wallMs: performance.now(),
     });
     await cluster.kill(first);
-    const { masterId, epoch } = await successorOf(first, client);
+    const { masterId, epoch } = await waitForSuccessor(first, client);
     const from = now();
-    all.leaderSeen(masterId, epoch);
+    all.onLeaderElected(masterId, epoch);
     while (all.registered.size < agents) await pause(20);
-    await taskLoad({ url: cluster.natsUrl, cluster: 'mz', tasks: 1, outstanding: 1 });
+    await runTaskLoad({ url: cluster.natsUrl, cluster: 'mz', tasks: 1, outstanding: 1 });
     const to = now();
     return {
       masterMs: to.masterMs - from.masterMs,
@@ -79,7 +80,7 @@ export async function measureNewLeader(
   }
 }
 
-function successorOf(
+function waitForSuccessor(
   first: string,
   client: CoordClient,
 ): Promise<{ masterId: MasterId; epoch: Epoch }> {
@@ -93,7 +94,7 @@ function successorOf(
   });
 }
 
-async function untilReadAhead(port: number, records: number): Promise<void> {
+async function waitForPreload(port: number, records: number): Promise<void> {
   const line = `\nmesozoo_master_records_read_ahead ${records}\n`;
   while (!(await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()).includes(line))
     await pause(500);

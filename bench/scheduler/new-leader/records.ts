@@ -1,4 +1,4 @@
-/** What the tree holds of a cluster in which each agent runs so many tasks: the records that a master writes of them. */
+/** Builds the znode records that a master would write for running tasks. */
 
 import type { WriteGroup } from '../../../actors/client/system/bundled-framework.ts';
 import { systemAcl } from '../../../actors/client/system-acl.ts';
@@ -33,12 +33,12 @@ const framework = {
   operations: new Map(),
 } as Framework;
 
-export function agentIdOf(index: number): AgentId {
+export function buildAgentId(index: number): AgentId {
   return `agent-${index}` as AgentId;
 }
 
-/** Of a task that runs. */
-export function runningTask(
+/** Returns the attempt ID and the records of one running task. */
+export function buildRunningTask(
   agentId: AgentId,
   order: number,
   atMs: number,

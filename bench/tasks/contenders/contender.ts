@@ -1,24 +1,29 @@
-/** Something that runs the command `true` for people. All its processes descend from this one. */
+/**
+ * A task runner under comparison, which runs the command `true`. All its processes are descendants
+ * of this one.
+ */
 import type { CommandCost } from './run-command.ts';
 
-/** What it cannot do is left out. Each throws where a task fails. */
+/** Unsupported operations are omitted. Each operation throws if a task fails. */
 export interface Contender {
-  /** For one that would take minutes for more. */
+  /** Caps the task count for a runner that would otherwise take minutes. */
   readonly tasksMax?: number;
-  /** From a program, until all have ended. */
+  /** Submits tasks through the API and waits for all of them. */
   many?(tasks: number): Promise<unknown>;
-  /** From a program, one after the other: the median of the milliseconds until each has ended. */
+  /** Runs tasks sequentially through the API. Returns the median latency in ms. */
   alone?(tasks: number): Promise<number>;
-  /** By one command, until all have ended. */
+  /** Submits all tasks with one command and waits for them. */
   array?(tasks: number): Promise<unknown>;
-  /** The command that lists tasks. */
+  /** Runs the command that lists tasks. */
   list?(): Promise<CommandCost>;
-  /** The command that runs one task and waits for it. */
+  /** Runs the command that submits one task and waits for it. */
   one?(): Promise<CommandCost>;
-  /** The command that submits an array and does not wait. Nothing of it is left afterwards. */
+  /** Runs the command that submits an array without waiting, then cancels the array. */
   sweep?(tasks: number): Promise<CommandCost>;
   stop?(): Promise<unknown>;
 }
 
-/** Installs what it needs in `directory`, which is removed afterwards; throws where that cannot be done. */
+/**
+ * Installs the runner in the temporary `directory` and starts it. Throws if it cannot be installed.
+ */
 export type StartContender = (directory: string) => Promise<Contender>;

@@ -1,4 +1,4 @@
-/** Packages of the system, unpacked and not installed: nothing of them gets on the PATH or is started. */
+/** Unpacks Debian packages without installing them, so that nothing is added to PATH or started. */
 import { runProgram } from './run-command.ts';
 
 export async function unpack(directory: string, ...packages: string[]): Promise<void> {

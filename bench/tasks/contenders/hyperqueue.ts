@@ -1,7 +1,7 @@
 /**
- * HyperQueue from its makers' package on PyPI, which has server and worker but no command line. Output goes to files, as
- * ours does; nothing else is on disk. Its client asks for the end once a second, so a task alone is not timed, and its
- * rate is somewhat too low.
+ * Runs HyperQueue from its official PyPI package, which has the server and worker but no CLI.
+ * Output goes to files, as in mesozoo; nothing else is persisted. Its client polls for completion
+ * once a second, so single-task latency is not measured and the rate is slightly understated.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -31,7 +31,7 @@ export const startHyperQueue: StartContender = async (directory) => {
     async many(tasks) {
       child.stdin.write(`${tasks}\n`);
       for (let line = await lines.next(); line.value !== 'done'; line = await lines.next())
-        if (line.done) throw new Error('a job has failed');
+        if (line.done) throw new Error('a HyperQueue job failed');
     },
     stop() {
       child.kill('SIGKILL');

@@ -1,4 +1,4 @@
-"""Server and worker of HyperQueue. For each number that it reads it runs a job of so many tasks, and says "done"."""
+"""Starts a HyperQueue server and worker. For each count on stdin, runs that many tasks and prints "done"."""
 import os
 import sys
 

@@ -1,18 +1,21 @@
-/** The cluster of `npm start`: NATS, three coords, two masters, an agent, everything on disk. */
+/**
+ * Runs the `npm start` cluster: NATS, three coords, two masters and one agent, with all state on
+ * disk.
+ */
 import { startCluster } from '../../../tests/cluster/harness.ts';
-import { taskLoad } from '../../load/task-load.ts';
+import { runTaskLoad } from '../../load/task-load.ts';
 import type { StartContender } from './contender.ts';
 import { runCommand } from './run-command.ts';
 
 const OUTSTANDING = 256;
-/** Ten at a time for each cpu; Slurm is set up for thirty in all. */
+/** Allows ten concurrent tasks per cpu. Slurm is configured for thirty in total. */
 const SLOT = ['--cpus', '0.1'];
 
 export const startOurs: StartContender = async () => {
   const cluster = await startCluster({ agents: 1 });
   const url = cluster.natsUrl;
   const load = async (tasks: number, outstanding: number) => {
-    const { states, latency } = await taskLoad({ url, cluster: 'mz', tasks, outstanding });
+    const { states, latency } = await runTaskLoad({ url, cluster: 'mz', tasks, outstanding });
     if (states.TASK_FINISHED !== tasks) throw new Error(`tasks failed: ${JSON.stringify(states)}`);
     return latency.percentile(0.5);
   };

@@ -1,4 +1,4 @@
-/** Runs the command line as people do, and says what it cost. */
+/** Runs a command as a user would, and measures its wall and cpu time. */
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,24 +8,24 @@ import { fileURLToPath } from 'node:url';
 const program = fileURLToPath(new URL('../../../cli/mesozoo', import.meta.url));
 
 export interface CommandCost {
-  /** From the start to the exit. */
+  /** Time from spawn to exit. */
   readonly wallMs: number;
-  /** Of the command and all that it started, user and system. */
+  /** User and system time of the command and its descendants. */
   readonly cpuMs: number;
   readonly stdout: string;
 }
 
-/** Throws when the command fails. */
+/** Runs the mesozoo CLI. Throws if it fails. */
 export function runCommand(natsUrl: string, ...args: string[]): Promise<CommandCost> {
   return runProgram([program, ...args], { MESOZOO_NATS: natsUrl });
 }
 
-/** The same of any program; `env` is added to the environment. */
+/** Runs any program, with `env` added to the environment. Throws if it fails. */
 export async function runProgram(
   argv: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): Promise<CommandCost> {
-  // Node does not tell what a child has used; bash does, to the millisecond.
+  // Node does not report a child's cpu time, but bash does, with millisecond precision.
   const script = 'TIMEFORMAT="%U %S"; time "$0" "$@"';
   const startedMs = performance.now();
   const child = spawn('bash', ['-c', script, ...argv], {
@@ -39,12 +39,12 @@ export async function runProgram(
     });
   const code = await new Promise((resolve) => child.on('close', resolve));
   const wallMs = performance.now() - startedMs;
-  if (code !== 0) throw new Error(`${argv.join(' ')} ended with ${code}: ${text.stderr}`);
+  if (code !== 0) throw new Error(`${argv.join(' ')} exited with status ${code}: ${text.stderr}`);
   const [user, system] = text.stderr.trim().split('\n').at(-1)!.split(' ').map(Number);
   return { wallMs, cpuMs: (user! + system!) * 1000, stdout: text.stdout };
 }
 
-/** Calls `use` with the path of a job file of these tasks. */
+/** Writes the tasks to a temporary job file and calls `use` with its path. */
 export async function withJob<Result>(
   tasks: readonly object[],
   use: (path: string) => Promise<Result>,

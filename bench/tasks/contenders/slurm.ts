@@ -1,6 +1,6 @@
 /**
- * Debian's Slurm with one node, set to schedule without delay, without accounting. It has a munge with a key
- * of its own.
+ * Runs Debian's Slurm on one node, without scheduling delays or accounting, and with a private
+ * munge daemon and key.
  */
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -16,14 +16,17 @@ import { runProgram } from './run-command.ts';
 
 const PACKAGES =
   'slurmctld slurmd slurm-client slurm-wlm-basic-plugins munge libmunge2 libhwloc15 libnuma1';
-/** As many as our three agents run at one time on a small machine. */
+/** Matches the concurrency of three mesozoo agents on a small host. */
 const SLOTS = 30;
-const LOOK_MS = 250;
-const PATIENCE_MS = 300_000;
+const POLL_MS = 250;
+const TIMEOUT_MS = 300_000;
 const DAEMONS = `munged -Ff --socket=munge --key-file=key --pid-file=munge.pid --seed-file=seed &
   sleep 1; slurmctld-wlm -D & slurmd-wlm -D -N one -d "$PWD/usr/sbin/slurmstepd-wlm" &
   read -r _; kill 0`;
-/** slurmstepd leaves its parent: its time is counted only if one of ours waits for it (PR_SET_CHILD_SUBREAPER). */
+/**
+ * slurmstepd daemonizes, so its cpu time is counted only if a subreaper (PR_SET_CHILD_SUBREAPER)
+ * waits for it.
+ */
 const REAPER = `import ctypes, os, signal, sys
 ctypes.CDLL(None).prctl(36, 1, 0, 0, 0)
 os.spawnlp(os.P_NOWAIT, "sh", "sh", "-c", sys.argv[1])
@@ -38,7 +41,7 @@ export const startSlurm: StartContender = async (directory) => {
     LD_LIBRARY_PATH: `${plugins}:${dirname(plugins)}`,
     PATH: `${directory}/usr/bin:${directory}/usr/sbin:${process.env.PATH}`,
   };
-  writeFileSync(env.SLURM_CONF, await configuration(directory, plugins));
+  writeFileSync(env.SLURM_CONF, await buildConfig(directory, plugins));
   writeFileSync(join(directory, 'key'), randomBytes(128), { mode: 0o600 });
   const daemons = spawn('python3', ['-c', REAPER, DAEMONS], {
     cwd: directory,
@@ -48,30 +51,31 @@ export const startSlurm: StartContender = async (directory) => {
   });
   const exited = once(daemons, 'exit');
   const run = (...argv: string[]) => runProgram(argv, env);
-  const untilPrinted = async (text: string, ...argv: string[]) => {
-    const endMs = performance.now() + PATIENCE_MS;
+  const waitForOutput = async (text: string, ...argv: string[]) => {
+    const endMs = performance.now() + TIMEOUT_MS;
     while ((await run(...argv)).stdout.trim() !== text) {
-      if (performance.now() > endMs) throw new Error(`${argv.join(' ')} never said "${text}"`);
-      await pause(LOOK_MS);
+      if (performance.now() > endMs)
+        throw new Error(`timed out waiting for ${argv.join(' ')} to print "${text}"`);
+      await pause(POLL_MS);
     }
   };
   const submit = (tasks: number) =>
     run('sbatch', '--parsable', '-D', directory, `--array=1-${tasks}`, '--wrap=true');
-  await untilPrinted('idle', 'sinfo', '-ho%t');
+  await waitForOutput('idle', 'sinfo', '-ho%t');
   return {
     tasksMax: 300,
     async array(tasks) {
       await submit(tasks);
-      // `sbatch --wait` asks ever more seldom, in the end twice a minute.
-      await untilPrinted('', 'squeue', '-h');
-      if ((await run('squeue', '-htF')).stdout !== '') throw new Error('jobs have failed');
+      // Poll directly, because `sbatch --wait` backs off to one poll every 30 s.
+      await waitForOutput('', 'squeue', '-h');
+      if ((await run('squeue', '-htF')).stdout !== '') throw new Error('some Slurm jobs failed');
     },
     list: () => run('squeue'),
     one: () => run('srun', 'true'),
     async sweep(tasks) {
       const cost = await submit(tasks);
       await run('scancel', cost.stdout.trim());
-      await untilPrinted('', 'squeue', '-h');
+      await waitForOutput('', 'squeue', '-h');
       return cost;
     },
     stop() {
@@ -81,7 +85,7 @@ export const startSlurm: StartContender = async (directory) => {
   };
 };
 
-async function configuration(directory: string, plugins: string): Promise<string> {
+async function buildConfig(directory: string, plugins: string): Promise<string> {
   const { username } = userInfo();
   return `ClusterName=bench
 SlurmctldHost=${hostname().split('.')[0]}(127.0.0.1)

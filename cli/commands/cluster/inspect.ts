@@ -49,7 +49,7 @@ export function addInspect(program: Command, deps: CommandDeps): void {
     .addHelpText(
       'after',
       `
-Kinds: ${actorKinds.join(', ')}
+Kinds: ${actorKinds.join(', ')}\nThe frequent events of quiescence are printed only if you name that kind.
 
 Examples:
   mesozoo inspect

@@ -163,7 +163,7 @@ describe('errors name the invalid key', () => {
     [{ current: 'b', contexts: { a: { nats: 'a' } } }, /no context "b".*Available contexts: a\./],
     [
       { current: 'a', contexts: { a: { nats: 'x://secret@a' } } },
-      /"contexts\.a\.nats": "x:\/\/\*\*\*@a" is no address/,
+      /"contexts\.a\.nats": "x:\/\/\*\*\*@a" is not a NATS server address/,
     ],
     [
       { current: 'a', contexts: { a: { nats: 't@a', token: 'secret' } } },

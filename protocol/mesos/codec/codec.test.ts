@@ -5,11 +5,11 @@ import { formatDuration, parseDurationMs } from '../durations.ts';
 import type { Mesos, MessageName } from '../messages.ts';
 import { messages } from '../schema/all.ts';
 import { decodeMessage, encodeMessage, JSON_TYPE, PROTOBUF_TYPE } from './codec.ts';
+import { type Fields, getDescriptor, type MessageDescriptor } from './descriptors.ts';
 import { fromJson } from './json-reader.ts';
 import { parseJson } from './json-syntax.ts';
 import { writeJson } from './json-writer.ts';
 import { RecordReader, toRecord } from './recordio.ts';
-import { type Fields, type Shape, shapeOf } from './shapes.ts';
 
 const examples: Fields = {
   string: 'é"\n😀',
@@ -22,45 +22,64 @@ const examples: Fields = {
   uint64: 2 ** 52 + 1,
 };
 
-/** With every field that can be set at once. */
-function filled(shape: Shape): Fields {
-  const chosen = shape.fields.find(({ rule }) => rule === 'oneof');
-  const entries = shape.fields
-    .filter((field) => field.shape !== shape && (field.rule !== 'oneof' || field === chosen))
-    .map(({ name, rule, type, shape, values }) => {
-      const one = shape ? filled(shape) : values ? Object.keys(values).at(-1) : examples[type];
-      return [name, rule === 'repeated' ? [one] : rule === 'map' ? { ü: one } : one];
+/** Builds a message with all fields set that can be set together. */
+function buildFullMessage(descriptor: MessageDescriptor): Fields {
+  const oneofField = descriptor.fields.find(({ rule }) => rule === 'oneof');
+  const entries = descriptor.fields
+    .filter(
+      (field) =>
+        field.messageType !== descriptor && (field.rule !== 'oneof' || field === oneofField),
+    )
+    .map(({ name, rule, type, messageType, values }) => {
+      const value = messageType
+        ? buildFullMessage(messageType)
+        : values
+          ? Object.keys(values).at(-1)
+          : examples[type];
+      return [name, rule === 'repeated' ? [value] : rule === 'map' ? { ü: value } : value];
     });
   return Object.fromEntries(entries);
 }
 
-const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex');
+const toHex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex');
 
 describe.each([JSON_TYPE, PROTOBUF_TYPE] as const)('%s', (mediaType) => {
-  const again = (name: MessageName, message: object) =>
+  const roundTrip = (name: MessageName, message: object) =>
     decodeMessage(name, encodeMessage(name, message, mediaType), mediaType);
 
-  test('every message comes back as it was written', () => {
+  test('every message survives a round trip', () => {
     for (const name of Object.keys(messages) as MessageName[])
-      expect(again(name, filled(shapeOf(name))), name).toEqual(filled(shapeOf(name)));
+      expect(roundTrip(name, buildFullMessage(getDescriptor(name))), name).toEqual(
+        buildFullMessage(getDescriptor(name)),
+      );
   });
 
-  test('what Mesos has not is left out', () => {
+  test('omits fields that are not in the Mesos schema', () => {
     const status: Mesos<'TaskStatus'> = { task_id: { value: 'a' }, state: 'TASK_STARTING' };
     expect(
-      again('TaskStatus', { ...status, reason: 'REASON_OURS', exit_code: 1, message: undefined }),
+      roundTrip('TaskStatus', {
+        ...status,
+        reason: 'REASON_OURS',
+        exit_code: 1,
+        message: undefined,
+      }),
     ).toStrictEqual(status);
   });
 
-  test('values that stand for "no end" stay so', () => {
-    expect(again('Value.Scalar', { value: Infinity })).toEqual({ value: Infinity });
-    expect(again('DurationInfo', { nanoseconds: 2 ** 63 })).toEqual({ nanoseconds: 2 ** 63 });
-    expect(again('Value.Range', { begin: 0, end: 2 ** 64 })).toEqual({ begin: 0, end: 2 ** 64 });
+  test('preserves values that mean "unlimited"', () => {
+    expect(roundTrip('Value.Scalar', { value: Infinity })).toEqual({ value: Infinity });
+    expect(roundTrip('DurationInfo', { nanoseconds: 2 ** 63 })).toEqual({ nanoseconds: 2 ** 63 });
+    expect(roundTrip('Value.Range', { begin: 0, end: 2 ** 64 })).toEqual({
+      begin: 0,
+      end: 2 ** 64,
+    });
   });
 
-  test('a call with a changed byte is refused, or can be written in both forms', () => {
+  test('a call with a corrupted byte is either rejected or can be encoded in both formats', () => {
     const name = 'executor.Call';
-    const whole = Uint8Array.from(encodeMessage(name, filled(shapeOf(name)) as never, mediaType));
+    const whole = Uint8Array.from(
+      encodeMessage(name, buildFullMessage(getDescriptor(name)) as never, mediaType),
+    );
     const holds = (at: number, byte: number) => {
       let call: Mesos<typeof name>;
       try {
@@ -78,40 +97,40 @@ describe.each([JSON_TYPE, PROTOBUF_TYPE] as const)('%s', (mediaType) => {
     });
   });
 
-  test('values are counted, the signs in a text are not', () => {
+  test('counts values but not delimiters inside strings', () => {
     const tooMany = { arguments: Array(limits.mesosValues + 1).fill('') };
-    expect(() => again('CommandInfo', tooMany)).toThrow(/^Failed to parse/);
+    expect(() => roundTrip('CommandInfo', tooMany)).toThrow(/^Failed to parse/);
     const long = { value: '",{'.repeat(limits.mesosValues) };
-    expect(again('TaskID', long)).toEqual(long);
+    expect(roundTrip('TaskID', long)).toEqual(long);
   });
 
-  test('a missing field and deep nesting are refused', () => {
+  test('rejects missing fields and deep nesting', () => {
     const nested = (levels: number): object => ({
       value: 'a',
       ...(levels > 0 && { parent: nested(levels - 1) }),
     });
-    expect(again('ContainerID', nested(30))).toEqual(nested(30));
-    expect(() => again('ContainerID', nested(70))).toThrow(/^Failed to/);
-    expect(() => again('ContainerID', {})).toThrow(/^Failed to/);
+    expect(roundTrip('ContainerID', nested(30))).toEqual(nested(30));
+    expect(() => roundTrip('ContainerID', nested(70))).toThrow(/^Failed to/);
+    expect(() => roundTrip('ContainerID', {})).toThrow(/^Failed to/);
   });
 });
 
-test('the bytes are those of proto2: zeros are written, lists not packed, unknown values absent', () => {
+test('uses proto2 encoding: writes zeros, does not pack lists, omits unknown values', () => {
   expect(
-    hex(encodeMessage('HealthCheck.HTTPCheckInfo', { port: 0, statuses: [1, 2] }, PROTOBUF_TYPE)),
+    toHex(encodeMessage('HealthCheck.HTTPCheckInfo', { port: 0, statuses: [1, 2] }, PROTOBUF_TYPE)),
   ).toBe('080020012002');
   expect(decodeMessage('scheduler.Call', Buffer.from('1063f80701', 'hex'), PROTOBUF_TYPE)).toEqual(
     {},
   );
 });
 
-test('a packed list is read too', () => {
+test('decodes packed lists', () => {
   expect(
     decodeMessage('HealthCheck.HTTPCheckInfo', Buffer.from('080022020102', 'hex'), PROTOBUF_TYPE),
   ).toEqual({ port: 0, statuses: [1, 2] });
 });
 
-test('JSON is written in ASCII, with defaults, and doubles look like doubles', () => {
+test('writes ASCII JSON with defaults, and doubles with a decimal point', () => {
   expect(writeJson('FrameworkInfo', { name: 'é', user: '', roles: [] })).toBe(
     '{"user":"","name":"\\u00e9","failover_timeout":0.0,"checkpoint":false}',
   );
@@ -132,7 +151,7 @@ test.each<[MessageName, unknown, unknown]>([
   ['Value.Range', { begin: '31000', end: 31000.7 }, { begin: 31000, end: 31000 }],
   ['FrameworkInfo.Capability', { type: 'toString' }, {}],
   ['UUID', { value: 'YW\nI' }, { value: 'YWI=' }],
-])('%s takes %j', (name, given, read) => {
+])('%s accepts %j', (name, given, read) => {
   expect(fromJson(name, given)).toStrictEqual(read);
 });
 
@@ -151,7 +170,7 @@ test.each<[MessageName, unknown, string]>([
     { task_id: {}, resources: { name: 'a' } },
     'Missing required fields: name, agent_id, task_id.value, resources[0].type',
   ],
-])('%s refuses %j', (name, given, message) => {
+])('%s rejects %j', (name, given, message) => {
   expect(() => fromJson(name, given)).toThrow(expect.objectContaining({ message }));
 });
 
@@ -161,11 +180,11 @@ test.each([
   ["{'a': 1}", "syntax error at line 1 near: 'a': 1}"],
   ['{\n"a": [1,],\n"b": 2}', 'syntax error at line 2 near: ],'],
   ['{"a": "\\""} x', 'Parsed JSON included non-whitespace trailing characters:  x'],
-])('%j is no JSON', (text, message) => {
+])('%j is invalid JSON', (text, message) => {
   expect(() => parseJson(text)).toThrow(expect.objectContaining({ message }));
 });
 
-test('records are put together wherever they are cut', () => {
+test('reassembles records split at any offset', () => {
   const records = ['a\n1', '', '0123456789', ''].map((text) => Buffer.from(text));
   const bytes = Buffer.concat(records.map(toRecord));
   for (let at = 0; at <= bytes.length; at++) {
@@ -178,7 +197,7 @@ test('records are put together wherever they are cut', () => {
     expect(() => new RecordReader(10).push(Buffer.from(wrong))).toThrow(/length|may have/);
 });
 
-test('a duration has a unit', () => {
+test('a duration requires a unit', () => {
   expect(['100ms', '1.5secs', '2hrs'].map(parseDurationMs)).toEqual([100, 1500, 7_200_000]);
   expect([0, 1500, 900_000].map(formatDuration)).toEqual(['0ns', '1500ms', '15mins']);
   expect(() => parseDurationMs('1')).toThrow("Invalid duration '1'");

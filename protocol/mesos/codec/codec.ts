@@ -1,4 +1,4 @@
-/** Mesos' messages from and to bytes, in either of their two forms. */
+/** Encodes and decodes Mesos messages as JSON or Protocol Buffers. */
 import { MesozooError } from '../../core/errors.ts';
 import type { Mesos, MessageName } from '../messages.ts';
 import { fromJson } from './json-reader.ts';
@@ -12,34 +12,37 @@ export const RECORDIO_TYPE = 'application/recordio';
 
 export type MediaType = typeof JSON_TYPE | typeof PROTOBUF_TYPE;
 
-/** Only the exact text counts, as in Mesos: no capitals, no `; charset`. */
+/** Requires an exact match, as Mesos does: no upper case and no `; charset` parameter. */
 export const isMediaType = (text: string | undefined): text is MediaType =>
   text === JSON_TYPE || text === PROTOBUF_TYPE;
 
-/** The result is as `fromJson` says. Throws BAD_REQUEST with Mesos' text for such a body, and nothing else. */
+/**
+ * Returns the message normalized as by `fromJson`. Throws only BAD_REQUEST, with Mesos' error text
+ * for such a body.
+ */
 export function decodeMessage<Name extends MessageName>(
   name: Name,
   bytes: Uint8Array,
   mediaType: MediaType,
 ): Mesos<Name> {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  const what = `${name.slice(name.lastIndexOf('.') + 1)} protobuf`;
+  const typeName = `${name.slice(name.lastIndexOf('.') + 1)} protobuf`;
   if (mediaType === PROTOBUF_TYPE)
-    return orRefuse(
+    return decodeOrThrow(
       () => readProtobuf(name, buffer),
-      () => `Failed to parse body into ${what}`,
+      () => `Failed to parse body into ${typeName}`,
     );
-  const value = orRefuse(
+  const value = decodeOrThrow(
     () => parseJson(buffer.toString()),
-    (why) => `Failed to parse body into JSON: ${why}`,
+    (reason) => `Failed to parse body into JSON: ${reason}`,
   );
-  return orRefuse(
+  return decodeOrThrow(
     () => fromJson(name, value),
-    (why) => `Failed to convert JSON into ${what}: ${why}`,
+    (reason) => `Failed to convert JSON into ${typeName}: ${reason}`,
   );
 }
 
-/** Whatever Mesos' schema has not is left out. */
+/** Omits fields that are not in the Mesos schema. */
 export function encodeMessage<Name extends MessageName>(
   name: Name,
   message: NoInfer<Mesos<Name>>,
@@ -50,10 +53,10 @@ export function encodeMessage<Name extends MessageName>(
     : Buffer.from(writeJson(name, message), 'latin1');
 }
 
-function orRefuse<T>(read: () => T, textOf: (why: string) => string): T {
+function decodeOrThrow<T>(read: () => T, formatError: (reason: string) => string): T {
   try {
     return read();
   } catch (cause) {
-    throw new MesozooError('BAD_REQUEST', textOf((cause as Error).message), { cause });
+    throw new MesozooError('BAD_REQUEST', formatError((cause as Error).message), { cause });
   }
 }

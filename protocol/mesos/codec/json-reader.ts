@@ -1,102 +1,110 @@
-/** Makes a message of parsed JSON, as leniently as Mesos does, and refuses in its words. */
+/** Converts parsed JSON to a Mesos message, with the same leniency and error texts as Mesos. */
 import { MesozooError } from '../../core/errors.ts';
 import { limits } from '../../core/limits.ts';
 import type { Mesos, MessageName } from '../messages.ts';
+import { type Field, type Fields, getDescriptor, type MessageDescriptor } from './descriptors.ts';
 import { excerpt, parseJson } from './json-syntax.ts';
-import { type Field, type Fields, type Shape, shapeOf } from './shapes.ts';
 
 /**
- * Takes numbers and booleans as text, and one value for a list. Leaves out `null`, empty lists, unknown fields and unknown
- * names of enums; fills in no default. Throws BAD_REQUEST: `Missing required fields: kill.task_id`.
+ * Accepts strings for numbers and booleans, and a single value for a list. Drops `null`, empty
+ * lists, unknown fields and unknown enum names, and fills in no defaults. Throws BAD_REQUEST, such
+ * as `Missing required fields: kill.task_id`.
  */
 export function fromJson<Name extends MessageName>(name: Name, value: unknown): Mesos<Name> {
-  if (kindOf(value) !== 'object') refuse('Expecting a JSON object');
-  const shape = shapeOf(name);
-  const message = readMessage(shape, value as Fields, 0);
+  if (getJsonType(value) !== 'object') throwBadRequest('Expecting a JSON object');
+  const descriptor = getDescriptor(name);
+  const message = readMessage(descriptor, value as Fields, 0);
   const missing: string[] = [];
-  findMissing(shape, message, '', missing);
-  if (missing.length > 0) refuse(`Missing required fields: ${missing.join(', ')}`);
+  findMissing(descriptor, message, '', missing);
+  if (missing.length > 0) throwBadRequest(`Missing required fields: ${missing.join(', ')}`);
   return message as never;
 }
 
-function refuse(why: string): never {
-  throw new MesozooError('BAD_REQUEST', why);
+function throwBadRequest(reason: string): never {
+  throw new MesozooError('BAD_REQUEST', reason);
 }
 
-function kindOf(value: unknown): string {
+function getJsonType(value: unknown): string {
   if (value === null || value === undefined) return 'null';
   return Array.isArray(value) ? 'array' : typeof value;
 }
 
-function deeper(depth: number): number {
-  if (depth >= limits.mesosNesting) refuse(`Nested deeper than ${limits.mesosNesting} levels`);
+function incrementDepth(depth: number): number {
+  if (depth >= limits.mesosNesting)
+    throwBadRequest(`Nested deeper than ${limits.mesosNesting} levels`);
   return depth + 1;
 }
 
-function readMessage(shape: Shape, given: Fields, depth: number): Fields {
+function readMessage(descriptor: MessageDescriptor, input: Fields, depth: number): Fields {
   const message: Fields = {};
-  let chosen: string | undefined;
-  // Of several faults Mesos names the first by the alphabet.
-  for (const name of Object.keys(given).sort()) {
-    const field = shape.byName.get(name);
+  let oneofName: string | undefined;
+  // If several fields are invalid, Mesos reports the first in alphabetical order.
+  for (const name of Object.keys(input).sort()) {
+    const field = descriptor.byName.get(name);
     if (field === undefined) continue;
-    const value = readField(field, given[name], deeper(depth));
+    const value = readField(field, input[name], incrementDepth(depth));
     if (value === undefined) continue;
     if (field.rule === 'oneof') {
-      if (chosen !== undefined) delete message[chosen];
-      chosen = name;
+      if (oneofName !== undefined) delete message[oneofName];
+      oneofName = name;
     }
     message[name] = value;
   }
   return message;
 }
 
-function readField(field: Field, given: unknown, depth: number): unknown {
-  if (field.rule !== 'repeated' && field.rule !== 'map') return readValue(field, given, depth);
+function readField(field: Field, input: unknown, depth: number): unknown {
+  if (field.rule !== 'repeated' && field.rule !== 'map') return readValue(field, input, depth);
   const items: unknown[] = [];
-  gather(field, given, depth, items);
+  collectItems(field, input, depth, items);
   if (items.length === 0) return undefined;
   return field.rule === 'map' ? Object.fromEntries(items as [string, unknown][]) : items;
 }
 
-/** Lists in a list are one list. The items of a map are its entries. */
-function gather(field: Field, given: unknown, depth: number, items: unknown[]): void {
-  if (kindOf(given) === 'null') return;
-  if (Array.isArray(given)) {
-    for (const item of given) gather(field, item, deeper(depth), items);
+/**
+ * Appends the field's items to `items`, flattening nested lists. The items of a map are its
+ * entries.
+ */
+function collectItems(field: Field, input: unknown, depth: number, items: unknown[]): void {
+  if (getJsonType(input) === 'null') return;
+  if (Array.isArray(input)) {
+    for (const item of input) collectItems(field, item, incrementDepth(depth), items);
   } else if (field.rule === 'map') {
-    if (typeof given !== 'object') unexpected(field, given);
+    if (typeof input !== 'object') throwUnexpectedType(field, input);
     const inner = { ...field, name: 'value' };
-    for (const [key, value] of Object.entries(given as Fields))
-      items.push([key.toWellFormed(), readValue(inner, value ?? (field.shape ? {} : ''), depth)]);
+    for (const [key, value] of Object.entries(input as Fields))
+      items.push([
+        key.toWellFormed(),
+        readValue(inner, value ?? (field.messageType ? {} : ''), depth),
+      ]);
   } else {
-    const value = readValue(field, given, depth);
+    const value = readValue(field, input, depth);
     if (value !== undefined) items.push(value);
   }
 }
 
-function readValue(field: Field, given: unknown, depth: number): unknown {
-  const kind = kindOf(given);
+function readValue(field: Field, input: unknown, depth: number): unknown {
+  const kind = getJsonType(input);
   if (kind === 'null') return undefined;
-  if (field.shape !== undefined)
+  if (field.messageType !== undefined)
     return kind === 'object'
-      ? readMessage(field.shape, given as Fields, depth)
-      : unexpected(field, given);
-  if (typeof given === 'string') return readText(field, given);
-  if (typeof given === 'number') return readNumber(field, given);
-  return kind === 'boolean' && field.type === 'bool' ? given : unexpected(field, given);
+      ? readMessage(field.messageType, input as Fields, depth)
+      : throwUnexpectedType(field, input);
+  if (typeof input === 'string') return readString(field, input);
+  if (typeof input === 'number') return readNumber(field, input);
+  return kind === 'boolean' && field.type === 'bool' ? input : throwUnexpectedType(field, input);
 }
 
-function unexpected(field: Field, given: unknown): never {
-  refuse(`Not expecting a JSON ${kindOf(given)} for field '${field.name}'`);
+function throwUnexpectedType(field: Field, input: unknown): never {
+  throwBadRequest(`Not expecting a JSON ${getJsonType(input)} for field '${field.name}'`);
 }
 
-function readText(field: Field, text: string): unknown {
+function readString(field: Field, text: string): unknown {
   if (field.type === 'string') return text.toWellFormed();
   if (field.values !== undefined) {
     if (Object.hasOwn(field.values, text)) return text;
     return field.rule === 'required'
-      ? refuse(`Failed to find enum for '${excerpt(text)}'`)
+      ? throwBadRequest(`Failed to find enum for '${excerpt(text)}'`)
       : undefined;
   }
   if (field.type === 'bytes') return readBase64(field, text);
@@ -106,28 +114,35 @@ function readText(field: Field, text: string): unknown {
 }
 
 function parseAs(kind: 'number' | 'boolean', field: Field, text: string): unknown {
-  let why = 'Unexpected JSON type parsed';
+  let reason = 'Unexpected JSON type parsed';
   try {
     const value = parseJson(text);
     if (typeof value === kind) return value;
   } catch (error) {
-    why = (error as Error).message;
+    reason = (error as Error).message;
   }
-  refuse(`Failed to parse '${excerpt(text)}' as a JSON ${kind} for field '${field.name}': ${why}`);
+  throwBadRequest(
+    `Failed to parse '${excerpt(text)}' as a JSON ${kind} for field '${field.name}': ${reason}`,
+  );
 }
 
-/** Gives the one padded form, so that equal bytes are equal texts. White space is passed over, the first `=` is the end. */
+/**
+ * Returns canonical padded base64, so that equal bytes give equal strings. Skips whitespace and
+ * stops at the first `=`.
+ */
 function readBase64(field: Field, text: string): string {
   const digits = text.split('=', 1)[0]!;
-  const wrong = /[^A-Za-z\d+/ \t-\r]/.exec(digits)?.[0];
-  if (wrong !== undefined)
-    refuse(`Failed to base64 decode bytes field '${field.name}': Invalid character '${wrong}'`);
+  const invalidCharacter = /[^A-Za-z\d+/ \t-\r]/.exec(digits)?.[0];
+  if (invalidCharacter !== undefined)
+    throwBadRequest(
+      `Failed to base64 decode bytes field '${field.name}': Invalid character '${invalidCharacter}'`,
+    );
   return Buffer.from(digits, 'base64').toString('base64');
 }
 
-/** Integers lose their fraction, and -1 is the greatest of those without a sign, as in Mesos. */
+/** Truncates integers, and wraps -1 to the largest unsigned value, as Mesos does. */
 function readNumber(field: Field, value: number): number {
-  if (Number.isNaN(value)) refuse(`Not expecting NaN for field '${field.name}'`);
+  if (Number.isNaN(value)) throwBadRequest(`Not expecting NaN for field '${field.name}'`);
   switch (field.type) {
     case 'double':
       return value;
@@ -140,27 +155,36 @@ function readNumber(field: Field, value: number): number {
     case 'uint64':
       return value <= -1 ? 2 ** 64 : Math.min(Math.trunc(value), 2 ** 64) || 0;
     default:
-      return unexpected(field, value);
+      return throwUnexpectedType(field, value);
   }
 }
 
-/** First a message's own, then those inside of it by the numbers of the fields: the order of Mesos' text. */
-function findMissing(shape: Shape, message: Fields, path: string, missing: string[]): void {
+/**
+ * Collects missing required fields in Mesos' order: the message's own first, then nested ones by
+ * field number.
+ */
+function findMissing(
+  descriptor: MessageDescriptor,
+  message: Fields,
+  path: string,
+  missing: string[],
+): void {
   if (missing.length >= limits.mesosMissingNamed) return;
   const inner: Field[] = [];
-  for (const field of shape.fields) {
+  for (const field of descriptor.fields) {
     if (field.rule === 'required' && message[field.name] === undefined)
       missing.push(path + field.name);
-    else if (field.shape !== undefined && message[field.name] !== undefined) inner.push(field);
+    else if (field.messageType !== undefined && message[field.name] !== undefined)
+      inner.push(field);
   }
-  for (const { name, rule, shape } of inner.sort((a, b) => a.number - b.number)) {
+  for (const { name, rule, messageType } of inner.sort((a, b) => a.number - b.number)) {
     const value = message[name] as Fields;
     if (rule !== 'repeated' && rule !== 'map')
-      findMissing(shape!, value, `${path}${name}.`, missing);
+      findMissing(messageType!, value, `${path}${name}.`, missing);
     else
       Object.values(value).forEach((item, index) => {
         findMissing(
-          shape!,
+          messageType!,
           item as Fields,
           `${path}${name}[${index}].${rule === 'map' ? 'value.' : ''}`,
           missing,

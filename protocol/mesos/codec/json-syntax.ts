@@ -1,19 +1,21 @@
-/** Parses JSON, and says of what is none where it goes wrong, in Mesos' words. */
+/** Parses JSON and reports syntax errors with the same position and text as Mesos. */
 import { MesozooError } from '../../core/errors.ts';
 import { limits } from '../../core/limits.ts';
 
-/** Throws BAD_REQUEST: `syntax error at line 1 near: …`. The value may be nested to any depth. */
+/**
+ * Throws BAD_REQUEST, such as `syntax error at line 1 near: …`. Does not limit the nesting depth.
+ */
 export function parseJson(text: string): unknown {
-  if (text.length > limits.mesosValues) checkCount(countValues(text));
+  if (text.length > limits.mesosValues) checkValueCount(countValues(text));
   try {
     return JSON.parse(text);
   } catch (cause) {
-    throw new MesozooError('BAD_REQUEST', faultOf(text), { cause });
+    throw new MesozooError('BAD_REQUEST', describeSyntaxError(text), { cause });
   }
 }
 
-/** Throws BAD_REQUEST where one call may not have so many values. */
-export function checkCount(values: number): void {
+/** Throws BAD_REQUEST if the count exceeds the limit of values per call. */
+export function checkValueCount(values: number): void {
   if (values > limits.mesosValues)
     throw new MesozooError(
       'BAD_REQUEST',
@@ -21,35 +23,39 @@ export function checkCount(values: number): void {
     );
 }
 
-/** Nearly: by the signs before them, and no further than the bound. */
+/** Estimates the number of values by counting delimiters. Stops once the limit is exceeded. */
 function countValues(text: string): number {
   let values = 0;
   let isInString = false;
   for (let at = 0; at < text.length && values <= limits.mesosValues; at++) {
-    const sign = text[at];
-    if (sign === '\\') at++;
-    else if (sign === '"') isInString = !isInString;
-    else if (!isInString && (sign === ',' || sign === '[' || sign === '{')) values++;
+    const token = text[at];
+    if (token === '\\') at++;
+    else if (token === '"') isInString = !isInString;
+    else if (!isInString && (token === ',' || token === '[' || token === '{')) values++;
   }
   return values;
 }
 
-/** As much of somebody's input as a refusal repeats. */
+/** Truncates client input for quoting in an error message. */
 export const excerpt = (text: string): string => text.slice(0, limits.mesosExcerptLength);
 
-function faultOf(text: string): string {
+function describeSyntaxError(text: string): string {
   const scanner = new Scanner(text);
-  const isWhole = scanner.value(0);
-  const rest = excerpt(text.slice(scanner.at));
-  if (isWhole) return `Parsed JSON included non-whitespace trailing characters: ${rest.trimEnd()}`;
+  const isComplete = scanner.value(0);
+  const rest = excerpt(text.slice(scanner.offset));
+  if (isComplete)
+    return `Parsed JSON included non-whitespace trailing characters: ${rest.trimEnd()}`;
   let line = 1;
-  for (let at = 0; at < scanner.at; at++) if (text[at] === '\n') line++;
+  for (let at = 0; at < scanner.offset; at++) if (text[at] === '\n') line++;
   return `syntax error at line ${line} near: ${rest.split('\n')[0]!.replace(/[^ -\uffff]/g, '')}`;
 }
 
-/** Each method passes what it is named for, or stops where Mesos' parser stops and returns false. */
+/**
+ * Locates a syntax error. Each method consumes one construct, or stops where Mesos' parser stops
+ * and returns false.
+ */
 class Scanner {
-  at = 0;
+  offset = 0;
   readonly #text: string;
 
   constructor(text: string) {
@@ -66,8 +72,8 @@ class Scanner {
         '}',
         () => this.#sign('"') && this.#restOfString() && this.#sign(':') && item(),
       );
-    const word = ['null', 'true', 'false'].find((word) => word[0] === this.#text[this.at]);
-    if (word !== undefined) return [...word].every((letter) => this.#letter(letter));
+    const word = ['null', 'true', 'false'].find((word) => word[0] === this.#text[this.offset]);
+    if (word !== undefined) return [...word].every((character) => this.#letter(character));
     return /^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?$/.test(this.#pass(/[-\d][-+.\deE]*/y));
   }
 
@@ -83,21 +89,21 @@ class Scanner {
     return this.#pass(/\\u[\da-fA-F]*|\\.?/y) === '' && this.#letter('"');
   }
 
-  #sign(sign: string): boolean {
-    if (this.#text[this.at]! <= ' ') this.#pass(/[ \t\r\n]*/y);
-    return this.#letter(sign);
+  #sign(token: string): boolean {
+    if (this.#text[this.offset]! <= ' ') this.#pass(/[ \t\r\n]*/y);
+    return this.#letter(token);
   }
 
-  #letter(letter: string): boolean {
-    if (this.#text[this.at] !== letter) return false;
-    this.at++;
+  #letter(character: string): boolean {
+    if (this.#text[this.offset] !== character) return false;
+    this.offset++;
     return true;
   }
 
   #pass(sticky: RegExp): string {
-    sticky.lastIndex = this.at;
+    sticky.lastIndex = this.offset;
     const found = sticky.exec(this.#text)?.[0] ?? '';
-    this.at += found.length;
+    this.offset += found.length;
     return found;
   }
 }

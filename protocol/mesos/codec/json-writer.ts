@@ -1,22 +1,29 @@
 /**
- * Writes messages as Mesos' JSON. Some clients drop an event for one field that they do not know, some depend on a
- * default, and one cuts decoded text by a length in bytes: hence only what the schema has, its defaults, and ASCII.
+ * Serializes messages as Mesos JSON. Writes only schema fields, includes defaults and escapes
+ * non-ASCII characters, because some clients drop an event with an unknown field, some rely on
+ * defaults, and one slices decoded text by byte length.
  */
 import type { Mesos, MessageName } from '../messages.ts';
-import { type Field, type Fields, type Shape, shapeOf } from './shapes.ts';
+import { type Field, type Fields, getDescriptor, type MessageDescriptor } from './descriptors.ts';
 
-/** Mesos writes these by hand: an empty list that is given stays. */
+/** Mesos serializes these messages with custom code that keeps empty lists. */
 const KEEPS_EMPTY_LISTS = /\.Response\.Get(Tasks|Executors|Frameworks|Agents)$/;
 
-/** Leaves out unknown fields, unknown names of enums and empty lists. A whole double is `2.0`, an infinite one `"Infinity"`. */
+/**
+ * Omits unknown fields, unknown enum names and empty lists. Writes an integral double as `2.0` and
+ * an infinite one as `"Infinity"`.
+ */
 export function writeJson<Name extends MessageName>(
   name: Name,
   message: NoInfer<Mesos<Name>>,
 ): string {
-  return writeMessage(shapeOf(name), message as Fields);
+  return writeMessage(getDescriptor(name), message as Fields);
 }
 
-/** What `writeJson` writes, parsed: for a message inside of an answer that has no schema. */
+/**
+ * Returns the message as `writeJson` would write it, for embedding in a response that has no
+ * schema.
+ */
 export function withDefaults<Name extends MessageName>(
   name: Name,
   message: NoInfer<Mesos<Name>>,
@@ -24,26 +31,30 @@ export function withDefaults<Name extends MessageName>(
   return JSON.parse(writeJson(name, message));
 }
 
-/** `JSON.stringify`, with every character beyond ASCII as an escape. */
-export function asciiJson(value: unknown): string {
+/** Like `JSON.stringify`, but escapes all non-ASCII characters. */
+export function toAsciiJson(value: unknown): string {
   return JSON.stringify(value).replace(
     /[\u0080-\uffff]/g,
     (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
 }
 
-function writeMessage(shape: Shape, message: Fields): string {
+function writeMessage(descriptor: MessageDescriptor, message: Fields): string {
   let text = '';
-  for (const field of shape.fields) {
-    const value = message[field.name] ?? field.fallback;
+  for (const field of descriptor.fields) {
+    const value = message[field.name] ?? field.defaultValue;
     if (value === undefined) continue;
-    const written = writeField(shape, field, value);
+    const written = writeField(descriptor, field, value);
     if (written !== undefined) text += `${text === '' ? '"' : ',"'}${field.name}":${written}`;
   }
   return `{${text}}`;
 }
 
-function writeField(shape: Shape, field: Field, value: unknown): string | undefined {
+function writeField(
+  descriptor: MessageDescriptor,
+  field: Field,
+  value: unknown,
+): string | undefined {
   if (field.rule === 'map') {
     const entries = Object.entries(value as Fields)
       .filter(([, item]) => item !== undefined)
@@ -56,11 +67,11 @@ function writeField(shape: Shape, field: Field, value: unknown): string | undefi
     const written = writeValue(field, item);
     if (written !== undefined) text += text === '' ? written : `,${written}`;
   }
-  return text !== '' || KEEPS_EMPTY_LISTS.test(shape.name) ? `[${text}]` : undefined;
+  return text !== '' || KEEPS_EMPTY_LISTS.test(descriptor.name) ? `[${text}]` : undefined;
 }
 
-function writeValue({ shape, values, type }: Field, value: unknown): string | undefined {
-  if (shape !== undefined) return writeMessage(shape, value as Fields);
+function writeValue({ messageType, values, type }: Field, value: unknown): string | undefined {
+  if (messageType !== undefined) return writeMessage(messageType, value as Fields);
   if (values !== undefined)
     return Object.hasOwn(values, value as string) ? `"${value}"` : undefined;
   if (typeof value === 'string') return quote(value);
@@ -70,16 +81,19 @@ function writeValue({ shape, values, type }: Field, value: unknown): string | un
 
 const NEEDS_ESCAPE = /[^ !#-[\]-~]/;
 const quote = (text: string) =>
-  NEEDS_ESCAPE.test(text) ? asciiJson(text.toWellFormed()) : `"${text}"`;
+  NEEDS_ESCAPE.test(text) ? toAsciiJson(text.toWellFormed()) : `"${text}"`;
 
 function writeDouble(value: number): string {
   if (!Number.isFinite(value)) return `"${value}"`;
   return Number.isInteger(value) && Math.abs(value) < 1e21 ? `${value}.0` : `${value}`;
 }
 
-/** The greatest integers, which stand for "no end", round to a number that strict readers find out of range. */
+/**
+ * Clamps to the 64-bit range. The maximum, which means "unlimited", rounds up as a double, and
+ * strict parsers would reject it.
+ */
 function writeInteger(type: string, value: number): string {
-  const beyond = type === 'uint64' ? 2 ** 64 : 2 ** 63;
-  if (value >= beyond) return `${BigInt(beyond) - 1n}`;
-  return value <= -beyond ? `${-BigInt(beyond)}` : `${Math.trunc(value)}`;
+  const limit = type === 'uint64' ? 2 ** 64 : 2 ** 63;
+  if (value >= limit) return `${BigInt(limit) - 1n}`;
+  return value <= -limit ? `${-BigInt(limit)}` : `${Math.trunc(value)}`;
 }

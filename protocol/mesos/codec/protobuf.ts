@@ -1,16 +1,19 @@
-/** Mesos' messages as Protocol Buffers, by protobufjs. It learns of a type when that is first needed. */
+/** Encodes and decodes Mesos messages with protobufjs. Each type is defined on first use. */
 import protobuf from 'protobufjs/light.js';
 import type { Mesos, MessageName } from '../messages.ts';
+import { type Field, type Fields, getDescriptor, type MessageDescriptor } from './descriptors.ts';
 import { fromJson } from './json-reader.ts';
-import { checkCount } from './json-syntax.ts';
-import { type Field, type Fields, type Shape, shapeOf } from './shapes.ts';
+import { checkValueCount } from './json-syntax.ts';
 
-/** Gives what `fromJson` gives for the same message. Throws, in any way, where the bytes are none. */
+/**
+ * Returns the same result as `fromJson` for the same message. Malformed input may throw any kind of
+ * error.
+ */
 export function readProtobuf<Name extends MessageName>(name: Name, bytes: Buffer): Mesos<Name> {
-  const type = typeOf(name);
+  const type = getType(name);
   return fromJson(
     name,
-    type.toObject(type.decode(countingReader(bytes)), {
+    type.toObject(type.decode(createCountingReader(bytes)), {
       enums: String,
       longs: Number,
       bytes: String,
@@ -18,28 +21,33 @@ export function readProtobuf<Name extends MessageName>(name: Name, bytes: Buffer
   );
 }
 
-/** Without defaults: whoever reads this form knows them. */
+/** Omits default values, which protobuf clients get from their own schema. */
 export function writeProtobuf<Name extends MessageName>(
   name: Name,
   message: NoInfer<Mesos<Name>>,
 ): Uint8Array {
-  const type = typeOf(name);
+  const type = getType(name);
   return type.encode(type.fromObject(message as Fields)).finish();
 }
 
-/** Two bytes make a whole object: the size of a body does not bound what it costs. */
-function countingReader(bytes: Uint8Array): protobuf.Reader {
+/**
+ * Returns a reader that limits the number of values. Two bytes can encode an object, so body size
+ * alone does not bound the decoding cost.
+ */
+function createCountingReader(bytes: Uint8Array): protobuf.Reader {
   CountingReader ??= class extends protobuf.BufferReader {
     #values = 0;
 
     override tag(): number {
-      checkCount(++this.#values);
+      checkValueCount(++this.#values);
       return super.tag();
     }
 
-    /** The items of a packed list have no tags: these two read those of enums and of numbers. */
+    /**
+     * Items of packed lists have no tags, so `int32` (enums) and `uint32s` (numbers) count them.
+     */
     override int32(): number {
-      checkCount(++this.#values);
+      checkValueCount(++this.#values);
       return super.int32();
     }
 
@@ -47,43 +55,43 @@ function countingReader(bytes: Uint8Array): protobuf.Reader {
       const before = list.length;
       super.uint32s(list);
       this.#values += list.length - before;
-      checkCount(this.#values);
+      checkValueCount(this.#values);
       return list;
     }
   };
   return new CountingReader(bytes);
 }
 
-/** Made when it is first needed: until then the package is not loaded. */
+/** Defined on first use, so that protobufjs is loaded lazily. */
 let CountingReader: (new (bytes: Uint8Array) => protobuf.Reader) | undefined;
 let root: protobuf.Root | undefined;
 
-const flat = (name: string) => name.replaceAll('.', '_');
+const flattenName = (name: string) => name.replaceAll('.', '_');
 
-function typeOf(name: MessageName): protobuf.Type {
+function getType(name: MessageName): protobuf.Type {
   root ??= new protobuf.Root();
-  if (root.get(flat(name)) === null) {
-    define(root, shapeOf(name));
+  if (root.get(flattenName(name)) === null) {
+    define(root, getDescriptor(name));
     root.resolveAll();
   }
-  return root.get(flat(name)) as protobuf.Type;
+  return root.get(flattenName(name)) as protobuf.Type;
 }
 
-function define(root: protobuf.Root, { name, fields }: Shape): void {
+function define(root: protobuf.Root, { name, fields }: MessageDescriptor): void {
   const edition = 'proto2';
   const described = Object.fromEntries(fields.map((field) => [field.name, describe(field)]));
-  root.addJSON({ [flat(name)]: { edition, fields: described } });
-  for (const { type, shape, values } of fields) {
-    if (root.get(flat(type)) !== null) continue;
-    if (shape !== undefined) define(root, shape);
-    if (values !== undefined) root.addJSON({ [flat(type)]: { edition, values } });
+  root.addJSON({ [flattenName(name)]: { edition, fields: described } });
+  for (const { type, messageType, values } of fields) {
+    if (root.get(flattenName(type)) !== null) continue;
+    if (messageType !== undefined) define(root, messageType);
+    if (values !== undefined) root.addJSON({ [flattenName(type)]: { edition, values } });
   }
 }
 
-/** None is required here: `fromJson` sees to that for both forms. */
+/** Marks no field as required: `fromJson` checks required fields for both encodings. */
 const describe = ({ number, type, rule }: Field): protobuf.IField => ({
   id: number,
-  type: flat(type),
+  type: flattenName(type),
   ...(rule === 'repeated' && { rule }),
   ...(rule === 'map' && { keyType: 'string' }),
 });

@@ -1,33 +1,36 @@
-/** RecordIO, the frames of Mesos' streams: a length in decimal digits, a line feed, so many bytes. */
+/** RecordIO, the framing of Mesos streams: a decimal length, a line feed, then that many bytes. */
 import { MesozooError } from '../../core/errors.ts';
 
 const LINE_FEED = 10;
-/** Of the greatest integer of 64 bits. */
+/** Number of digits in the largest 64-bit integer. */
 const DIGITS_MAX = 20;
 
 export function toRecord(bytes: Uint8Array): Uint8Array {
   return Buffer.concat([Buffer.from(`${bytes.length}\n`), bytes]);
 }
 
-/** Puts records together from pieces that are cut anywhere. */
+/** Reassembles records from arbitrarily split chunks. */
 export class RecordReader {
   readonly #bytesMax: number;
   #digits = '';
   #record: Uint8Array | undefined;
   #filled = 0;
 
-  /** `bytesMax`: of one record. */
+  /** `bytesMax` is the maximum size of one record. */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
 
-  /** The records that this piece completes. Throws BAD_REQUEST or PAYLOAD_TOO_LARGE, and is of no use after that. */
-  push(piece: Uint8Array): Uint8Array[] {
+  /**
+   * Returns the records that this chunk completes. Throws BAD_REQUEST or PAYLOAD_TOO_LARGE, after
+   * which the reader is unusable.
+   */
+  push(chunk: Uint8Array): Uint8Array[] {
     const records: Uint8Array[] = [];
-    for (let at = 0; at < piece.length; ) {
-      this.#record ??= this.#readLength(piece[at++]!);
+    for (let at = 0; at < chunk.length; ) {
+      this.#record ??= this.#readLength(chunk[at++]!);
       if (this.#record === undefined) continue;
-      const part = piece.subarray(at, at + this.#record.length - this.#filled);
+      const part = chunk.subarray(at, at + this.#record.length - this.#filled);
       this.#record.set(part, this.#filled);
       this.#filled += part.length;
       at += part.length;
@@ -39,7 +42,10 @@ export class RecordReader {
     return records;
   }
 
-  /** Room for the record, once its length is whole. */
+  /**
+   * Consumes one byte of the length prefix. Returns a buffer for the record once the prefix is
+   * complete.
+   */
   #readLength(byte: number): Uint8Array | undefined {
     if (byte !== LINE_FEED) this.#digits += String.fromCharCode(byte);
     if (!/^\d+$/.test(this.#digits) || this.#digits.length > DIGITS_MAX)

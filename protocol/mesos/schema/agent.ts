@@ -1,4 +1,4 @@
-/** What is said at an agent's `/api/v1`. */
+/** Messages of the agent operator API (`/api/v1`). */
 
 export const messages = {
   'agent.Call': {

@@ -1,6 +1,6 @@
 /**
- * Every message and enum that can travel in version 1 of the API of Mesos 1.11, by its name without `mesos.v1.`.
- * A message is its fields, each a `FieldRow`, in the order in which Mesos writes them as JSON.
+ * All messages and enums of the Mesos 1.11 v1 API, keyed by name without the `mesos.v1.` prefix.
+ * Each message maps field names to `FieldRow`s, in the order in which Mesos writes them as JSON.
  */
 import * as agent from './agent.ts';
 import * as basics from './basics.ts';
@@ -13,15 +13,18 @@ import * as scheduler from './scheduler.ts';
 import * as statistics from './statistics.ts';
 import * as tasks from './tasks.ts';
 
-/** The keys of a `map` are texts. Of the `oneof` fields of a message at most one is set. */
+/** The keys of a `map` are strings. At most one `oneof` field of a message is set. */
 export type FieldRule = 'optional' | 'required' | 'repeated' | 'map' | 'oneof';
 
-/** Optional where no rule is named. A default stands only where Mesos writes it out: not for the deprecated `role`. */
+/**
+ * The rule defaults to optional. A default value is listed only if Mesos serializes it, which
+ * excludes the deprecated `role`.
+ */
 export type FieldRow = readonly [
   number: number,
   type: string,
   rule?: FieldRule,
-  fallback?: string | number | boolean,
+  defaultValue?: string | number | boolean,
 ];
 
 export const messages = {

@@ -1,4 +1,4 @@
-/** Ids, times, labels and other small parts. */
+/** IDs, times, labels and other basic messages. */
 
 export const messages = {
   FrameworkID: { value: [1, 'string', 'required'] },

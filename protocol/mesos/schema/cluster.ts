@@ -1,4 +1,4 @@
-/** Masters, agents, frameworks and roles, and what operators set for them. */
+/** Messages that describe masters, agents, frameworks, roles, quota and maintenance. */
 
 export const messages = {
   Unavailability: { start: [1, 'TimeInfo', 'required'], duration: [2, 'DurationInfo'] },
@@ -43,7 +43,8 @@ export const messages = {
     resources: [3, 'Resource', 'repeated'],
     attributes: [5, 'Attribute', 'repeated'],
     id: [6, 'AgentID'],
-    // Of v0: Mesos' GET_AGENTS has it all the same. Never for frameworks or executors.
+    // A v0 field that Mesos still returns from GET_AGENTS. It is never sent to frameworks or
+    // executors.
     checkpoint: [7, 'bool'],
     domain: [10, 'DomainInfo'],
   },

@@ -1,4 +1,4 @@
-/** Containers, with their images, volumes and networks. */
+/** Messages that describe containers and their images, volumes and networks. */
 
 export const messages = {
   Image: {

@@ -1,4 +1,4 @@
-/** What executors and agents say at `/api/v1/executor`. */
+/** Messages of the executor API (`/api/v1/executor`). */
 
 export const messages = {
   'executor.Event': {

@@ -1,4 +1,4 @@
-/** What is said at a master's `/api/v1`. */
+/** Messages of the master operator API (`/api/v1`). */
 
 export const messages = {
   'master.Call': {

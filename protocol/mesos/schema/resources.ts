@@ -1,4 +1,4 @@
-/** Resources, offers of them, and operations on them. */
+/** Messages that describe resources, offers and offer operations. */
 
 export const messages = {
   CSIPluginContainerInfo: {

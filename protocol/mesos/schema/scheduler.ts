@@ -1,4 +1,4 @@
-/** What frameworks and masters say at `/api/v1/scheduler`. */
+/** Messages of the scheduler API (`/api/v1/scheduler`). */
 
 export const messages = {
   'scheduler.Event': {

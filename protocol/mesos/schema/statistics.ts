@@ -1,4 +1,4 @@
-/** What a container has used. */
+/** Messages that describe a container's resource usage. */
 
 export const messages = {
   TrafficControlStatistics: {

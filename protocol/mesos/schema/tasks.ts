@@ -1,4 +1,4 @@
-/** What runs, and how it fares. */
+/** Messages that describe tasks, executors, checks and task status. */
 
 export const messages = {
   CheckInfo: {

@@ -29,7 +29,7 @@ export class WriteBudget {
     if (bytes > measureDiskSpace(this.directory).spareBytes)
       throw new MesozooError(
         'DISK_FULL',
-        "the agent's disk has no room for it; free some space there, or request the disk that the task needs",
+        "the agent's disk has no space for it; free some space there, or request the disk that the task needs",
       );
   }
 

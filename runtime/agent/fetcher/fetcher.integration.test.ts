@@ -140,7 +140,7 @@ it.each<[string, string, Partial<Uri>?, Partial<FetchRequest>?]>([
   ['plain', 'its checksum is sha256:', { checksum: '0'.repeat(64), cache: true }],
   ['endless', 'larger than the 8 MiB'],
   ['zeros.gz', 'larger than its 1 MiB', {}, { diskMiB: 1 }],
-  ['huge', 'disk has no room', {}, { diskMiB: 2 ** 31 }],
+  ['huge', 'disk has no space', {}, { diskMiB: 2 ** 31 }],
   ['silent', 'timed out after 0.1 s', {}, { timeoutMs: 100 }],
   ['up.tar', '../plain leads out'],
   ['up.zip', '../plain leads out'],

@@ -35,6 +35,6 @@ it('a fetch fails before or when the disk is full, and leaves nothing behind', a
     [ownMounts, 'sh', '-c', line, process.execPath, script],
     { cwd },
   );
-  const noRoom = expect.stringContaining('disk has no room');
+  const noRoom = expect.stringContaining('disk has no space');
   expect(JSON.parse(stdout)).toEqual([[noRoom], [noRoom, 'other']]);
 }, 120_000);

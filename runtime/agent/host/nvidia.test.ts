@@ -33,7 +33,7 @@ it.each([
   ['nvidia-smi exited with 6: No devices', () => pretended('echo No devices; exit 6')],
   ['nvidia-smi timed out after 0.2 s', () => pretended('sleep 60', {}, 200)],
 ])('finds no GPU because %s', async (missing, make) => {
-  expect(await make().find()).toEqual({ ability: { name: 'gpu', missing } });
+  expect(await make().find()).toEqual({ capability: { name: 'gpu', missing } });
   expect((await make().busy()).size).toBe(0);
 });
 

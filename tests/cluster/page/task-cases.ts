@@ -52,7 +52,7 @@ export function taskCases(fixture: () => Fixture): void {
           ),
         );
         const { page, see, press, reload, fill } = await open('#/tasks');
-        await see('queued: it is held until it is released');
+        await see('blocked: it is held until it is released');
         await page.keyboard.press('/');
         await page.keyboard.type('role:long');
         await see('400 tasks in 400 rows');
@@ -245,7 +245,9 @@ export function taskCases(fixture: () => Fixture): void {
         const command = await getText(page, '.command pre');
         await page.keyboard.press('Enter');
         await see(`it's a "day"`, '.output-text');
-        const requests = [page.url().split('/').at(-1)!, (await inShell(command)).trim()].map(
+        const numbers = [Number(await inShell(command))];
+        const { tasks } = await call<{ tasks: { taskId: string }[] }>('task.list', { numbers });
+        const requests = [page.url().split('/').at(-1)!, tasks[0]!.taskId].map(
           async (taskId) => {
             const { request } = await call<TaskView>('task.get', { taskId });
             return { ...request, idempotencyKey: undefined, umask: undefined };

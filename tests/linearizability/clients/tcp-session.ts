@@ -6,9 +6,9 @@ import type { SeededRandom } from '../../../simulation/core/random.ts';
 import { pause } from '../../cluster/harness.ts';
 import {
   type Address,
+  type ConnectResponse,
   type Incoming,
-  SilenceError,
-  type Welcome,
+  ReceiveTimeoutError,
   WireConnection,
 } from '../../zookeeper/wire/connection.ts';
 import type { Request } from '../../zookeeper/wire/requests.ts';
@@ -33,7 +33,7 @@ export class TcpSession {
   private readonly random: SeededRandom;
   private readonly record: RunRecord;
   private connection: WireConnection | undefined;
-  private welcome: Welcome | undefined;
+  private welcome: ConnectResponse | undefined;
 
   constructor(
     name: string,
@@ -63,7 +63,7 @@ export class TcpSession {
     try {
       const connection = await WireConnection.open(this.random.pick(this.addresses));
       this.connection = connection;
-      connection.sayHello({
+      connection.sendConnectRequest({
         timeoutMs: SESSION_TIMEOUT_MS,
         lastZxidSeen: BigInt(this.checker.zxid),
         ...(this.welcome !== undefined && {
@@ -121,7 +121,7 @@ export class TcpSession {
     this.checker = new SessionChecker(this.name, this.record);
   }
 
-  private onConnectResponse(welcome: Welcome): void {
+  private onConnectResponse(welcome: ConnectResponse): void {
     if (welcome.sessionId === 0n) {
       this.record.count('TCP sessions expired');
       this.abandon();
@@ -158,7 +158,7 @@ export class TcpSession {
 }
 
 function isLoss(error: unknown): boolean {
-  if (error instanceof ConnectionLost || error instanceof SilenceError) return true;
+  if (error instanceof ConnectionLost || error instanceof ReceiveTimeoutError) return true;
   // The member is down, or died during the connect.
   return ['ECONNREFUSED', 'ECONNRESET', 'EPIPE'].includes(
     (error as NodeJS.ErrnoException).code ?? '',

@@ -136,7 +136,7 @@ export class StreamComparison {
       return offers.offers.map((offer: Json) => ({
         id: offer.id.value,
         agent: offer.agent_id.value,
-        forms: [offer],
+        candidates: [offer],
       }));
     const all = this.steps.flatMap((step) => getEvents(step, 'OFFERS'));
     const before = all.slice(

@@ -1,6 +1,6 @@
 /** ACL cases: every scheme and permission, how an ACL is stored, and who may see it. */
 import { createHash } from 'node:crypto';
-import { type Row, type RowGroup, rowRoot as t } from '../row.ts';
+import { type CaseGroup, type ConformanceCase, caseRoot as t } from '../conformance-case.ts';
 import { multi } from '../wire/multi.ts';
 import { openAcl, permissions } from '../wire/records.ts';
 import {
@@ -22,22 +22,22 @@ import {
 
 const x = `${t}/x`;
 const { all, read, admin } = permissions;
-const only = (scheme: string, id: string, perms: number = all) => [{ perms, scheme, id }];
+const singleAcl = (scheme: string, id: string, perms: number = all) => [{ perms, scheme, id }];
 
-function digestOf(user: string, password: string): string {
+function computeDigest(user: string, password: string): string {
   return `${user}:${createHash('sha1').update(`${user}:${password}`).digest('base64')}`;
 }
-const ann = digestOf('ann', 'secret');
+const ann = computeDigest('ann', 'secret');
 
-const row = (name: string, ...requests: readonly Request[]): Row => ({
+const sequentialCase = (name: string, ...requests: readonly Request[]): ConformanceCase => ({
   name,
-  async play({ a }) {
-    for (const request of requests) await a.ask(request);
+  async run({ a }) {
+    for (const request of requests) await a.request(request);
   },
 });
 
 /** Every operation that could need a permission, on /t/x, which has one child. */
-const everyDeed: readonly Request[] = [
+const allOperations: readonly Request[] = [
   getData(x),
   exists(x),
   getChildren(x),
@@ -50,155 +50,184 @@ const everyDeed: readonly Request[] = [
   remove(`${x}/new`),
   remove(`${x}/c`),
   multi(setData(x, 'changed'), create(`${x}/other`)),
-  setAcl(x, only('world', 'anyone', admin)),
+  setAcl(x, singleAcl('world', 'anyone', admin)),
 ];
 
-const underPermission = (name: string, perms: number): Row => ({
+const permissionCase = (name: string, perms: number): ConformanceCase => ({
   name: `operations allowed by ${name}`,
-  async play({ a, b }) {
-    await a.ask(create(x, { data: 'x' }), create(`${x}/c`));
-    await a.ask(auth('digest', 'ann:secret'));
-    await a.ask(setAcl(x, [...only('world', 'anyone', perms), ...only('digest', ann)]));
-    for (const deed of everyDeed) await b.ask(deed);
-    await a.ask(setAcl(x, openAcl));
+  async run({ a, b }) {
+    await a.request(create(x, { data: 'x' }), create(`${x}/c`));
+    await a.request(auth('digest', 'ann:secret'));
+    await a.request(
+      setAcl(x, [...singleAcl('world', 'anyone', perms), ...singleAcl('digest', ann)]),
+    );
+    for (const operation of allOperations) await b.request(operation);
+    await a.request(setAcl(x, openAcl));
   },
 });
 
-const rows: readonly Row[] = [
-  ...Object.entries(permissions).map(([name, perms]) => underPermission(name, perms)),
-  underPermission('no permission', 0),
-  underPermission('read and admin', read | admin),
-  row('auth with digest', auth('digest', 'ann:secret'), whoAmI()),
-  row('auth as two users', auth('digest', 'ann:secret'), auth('digest', 'bob:word'), whoAmI()),
-  row(
+const cases: readonly ConformanceCase[] = [
+  ...Object.entries(permissions).map(([name, perms]) => permissionCase(name, perms)),
+  permissionCase('no permission', 0),
+  permissionCase('read and admin', read | admin),
+  sequentialCase('auth with digest', auth('digest', 'ann:secret'), whoAmI()),
+  sequentialCase(
+    'auth as two users',
+    auth('digest', 'ann:secret'),
+    auth('digest', 'bob:word'),
+    whoAmI(),
+  ),
+  sequentialCase(
     'auth as one user twice',
     auth('digest', 'ann:secret'),
     auth('digest', 'ann:secret'),
     whoAmI(),
   ),
-  row('auth without a colon', auth('digest', 'ann'), whoAmI()),
-  row('auth with ip', auth('ip', ''), whoAmI()),
-  row('auth with world', auth('world', 'anyone')),
-  row('auth with an unknown scheme', auth('nonsense', 'n')),
-  row('auth with an empty scheme', auth('', '')),
-  row(
+  sequentialCase('auth without a colon', auth('digest', 'ann'), whoAmI()),
+  sequentialCase('auth with ip', auth('ip', ''), whoAmI()),
+  sequentialCase('auth with world', auth('world', 'anyone')),
+  sequentialCase('auth with an unknown scheme', auth('nonsense', 'n')),
+  sequentialCase('auth with an empty scheme', auth('', '')),
+  sequentialCase(
     'an invalid path is reported before an invalid ACL',
     create('/t/x\0', { acl: [] }),
     setAcl('/t/../x', []),
     setAcl(`${t}/none`, []),
   ),
-  row('auth as super', auth('digest', 'super:secret'), whoAmI()),
-  row('auth as super with a wrong password', auth('digest', 'super:other'), whoAmI()),
+  sequentialCase('auth as super', auth('digest', 'super:secret'), whoAmI()),
+  sequentialCase('auth as super with a wrong password', auth('digest', 'super:other'), whoAmI()),
   {
     name: 'failed auth closes the connection and drops pipelined requests',
-    async play({ a, b }) {
+    async run({ a, b }) {
       await a.connect();
-      await a.ask<unknown>(auth('nonsense', 'n'), create(x));
-      await b.ask(exists(x));
+      await a.request<unknown>(auth('nonsense', 'n'), create(x));
+      await b.request(exists(x));
     },
   },
   {
     name: 'super bypasses ACLs',
-    async play({ a, b }) {
-      await a.ask(create(x, { data: 'x' }), create(`${x}/c`));
-      await a.ask(setAcl(x, only('digest', ann, 0)));
-      await a.ask(getData(x));
-      await b.ask(auth('digest', 'super:secret'));
-      for (const deed of everyDeed) await b.ask(deed);
-      await b.ask(setAcl(x, openAcl));
+    async run({ a, b }) {
+      await a.request(create(x, { data: 'x' }), create(`${x}/c`));
+      await a.request(setAcl(x, singleAcl('digest', ann, 0)));
+      await a.request(getData(x));
+      await b.request(auth('digest', 'super:secret'));
+      for (const operation of allOperations) await b.request(operation);
+      await b.request(setAcl(x, openAcl));
     },
   },
   {
     name: 'the auth scheme expands to all identities of the connection',
-    async play({ a, b }) {
-      await a.ask(auth('digest', 'ann:secret'));
-      await a.ask(auth('digest', 'bob:word'));
-      await a.ask(create(x, { acl: only('auth', '') }));
-      await a.ask(getAcl(x));
-      await b.ask<unknown>(getData(x), getAcl(x));
+    async run({ a, b }) {
+      await a.request(auth('digest', 'ann:secret'));
+      await a.request(auth('digest', 'bob:word'));
+      await a.request(create(x, { acl: singleAcl('auth', '') }));
+      await a.request(getAcl(x));
+      await b.request<unknown>(getData(x), getAcl(x));
     },
   },
   {
     name: 'the auth scheme with an id',
-    async play({ a }) {
-      await a.ask(auth('digest', 'ann:secret'));
-      await a.ask(create(x, { acl: only('auth', 'somebody else') }));
-      await a.ask(getAcl(x));
+    async run({ a }) {
+      await a.request(auth('digest', 'ann:secret'));
+      await a.request(create(x, { acl: singleAcl('auth', 'somebody else') }));
+      await a.request(getAcl(x));
     },
   },
   {
     name: 'digests are hidden from clients without the admin permission',
-    async play({ a, b }) {
-      await a.ask(create(x, { acl: [...only('digest', ann), ...only('world', 'anyone', read)] }));
-      await a.ask(getAcl(x));
-      await b.ask(auth('digest', 'ann:secret'));
-      await b.ask(getAcl(x));
+    async run({ a, b }) {
+      await a.request(
+        create(x, { acl: [...singleAcl('digest', ann), ...singleAcl('world', 'anyone', read)] }),
+      );
+      await a.request(getAcl(x));
+      await b.request(auth('digest', 'ann:secret'));
+      await b.request(getAcl(x));
     },
   },
   {
     name: 'exists on an unreadable znode sets no watch, whatever its parent allows',
-    async play({ a, b }) {
-      await a.ask(create(x, { acl: only('digest', ann) }));
-      await b.ask<unknown>(exists(x, true), exists(`${x}/none`, true));
-      await a.ask(auth('digest', 'ann:secret'));
-      await a.ask(setAcl(t, only('digest', ann)), setAcl(x, openAcl));
-      await b.ask<unknown>(exists(t), exists(x));
-      await a.ask(setData(x, 'changed'));
-      await a.ask(setAcl(t, openAcl));
+    async run({ a, b }) {
+      await a.request(create(x, { acl: singleAcl('digest', ann) }));
+      await b.request<unknown>(exists(x, true), exists(`${x}/none`, true));
+      await a.request(auth('digest', 'ann:secret'));
+      await a.request(setAcl(t, singleAcl('digest', ann)), setAcl(x, openAcl));
+      await b.request<unknown>(exists(t), exists(x));
+      await a.request(setData(x, 'changed'));
+      await a.request(setAcl(t, openAcl));
     },
   },
   {
     name: 'a digest ACL requires the matching identity at once',
-    async play({ a }) {
-      await a.ask(create(x, { data: 'x', acl: only('digest', ann) }));
-      await a.ask(getData(x));
-      await a.ask(auth('digest', 'ann:wrong'));
-      await a.ask(getData(x));
-      await a.ask(auth('digest', 'ann:secret'));
-      await a.ask(getData(x));
+    async run({ a }) {
+      await a.request(create(x, { data: 'x', acl: singleAcl('digest', ann) }));
+      await a.request(getData(x));
+      await a.request(auth('digest', 'ann:wrong'));
+      await a.request(getData(x));
+      await a.request(auth('digest', 'ann:secret'));
+      await a.request(getData(x));
     },
   },
-  row('ip ACL for this host', create(x, { data: 'x', acl: only('ip', '127.0.0.1') }), getData(x)),
-  row(
+  sequentialCase(
+    'ip ACL for this host',
+    create(x, { data: 'x', acl: singleAcl('ip', '127.0.0.1') }),
+    getData(x),
+  ),
+  sequentialCase(
     "ip ACL for this host's network",
-    create(x, { data: 'x', acl: only('ip', '127.0.0.0/8') }),
+    create(x, { data: 'x', acl: singleAcl('ip', '127.0.0.0/8') }),
     getData(x),
   ),
-  row('ip ACL for another host', create(x, { data: 'x', acl: only('ip', '10.0.0.1') }), getData(x)),
-  row(
+  sequentialCase(
+    'ip ACL for another host',
+    create(x, { data: 'x', acl: singleAcl('ip', '10.0.0.1') }),
+    getData(x),
+  ),
+  sequentialCase(
     'ip ACL for another network',
-    create(x, { data: 'x', acl: only('ip', '10.0.0.0/8') }),
+    create(x, { data: 'x', acl: singleAcl('ip', '10.0.0.0/8') }),
     getData(x),
   ),
-  row(
+  sequentialCase(
     'ip ACL for all addresses',
-    create(x, { data: 'x', acl: only('ip', '0.0.0.0/0') }),
+    create(x, { data: 'x', acl: singleAcl('ip', '0.0.0.0/0') }),
     getData(x),
   ),
-  row('ip ACL with too long a prefix', create(x, { acl: only('ip', '10.0.0.0/33') })),
-  row(
+  sequentialCase(
+    'ip ACL with too long a prefix',
+    create(x, { acl: singleAcl('ip', '10.0.0.0/33') }),
+  ),
+  sequentialCase(
     'setACL',
     create(x),
-    setAcl(x, only('world', 'anyone', read | admin)),
+    setAcl(x, singleAcl('world', 'anyone', read | admin)),
     getAcl(x),
     setAcl(x, openAcl, 1),
     getAcl(x),
   ),
-  row(
+  sequentialCase(
     'setACL with a wrong version',
     create(x),
     setAcl(x, openAcl, 1),
     setAcl(x, openAcl, -2),
     exists(x),
   ),
-  row('setACL of a missing znode', setAcl(x, openAcl)),
-  row('setACL with an empty list', create(x), setAcl(x, []), exists(x)),
-  row('setACL with an unknown scheme', create(x), setAcl(x, only('nonsense', 'n'))),
-  row('setACL with the auth scheme and no identity', create(x), setAcl(x, only('auth', ''))),
-  row('setACL with a duplicate entry', create(x), setAcl(x, [...openAcl, ...openAcl]), getAcl(x)),
-  row(
+  sequentialCase('setACL of a missing znode', setAcl(x, openAcl)),
+  sequentialCase('setACL with an empty list', create(x), setAcl(x, []), exists(x)),
+  sequentialCase('setACL with an unknown scheme', create(x), setAcl(x, singleAcl('nonsense', 'n'))),
+  sequentialCase(
+    'setACL with the auth scheme and no identity',
+    create(x),
+    setAcl(x, singleAcl('auth', '')),
+  ),
+  sequentialCase(
+    'setACL with a duplicate entry',
+    create(x),
+    setAcl(x, [...openAcl, ...openAcl]),
+    getAcl(x),
+  ),
+  sequentialCase(
     'ACLs are not inherited',
-    create(x, { acl: only('world', 'anyone', all & ~permissions.write) }),
+    create(x, { acl: singleAcl('world', 'anyone', all & ~permissions.write) }),
     create(`${x}/c`),
     setData(`${x}/c`, 'y'),
     getAcl(`${x}/c`),
@@ -206,4 +235,4 @@ const rows: readonly Row[] = [
   ),
 ];
 
-export const aclRows: RowGroup = { group: 'acl', rows };
+export const aclCases: CaseGroup = { group: 'acl', cases };

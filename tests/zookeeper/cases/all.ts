@@ -1,27 +1,27 @@
 /** All conformance cases. */
-import type { RowGroup } from '../row.ts';
-import { aclRows } from './acl.ts';
-import { lengthRows } from './lengths.ts';
-import { malformedRows } from './malformed.ts';
-import { multiRows } from './multi.ts';
-import { oddRows, plainRows } from './odd.ts';
-import { plainQuotaRows, quotaRows } from './quotas.ts';
-import { reconfigRows } from './reconfig.ts';
-import { requestRows } from './requests.ts';
-import { sessionRows } from './sessions.ts';
-import { watchRows } from './watches.ts';
+import type { CaseGroup } from '../conformance-case.ts';
+import { aclCases } from './acl.ts';
+import { defaultSettingsCases, edgeCases } from './edge-cases.ts';
+import { lengthCases } from './lengths.ts';
+import { malformedCases } from './malformed.ts';
+import { multiCases } from './multi.ts';
+import { defaultQuotaCases, quotaCases } from './quotas.ts';
+import { reconfigCases } from './reconfig.ts';
+import { requestCases } from './requests.ts';
+import { sessionCases } from './sessions.ts';
+import { watchCases } from './watches.ts';
 
-export const rowGroups: readonly RowGroup[] = [
-  multiRows,
-  watchRows,
-  requestRows,
-  aclRows,
-  sessionRows,
-  malformedRows,
-  lengthRows,
-  quotaRows,
-  plainQuotaRows,
-  oddRows,
-  plainRows,
-  reconfigRows,
+export const caseGroups: readonly CaseGroup[] = [
+  multiCases,
+  watchCases,
+  requestCases,
+  aclCases,
+  sessionCases,
+  malformedCases,
+  lengthCases,
+  quotaCases,
+  defaultQuotaCases,
+  edgeCases,
+  defaultSettingsCases,
+  reconfigCases,
 ];

@@ -3,36 +3,36 @@
  * frame, and beyond available memory. The server must reply or close the connection, and must not
  * allocate for data that never arrives.
  */
-import { type Row, type RowGroup, rowRoot as t } from '../row.ts';
+import { type CaseGroup, type ConformanceCase, caseRoot as t } from '../conformance-case.ts';
 import { JuteWriter } from '../wire/jute.ts';
-import { bare, exists } from '../wire/requests.ts';
+import { exists, rawRequest } from '../wire/requests.ts';
 
 /** A length or count field, and the content that follows it. */
-interface Counted {
+interface LengthPrefixed {
   readonly field: string;
   readonly count: number;
   readonly content: Buffer;
 }
-type Piece = Counted | Buffer;
+type Segment = LengthPrefixed | Buffer;
 
-const text = (field: string, value: string): Counted => {
+const text = (field: string, value: string): LengthPrefixed => {
   const content = Buffer.from(value);
   return { field, count: content.length, content };
 };
-const list = (field: string, values: readonly string[]): Counted => ({
+const list = (field: string, values: readonly string[]): LengthPrefixed => ({
   field,
   count: values.length,
   content: Buffer.concat(values.map((value) => new JuteWriter().string(value).bytes())),
 });
 const int = (value: number) => new JuteWriter().int(value).bytes();
 const long = (value: bigint) => new JuteWriter().long(value).bytes();
-const no = Buffer.from([0]);
-const acl: Counted = {
+const noWatch = Buffer.from([0]);
+const acl: LengthPrefixed = {
   field: 'acl',
   count: 1,
   content: new JuteWriter().int(31).string('world').string('anyone').bytes(),
 };
-const scheme: readonly Piece[] = [
+const scheme: readonly Segment[] = [
   int(1),
   int(31),
   text('scheme', 'world'),
@@ -51,21 +51,21 @@ const SET_WATCHES = 101;
  */
 const neverNull: ReadonlySet<number> = new Set([ADD_WATCH, SET_WATCHES]);
 
-const requests: readonly (readonly [string, number, readonly Piece[]])[] = [
+const requests: readonly (readonly [string, number, readonly Segment[]])[] = [
   ['create', 1, [child, text('data', 'x'), acl, int(0)]],
   ['create with an ACL', 1, [Buffer.concat([int(4), Buffer.from(`${t}/x`), int(0)]), ...scheme]],
   ['create2', 15, [child, text('data', 'x'), acl, int(0)]],
   ['createContainer', 19, [child, text('data', 'x'), acl, int(4)]],
   ['createTtl', 21, [child, text('data', 'x'), acl, int(5), long(10_000n)]],
   ['delete', 2, [child, int(-1)]],
-  ['exists', 3, [path, no]],
-  ['getData', 4, [path, no]],
+  ['exists', 3, [path, noWatch]],
+  ['getData', 4, [path, noWatch]],
   ['setData', 5, [path, text('data', 'x'), int(-1)]],
   ['getACL', 6, [path]],
   ['setACL', 7, [path, acl, int(-1)]],
-  ['getChildren', 8, [path, no]],
+  ['getChildren', 8, [path, noWatch]],
   ['sync', 9, [path]],
-  ['getChildren2', 12, [path, no]],
+  ['getChildren2', 12, [path, noWatch]],
   ['checkWatches', 17, [path, int(3)]],
   ['removeWatches', 18, [path, int(3)]],
   [
@@ -83,23 +83,25 @@ const requests: readonly (readonly [string, number, readonly Piece[]])[] = [
   ['addWatch', ADD_WATCH, [path, int(0)]],
 ];
 
-const lies = [-2, -1, -(2 ** 31), 2 ** 31 - 1, 0x100000];
+const falseLengths = [-2, -1, -(2 ** 31), 2 ** 31 - 1, 0x100000];
 
-const notNull = lies.filter((lie) => lie !== -1);
+const notNull = falseLengths.filter((falseLength) => falseLength !== -1);
 
-const rows: readonly Row[] = requests.flatMap(([name, opcode, pieces]) =>
-  pieces.flatMap((lying, index): Row[] =>
-    'field' in lying
+const cases: readonly ConformanceCase[] = requests.flatMap(([name, opcode, segments]) =>
+  segments.flatMap((candidate, index): ConformanceCase[] =>
+    'field' in candidate
       ? [
           {
-            name: `${name} with a false length for ${lying.field}`,
-            async play({ a, b }) {
-              for (const lie of neverNull.has(opcode) ? notNull : lies) {
+            name: `${name} with a false length for ${candidate.field}`,
+            async run({ a, b }) {
+              for (const falseLength of neverNull.has(opcode) ? notNull : falseLengths) {
                 await a.connect();
-                await a.ask(bare(opcode, withLie(pieces, index, lie)));
+                await a.request(
+                  rawRequest(opcode, encodeWithFalseLength(segments, index, falseLength)),
+                );
                 await a.finish();
               }
-              await b.ask(exists(t));
+              await b.request(exists(t));
             },
           },
         ]
@@ -107,17 +109,21 @@ const rows: readonly Row[] = requests.flatMap(([name, opcode, pieces]) =>
   ),
 );
 
-function withLie(pieces: readonly Piece[], liar: number, lie: number): Buffer {
+function encodeWithFalseLength(
+  segments: readonly Segment[],
+  falseIndex: number,
+  falseLength: number,
+): Buffer {
   return Buffer.concat(
-    pieces.flatMap((piece, index) =>
-      'field' in piece
+    segments.flatMap((segment, index) =>
+      'field' in segment
         ? [
-            int(index === liar ? lie : piece.count),
-            ...(index === liar && lie < 0 ? [] : [piece.content]),
+            int(index === falseIndex ? falseLength : segment.count),
+            ...(index === falseIndex && falseLength < 0 ? [] : [segment.content]),
           ]
-        : [piece],
+        : [segment],
     ),
   );
 }
 
-export const lengthRows: RowGroup = { group: 'lengths', rows };
+export const lengthCases: CaseGroup = { group: 'lengths', cases };

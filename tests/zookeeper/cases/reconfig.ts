@@ -1,75 +1,78 @@
 /** reconfig cases: invalid requests, the order of the checks, and reading the configuration. */
-import type { Row, RowGroup } from '../row.ts';
+import type { CaseGroup, ConformanceCase } from '../conformance-case.ts';
 import { auth, getData, type Request, reconfig, setData } from '../wire/requests.ts';
 
 const config = '/zookeeper/config';
 /** Nothing listens at this address. An observer can be added anyway. */
-const watcher = 'server.9=127.0.0.1:1:2:observer;127.0.0.1:3';
+const observer = 'server.9=127.0.0.1:1:2:observer;127.0.0.1:3';
 const asSuper = auth('digest', 'super:secret');
 
-const row = (name: string, ...requests: readonly Request[]): Row => ({
+const sequentialCase = (name: string, ...requests: readonly Request[]): ConformanceCase => ({
   name: `reconfig: ${name}`,
-  async play({ a }) {
-    for (const request of requests) await a.ask(request);
+  async run({ a }) {
+    for (const request of requests) await a.request(request);
   },
 });
-const bySuper = (name: string, ...requests: readonly Request[]): Row =>
-  row(name, asSuper, ...requests);
+const superUserCase = (name: string, ...requests: readonly Request[]): ConformanceCase =>
+  sequentialCase(name, asSuper, ...requests);
 
-const rows: readonly Row[] = [
-  row('any client may read the configuration', getData(config)),
-  row('only super may change it', reconfig({ joining: watcher }), setData(config, 'x')),
-  bySuper('an empty request', reconfig({})),
-  bySuper('empty strings', reconfig({ joining: '', leaving: '', members: '' })),
-  bySuper('both incremental and full lists', reconfig({ joining: watcher, members: watcher })),
-  bySuper('a blank member list', reconfig({ members: '  ' })),
-  bySuper('only observers', reconfig({ members: watcher })),
+const cases: readonly ConformanceCase[] = [
+  sequentialCase('any client may read the configuration', getData(config)),
+  sequentialCase('only super may change it', reconfig({ joining: observer }), setData(config, 'x')),
+  superUserCase('an empty request', reconfig({})),
+  superUserCase('empty strings', reconfig({ joining: '', leaving: '', members: '' })),
+  superUserCase(
+    'both incremental and full lists',
+    reconfig({ joining: observer, members: observer }),
+  ),
+  superUserCase('a blank member list', reconfig({ members: '  ' })),
+  superUserCase('only observers', reconfig({ members: observer })),
   ...['server.9', 'server.9=', 'server.9=127.0.0.1:1:2', 'server.9=127.0.0.1:1;3', '9', '='].map(
-    (line) => bySuper(`joining "${line}"`, reconfig({ joining: line })),
+    (line) => superUserCase(`joining "${line}"`, reconfig({ joining: line })),
   ),
   ...['server.9=127.0.0.1:x:2:participant;3', 'server.9=127.0.0.1:1:2:king;3'].map((line) =>
-    bySuper(`joining "${line}"`, reconfig({ joining: line })),
+    superUserCase(`joining "${line}"`, reconfig({ joining: line })),
   ),
-  bySuper(
+  superUserCase(
     'joining with a non-numeric id',
     reconfig({ joining: 'server.x=127.0.0.1:1:2:observer;3' }),
   ),
-  bySuper('leaving with a non-numeric id', reconfig({ leaving: 'x' })),
-  bySuper('leaving with an unknown id', reconfig({ leaving: '8' })),
-  bySuper('removing all members', reconfig({ leaving: '1' })),
-  bySuper(
+  superUserCase('leaving with a non-numeric id', reconfig({ leaving: 'x' })),
+  superUserCase('leaving with an unknown id', reconfig({ leaving: '8' })),
+  superUserCase('removing all members', reconfig({ leaving: '1' })),
+  superUserCase(
     'adding a participant that is not running',
     reconfig({ joining: 'server.9=127.0.0.1:1:2:participant;127.0.0.1:3' }),
   ),
-  bySuper(
+  superUserCase(
     'joining with a duplicate address',
-    reconfig({ joining: `${watcher},server.8=127.0.0.1:4:5:observer;127.0.0.1:3` }),
+    reconfig({ joining: `${observer},server.8=127.0.0.1:4:5:observer;127.0.0.1:3` }),
     reconfig({ leaving: '8,9' }),
   ),
-  bySuper('a wrong config version', reconfig({ joining: watcher, fromConfig: 7n })),
-  row(
+  superUserCase('a wrong config version', reconfig({ joining: observer, fromConfig: 7n })),
+  sequentialCase(
     'the version is checked before the permission',
-    reconfig({ joining: watcher, fromConfig: 7n }),
+    reconfig({ joining: observer, fromConfig: 7n }),
   ),
-  row('the syntax is checked before the permission', reconfig({ joining: 'server.9' })),
-  row(
+  sequentialCase('the syntax is checked before the permission', reconfig({ joining: 'server.9' })),
+  sequentialCase(
     'the quorum is checked before the permission',
     reconfig({ joining: 'server.9=127.0.0.1:1:2:participant;127.0.0.1:3' }),
   ),
-  row('the permission is checked last', reconfig({ joining: watcher })),
+  sequentialCase('the permission is checked last', reconfig({ joining: observer })),
   {
     name: 'reconfig: an observer joins and leaves, and watches fire',
-    async play({ a, b }) {
-      await b.ask(getData(config, true));
-      await a.ask(asSuper);
-      await a.ask(reconfig({ joining: watcher }));
-      await b.hears();
-      await b.ask(getData(config, true));
-      await a.ask(reconfig({ leaving: '9' }));
-      await b.hears();
-      await b.ask(getData(config));
+    async run({ a, b }) {
+      await b.request(getData(config, true));
+      await a.request(asSuper);
+      await a.request(reconfig({ joining: observer }));
+      await b.waitForEvents();
+      await b.request(getData(config, true));
+      await a.request(reconfig({ leaving: '9' }));
+      await b.waitForEvents();
+      await b.request(getData(config));
     },
   },
 ];
 
-export const reconfigRows: RowGroup = { group: 'reconfig', server: 'ensemble', rows };
+export const reconfigCases: CaseGroup = { group: 'reconfig', server: 'ensemble', cases };

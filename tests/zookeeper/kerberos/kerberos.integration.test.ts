@@ -10,9 +10,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readZooCfgFile } from '../../../supervisor/config/zoo-cfg-file.ts';
 import { startCluster, type TestCluster } from '../../cluster/harness.ts';
 import { openSession } from '../session.ts';
-import { foreignClientsMissing } from '../support/foreign-clients.ts';
 import { javaShell } from '../support/java-shell.ts';
-import { bare, exists } from '../wire/requests.ts';
+import { thirdPartyClientsMissing } from '../support/third-party-clients.ts';
+import { exists, rawRequest } from '../wire/requests.ts';
 import { kerberosMissing } from './programs.ts';
 import { REALM, type Realm, startRealm } from './realm.ts';
 
@@ -21,7 +21,7 @@ const OTHER = `zookeeper/other@${REALM}`;
 /** Opcode of SASL packets. */
 const SASL = 102;
 
-const missing = foreignClientsMissing ?? kerberosMissing;
+const missing = thirdPartyClientsMissing ?? kerberosMissing;
 if (missing !== undefined) console.warn(missing);
 
 describe.skipIf(missing !== undefined)('Kerberos', () => {
@@ -82,26 +82,26 @@ describe.skipIf(missing !== undefined)('Kerberos', () => {
   }, 120_000);
 
   it('a ticket for another service is rejected', async () => {
-    const said = await shell('alice', ['get', '/'], { server: OTHER });
-    expect(said).toContain('KeeperErrorCode = AuthFailed for /');
+    const output = await shell('alice', ['get', '/'], { server: OTHER });
+    expect(output).toContain('KeeperErrorCode = AuthFailed for /');
   }, 120_000);
 
   it('replayed, partial and invalid tokens are rejected', async () => {
-    const tap = await tapped(cluster.zookeeperAddresses[0]!.port);
-    expect(await shell('alice', ['whoami'], { port: tap.port })).toContain('sasl: alice');
-    tap.close();
-    const [first, last] = tap.tokens();
+    const proxy = await startTokenCapture(cluster.zookeeperAddresses[0]!.port);
+    expect(await shell('alice', ['whoami'], { port: proxy.port })).toContain('sasl: alice');
+    proxy.close();
+    const [first, last] = proxy.tokens();
     const outcomes = [];
     for (const token of [first!, last!, Buffer.from('garbage'), Buffer.alloc(0)])
-      outcomes.push(await refused(token));
+      outcomes.push(await sendToken(token));
     expect(outcomes).toEqual(Array(4).fill({ error: -124, end: 'closed' }));
   }, 120_000);
 
-  async function refused(token: Buffer) {
+  async function sendToken(token: Buffer) {
     const session = await openSession(cluster.zookeeperAddresses[0]!);
     const length = Buffer.alloc(4);
     length.writeInt32BE(token.length);
-    const { error } = await session.ask(bare(SASL, Buffer.concat([length, token])));
+    const { error } = await session.request(rawRequest(SASL, Buffer.concat([length, token])));
     return { error, end: (await session.connection.next(10_000)).kind };
   }
 
@@ -109,12 +109,12 @@ describe.skipIf(missing !== undefined)('Kerberos', () => {
     for (let round = 0; round < 20; round++)
       await Promise.all(
         Array.from({ length: 10 }, async (_, index) => {
-          if (index % 2 === 0) await refused(Buffer.alloc(1000 * index, index));
+          if (index % 2 === 0) await sendToken(Buffer.alloc(1000 * index, index));
           else (await openSession(cluster.zookeeperAddresses[0]!)).drop();
         }),
       );
     const session = await openSession(cluster.zookeeperAddresses[0]!);
-    expect(await session.ask(exists('/'))).toMatchObject({ error: -124 });
+    expect(await session.request(exists('/'))).toMatchObject({ error: -124 });
     expect(cluster.exits).toEqual([]);
   }, 120_000);
 
@@ -122,7 +122,7 @@ describe.skipIf(missing !== undefined)('Kerberos', () => {
     ['a missing keytab', () => '/nowhere.keytab', /\/nowhere\.keytab.*not found/],
     ['a keytab without its key', () => realm.keytab(OTHER), /No key table entry found for/],
     ['a file that is not a keytab', () => realm.configPath, /Unsupported key table format/],
-  ])('a member does not start with %s', (_what, keytab, message) => {
+  ])('a member does not start with %s', (_title, keytab, message) => {
     const path = join(realm.directory, 'zoo.cfg');
     writeFileSync(path, zooCfg(realm.jaas('Server', SERVER, keytab())));
     expect(() => readZooCfgFile(path)).toThrow(message);
@@ -130,13 +130,13 @@ describe.skipIf(missing !== undefined)('Kerberos', () => {
 });
 
 /** Starts a TCP proxy that captures the SASL tokens that a client sends. */
-async function tapped(port: number) {
+async function startTokenCapture(port: number) {
   const sent: Buffer[] = [];
-  const server = createServer((near) => {
-    const far = connect(port, '127.0.0.1');
-    near.on('data', (bytes) => sent.push(Buffer.from(bytes)));
-    near.pipe(far).pipe(near);
-    for (const socket of [near, far]) socket.on('error', () => socket.destroy());
+  const server = createServer((downstream) => {
+    const upstream = connect(port, '127.0.0.1');
+    downstream.on('data', (bytes) => sent.push(Buffer.from(bytes)));
+    downstream.pipe(upstream).pipe(downstream);
+    for (const socket of [downstream, upstream]) socket.on('error', () => socket.destroy());
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   return {

@@ -9,7 +9,7 @@ const programs = ['kdb5_util', 'kadmin.local', 'krb5kdc'];
 const areInstalled = () => programs.every((program) => which(program) !== undefined);
 
 /** Returns false if Kerberos is missing and cannot be installed. In CI, throws instead. */
-export async function ensureKerberos(progress: (what: string) => void): Promise<boolean> {
+export async function ensureKerberos(progress: (message: string) => void): Promise<boolean> {
   if (areInstalled() || (await installPackages(packages, areInstalled, progress))) return true;
   if (process.env.CI) throw new Error('Kerberos is required in CI, but could not be installed.');
   return false;

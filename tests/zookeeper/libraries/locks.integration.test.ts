@@ -6,10 +6,14 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { limits } from '../../../protocol/core/limits.ts';
 import { startCluster, type TestCluster } from '../../cluster/harness.ts';
-import { curatorClassPath, foreignClientsMissing, python } from '../support/foreign-clients.ts';
-import { Interactive } from '../support/interactive.ts';
+import { InteractiveProcess } from '../support/interactive.ts';
+import {
+  curatorClassPath,
+  python,
+  thirdPartyClientsMissing,
+} from '../support/third-party-clients.ts';
 
-const LIMIT_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 const here = import.meta.dirname;
 // Java compiles the source on each run. Disabling the optimizing JIT halves that time.
 const java = ['java', '-XX:TieredStopAtLevel=1', '-cp', curatorClassPath] as const;
@@ -22,19 +26,19 @@ const programs = {
  * Returns the time from the first client's release to the second's acquisition. It is negative if
  * both held the lock.
  */
-async function freeForMs(program: Interactive): Promise<number> {
-  await program.until('free for ');
-  return Number(await program.until(' ms'));
+async function readLockFreeMs(program: InteractiveProcess): Promise<number> {
+  await program.waitFor('free for ');
+  return Number(await program.waitFor(' ms'));
 }
 
-describe.skipIf(foreignClientsMissing !== undefined)(
+describe.skipIf(thirdPartyClientsMissing !== undefined)(
   "a lock never has two holders when the holder's coord",
   () => {
     let cluster: TestCluster;
-    let running: Interactive[] = [];
+    let running: InteractiveProcess[] = [];
     beforeAll(async () => {
       cluster = await startCluster({ masters: 1, agents: 0, relays: true });
-    }, LIMIT_MS);
+    }, TIMEOUT_MS);
     afterEach(async () => {
       for (const relay of cluster.relays) relay.heal();
       await Promise.all(running.map((program) => program.stop()));
@@ -47,25 +51,31 @@ describe.skipIf(foreignClientsMissing !== undefined)(
       ['is a partitioned leader', 'leads', 'pauseTraffic'],
     ] as const)(
       '%s',
-      async (_what, role, cut) => {
+      async (_title, role, cut) => {
         await cluster.waitUntilHealthy();
         const leader = Number((await cluster.leadingCoord()).slice(-1));
         const victim = role === 'leads' ? leader : (leader % 3) + 1;
         const servers = cluster.zookeeperAddresses.map(({ host, port }) => `${host}:${port}`);
-        const [holders] = servers.splice(victim - 1, 1);
+        const [holderServer] = servers.splice(victim - 1, 1);
         // The shortest session timeout leaves the smallest gap between two holders.
         const timeoutMs = String(limits.sessionTimeoutMinMs);
         running = Object.entries(programs).map(([name, [program, ...args]]) => {
           const path = `/${role}-${cut}-${name}`;
-          return new Interactive(program, [...args, holders!, servers.join(), path, timeoutMs]);
+          return new InteractiveProcess(program, [
+            ...args,
+            holderServer!,
+            servers.join(),
+            path,
+            timeoutMs,
+          ]);
         });
-        await Promise.all(running.map((program) => program.until('waits\n')));
+        await Promise.all(running.map((program) => program.waitFor('waits\n')));
         cluster.relays[victim - 1]![cut]();
-        const [curatorMs, kazooMs] = await Promise.all(running.map(freeForMs));
+        const [curatorMs, kazooMs] = await Promise.all(running.map(readLockFreeMs));
         expect(curatorMs).toBeGreaterThan(0);
         expect(kazooMs).toBeGreaterThan(0);
       },
-      LIMIT_MS,
+      TIMEOUT_MS,
     );
   },
 );

@@ -5,22 +5,22 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 
-const PATIENCE_MS = 60_000;
+const OUTPUT_TIMEOUT_MS = 60_000;
 
-export class Interactive {
+export class InteractiveProcess {
   readonly #process: ChildProcessWithoutNullStreams;
   /** Output that has not been consumed yet. */
-  #written = '';
+  #output = '';
   #wake: () => void = () => undefined;
 
   constructor(program: string, args: readonly string[]) {
     // One pipe for both streams preserves the order of their output.
     this.#process = spawn('/bin/sh', ['-c', 'exec "$0" "$@" 2>&1', program, ...args]);
     this.#process.stdout.setEncoding('utf8').on('data', (text: string) => {
-      this.#written += text;
+      this.#output += text;
       this.#wake();
     });
-    // A failed write surfaces when `until` does not see the expected output.
+    // A failed write surfaces when `waitFor` does not see the expected output.
     this.#process.stdin.on('error', () => undefined);
     this.#process.on('exit', () => this.#wake());
   }
@@ -30,24 +30,24 @@ export class Interactive {
   }
 
   /** Waits for `text`, and consumes the output through it. Returns the output before it. */
-  async until(text: string): Promise<string> {
-    const untilMs = performance.now() + PATIENCE_MS;
+  async waitFor(text: string): Promise<string> {
+    const deadlineMs = performance.now() + OUTPUT_TIMEOUT_MS;
     for (;;) {
-      const at = this.#written.indexOf(text);
+      const at = this.#output.indexOf(text);
       if (at >= 0) {
-        const before = this.#written.slice(0, at);
-        this.#written = this.#written.slice(at + text.length);
+        const before = this.#output.slice(0, at);
+        this.#output = this.#output.slice(at + text.length);
         return before;
       }
-      const leftMs = untilMs - performance.now();
-      if (leftMs <= 0 || this.#hasEnded)
-        throw new Error(`expected "${text}", but the output was:\n${this.#written}`);
-      await this.#news(leftMs);
+      const remainingMs = deadlineMs - performance.now();
+      if (remainingMs <= 0 || this.#hasEnded)
+        throw new Error(`expected "${text}", but the output was:\n${this.#output}`);
+      await this.#waitForActivity(remainingMs);
     }
   }
 
   /** Waits for the program to exit, and returns its exit code. */
-  async ended(): Promise<number | null> {
+  async waitForExit(): Promise<number | null> {
     if (!this.#hasEnded) await once(this.#process, 'exit');
     return this.#process.exitCode;
   }
@@ -63,9 +63,9 @@ export class Interactive {
     return this.#process.exitCode !== null || this.#process.signalCode !== null;
   }
 
-  #news(withinMs: number): Promise<void> {
+  #waitForActivity(timeoutMs: number): Promise<void> {
     return new Promise((resolve) => {
-      const timer = setTimeout(resolve, withinMs);
+      const timer = setTimeout(resolve, timeoutMs);
       this.#wake = () => {
         clearTimeout(timer);
         resolve();

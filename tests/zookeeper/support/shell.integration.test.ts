@@ -3,33 +3,35 @@
  * MESOZOO_ZOOKEEPER.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { startOurs, type TriedServer } from '../ours.ts';
-import { foreignClientsMissing } from './foreign-clients.ts';
+import { type ServerUnderTest, startServerUnderTest } from '../server-under-test.ts';
 import { Shell } from './shell.ts';
+import { thirdPartyClientsMissing } from './third-party-clients.ts';
 
-const LIMIT_MS = 180_000;
+const TIMEOUT_MS = 180_000;
 
-describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's shell", () => {
-  let server: TriedServer;
+describe.skipIf(thirdPartyClientsMissing !== undefined)("ZooKeeper's shell", () => {
+  let server: ServerUnderTest;
   let shell: Shell;
   beforeAll(async () => {
-    server = await startOurs();
+    server = await startServerUnderTest();
     shell = new Shell(server.connectString);
-    expect(await shell.ask('create /shell')).toContain('Created /shell');
-  }, LIMIT_MS);
+    expect(await shell.run('create /shell')).toContain('Created /shell');
+  }, TIMEOUT_MS);
   afterAll(async () => {
     await shell?.stop();
     await server?.stop();
   });
 
   /** Runs each command, and checks its complete output. */
-  async function converse(...turns: readonly (readonly [string, ...string[]])[]): Promise<void> {
-    for (const [command, ...answer] of turns)
-      expect([command, ...(await shell.ask(command))]).toEqual([command, ...answer]);
+  async function expectOutputs(
+    ...steps: readonly (readonly [string, ...string[]])[]
+  ): Promise<void> {
+    for (const [command, ...expected] of steps)
+      expect([command, ...(await shell.run(command))]).toEqual([command, ...expected]);
   }
 
   it('prints its version', async () => {
-    expect(await shell.ask('version')).toEqual([
+    expect(await shell.run('version')).toEqual([
       expect.stringMatching(/^ZooKeeper CLI version: 3\./),
     ]);
   });
@@ -37,7 +39,7 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's shell", () => 
   it(
     'creates, reads, writes and deletes',
     async () => {
-      await converse(
+      await expectOutputs(
         ['create /shell/tree first', 'Created /shell/tree'],
         ['create /shell/tree again', 'Node already exists: /shell/tree'],
         ['create /shell/none/child', 'Node does not exist: /shell/none/child'],
@@ -67,14 +69,17 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's shell", () => 
         ['stat /shell/tree', 'Node does not exist: /shell/tree'],
       );
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 
   it(
     "shows a znode's stat",
     async () => {
-      await converse(['create -e /shell/stat 12345', 'Created /shell/stat'], ['set /shell/stat 1']);
-      const stat = await shell.ask('stat /shell/stat');
+      await expectOutputs(
+        ['create -e /shell/stat 12345', 'Created /shell/stat'],
+        ['set /shell/stat 1'],
+      );
+      const stat = await shell.run('stat /shell/stat');
       expect(stat).toEqual([
         ...['cZxid', 'ctime', 'mZxid', 'mtime', 'pZxid'].map((name) =>
           expect.stringMatching(new RegExp(`^${name} = .`)),
@@ -83,44 +88,44 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's shell", () => 
         expect.stringMatching(/^ephemeralOwner = 0x[1-9a-f]/),
         ...['dataLength = 1', 'numChildren = 0'],
       ]);
-      expect(await shell.ask('get -s /shell/stat')).toEqual(['1', ...stat]);
-      expect(await shell.ask('ls -s /shell/stat')).toEqual(['[]', ...stat]);
-      expect(await shell.ask('set -s -v 1 /shell/stat 22')).toContain('dataVersion = 2');
+      expect(await shell.run('get -s /shell/stat')).toEqual(['1', ...stat]);
+      expect(await shell.run('ls -s /shell/stat')).toEqual(['[]', ...stat]);
+      expect(await shell.run('set -s -v 1 /shell/stat 22')).toContain('dataVersion = 2');
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 
   it(
     'watches',
     async () => {
-      await converse(
+      await expectOutputs(
         ['create /shell/watched first', 'Created /shell/watched'],
         ['get -w /shell/watched', 'first'],
         ['set /shell/watched second'],
       );
-      await shell.untilTold('NodeDataChanged', '/shell/watched');
-      await converse(['ls -w /shell/watched', '[]']);
-      await shell.ask('create /shell/watched/child');
-      await shell.untilTold('NodeChildrenChanged', '/shell/watched');
-      await shell.ask('stat -w /shell/watched/child');
-      await shell.ask('delete /shell/watched/child');
-      await shell.untilTold('NodeDeleted', '/shell/watched/child');
-      await converse(['addWatch /shell/watched']);
-      await shell.ask('create /shell/watched/other');
-      await shell.untilTold('NodeCreated', '/shell/watched/other');
-      await shell.ask('set /shell/watched/other x');
-      await shell.untilTold('NodeDataChanged', '/shell/watched/other');
-      await converse(['removewatches /shell/watched']);
-      await shell.untilTold('PersistentWatchRemoved', '/shell/watched');
-      await converse(
+      await shell.waitForEvent('NodeDataChanged', '/shell/watched');
+      await expectOutputs(['ls -w /shell/watched', '[]']);
+      await shell.run('create /shell/watched/child');
+      await shell.waitForEvent('NodeChildrenChanged', '/shell/watched');
+      await shell.run('stat -w /shell/watched/child');
+      await shell.run('delete /shell/watched/child');
+      await shell.waitForEvent('NodeDeleted', '/shell/watched/child');
+      await expectOutputs(['addWatch /shell/watched']);
+      await shell.run('create /shell/watched/other');
+      await shell.waitForEvent('NodeCreated', '/shell/watched/other');
+      await shell.run('set /shell/watched/other x');
+      await shell.waitForEvent('NodeDataChanged', '/shell/watched/other');
+      await expectOutputs(['removewatches /shell/watched']);
+      await shell.waitForEvent('PersistentWatchRemoved', '/shell/watched');
+      await expectOutputs(
         ['addWatch -m PERSISTENT /shell/watched'],
         ['removewatches -d /shell/none', 'KeeperErrorCode = No such watcher for /shell/none'],
         ['set /shell/watched/other y'],
         ['set /shell/watched third'],
       );
-      await shell.untilTold('NodeDataChanged', '/shell/watched');
+      await shell.waitForEvent('NodeDataChanged', '/shell/watched');
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 
   it(
@@ -128,7 +133,7 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's shell", () => 
     async () => {
       const limits = 'absolute path is /zookeeper/quota/shell/quota/zookeeper_limits';
       const none = 'byteHardLimit=-1;countHardLimit=-1';
-      await converse(
+      await expectOutputs(
         ['create /shell/quota data', 'Created /shell/quota'],
         ['listquota /shell/quota', limits, 'quota for /shell/quota does not exist.'],
         ['setquota -n 3 /shell/quota'],
@@ -153,14 +158,14 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's shell", () => 
         ['delquota /shell/quota', 'Quota does not exist for /shell/quota'],
       );
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 
   it(
     'enforces ACLs',
     async () => {
       const alice = "'digest,'alice:aYXlLOpEooaV1cRAvUL1fp9Qt7E=";
-      await converse(
+      await expectOutputs(
         ['create /shell/acl', 'Created /shell/acl'],
         ['create /shell/acl/child', 'Created /shell/acl/child'],
         ['getAcl /shell/acl', "'world,'anyone", ': cdrwa'],
@@ -177,7 +182,7 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's shell", () => 
         ['create /shell/acl/other x', 'Insufficient permission : /shell/acl/other'],
       );
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 
   it(
@@ -185,6 +190,6 @@ describe.skipIf(foreignClientsMissing !== undefined)("ZooKeeper's shell", () => 
     async () => {
       expect(await shell.quit()).toBe(0);
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 });

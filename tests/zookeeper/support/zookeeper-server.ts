@@ -8,9 +8,9 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { reservePort } from '../../support/nats-server.ts';
-import { type Address, SilenceError, WireConnection } from '../wire/connection.ts';
+import { type Address, ReceiveTimeoutError, WireConnection } from '../wire/connection.ts';
 
-const HELLO_AGAIN_AFTER_MS = 2000;
+const HANDSHAKE_TIMEOUT_MS = 2000;
 const JAR = '/usr/share/java/zookeeper.jar';
 export const newerClassPath = process.env.MESOZOO_ZOOKEEPER_NEWER;
 /** The digest of user "super" with password "secret". */
@@ -20,7 +20,7 @@ const superDigest = 'super:lK75jTNcA+U9vtVEw5vB51mj/w4=';
  * The zoo.cfg lines of each server profile, for both ZooKeeper and mesozoo. `permissive` enables
  * the optional features, and `plain` uses ZooKeeper's defaults.
  */
-export const settingsOf = {
+export const profileSettings = {
   permissive: [
     ...['extendedTypesEnabled=true', 'reconfigEnabled=true', 'enforceQuota=true'],
     `DigestAuthenticationProvider.superDigest=${superDigest}`,
@@ -29,7 +29,7 @@ export const settingsOf = {
   /** A reconfigurable ensemble with one member. */
   ensemble: ['reconfigEnabled=true', `DigestAuthenticationProvider.superDigest=${superDigest}`],
 } as const;
-export type ServerKind = keyof typeof settingsOf;
+export type ServerProfile = keyof typeof profileSettings;
 
 /** Settings of all profiles. */
 export const commonSettings: readonly string[] = [
@@ -45,7 +45,7 @@ export function isZooKeeperInstalled(): boolean {
   return newerClassPath !== undefined || existsSync(JAR);
 }
 
-export async function startZooKeeper(kind: ServerKind): Promise<ZooKeeperServer> {
+export async function startZooKeeper(kind: ServerProfile): Promise<ZooKeeperServer> {
   const directory = mkdtempSync(join(tmpdir(), 'mesozoo-zookeeper-'));
   const address = { host: '127.0.0.1', port: await reservePort() };
   const settings = join(directory, 'zoo.cfg');
@@ -73,7 +73,7 @@ export async function startZooKeeper(kind: ServerKind): Promise<ZooKeeperServer>
     rmSync(directory, { recursive: true, force: true });
   };
   try {
-    await untilAnswers(child, address);
+    await waitUntilServing(child, address);
   } catch (error) {
     await stop();
     throw error;
@@ -81,10 +81,10 @@ export async function startZooKeeper(kind: ServerKind): Promise<ZooKeeperServer>
   return { address, stop };
 }
 
-function zooCfg(kind: ServerKind, directory: string, { host, port }: Address): string {
+function zooCfg(kind: ServerProfile, directory: string, { host, port }: Address): string {
   return [
     ...[`dataDir=${directory}`, `clientPort=${port}`, `clientPortAddress=${host}`],
-    ...[...commonSettings, ...settingsOf[kind], 'admin.enableServer=false', ''],
+    ...[...commonSettings, ...profileSettings[kind], 'admin.enableServer=false', ''],
   ].join('\n');
 }
 
@@ -102,10 +102,10 @@ async function writeEnsemble(directory: string, settings: string, { host, port }
   writeFileSync(settings, [text, ...more, `dynamicConfigFile=${members}`, ''].join('\n'));
 }
 
-async function untilAnswers(child: ChildProcess, address: Address): Promise<void> {
+async function waitUntilServing(child: ChildProcess, address: Address): Promise<void> {
   for (;;) {
     if (child.exitCode !== null) throw new Error(`ZooKeeper exited with ${child.exitCode}`);
-    if (await answers(address)) return;
+    if (await isServing(address)) return;
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
 }
@@ -115,15 +115,15 @@ async function untilAnswers(child: ChildProcess, address: Address): Promise<void
  * starting server may accept a connection and never answer the handshake, so the caller must retry
  * with a new one.
  */
-async function answers(address: Address): Promise<boolean> {
+async function isServing(address: Address): Promise<boolean> {
   const connection = await WireConnection.open(address).catch(() => undefined);
   if (!connection) return false;
-  connection.sayHello({ timeoutMs: 4000 });
+  connection.sendConnectRequest({ timeoutMs: 4000 });
   try {
-    const { kind } = await connection.next(HELLO_AGAIN_AFTER_MS);
+    const { kind } = await connection.next(HANDSHAKE_TIMEOUT_MS);
     return kind === 'welcome';
   } catch (error) {
-    if (error instanceof SilenceError) return false;
+    if (error instanceof ReceiveTimeoutError) return false;
     throw error;
   } finally {
     connection.drop();

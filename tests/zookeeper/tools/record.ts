@@ -8,36 +8,36 @@
  */
 import { writeFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
-import { rowGroups } from '../cases/all.ts';
-import { olderAnswers, recordings } from '../recorded.ts';
-import { play, type Transcript } from '../row.ts';
+import { caseGroups } from '../cases/all.ts';
+import { runCase, type Transcript } from '../conformance-case.ts';
+import { olderTranscripts, recordings } from '../recorded.ts';
 import { newerClassPath, startZooKeeper } from '../support/zookeeper-server.ts';
 
-const [part] = process.argv.slice(2);
+const [filter] = process.argv.slice(2);
 const recorded: Record<string, Transcript> = {};
-for (const { rows, server: kind = 'permissive' } of rowGroups) {
-  const wanted = rows.filter(({ name }) => part === undefined || name.includes(part));
-  if (wanted.length === 0) continue;
+for (const { cases, server: kind = 'permissive' } of caseGroups) {
+  const selected = cases.filter(({ name }) => filter === undefined || name.includes(filter));
+  if (selected.length === 0) continue;
   const server = await startZooKeeper(kind);
   try {
-    for (const row of wanted) {
-      recorded[row.name] = await play(row, server.address).catch((cause: unknown) => {
-        throw new Error(`case "${row.name}" failed`, { cause });
+    for (const testCase of selected) {
+      recorded[testCase.name] = await runCase(testCase, server.address).catch((cause: unknown) => {
+        throw new Error(`case "${testCase.name}" failed`, { cause });
       });
-      if (part !== undefined)
-        process.stdout.write(`${row.name}\n  ${recorded[row.name]!.join('\n  ')}\n`);
+      if (filter !== undefined)
+        process.stdout.write(`${testCase.name}\n  ${recorded[testCase.name]!.join('\n  ')}\n`);
     }
   } finally {
     await server.stop();
   }
 }
-if (part === undefined) {
+if (filter === undefined) {
   const isNewer = newerClassPath !== undefined;
-  const kept = Object.entries(recorded).filter(
-    ([name, answers]) => !isNewer || !isDeepStrictEqual(answers, olderAnswers[name]),
+  const entries = Object.entries(recorded).filter(
+    ([name, transcript]) => !isNewer || !isDeepStrictEqual(transcript, olderTranscripts[name]),
   );
   writeFileSync(
     isNewer ? recordings.newer : recordings.older,
-    `${JSON.stringify(Object.fromEntries(kept), undefined, 2)}\n`,
+    `${JSON.stringify(Object.fromEntries(entries), undefined, 2)}\n`,
   );
 }

@@ -11,7 +11,7 @@ export interface Address {
   readonly port: number;
 }
 
-export interface Hello {
+export interface ConnectRequest {
   readonly protocolVersion?: number;
   readonly lastZxidSeen?: bigint;
   readonly timeoutMs?: number;
@@ -21,7 +21,7 @@ export interface Hello {
   readonly readOnly?: boolean;
 }
 
-export interface Welcome {
+export interface ConnectResponse {
   readonly protocolVersion: number;
   readonly timeoutMs: number;
   readonly sessionId: bigint;
@@ -31,7 +31,7 @@ export interface Welcome {
 }
 
 export type Incoming =
-  | { readonly kind: 'welcome'; readonly welcome: Welcome }
+  | { readonly kind: 'welcome'; readonly welcome: ConnectResponse }
   | {
       readonly kind: 'reply';
       /** Undefined if no request was pending. */
@@ -51,22 +51,22 @@ export type Incoming =
       readonly path: string | null;
     }
   /** A frame that could not be decoded. */
-  | { readonly kind: 'garbled'; readonly problem: string; readonly payload: Buffer }
+  | { readonly kind: 'garbled'; readonly reason: string; readonly payload: Buffer }
   | { readonly kind: 'closed' };
 
 /** Nothing arrived in time, and the connection is still open. */
-export class SilenceError extends Error {}
+export class ReceiveTimeoutError extends Error {}
 
 const PASSWORD_BYTES = 16;
 const NOTIFICATION_XID = -1;
 
 export class WireConnection {
   readonly #socket: Socket;
-  readonly #asked: { request: Request; xid: number }[] = [];
-  readonly #arrived: Incoming[] = [];
-  #pieces: Buffer = Buffer.alloc(0);
+  readonly #pending: { request: Request; xid: number }[] = [];
+  readonly #received: Incoming[] = [];
+  #buffer: Buffer = Buffer.alloc(0);
   #wake: () => void = () => undefined;
-  #welcomed = false;
+  #hasConnectResponse = false;
   #lastXid = 0;
 
   private constructor(socket: Socket) {
@@ -74,7 +74,7 @@ export class WireConnection {
     socket.on('data', (bytes) => this.#receive(bytes));
     // A reset needs no handling of its own, because 'close' follows.
     socket.on('error', () => undefined);
-    socket.on('close', () => this.#hand({ kind: 'closed' }));
+    socket.on('close', () => this.#deliver({ kind: 'closed' }));
   }
 
   static open(address: Address): Promise<WireConnection> {
@@ -93,14 +93,14 @@ export class WireConnection {
     });
   }
 
-  sayHello(hello: Hello = {}): void {
+  sendConnectRequest(request: ConnectRequest = {}): void {
     const writer = new JuteWriter()
-      .int(hello.protocolVersion ?? 0)
-      .long(hello.lastZxidSeen ?? 0n)
-      .int(hello.timeoutMs ?? 10_000)
-      .long(hello.sessionId ?? 0n)
-      .buffer(hello.password ?? Buffer.alloc(PASSWORD_BYTES));
-    if (hello.readOnly !== undefined) writer.bool(hello.readOnly);
+      .int(request.protocolVersion ?? 0)
+      .long(request.lastZxidSeen ?? 0n)
+      .int(request.timeoutMs ?? 10_000)
+      .long(request.sessionId ?? 0n)
+      .buffer(request.password ?? Buffer.alloc(PASSWORD_BYTES));
+    if (request.readOnly !== undefined) writer.bool(request.readOnly);
     this.sendBytes(frame(writer.bytes()));
   }
 
@@ -114,17 +114,18 @@ export class WireConnection {
   }
 
   /**
-   * Returns the next incoming message. Rejects with `SilenceError` if none arrives in time.
+   * Returns the next incoming message. Rejects with `ReceiveTimeoutError` if none arrives in time.
    */
-  async next(withinMs: number): Promise<Incoming> {
-    const untilMs = performance.now() + withinMs;
+  async next(timeoutMs: number): Promise<Incoming> {
+    const deadlineMs = performance.now() + timeoutMs;
     for (;;) {
-      const incoming = this.#arrived.shift();
+      const incoming = this.#received.shift();
       if (incoming) return incoming;
-      const leftMs = untilMs - performance.now();
-      if (leftMs <= 0) throw new SilenceError(`nothing received within ${withinMs} ms`);
+      const remainingMs = deadlineMs - performance.now();
+      if (remainingMs <= 0)
+        throw new ReceiveTimeoutError(`nothing received within ${timeoutMs} ms`);
       await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, leftMs);
+        const timer = setTimeout(resolve, remainingMs);
         this.#wake = () => {
           clearTimeout(timer);
           resolve();
@@ -140,33 +141,33 @@ export class WireConnection {
 
   #encode(request: Request): Buffer {
     const xid = request.xid ?? ++this.#lastXid;
-    this.#asked.push({ request, xid });
+    this.#pending.push({ request, xid });
     return frame(new JuteWriter().int(xid).int(request.opcode).raw(request.body).bytes());
   }
 
   #receive(bytes: Buffer): void {
-    this.#pieces = Buffer.concat([this.#pieces, bytes]);
-    while (this.#pieces.length >= 4) {
-      const end = 4 + this.#pieces.readInt32BE();
-      if (this.#pieces.length < end) return;
-      const payload = this.#pieces.subarray(4, end);
-      this.#pieces = this.#pieces.subarray(end);
-      this.#hand(this.#readOrComplain(payload));
+    this.#buffer = Buffer.concat([this.#buffer, bytes]);
+    while (this.#buffer.length >= 4) {
+      const end = 4 + this.#buffer.readInt32BE();
+      if (this.#buffer.length < end) return;
+      const payload = this.#buffer.subarray(4, end);
+      this.#buffer = this.#buffer.subarray(end);
+      this.#deliver(this.#decodeFrame(payload));
     }
   }
 
-  #readOrComplain(payload: Buffer): Incoming {
+  #decodeFrame(payload: Buffer): Incoming {
     try {
       return this.#read(new JuteReader(payload));
     } catch (error) {
-      return { kind: 'garbled', problem: String(error), payload };
+      return { kind: 'garbled', reason: String(error), payload };
     }
   }
 
   #read(reader: JuteReader): Incoming {
-    if (!this.#welcomed) {
-      this.#welcomed = true;
-      return { kind: 'welcome', welcome: readWelcome(reader) };
+    if (!this.#hasConnectResponse) {
+      this.#hasConnectResponse = true;
+      return { kind: 'welcome', welcome: readConnectResponse(reader) };
     }
     const xid = reader.int();
     const zxid = reader.long();
@@ -179,12 +180,12 @@ export class WireConnection {
         state: reader.int(),
         path: reader.string(),
       };
-    const asked = this.#takeAsked(xid);
-    const body = error === 0 ? asked?.request.read(reader) : undefined;
+    const pending = this.#removePending(xid);
+    const body = error === 0 ? pending?.request.read(reader) : undefined;
     return {
       kind: 'reply',
-      request: asked?.request,
-      expectedXid: asked?.xid,
+      request: pending?.request,
+      expectedXid: pending?.xid,
       xid,
       zxid,
       error,
@@ -197,18 +198,18 @@ export class WireConnection {
    * Removes the pending request with this xid. A reply with an unknown xid is matched to the oldest
    * request.
    */
-  #takeAsked(xid: number): { request: Request; xid: number } | undefined {
-    const place = this.#asked.findIndex((asked) => asked.xid === xid);
-    return this.#asked.splice(Math.max(place, 0), 1)[0];
+  #removePending(xid: number): { request: Request; xid: number } | undefined {
+    const index = this.#pending.findIndex((pending) => pending.xid === xid);
+    return this.#pending.splice(Math.max(index, 0), 1)[0];
   }
 
-  #hand(incoming: Incoming): void {
-    this.#arrived.push(incoming);
+  #deliver(incoming: Incoming): void {
+    this.#received.push(incoming);
     this.#wake();
   }
 }
 
-function readWelcome(reader: JuteReader): Welcome {
+function readConnectResponse(reader: JuteReader): ConnectResponse {
   return {
     protocolVersion: reader.int(),
     timeoutMs: reader.int(),

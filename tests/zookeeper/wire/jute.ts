@@ -4,22 +4,22 @@
  * deliberately independent of the coord's, because no test would catch a bug that both ends share.
  */
 export class JuteWriter {
-  readonly #pieces: Buffer[] = [];
+  readonly #chunks: Buffer[] = [];
 
   bool(value: boolean): this {
     return this.raw(Buffer.from([value ? 1 : 0]));
   }
 
   int(value: number): this {
-    const piece = Buffer.alloc(4);
-    piece.writeInt32BE(value);
-    return this.raw(piece);
+    const chunk = Buffer.alloc(4);
+    chunk.writeInt32BE(value);
+    return this.raw(chunk);
   }
 
   long(value: bigint): this {
-    const piece = Buffer.alloc(8);
-    piece.writeBigInt64BE(BigInt.asIntN(64, value));
-    return this.raw(piece);
+    const chunk = Buffer.alloc(8);
+    chunk.writeBigInt64BE(BigInt.asIntN(64, value));
+    return this.raw(chunk);
   }
 
   buffer(value: Buffer | null): this {
@@ -41,19 +41,19 @@ export class JuteWriter {
   }
 
   raw(bytes: Buffer): this {
-    this.#pieces.push(bytes);
+    this.#chunks.push(bytes);
     return this;
   }
 
   bytes(): Buffer {
-    return Buffer.concat(this.#pieces);
+    return Buffer.concat(this.#chunks);
   }
 }
 
 /** Throws RangeError when a record is longer than its frame. */
 export class JuteReader {
   readonly #bytes: Buffer;
-  #at = 0;
+  #offset = 0;
 
   constructor(bytes: Buffer) {
     this.#bytes = bytes;
@@ -61,24 +61,24 @@ export class JuteReader {
 
   /** Number of unread bytes. It is 0 after a record has been read completely. */
   get left(): number {
-    return this.#bytes.length - this.#at;
+    return this.#bytes.length - this.#offset;
   }
 
   bool(): boolean {
-    return this.#take(1)[0] !== 0;
+    return this.#consume(1)[0] !== 0;
   }
 
   int(): number {
-    return this.#take(4).readInt32BE();
+    return this.#consume(4).readInt32BE();
   }
 
   long(): bigint {
-    return this.#take(8).readBigInt64BE();
+    return this.#consume(8).readBigInt64BE();
   }
 
   buffer(): Buffer | null {
     const length = this.int();
-    return length < 0 ? null : this.#take(length);
+    return length < 0 ? null : this.#consume(length);
   }
 
   string(): string | null {
@@ -90,12 +90,12 @@ export class JuteReader {
     return count < 0 ? null : Array.from({ length: count }, read);
   }
 
-  #take(length: number): Buffer {
+  #consume(length: number): Buffer {
     if (length > this.left)
       throw new RangeError(`need ${length} bytes, but only ${this.left} remain`);
-    const taken = this.#bytes.subarray(this.#at, this.#at + length);
-    this.#at += length;
-    return taken;
+    const slice = this.#bytes.subarray(this.#offset, this.#offset + length);
+    this.#offset += length;
+    return slice;
   }
 }
 

@@ -16,7 +16,7 @@ import {
   setData,
 } from './requests.ts';
 
-const LAST = { type: -1, done: true, error: -1 };
+const END_HEADER = { type: -1, done: true, error: -1 };
 
 export type MultiResult =
   /**
@@ -36,17 +36,17 @@ const readersByType = new Map(
   ].map(({ opcode, read }): [number, (reader: JuteReader) => unknown] => [opcode, read]),
 );
 
-export const multi = (...parts: readonly Request[]) => several('multi', 14, parts);
-export const multiRead = (...parts: readonly Request[]) => several('multiRead', 22, parts);
+export const multi = (...parts: readonly Request[]) => buildMulti('multi', 14, parts);
+export const multiRead = (...parts: readonly Request[]) => buildMulti('multiRead', 22, parts);
 
-function several(
+function buildMulti(
   name: string,
   opcode: number,
   parts: readonly Request[],
 ): Request<{ results: MultiResult[] }> {
   const writer = new JuteWriter();
   for (const part of parts) writer.int(part.opcode).bool(false).int(-1).raw(part.body);
-  writer.int(LAST.type).bool(LAST.done).int(LAST.error);
+  writer.int(END_HEADER.type).bool(END_HEADER.done).int(END_HEADER.error);
   return {
     name,
     opcode,

@@ -42,7 +42,7 @@ function request<Reply>(
 
 const readPath = (reader: JuteReader) => ({ path: reader.string() });
 const readPathAndStat = (reader: JuteReader) => ({ path: reader.string(), stat: readStat(reader) });
-const readStatAlone = (reader: JuteReader): { stat: Stat } => ({ stat: readStat(reader) });
+const readStatReply = (reader: JuteReader): { stat: Stat } => ({ stat: readStat(reader) });
 /** Sorted, because the server guarantees no order. */
 const readNames = (reader: JuteReader) => reader.vector(() => reader.string())?.sort() ?? null;
 
@@ -58,7 +58,7 @@ export interface CreateOptions {
   readonly flags?: number;
 }
 
-function creation<Reply>(
+function buildCreate<Reply>(
   name: string,
   opcode: number,
   path: string | null,
@@ -81,11 +81,11 @@ function creation<Reply>(
 }
 
 export const create = (path: string | null, options: CreateOptions = {}) =>
-  creation('create', 1, path, options, readPath);
+  buildCreate('create', 1, path, options, readPath);
 export const create2 = (path: string, options: CreateOptions = {}) =>
-  creation('create2', 15, path, options, readPathAndStat);
+  buildCreate('create2', 15, path, options, readPathAndStat);
 export const createContainer = (path: string, options: CreateOptions = {}) =>
-  creation(
+  buildCreate(
     'createContainer',
     19,
     path,
@@ -93,14 +93,22 @@ export const createContainer = (path: string, options: CreateOptions = {}) =>
     readPathAndStat,
   );
 export const createTtl = (path: string, ttlMs: bigint, options: CreateOptions = {}) =>
-  creation('createTtl', 21, path, { flags: createFlags.ttl, ...options, ttlMs }, readPathAndStat);
+  buildCreate(
+    'createTtl',
+    21,
+    path,
+    { flags: createFlags.ttl, ...options, ttlMs },
+    readPathAndStat,
+  );
 
 /** Builds a request with a path and a version, whose reply has no body. */
-const versioned = (name: string, opcode: number) => (path: string, version: number) =>
+const defineVersionedRequest = (name: string, opcode: number) => (path: string, version: number) =>
   request(name, opcode, { path, version }, (w) => w.string(path).int(version), nothing);
 /** The delete request. `delete` is a reserved word. */
-export const remove = (path: string, version = -1) => versioned('delete', 2)(path, version);
-export const check = (path: string, version = -1) => versioned('check', 13)(path, version);
+export const remove = (path: string, version = -1) =>
+  defineVersionedRequest('delete', 2)(path, version);
+export const check = (path: string, version = -1) =>
+  defineVersionedRequest('check', 13)(path, version);
 export const deleteContainer = (path: string) =>
   request('deleteContainer', 20, { path }, (w) => w.string(path), nothing);
 
@@ -114,7 +122,7 @@ export const setData = (path: string, data: string | null, version = -1) =>
         .string(path)
         .buffer(data === null ? null : Buffer.from(data))
         .int(version),
-    readStatAlone,
+    readStatReply,
   );
 
 export const setAcl = (path: string, acl: readonly AclEntry[], version = -1) =>
@@ -127,7 +135,7 @@ export const setAcl = (path: string, acl: readonly AclEntry[], version = -1) =>
       writeAcl(w, acl);
       w.int(version);
     },
-    readStatAlone,
+    readStatReply,
   );
 
 export const reconfig = (fields: {
@@ -151,33 +159,43 @@ export const reconfig = (fields: {
 
 // ── Reads ───────────────────────────────────────────────────────────────────────────────────────────────────
 
-const watched = <Reply>(name: string, opcode: number, read: (reader: JuteReader) => Reply) => {
+const defineWatchableRead = <Reply>(
+  name: string,
+  opcode: number,
+  read: (reader: JuteReader) => Reply,
+) => {
   return (path: string, watch = false) =>
     request(name, opcode, { path, watch }, (w) => w.string(path).bool(watch), read);
 };
-const ofPath = <Reply>(name: string, opcode: number, read: (reader: JuteReader) => Reply) => {
+const definePathRequest = <Reply>(
+  name: string,
+  opcode: number,
+  read: (reader: JuteReader) => Reply,
+) => {
   return (path: string) => request(name, opcode, { path }, (w) => w.string(path), read);
 };
 
-export const exists = watched('exists', 3, readStatAlone);
-export const getData = watched('getData', 4, (reader) => ({
+export const exists = defineWatchableRead('exists', 3, readStatReply);
+export const getData = defineWatchableRead('getData', 4, (reader) => ({
   data: text(reader.buffer()),
   stat: readStat(reader),
 }));
-export const getChildren = watched('getChildren', 8, (reader) => ({ children: readNames(reader) }));
-export const getChildren2 = watched('getChildren2', 12, (reader) => ({
+export const getChildren = defineWatchableRead('getChildren', 8, (reader) => ({
+  children: readNames(reader),
+}));
+export const getChildren2 = defineWatchableRead('getChildren2', 12, (reader) => ({
   children: readNames(reader),
   stat: readStat(reader),
 }));
-export const getAcl = ofPath('getACL', 6, (reader) => ({
+export const getAcl = definePathRequest('getACL', 6, (reader) => ({
   acl: readAcl(reader),
   stat: readStat(reader),
 }));
-export const sync = ofPath('sync', 9, readPath);
-export const getEphemerals = ofPath('getEphemerals', 103, (reader) => ({
+export const sync = definePathRequest('sync', 9, readPath);
+export const getEphemerals = definePathRequest('getEphemerals', 103, (reader) => ({
   ephemerals: readNames(reader),
 }));
-export const getAllChildrenNumber = ofPath('getAllChildrenNumber', 104, (reader) => ({
+export const getAllChildrenNumber = definePathRequest('getAllChildrenNumber', 104, (reader) => ({
   total: reader.int(),
 }));
 export const whoAmI = () =>
@@ -206,10 +224,11 @@ export const addWatch = (path: string, mode: number) =>
       error: reader.int(),
     }),
   );
-const ofWatcher = (name: string, opcode: number) => (path: string, watcherType: number) =>
-  request(name, opcode, { path, watcherType }, (w) => w.string(path).int(watcherType), nothing);
-export const checkWatches = ofWatcher('checkWatches', 17);
-export const removeWatches = ofWatcher('removeWatches', 18);
+const defineWatcherRequest =
+  (name: string, opcode: number) => (path: string, watcherType: number) =>
+    request(name, opcode, { path, watcherType }, (w) => w.string(path).int(watcherType), nothing);
+export const checkWatches = defineWatcherRequest('checkWatches', 17);
+export const removeWatches = defineWatcherRequest('removeWatches', 18);
 
 export interface WatchedPaths {
   readonly data?: readonly string[];
@@ -221,7 +240,13 @@ export interface WatchedPaths {
 
 const SET_WATCHES_XID = -8;
 export const setWatches = (relativeZxid: bigint, paths: WatchedPaths) => ({
-  ...request('setWatches', 101, { ...paths }, (w) => threeLists(w, relativeZxid, paths), nothing),
+  ...request(
+    'setWatches',
+    101,
+    { ...paths },
+    (w) => writeOneShotWatches(w, relativeZxid, paths),
+    nothing,
+  ),
   xid: SET_WATCHES_XID,
 });
 export const setWatches2 = (relativeZxid: bigint, paths: WatchedPaths) => ({
@@ -230,14 +255,18 @@ export const setWatches2 = (relativeZxid: bigint, paths: WatchedPaths) => ({
     105,
     { ...paths },
     (w) =>
-      threeLists(w, relativeZxid, paths)
+      writeOneShotWatches(w, relativeZxid, paths)
         .strings(paths.persistent ?? [])
         .strings(paths.recursive ?? []),
     nothing,
   ),
   xid: SET_WATCHES_XID,
 });
-function threeLists(writer: JuteWriter, relativeZxid: bigint, paths: WatchedPaths): JuteWriter {
+function writeOneShotWatches(
+  writer: JuteWriter,
+  relativeZxid: bigint,
+  paths: WatchedPaths,
+): JuteWriter {
   return writer
     .long(relativeZxid)
     .strings(paths.data ?? [])
@@ -260,6 +289,10 @@ export const auth = (scheme: string, credentials: string) => ({
   xid: -4,
 });
 /** Builds a request with any opcode and body, for malformed input. */
-export const bare = (opcode: number, body: Buffer = Buffer.alloc(0), name = 'bare'): Request => ({
+export const rawRequest = (
+  opcode: number,
+  body: Buffer = Buffer.alloc(0),
+  name = 'bare',
+): Request => ({
   ...request(name, opcode, { opcode, body: body.toString('hex') }, (w) => w.raw(body), nothing),
 });

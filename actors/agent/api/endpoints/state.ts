@@ -1,10 +1,10 @@
 /** `/state`: the agent, and its frameworks with their executors and tasks. */
 import {
-  oldAttributes,
-  oldResources,
-  oldTask,
-} from '../../../../protocol/mesos/codec/old-forms.ts';
-import { mesosRole, resourcesInForm } from '../../../../protocol/mesos/resource-forms.ts';
+  toLegacyAttributes,
+  toLegacyResources,
+  toLegacyTask,
+} from '../../../../protocol/mesos/codec/legacy-format.ts';
+import { toMesosRole, toWireResources } from '../../../../protocol/mesos/resource-format.ts';
 import { toMesos } from '../../../../protocol/resources/mesos-resources.ts';
 import { AGENT_CAPABILITIES, versionInfo } from '../../../shared/http/version.ts';
 import type { AgentContext } from '../context/context.ts';
@@ -34,18 +34,18 @@ export function stateView(context: AgentContext) {
     pid: `slave(1)@${options.ip ?? '127.0.0.1'}:${port}`,
     hostname,
     capabilities: AGENT_CAPABILITIES,
-    resources: oldResources(resources),
+    resources: toLegacyResources(resources),
     // The masters track reservations. An agent knows only the part that its tasks use.
     reserved_resources: {},
-    unreserved_resources: oldResources(resources),
+    unreserved_resources: toLegacyResources(resources),
     reserved_resources_full: {},
-    unreserved_resources_full: resourcesInForm(toMesos(options.total), { isRefined: false }),
+    unreserved_resources_full: toWireResources(toMesos(options.total), { isRefined: false }),
     reserved_resources_allocated: Object.fromEntries(
-      [...byRole].flatMap(([role, entries]) => (role ? [[role, oldResources(entries)]] : [])),
+      [...byRole].flatMap(([role, entries]) => (role ? [[role, toLegacyResources(entries)]] : [])),
     ),
-    unreserved_resources_allocated: oldResources(byRole.get(undefined)),
+    unreserved_resources_allocated: toLegacyResources(byRole.get(undefined)),
     resource_providers: [],
-    attributes: oldAttributes(attributes),
+    attributes: toLegacyAttributes(attributes),
     master_hostname: context.masterHostname(),
     flags: flagsView(context),
     frameworks: select(true),
@@ -69,8 +69,8 @@ function oldFramework(
     hostname,
     principal,
     ...(info.roles?.length
-      ? { roles: info.roles.map(mesosRole) }
-      : { role: mesosRole(info.role ?? '*') }),
+      ? { roles: info.roles.map(toMesosRole) }
+      : { role: toMesosRole(info.role ?? '*') }),
     executors: select(true),
     completed_executors: select(false),
   };
@@ -81,15 +81,15 @@ function oldExecutor(context: AgentContext, executor: ExecutorView) {
   const select = (isLive: boolean) =>
     tasks
       .filter(({ end }) => (end === undefined) === isLive)
-      .map((record) => oldTask(taskView(record, executor, context.options.ip)));
+      .map((record) => toLegacyTask(taskView(record, executor, context.options.ip)));
   return {
     id: info.executor_id.value,
     name: info.name ?? '',
     source: info.source ?? '',
     container: containerId.value,
     directory: getDirectory(context, executor),
-    resources: oldResources(collectResources(executor)),
-    role: mesosRole(role),
+    resources: toLegacyResources(collectResources(executor)),
+    role: toMesosRole(role),
     labels: info.labels?.labels,
     type: info.type,
     tasks: select(true),

@@ -1,7 +1,7 @@
 /** The calls that launch, await, signal and remove containers; each has an older name with NESTED in it. */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { Mesos } from '../../../../protocol/mesos/messages.ts';
-import { signalOfNumber, waitStatusOf } from '../../../../protocol/mesos/wait-status.ts';
+import { getSignalName, toWaitStatus } from '../../../../protocol/mesos/wait-status.ts';
 import { taskSignals } from '../../../../protocol/tasks/spec/signals.ts';
 import { emptyResponse, textResponse } from '../../../shared/http/responses.ts';
 import type { Console } from '../../exec/console.ts';
@@ -115,7 +115,7 @@ function wait(
       reason?.startsWith('REASON_CONTAINER_') || state === undefined
         ? { state, reason, message }
         : {};
-    respond(exchange, { type, [type.toLowerCase()]: { exit_status: waitStatusOf(end), ...cause } });
+    respond(exchange, { type, [type.toLowerCase()]: { exit_status: toWaitStatus(end), ...cause } });
   });
   if (waiting === undefined) reply(notFound(container_id));
   else request.whenGone?.(waiting.cancel);
@@ -126,7 +126,7 @@ function kill(
   { container_id, signal: number = SIGKILL }: Mesos<'agent.Call.KillContainer'>,
 ): void {
   const console = context.consoles.find(container_id);
-  const signal = taskSignals.find((name) => name === signalOfNumber(number));
+  const signal = taskSignals.find((name) => name === getSignalName(number));
   if (!isRunning(console))
     reply(
       textResponse(

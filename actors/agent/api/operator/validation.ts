@@ -4,7 +4,7 @@ import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { decodeMessage, type MediaType } from '../../../../protocol/mesos/codec/codec.ts';
 import type { Mesos } from '../../../../protocol/mesos/messages.ts';
-import { idProblem } from '../../../../protocol/mesos/name-problems.ts';
+import { validateMesosId } from '../../../../protocol/mesos/name-validation.ts';
 import { messages } from '../../../../protocol/mesos/schema/agent.ts';
 import { expecting } from '../../../shared/http/calls.ts';
 import type { Call } from './exchange.ts';
@@ -44,7 +44,7 @@ function validateContainerId(
 ): string | undefined {
   if (Buffer.byteLength(value) > ID_BYTES_MAX)
     return `ID must not be greater than ${ID_BYTES_MAX} characters`;
-  const ofAnyId = idProblem(value);
+  const ofAnyId = validateMesosId(value);
   if (ofAnyId !== undefined) return ofAnyId;
   if (/[. ]/.test(value)) return `'ContainerID.value' '${value}' contains invalid characters`;
   if (depth > DEPTH_MAX) return `Containers must not be nested more than ${DEPTH_MAX} deep`;

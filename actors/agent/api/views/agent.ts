@@ -2,7 +2,7 @@
 
 import { formatDuration } from '../../../../protocol/mesos/durations.ts';
 import type { Mesos } from '../../../../protocol/mesos/messages.ts';
-import { resourcesText } from '../../../../protocol/mesos/resource-forms.ts';
+import { formatMesosResources } from '../../../../protocol/mesos/resource-format.ts';
 import { toMesos, toMesosAttributes } from '../../../../protocol/resources/mesos-resources.ts';
 import { RECOVERY_TIMEOUT } from '../../executors/custom/translation.ts';
 import { defaultAgentTiming } from '../../model/options.ts';
@@ -35,7 +35,7 @@ export function flagsView({ options }: AgentContext): Record<string, string> {
     port: String(options.http?.port),
     recover: 'reconnect',
     recovery_timeout: RECOVERY_TIMEOUT,
-    resources: resourcesText(toMesos(options.total)).replaceAll(' ', ''),
+    resources: formatMesosResources(toMesos(options.total)).replaceAll(' ', ''),
     sandbox_directory: '/mnt/mesos/sandbox',
     switch_user: String(options.account?.uid === 0),
     work_dir: options.dataDirectory ?? '',

@@ -1,6 +1,6 @@
 /** The running containers and their current usage, in Mesos' format. */
 
-import { oldResources } from '../../../../protocol/mesos/codec/old-forms.ts';
+import { toLegacyResources } from '../../../../protocol/mesos/codec/legacy-format.ts';
 import type { Mesos } from '../../../../protocol/mesos/messages.ts';
 import {
   buildContainerStatus,
@@ -70,12 +70,12 @@ function getStatus({ attempts }: AgentContext, record: AttemptRecord): Mesos<'Co
 function buildStatistics(
   { attempts, ports }: AgentContext,
   records: readonly AttemptRecord[],
-  resources: Parameters<typeof oldResources>[0],
+  resources: Parameters<typeof toLegacyResources>[0],
 ): Mesos<'ResourceStatistics'> {
   const used = records.flatMap(
     ({ attemptId }) => attempts.runner.getUsage(attempts.get(attemptId)!) ?? [],
   );
-  const { cpus, mem } = oldResources(resources);
+  const { cpus, mem } = toLegacyResources(resources);
   const cgroupLimits = records.length === 1 ? toCgroupLimits(records[0]!.info) : undefined;
   return {
     timestamp: ports.clock.wallMs() / 1000,

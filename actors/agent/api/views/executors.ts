@@ -5,8 +5,8 @@
 
 import type { AttemptId } from '../../../../protocol/core/ids.ts';
 import type { Mesos } from '../../../../protocol/mesos/messages.ts';
-import { resourcesInForm } from '../../../../protocol/mesos/resource-forms.ts';
-import { executorSettings } from '../../../../protocol/mesos/shown-settings.ts';
+import { redactExecutorSettings } from '../../../../protocol/mesos/redaction.ts';
+import { toWireResources } from '../../../../protocol/mesos/resource-format.ts';
 import { DEFAULT_ROLE } from '../../../../protocol/resources/role-names.ts';
 import type { ContainerId } from '../../../../protocol/tasks/spec/container-info.ts';
 import { deriveContainerId } from '../../../shared/scheduler/container-status.ts';
@@ -51,7 +51,7 @@ export function groupByFramework(all: readonly ExecutorView[]) {
 /** Returns the resources of the executor and its live tasks. */
 export function collectResources({ info, tasks }: ExecutorView): Mesos<'Resource'>[] {
   const held = tasks.flatMap((task) => (task.end ? [] : task.info.resources));
-  return [...(info.resources ?? []), ...resourcesInForm(held)] as Mesos<'Resource'>[];
+  return [...(info.resources ?? []), ...toWireResources(held)] as Mesos<'Resource'>[];
 }
 
 function getExecutor(attemptId: AttemptId, members: readonly AttemptRecord[]): ExecutorView {
@@ -64,10 +64,10 @@ function getExecutor(attemptId: AttemptId, members: readonly AttemptRecord[]): E
   const role = origin?.role ?? DEFAULT_ROLE;
   const described = program?.executor_info ?? origin?.executor;
   const info = {
-    ...(described ? executorSettings(described) : own && describeCommandExecutor(own)),
+    ...(described ? redactExecutorSettings(described) : own && describeCommandExecutor(own)),
     executor_id: { value: membership?.executorId ?? task.task_id.value },
     framework_id: framework.id,
-    resources: resourcesInForm(described?.resources ?? [], { allocatedTo: role }),
+    resources: toWireResources(described?.resources ?? [], { allocatedTo: role }),
   } as Mesos<'ExecutorInfo'>;
   return {
     framework,

@@ -1,8 +1,8 @@
 /** Converts an attempt to Mesos' Task, with the statuses that this agent created. */
 import type { Mesos } from '../../../../protocol/mesos/messages.ts';
-import { resourcesInForm } from '../../../../protocol/mesos/resource-forms.ts';
-import { taskSettings } from '../../../../protocol/mesos/shown-settings.ts';
-import { statusInForm } from '../../../../protocol/mesos/status-form.ts';
+import { redactTaskSettings } from '../../../../protocol/mesos/redaction.ts';
+import { toWireResources } from '../../../../protocol/mesos/resource-format.ts';
+import { toWireStatus } from '../../../../protocol/mesos/status-format.ts';
 import { buildContainerStatus } from '../../../shared/scheduler/container-status.ts';
 import { deriveStatusUuid } from '../../../shared/scheduler/status-uuid.ts';
 import type { AttemptRecord } from '../../attempts/attempt-history.ts';
@@ -20,12 +20,12 @@ export function taskView(
   const { info, membership } = record;
   const statuses = buildStatuses(record, executor.info.executor_id, agentIp);
   return {
-    ...taskSettings(info, record.origin?.framework === undefined),
+    ...redactTaskSettings(info, record.origin?.framework === undefined),
     agent_id: info.agent_id,
     framework_id: executor.framework.id,
     executor_id: membership && executor.info.executor_id,
     state: getTaskState(record),
-    resources: resourcesInForm(info.resources, { allocatedTo: executor.role }),
+    resources: toWireResources(info.resources, { allocatedTo: executor.role }),
     statuses,
     status_update_state: statuses.at(-1)?.state,
     status_update_uuid: statuses.at(-1)?.uuid,
@@ -47,7 +47,7 @@ function buildStatuses(
     ? [{ attemptId, number: 0, state: 'TASK_STARTING', atMs: first.atMs }, ...updates]
     : updates;
   return all.map(({ state, reason, message, signal, details, checks, ...update }, index) =>
-    statusInForm({
+    toWireStatus({
       task_id: info.task_id,
       agent_id: info.agent_id,
       executor_id,

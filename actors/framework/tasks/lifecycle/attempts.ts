@@ -5,7 +5,7 @@
 import { assert } from '../../../../protocol/core/errors.ts';
 import type { AgentId, AttemptId, TaskId } from '../../../../protocol/core/ids.ts';
 import type { Offer, TaskStatus } from '../../../../protocol/frameworks/framework-events.ts';
-import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 import { fromMesos, type MesosResource } from '../../../../protocol/resources/mesos-resources.ts';
 import { addResources, NOTHING } from '../../../../protocol/resources/resources.ts';
 import { TimeSlicer } from '../../../core/time-slicer.ts';

@@ -3,7 +3,7 @@
  * sorting 100,000 rows on disk would be too slow for search-as-you-type.
  */
 import type { TaskId } from '../../../../protocol/core/ids.ts';
-import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { Columns } from '../../../ports/history-store.ts';
 import type { Task } from '../model/task.ts';

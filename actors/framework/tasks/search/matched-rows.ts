@@ -2,7 +2,7 @@
  * The rows that a search matched, stored as references into their blocks. Copying 100,000 objects
  * into a list and sorting it would take longer than the scan.
  */
-import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 import type { Columns } from '../../../ports/history-store.ts';
 import { type Block, ROWS_PER_BLOCK } from './block.ts';
 

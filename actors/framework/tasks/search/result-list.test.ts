@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 import { searchRequest } from '../../../../protocol/tasks/task-search.ts';
 import type { Columns } from '../../../ports/history-store.ts';
 import { BlockTable } from './block.ts';

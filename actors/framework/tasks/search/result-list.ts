@@ -2,7 +2,7 @@
  * A sorted snapshot of a search result. A client that pages through it sees each row once, without
  * repeating the search.
  */
-import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 import type {
   SearchReply,
   SearchRequest,

@@ -1,5 +1,5 @@
 /** Scans the live and history indexes in time slices, and decides which tasks match a query. */
-import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 import { groupOfState, type StateGroup } from '../../../../protocol/tasks/task-groups.ts';
 import { isFinal, type TaskState } from '../../../../protocol/tasks/task-states.ts';
 import { forEachInSteps } from '../../../core/time-slicer.ts';

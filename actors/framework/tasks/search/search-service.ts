@@ -6,7 +6,7 @@
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
-import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 import { listRolePath } from '../../../../protocol/resources/role-names.ts';
 import type { SearchReply, SearchRequest } from '../../../../protocol/tasks/task-search.ts';
 import { TimeSlicer } from '../../../core/time-slicer.ts';

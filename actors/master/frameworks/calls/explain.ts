@@ -195,7 +195,7 @@ export class Explainer {
       };
     const nearest = common.agents[0];
     return {
-      why: `no agent has enough room at the moment${place(';')}; the nearest is ${nearest?.hostname} (${nearest?.lacks.join(', ')})`,
+      why: `no agent has enough free resources${place(';')}; the nearest is ${nearest?.hostname} (${nearest?.lacks.join(', ')})`,
       remedy: CAPACITY_REMEDY,
       waitingFor: 'resources',
       ...common,

@@ -50,7 +50,7 @@ export async function findMounts(
   return mounts.map((mount) => {
     if (!named.includes(mount)) return mount;
     const [, fingerprint, owner, source] = /^((\d+):\d+:\d+) (.+)$/s.exec(results.shift()!) ?? [];
-    if (source !== undefined) return { ...mount, source, print: fingerprint, owner: Number(owner) };
+    if (source !== undefined) return { ...mount, source, fingerprint, owner: Number(owner) };
     throw new MesozooError(
       'LAUNCH_FAILED',
       `${mount.source} cannot be mounted: it is not on this agent, or the task's account cannot reach it`,

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import type { Steps } from '../../../../../protocol/mesos/codec/long-messages.ts';
+import type { Steps } from '../../../../../protocol/mesos/codec/incremental-writer.ts';
 import { WAITING_MAX } from '../../../../core/time-slicer.ts';
 import { ResponseSlicer } from './response-slicer.ts';
 

@@ -1,5 +1,5 @@
 /** Builds large HTTP responses in time slices (docs/decisions/0043). */
-import type { Steps } from '../../../../../protocol/mesos/codec/long-messages.ts';
+import type { Steps } from '../../../../../protocol/mesos/codec/incremental-writer.ts';
 import { TimeSlicer } from '../../../../core/time-slicer.ts';
 import type { HttpResponse } from '../../../../ports/actor.ts';
 import { textResponse } from '../../../../shared/http/responses.ts';

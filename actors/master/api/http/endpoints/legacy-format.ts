@@ -1,13 +1,14 @@
 /** Formats agents and frameworks for the legacy (pre-v1) endpoints. */
+
+import { LazyMessage } from '../../../../../protocol/mesos/codec/incremental-writer.ts';
 import { withDefaults } from '../../../../../protocol/mesos/codec/json-writer.ts';
-import { Long } from '../../../../../protocol/mesos/codec/long-messages.ts';
 import {
-  oldAttributes,
-  oldResources,
-  oldTask,
-} from '../../../../../protocol/mesos/codec/old-forms.ts';
+  toLegacyAttributes,
+  toLegacyResources,
+  toLegacyTask,
+} from '../../../../../protocol/mesos/codec/legacy-format.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { mesosRole } from '../../../../../protocol/mesos/resource-forms.ts';
+import { toMesosRole } from '../../../../../protocol/mesos/resource-format.ts';
 import type { Launch } from '../../../model/launch.ts';
 import { frameworkView } from '../views/frameworks.ts';
 import type { FrameworkSnapshot } from '../views/snapshot.ts';
@@ -17,19 +18,19 @@ type AgentView = Mesos<'master.Response.GetAgents.Agent'>;
 type Entries = readonly Mesos<'Resource'>[];
 
 export function toLegacyAgentInfo({ id, hostname, port, attributes }: Mesos<'AgentInfo'>) {
-  return { id: id?.value, hostname, port, attributes: oldAttributes(attributes) };
+  return { id: id?.value, hostname, port, attributes: toLegacyAttributes(attributes) };
 }
 
 export function toLegacyAgent(agent: AgentView) {
-  const { reserved, unreserved } = byReservation(agent, oldResources);
+  const { reserved, unreserved } = byReservation(agent, toLegacyResources);
   return {
     ...toLegacyAgentInfo(agent.agent_info),
     pid: agent.pid,
     registered_time: toSeconds(agent.registered_time),
     reregistered_time: toSeconds(agent.reregistered_time),
-    resources: oldResources(agent.total_resources),
-    used_resources: oldResources(agent.allocated_resources),
-    offered_resources: oldResources(agent.offered_resources),
+    resources: toLegacyResources(agent.total_resources),
+    used_resources: toLegacyResources(agent.allocated_resources),
+    offered_resources: toLegacyResources(agent.offered_resources),
     reserved_resources: reserved,
     unreserved_resources: unreserved,
     active: agent.active,
@@ -58,8 +59,8 @@ export function toLegacyFrameworkSummary({ framework, usage }: FrameworkSnapshot
   return {
     id: framework.id,
     name: info.name,
-    used_resources: oldResources(usage.used.entries()),
-    offered_resources: oldResources(usage.offered.entries()),
+    used_resources: toLegacyResources(usage.used.entries()),
+    offered_resources: toLegacyResources(usage.offered.entries()),
     capabilities: info.capabilities?.map(({ type = 'UNKNOWN' }) => type) ?? [],
     hostname: info.hostname ?? '',
     webui_url: info.webui_url ?? '',
@@ -69,11 +70,11 @@ export function toLegacyFrameworkSummary({ framework, usage }: FrameworkSnapshot
   };
 }
 
-export function toLegacyFramework(entry: FrameworkSnapshot): Long {
+export function toLegacyFramework(entry: FrameworkSnapshot): LazyMessage {
   const { framework, usage } = entry;
   const { info, subscribedAtMs, registeredAtMs = subscribedAtMs, tornDownAtMs = 0 } = framework;
   const { role = '*', roles = [] } = info;
-  return new Long({
+  return new LazyMessage({
     ...toLegacyFrameworkSummary(entry),
     user: info.user,
     failover_timeout: info.failover_timeout,
@@ -81,18 +82,18 @@ export function toLegacyFramework(entry: FrameworkSnapshot): Long {
     registered_time: registeredAtMs / 1000,
     unregistered_time: tornDownAtMs / 1000,
     principal: info.principal,
-    resources: oldResources([...usage.used.entries(), ...usage.offered.entries()]),
+    resources: toLegacyResources([...usage.used.entries(), ...usage.offered.entries()]),
     reregistered_time: subscribedAtMs === registeredAtMs ? undefined : subscribedAtMs / 1000,
     ...(roles.length > 0 || framework.hasCapability('MULTI_ROLE') ? { roles } : { role }),
-    tasks: entry.tasks.values().map(taskView).map(oldTask),
-    unreachable_tasks: entry.unreachable.values().map(taskView).map(oldTask),
-    completed_tasks: entry.completed.values().map(taskView).map(oldTask),
+    tasks: entry.tasks.values().map(taskView).map(toLegacyTask),
+    unreachable_tasks: entry.unreachable.values().map(taskView).map(toLegacyTask),
+    completed_tasks: entry.completed.values().map(taskView).map(toLegacyTask),
     offers: entry.offers.values().map((offer) => ({
       id: offer.id.value,
       framework_id: framework.id,
-      allocation_info: { role: mesosRole(offer.allocation_info.role) },
+      allocation_info: { role: toMesosRole(offer.allocation_info.role) },
       slave_id: offer.agent_id.value,
-      resources: oldResources(offer.resources),
+      resources: toLegacyResources(offer.resources),
     })),
     executors: entry.executors.values().map(toLegacyExecutor),
     labels: info.labels?.labels,
@@ -109,7 +110,7 @@ function toLegacyExecutor(launch: Launch) {
     name,
     framework_id: launch.framework.id,
     command: { shell, value, argv, uris },
-    resources: oldResources(resources),
+    resources: toLegacyResources(resources),
     role: resources?.[0]?.allocation_info?.role,
     labels: labels?.labels,
     type,

@@ -1,5 +1,9 @@
 /** The read-only legacy (pre-v1) endpoints. Tools call them with any HTTP method. */
-import { Long, type Steps, writeLong } from '../../../../../protocol/mesos/codec/long-messages.ts';
+import {
+  LazyMessage,
+  type Steps,
+  writeLazyMessage,
+} from '../../../../../protocol/mesos/codec/incremental-writer.ts';
 import type { HttpReply } from '../../../../ports/actor.ts';
 import { checkTimeout, processRoutes } from '../../../../shared/http/process-routes.ts';
 import {
@@ -18,7 +22,7 @@ import { frameworks, type Query, slaves, state, stateSummary } from './state.ts'
 import { tasks } from './tasks.ts';
 
 type Read<Context> = readonly [
-  view: (context: Context, query: Query) => Steps<Long>,
+  view: (context: Context, query: Query) => Steps<LazyMessage>,
   ...parameters: string[],
 ];
 
@@ -40,7 +44,7 @@ export function createReader<Context>(context: Context, slicer: ResponseSlicer, 
   return ([view, ...parameters]: Read<Context>, request: RoutedRequest, reply: HttpReply) => {
     const query = Object.fromEntries(parameters.map((name) => [name, request.query.get(name)]));
     function* write() {
-      return yield* writeLong(yield* view(context, query));
+      return yield* writeLazyMessage(yield* view(context, query));
     }
     const key = request.route + JSON.stringify(query) + viewKey;
     slicer.make(key, write(), (json) => reply(serializedJsonResponse(request, json)), reply);
@@ -97,8 +101,8 @@ function restrictToOperators(
   return { ...route, handle };
 }
 
-function* metrics(context: MasterContext): Steps<Long> {
-  return new Long(yield* metricsView(context));
+function* metrics(context: MasterContext): Steps<LazyMessage> {
+  return new LazyMessage(yield* metricsView(context));
 }
 
 const noFile: Handler = ({ query }, reply) =>

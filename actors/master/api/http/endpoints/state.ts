@@ -1,5 +1,5 @@
 /** `/state`, and the endpoints that return parts of it. */
-import { Long, type Steps } from '../../../../../protocol/mesos/codec/long-messages.ts';
+import { LazyMessage, type Steps } from '../../../../../protocol/mesos/codec/incremental-writer.ts';
 import { MASTER_CAPABILITIES, versionInfo } from '../../../../shared/http/version.ts';
 import { Counter } from '../../../model/activity.ts';
 import type { CallerContext } from '../core/context.ts';
@@ -17,14 +17,14 @@ import {
 
 export type Query = Readonly<Record<string, string | undefined>>;
 
-export function* state(context: CallerContext): Steps<Long> {
+export function* state(context: CallerContext): Steps<LazyMessage> {
   const { leadership, options, startedAtMs, caller } = context;
   const snapshot = yield* Snapshot.withUsage(leadership.kernel, caller);
   const { agents, awaited, unreachable, frameworks, completed } = snapshot;
   const { id, pid, port, hostname } = masterInfoView(options);
   const { maintenance } = leadership.kernel.operators;
   const active = agents.filter((agent) => isActive(agent, maintenance.getDrain(agent.id)));
-  return new Long({
+  return new LazyMessage({
     ...versionInfo,
     start_time: startedAtMs / 1000,
     elected_time: leadership.sinceMs / 1000,
@@ -47,14 +47,17 @@ export function* state(context: CallerContext): Steps<Long> {
   });
 }
 
-export function* slaves({ leadership, caller }: CallerContext, { slave_id }: Query): Steps<Long> {
+export function* slaves(
+  { leadership, caller }: CallerContext,
+  { slave_id }: Query,
+): Steps<LazyMessage> {
   const snapshot = yield* Snapshot.withUsage(leadership.kernel, caller);
   const isSelected = ({ id }: { id: string }) => id === (slave_id ?? id);
   const [agents, awaited] = [
     snapshot.agents.filter(isSelected),
     snapshot.awaited.filter(isSelected),
   ];
-  return new Long({
+  return new LazyMessage({
     slaves: agents.values().map((agent) => toLegacyFullAgent(toAgentView(snapshot, agent))),
     recovered_slaves: awaited.values().map(agentInfoView).map(toLegacyAgentInfo),
   });
@@ -63,10 +66,10 @@ export function* slaves({ leadership, caller }: CallerContext, { slave_id }: Que
 export function* frameworks(
   { leadership, caller }: CallerContext,
   { framework_id }: Query,
-): Steps<Long> {
+): Steps<LazyMessage> {
   const snapshot = yield* Snapshot.withUsage(leadership.kernel, caller);
   const isSelected = ({ framework: { id } }: FrameworkSnapshot) => id === (framework_id ?? id);
-  return new Long({
+  return new LazyMessage({
     frameworks: snapshot.frameworks.values().filter(isSelected).map(toLegacyFramework),
     completed_frameworks: snapshot.completed.values().filter(isSelected).map(toLegacyFramework),
     unregistered_frameworks: [],
@@ -98,7 +101,7 @@ class Summaries {
   }
 }
 
-export function* stateSummary({ leadership, options, caller }: CallerContext): Steps<Long> {
+export function* stateSummary({ leadership, options, caller }: CallerContext): Steps<LazyMessage> {
   const snapshot = yield* Snapshot.withUsage(leadership.kernel, caller);
   const [byAgent, byFramework] = [new Summaries(), new Summaries()];
   for (const entry of snapshot.frameworks)
@@ -107,7 +110,7 @@ export function* stateSummary({ leadership, options, caller }: CallerContext): S
       byFramework.add(entry.framework.id, state, launch.agentId);
       yield;
     }
-  return new Long({
+  return new LazyMessage({
     hostname: options.hostname,
     slaves: snapshot.agents.values().map((agent) => ({
       ...toLegacyAgent(toAgentView(snapshot, agent)),

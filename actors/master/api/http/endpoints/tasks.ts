@@ -2,8 +2,8 @@
  * `/tasks`: one page of all tasks, newest first. As in Mesos, unparsable query parameters are
  * ignored.
  */
-import { Long, type Steps } from '../../../../../protocol/mesos/codec/long-messages.ts';
-import { oldTask } from '../../../../../protocol/mesos/codec/old-forms.ts';
+import { LazyMessage, type Steps } from '../../../../../protocol/mesos/codec/incremental-writer.ts';
+import { toLegacyTask } from '../../../../../protocol/mesos/codec/legacy-format.ts';
 import type { TaskSnapshot } from '../../../model/task-snapshot.ts';
 import type { CallerContext } from '../core/context.ts';
 import { Snapshot } from '../views/snapshot.ts';
@@ -13,7 +13,7 @@ import type { Query } from './state.ts';
 const DEFAULT_LIMIT = 100;
 const TASKS_PER_STEP = 1024;
 
-export function* tasks({ leadership, caller }: CallerContext, query: Query): Steps<Long> {
+export function* tasks({ leadership, caller }: CallerContext, query: Query): Steps<LazyMessage> {
   const { framework_id, task_id } = query;
   const found: TaskSnapshot[] = [];
   let seen = 0;
@@ -28,7 +28,7 @@ export function* tasks({ leadership, caller }: CallerContext, query: Query): Ste
   if (query.order !== 'asc') sorted.reverse();
   const offset = parseCount(query.offset) ?? 0;
   const page = sorted.slice(offset, offset + (parseCount(query.limit) ?? DEFAULT_LIMIT));
-  return new Long({ tasks: page.values().map(taskView).map(oldTask) });
+  return new LazyMessage({ tasks: page.values().map(taskView).map(toLegacyTask) });
 }
 
 /** Tools request all tasks with `limit=-1`. */

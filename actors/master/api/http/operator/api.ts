@@ -1,8 +1,12 @@
 /** `/api/v1`: the Mesos v1 operator API. */
 
 import type { MediaType } from '../../../../../protocol/mesos/codec/codec.ts';
-import { Long, type Steps, writeLong } from '../../../../../protocol/mesos/codec/long-messages.ts';
-import { shapeOf } from '../../../../../protocol/mesos/codec/shapes.ts';
+import { getDescriptor } from '../../../../../protocol/mesos/codec/descriptors.ts';
+import {
+  LazyMessage,
+  type Steps,
+  writeLazyMessage,
+} from '../../../../../protocol/mesos/codec/incremental-writer.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import type { HttpReply, HttpResponse } from '../../../../ports/actor.ts';
 import type { Caller } from '../../../../shared/auth/caller.ts';
@@ -66,7 +70,7 @@ type Read = Extract<Call['type'], `GET_${string}`>;
 type ReadHandlers = {
   readonly [Type in Read]: (
     caller: Caller,
-  ) => Mesos<'master.Response'>[Lowercase<Type>] | Steps<Long>;
+  ) => Mesos<'master.Response'>[Lowercase<Type>] | Steps<LazyMessage>;
 };
 type OtherHandlers = Record<
   Exclude<Call['type'], Read | 'SUBSCRIBE'>,
@@ -128,9 +132,9 @@ export class OperatorApi {
 
   private read(type: Read, mediaType: MediaType, reply: HttpReply, caller: Caller): void {
     const [field, found] = [type.toLowerCase(), this.reads[type](caller)];
-    function* write(steps: Steps<Long>): Steps<HttpResponse> {
-      const message = new Long({ type, [field]: yield* steps });
-      const body = yield* writeLong(message, 'master.Response', mediaType);
+    function* write(steps: Steps<LazyMessage>): Steps<HttpResponse> {
+      const message = new LazyMessage({ type, [field]: yield* steps });
+      const body = yield* writeLazyMessage(message, 'master.Response', mediaType);
       return { status: 200, contentType: mediaType, body };
     }
     if (found !== undefined && 'next' in found)
@@ -145,7 +149,7 @@ function isRead(type: Call['type']): type is Read {
 
 function validateCall(call: Mesos<'master.Call'>): string | undefined {
   const field = call.type?.toLowerCase() ?? 'type';
-  if (shapeOf('master.Call').byName.has(field) && !(field in call)) return expecting(field);
+  if (getDescriptor('master.Call').byName.has(field) && !(field in call)) return expecting(field);
   if (field === 'reserve_resources' || field === 'unreserve_resources')
     return validateResources(call[field]?.resources ?? []);
   return undefined;
@@ -166,7 +170,7 @@ function createReadHandlers(context: LeaderContext): ReadHandlers {
       elected_time: leadership.sinceMs / 1000,
     }),
     *GET_METRICS() {
-      return new Long({ metrics: (yield* metricsView(context)).map(pair) });
+      return new LazyMessage({ metrics: (yield* metricsView(context)).map(pair) });
     },
     GET_STATE: (caller) => buildFromSnapshot(kernel, caller, stateView),
     GET_AGENTS: (caller) => buildFromSnapshot(kernel, caller, agentsView),

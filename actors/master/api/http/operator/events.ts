@@ -4,11 +4,11 @@
 import { limits } from '../../../../../protocol/core/limits.ts';
 import type { MediaType } from '../../../../../protocol/mesos/codec/codec.ts';
 import {
-  Long,
-  longRecord,
+  joinRecord,
+  LazyMessage,
   type Steps,
-  writeLong,
-} from '../../../../../protocol/mesos/codec/long-messages.ts';
+  writeLazyMessage,
+} from '../../../../../protocol/mesos/codec/incremental-writer.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import type { HttpReply, Timer } from '../../../../ports/actor.ts';
 import type { Caller } from '../../../../shared/auth/caller.ts';
@@ -86,9 +86,12 @@ export class OperatorEvents {
     this.pendingInitials.add(initial);
     this.listen();
     const get_state = yield* buildFromSnapshot(this.kernel, caller, stateView);
-    const subscribed = new Long({ get_state, heartbeat_interval_seconds: HEARTBEAT_SECONDS });
-    const event = new Long({ type: 'SUBSCRIBED', subscribed });
-    const record = yield* longRecord(yield* writeLong(event, 'master.Event', mediaType));
+    const subscribed = new LazyMessage({
+      get_state,
+      heartbeat_interval_seconds: HEARTBEAT_SECONDS,
+    });
+    const event = new LazyMessage({ type: 'SUBSCRIBED', subscribed });
+    const record = yield* joinRecord(yield* writeLazyMessage(event, 'master.Event', mediaType));
     initial.records.unshift(record, encodeRecord('master.Event', { type: 'HEARTBEAT' }, mediaType));
     this.pendingInitials.delete(initial);
     return initial;

@@ -5,7 +5,7 @@
 
 import type { AgentId } from '../../../../../protocol/core/ids.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { resourcesText } from '../../../../../protocol/mesos/resource-forms.ts';
+import { formatMesosResources } from '../../../../../protocol/mesos/resource-format.ts';
 import {
   fromMesos,
   getReservation,
@@ -143,7 +143,10 @@ function convert(
   );
   if (shortage === undefined) return emptyResponse(202);
   const { free, wanted } = shortage;
-  return textResponse(409, `${resourcesText(free)} does not contain ${resourcesText(wanted)}`);
+  return textResponse(
+    409,
+    `${formatMesosResources(free)} does not contain ${formatMesosResources(wanted)}`,
+  );
 }
 
 /** Validates and converts resources. With `type`, also applies the rules of that operation. */
@@ -181,5 +184,5 @@ function resized({ reservation }: ResourcePart, resources: Resources): ResourceP
 }
 
 function formatPart(part: ResourcePart): string {
-  return resourcesText(toMesosEntries([part]));
+  return formatMesosResources(toMesosEntries([part]));
 }

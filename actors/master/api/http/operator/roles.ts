@@ -7,7 +7,7 @@ import { roleRequests } from '../../../../../protocol/cluster/role-api.ts';
 import { MesozooError } from '../../../../../protocol/core/errors.ts';
 import { limits } from '../../../../../protocol/core/limits.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { roleNameProblem } from '../../../../../protocol/mesos/name-problems.ts';
+import { validateMesosRoleName } from '../../../../../protocol/mesos/name-validation.ts';
 import { add, fromAmounts, toAmounts } from '../../../../../protocol/resources/quantities.ts';
 import type { HttpResponse } from '../../../../ports/actor.ts';
 import { emptyResponse, textResponse } from '../../../../shared/http/responses.ts';
@@ -181,7 +181,7 @@ function formatAmounts(amounts: Amounts): string {
 }
 
 function checkRole(role: string, prefix: string): void {
-  const error = roleNameProblem(role);
+  const error = validateMesosRoleName(role);
   if (error !== undefined) reject(`${prefix}: ${error}`);
 }
 

@@ -10,11 +10,11 @@ import type {
 import type { OperationStatus } from '../../../../../protocol/frameworks/operation-api.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import {
-  mesosRole,
-  portsFirst,
-  resourcesText,
-} from '../../../../../protocol/mesos/resource-forms.ts';
-import { statusInForm } from '../../../../../protocol/mesos/status-form.ts';
+  formatMesosResources,
+  sortPortsFirst,
+  toMesosRole,
+} from '../../../../../protocol/mesos/resource-format.ts';
+import { toWireStatus } from '../../../../../protocol/mesos/status-format.ts';
 import { splitByReservation, toMesos } from '../../../../../protocol/resources/mesos-resources.ts';
 import { supportsState } from '../../../launches/status-sender.ts';
 import type { Cause, NamedAgent, OfferError } from '../../../model/causes.ts';
@@ -81,7 +81,7 @@ function taskStatus(
 ): Mesos<'TaskStatus'> {
   const isPartitionAware = framework.hasCapability('PARTITION_AWARE');
   const inForm = (status: TaskStatus) =>
-    statusInForm(status, isPartitionAware) as Mesos<'TaskStatus'>;
+    toWireStatus(status, isPartitionAware) as Mesos<'TaskStatus'>;
   if (cause === undefined) return inForm(internal);
   if (cause.kind === 'unknown') {
     const [state, text] = unknownTasks[cause.agent];
@@ -162,7 +162,7 @@ function operationText(cause: Cause): string | undefined {
     case 'noVolume':
       return 'Persistent volumes not found';
     case 'wrongRole':
-      return `A reserve operation was attempted for a resource with role '${cause.named}', but the resource was allocated to role '${mesosRole(cause.expected)}'`;
+      return `A reserve operation was attempted for a resource with role '${cause.named}', but the resource was allocated to role '${toMesosRole(cause.expected)}'`;
     case 'tooMuch': {
       const { wanted: requested, offered } = amountsText(cause);
       return `${offered} does not contain ${requested}`.slice(0, limits.mesosExcerptLength);
@@ -188,7 +188,7 @@ function offersText(error: OfferError): string {
       return `Aggregated offers must belong to one single agent. Offer ${error.offerId} uses agent ${error.actual} and agent ${error.first}`;
     case 'twoRoles':
       // The unbalanced quotes are copied from Mesos.
-      return `Aggregated offers must be allocated to the same role. Offer ${error.offerId} uses role '${mesosRole(error.actual)} but another is using role '${mesosRole(error.first)}`;
+      return `Aggregated offers must be allocated to the same role. Offer ${error.offerId} uses role '${toMesosRole(error.actual)} but another is using role '${toMesosRole(error.first)}`;
   }
 }
 
@@ -196,7 +196,7 @@ function amountsText({ wanted: requested, offered, role }: Extract<Cause, { kind
   const { common, reserved } = splitByReservation(requested);
   const parts = [...reserved.values()].flatMap((one) => toMesos(one.resources, one.reservation));
   return {
-    wanted: resourcesText([...toMesos(common), ...parts], role),
-    offered: resourcesText(portsFirst(offered), role),
+    wanted: formatMesosResources([...toMesos(common), ...parts], role),
+    offered: formatMesosResources(sortPortsFirst(offered), role),
   };
 }

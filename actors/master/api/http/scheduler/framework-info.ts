@@ -11,7 +11,10 @@ import {
   ROLES_MAX,
 } from '../../../../../protocol/frameworks/framework-info.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { idProblem, roleNameProblem } from '../../../../../protocol/mesos/name-problems.ts';
+import {
+  validateMesosId,
+  validateMesosRoleName,
+} from '../../../../../protocol/mesos/name-validation.ts';
 import type { Framework } from '../../../model/framework.ts';
 
 type Description = Mesos<'scheduler.Call.Subscribe'>;
@@ -91,7 +94,7 @@ function validateRoles(info: Mesos<'FrameworkInfo'>): string | undefined {
   if (!isMultiRole(info)) {
     if (roles.length > 0)
       return "'FrameworkInfo.roles' must not be set when the framework is not MULTI_ROLE capable";
-    const error = roleNameProblem(role ?? '*');
+    const error = validateMesosRoleName(role ?? '*');
     return error && `'FrameworkInfo.role' is not a valid role: ${error}`;
   }
   if (role !== undefined)
@@ -101,13 +104,13 @@ function validateRoles(info: Mesos<'FrameworkInfo'>): string | undefined {
   if (duplicates.size > 0)
     return `'FrameworkInfo.roles' contains duplicate items: { ${[...duplicates].join(', ')} }`;
   if (roles.length > ROLES_MAX) return `'FrameworkInfo.roles' has more than ${ROLES_MAX} items`;
-  const error = roles.map(roleNameProblem).find(Boolean);
+  const error = roles.map(validateMesosRoleName).find(Boolean);
   return error && `'FrameworkInfo.roles' contains invalid role: ${error}`;
 }
 
 function validateOtherFields({ framework_info: info, suppressed_roles = [] }: Description) {
   const { id, failover_timeout: seconds = 0, role = '*', roles = [] } = info;
-  const idError = id?.value ? idProblem(id.value) : undefined;
+  const idError = id?.value ? validateMesosId(id.value) : undefined;
   if (idError !== undefined) return idError;
   if (Math.abs(seconds) > DURATION_SECONDS_MAX)
     return `The framework failover_timeout (${Number(seconds.toPrecision(6)).toExponential()}) is invalid`;

@@ -2,7 +2,7 @@
  * Validates the reservation and volume operations of frameworks and operators, with Mesos' rules
  * and messages.
  */
-import { resourcesText } from '../../../../../protocol/mesos/resource-forms.ts';
+import { formatMesosResources } from '../../../../../protocol/mesos/resource-format.ts';
 import {
   getReservation,
   type MesosResource,
@@ -34,7 +34,7 @@ function validateReservation(
   isCreating: boolean,
   { principal, role }: ReservingFramework,
 ) {
-  const text = resourcesText([entry], role);
+  const text = formatMesosResources([entry], role);
   if (!entry.reservation && entry.reservations?.[0]?.type !== 'DYNAMIC')
     return `Resource ${text.replace('(DYNAMIC', '(STATIC')} is not dynamically reserved`;
   if (entry.disk)
@@ -54,7 +54,7 @@ function validateVolume(
   { principal, role }: ReservingFramework,
 ) {
   if (!entry.disk)
-    return `Not a persistent volume: Resource ${resourcesText([entry], role)} does not have DiskInfo`;
+    return `Not a persistent volume: Resource ${formatMesosResources([entry], role)} does not have DiskInfo`;
   const named = entry.disk.persistence.principal;
   if (!isCreating || principal === undefined || named === principal) return undefined;
   return named === undefined

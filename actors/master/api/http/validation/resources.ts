@@ -3,7 +3,10 @@
  * error message, or undefined.
  */
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { idProblem, roleNameProblem } from '../../../../../protocol/mesos/name-problems.ts';
+import {
+  validateMesosId,
+  validateMesosRoleName,
+} from '../../../../../protocol/mesos/name-validation.ts';
 
 type Resource = Mesos<'Resource'>;
 
@@ -54,14 +57,14 @@ function validateReservation({ role = '*', reservation, reservations }: Resource
   if (reservations === undefined)
     return role === '*' && reservation
       ? 'Invalid reservation: role "*" cannot be dynamically reserved'
-      : roleNameProblem(role);
+      : validateMesosRoleName(role);
   for (const one of reservations) {
     const missing = (['type', 'role'] as const).find((field) => one[field] === undefined);
     if (missing)
       return `Invalid reservation: 'Resource.ReservationInfo.${missing}' field must be set.`;
     if (one.role === '*') return 'Invalid reservation: role "*" cannot be reserved';
   }
-  return reservations.map((one) => roleNameProblem(one.role!)).find(Boolean);
+  return reservations.map((one) => validateMesosRoleName(one.role!)).find(Boolean);
 }
 
 function validateDisk({ disk, role = '*', reservations }: Resource): string | undefined {
@@ -74,7 +77,7 @@ function validateDisk({ disk, role = '*', reservations }: Resource): string | un
   if (!volume) return "Expecting 'volume' to be set for persistent volume";
   if (volume.host_path !== undefined)
     return "Expecting 'host_path' to be unset for persistent volume";
-  const error = idProblem(persistence.id);
+  const error = validateMesosId(persistence.id);
   return error && `Invalid persistence ID for persistent volume: ${error}`;
 }
 

@@ -7,8 +7,8 @@
 import { limits } from '../../../../../protocol/core/limits.ts';
 import { writeJson } from '../../../../../protocol/mesos/codec/json-writer.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { idProblem } from '../../../../../protocol/mesos/name-problems.ts';
-import { mesosRole } from '../../../../../protocol/mesos/resource-forms.ts';
+import { validateMesosId } from '../../../../../protocol/mesos/name-validation.ts';
+import { toMesosRole } from '../../../../../protocol/mesos/resource-format.ts';
 import { normalizeRole } from '../../../../../protocol/resources/role-names.ts';
 import { sumAmount, validateResourceUsage } from './resources.ts';
 
@@ -86,7 +86,7 @@ export function validateTaskGroup(
 function validateTask(task: Task, launcher: Launcher): ValidationError {
   const { task_id, kill_policy, max_completion_time, check, health_check, resources } = task;
   return (
-    idProblem(task_id.value) ??
+    validateMesosId(task_id.value) ??
     when(
       isNegative(kill_policy?.grace_period),
       "Task's 'kill_policy.grace_period' must be non-negative",
@@ -115,7 +115,7 @@ function validateExecutor(executor: Executor, launcher: Launcher): ValidationErr
       type === 'CUSTOM' && !command,
       "'ExecutorInfo.command' must be set for 'CUSTOM' executor",
     ) ??
-    idProblem(executor_id.value) ??
+    validateMesosId(executor_id.value) ??
     when(
       isNegative(shutdown_grace_period),
       "ExecutorInfo's 'shutdown_grace_period' must be non-negative",
@@ -142,7 +142,7 @@ function validateCommon(
   return (
     within(`${kind} uses invalid resources`, validateResourceUsage(resources)) ??
     (otherRole &&
-      `Invalid ${kind.toLowerCase()} resources: They are allocated to '${otherRole}', but were offered to '${mesosRole(role)}'`) ??
+      `Invalid ${kind.toLowerCase()} resources: They are allocated to '${otherRole}', but were offered to '${toMesosRole(role)}'`) ??
     (unset &&
       `${kind}'s \`CommandInfo\` is invalid: Environment variable '${unset.name}' of type 'VALUE' must have a value set`) ??
     when(

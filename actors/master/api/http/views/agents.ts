@@ -1,6 +1,6 @@
 /** Agents in the format of the operator API. */
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { portsFirst } from '../../../../../protocol/mesos/resource-forms.ts';
+import { sortPortsFirst } from '../../../../../protocol/mesos/resource-format.ts';
 import { toMesos, toMesosAttributes } from '../../../../../protocol/resources/mesos-resources.ts';
 import { AGENT_CAPABILITIES, MESOS_VERSION } from '../../../../shared/http/version.ts';
 import type { Kernel } from '../../../kernel/kernel.ts';
@@ -30,7 +30,7 @@ export function agentView(
     reregistered_time: agent.registrationCount > 1 ? toTimeInfo(agent.registeredAtMs) : undefined,
     total_resources: toBothFormats(reservationManager.getTotalResources(agent)),
     allocated_resources: used.entries(),
-    offered_resources: offered.entries(portsFirst),
+    offered_resources: offered.entries(sortPortsFirst),
     capabilities,
     ...(drain?.untilMs !== undefined && {
       drain_info: drainInfoView(agent, drain),

@@ -4,9 +4,9 @@
  */
 
 import { LOCAL_USER } from '../../../../../protocol/auth/owners.ts';
-import type { Steps } from '../../../../../protocol/mesos/codec/long-messages.ts';
-import { shapeOf } from '../../../../../protocol/mesos/codec/shapes.ts';
-import { mesosRole } from '../../../../../protocol/mesos/resource-forms.ts';
+import { getDescriptor } from '../../../../../protocol/mesos/codec/descriptors.ts';
+import type { Steps } from '../../../../../protocol/mesos/codec/incremental-writer.ts';
+import { toMesosRole } from '../../../../../protocol/mesos/resource-format.ts';
 import { dominantShare, inUnits } from '../../../../../protocol/resources/quantities.ts';
 import { scalarNames } from '../../../../../protocol/resources/resources.ts';
 import type { Durations } from '../../../../shared/durations.ts';
@@ -123,7 +123,7 @@ function* resourceMetrics(kernel: Kernel | undefined): Metrics {
 
 function* roleMetrics({ roles }: Kernel): Metrics {
   for (const role of [...roles.all()]) {
-    const [name, held] = [mesosRole(role.name), role.allocated.quantities];
+    const [name, held] = [toMesosRole(role.name), role.allocated.quantities];
     const { guarantee, limit } = getQuota(roles, role);
     const share = dominantShare(held, roles.clusterTotal) / role.settings.weight;
     if (role.accounts.size > 0) yield [`allocator/mesos/roles/${name}/shares/dominant`, share];
@@ -246,7 +246,7 @@ function* frameworkMetrics(framework: Framework, active: Counter): Metrics {
   const prefix = `master/frameworks/${encodeURIComponent(info.name.toWellFormed())}/${id}`;
   for (const [kind, message] of typed) {
     yield [`${prefix}/${kind}`, activity[kind].sum];
-    for (const type in shapeOf(message).byName.get('type')!.values)
+    for (const type in getDescriptor(message).byName.get('type')!.values)
       if (type !== 'UNKNOWN')
         yield [`${prefix}/${kind}/${type.toLowerCase()}`, activity[kind].count(type)];
   }
@@ -254,7 +254,7 @@ function* frameworkMetrics(framework: Framework, active: Counter): Metrics {
     yield [`${prefix}/offers/${suffix}`, activity.offers.count(suffix)];
   yield [`${prefix}/offers/rescinded`, activity.events.count('RESCIND')];
   for (const role of framework.roles)
-    yield [`${prefix}/roles/${mesosRole(role)}/suppressed`, Number(suppressed.has(role))];
+    yield [`${prefix}/roles/${toMesosRole(role)}/suppressed`, Number(suppressed.has(role))];
   yield [`${prefix}/subscribed`, Number(framework.lifecycle.matches('subscribed'))];
   for (const suffix of [...ACTIVE, 'unknown'])
     yield [`${prefix}/tasks/active/task_${suffix}`, active.count(toTaskState(suffix))];

@@ -4,10 +4,10 @@ import type { AgentId } from '../../../../../protocol/core/ids.ts';
 import type { Offer } from '../../../../../protocol/frameworks/framework-events.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import {
-  mesosRole,
-  portsFirst,
-  resourcesInForm,
-} from '../../../../../protocol/mesos/resource-forms.ts';
+  sortPortsFirst,
+  toMesosRole,
+  toWireResources,
+} from '../../../../../protocol/mesos/resource-format.ts';
 import type { MesosResource } from '../../../../../protocol/resources/mesos-resources.ts';
 import type { Kernel } from '../../../kernel/kernel.ts';
 import type { Framework } from '../../../model/framework.ts';
@@ -18,7 +18,7 @@ export function formatOffer(kernel: Kernel, offer: Offer, framework: Framework):
   return {
     ...offer,
     url: agentUrl(kernel, offer),
-    resources: formatResources(portsFirst(offer.resources), role, framework),
+    resources: formatResources(sortPortsFirst(offer.resources), role, framework),
     allocation_info: formatAllocationInfo(role, framework),
   };
 }
@@ -30,7 +30,7 @@ export function formatResources(
 ) {
   const isRefined = framework.hasCapability('RESERVATION_REFINEMENT');
   const allocation_info = formatAllocationInfo(role, framework);
-  return resourcesInForm(entries, { isRefined }).map(
+  return toWireResources(entries, { isRefined }).map(
     (entry) => Object.assign(entry, { allocation_info }) as Mesos<'Resource'>,
   );
 }
@@ -46,5 +46,5 @@ export function agentUrl({ agents }: Kernel, { agent_id }: Pick<Offer, 'agent_id
 /** `default` and `*` are the same role; use the name that the framework subscribed with. */
 function formatAllocationInfo(role: string, framework: Framework) {
   if (!framework.hasCapability('MULTI_ROLE')) return undefined;
-  return { role: framework.info.roles?.includes(role) ? role : mesosRole(role) };
+  return { role: framework.info.roles?.includes(role) ? role : toMesosRole(role) };
 }

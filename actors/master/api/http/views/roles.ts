@@ -3,9 +3,9 @@
  * percentage is shown as its current amount.
  */
 
-import { Long, type Steps } from '../../../../../protocol/mesos/codec/long-messages.ts';
+import { LazyMessage, type Steps } from '../../../../../protocol/mesos/codec/incremental-writer.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { mesosRole } from '../../../../../protocol/mesos/resource-forms.ts';
+import { toMesosRole } from '../../../../../protocol/mesos/resource-format.ts';
 import {
   add,
   inUnits,
@@ -27,9 +27,9 @@ function roleView(roles: Roles, name: string, frameworks: Iterable<string>, usag
   const both = { ...allocated };
   add(both, offered);
   return {
-    name: mesosRole(name),
+    name: toMesosRole(name),
     weight: role?.settings.weight ?? 1,
-    quota: { role: mesosRole(name), ...getQuota(roles, role), consumed: toAmounts(consumed) },
+    quota: { role: toMesosRole(name), ...getQuota(roles, role), consumed: toAmounts(consumed) },
     resources: toAmounts(both),
     allocated: toAmounts(allocated),
     offered: toAmounts(offered),
@@ -39,7 +39,10 @@ function roleView(roles: Roles, name: string, frameworks: Iterable<string>, usag
 }
 type RoleView = ReturnType<typeof roleView>;
 
-export function* rolesView(kernel: Kernel, format = (role: RoleView): object => role): Steps<Long> {
+export function* rolesView(
+  kernel: Kernel,
+  format = (role: RoleView): object => role,
+): Steps<LazyMessage> {
   const { roles, frameworks } = kernel;
   const usage = new RoleUsage(kernel);
   yield;
@@ -57,8 +60,8 @@ export function* rolesView(kernel: Kernel, format = (role: RoleView): object => 
     }
     yield;
   }
-  const names = [...members.keys()].sort((a, b) => (mesosRole(a) < mesosRole(b) ? -1 : 1));
-  return new Long({
+  const names = [...members.keys()].sort((a, b) => (toMesosRole(a) < toMesosRole(b) ? -1 : 1));
+  return new LazyMessage({
     roles: names.values().map((name) => format(roleView(roles, name, members.get(name)!, usage))),
   });
 }
@@ -80,14 +83,14 @@ export function roleMessage({ name, weight, frameworks, resources }: RoleView): 
 export function weightsView({ roles }: Kernel): Mesos<'WeightInfo'>[] {
   return [...roles.all()]
     .filter((role) => role.isConfigured && (role.settings.weight !== 1 || role.hasDefaults))
-    .map(({ name, settings }) => ({ role: mesosRole(name), weight: settings.weight }))
+    .map(({ name, settings }) => ({ role: toMesosRole(name), weight: settings.weight }))
     .reverse();
 }
 
 export function quotaView({ roles }: Kernel): Mesos<'quota.QuotaStatus'> {
   const all = [...roles.all()]
     .filter(hasQuota)
-    .map((role) => ({ role: mesosRole(role.name), ...getQuota(roles, role) }));
+    .map((role) => ({ role: toMesosRole(role.name), ...getQuota(roles, role) }));
   const scalars = (amounts: Amounts) =>
     Object.fromEntries(sortAmounts(amounts).map(([name, value]) => [name, { value }]));
   return {

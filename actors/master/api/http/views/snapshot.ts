@@ -7,7 +7,7 @@
 import type { AgentInfo } from '../../../../../protocol/agents/messages.ts';
 import type { AgentId } from '../../../../../protocol/core/ids.ts';
 import type { Offer as OfferMessage } from '../../../../../protocol/frameworks/framework-events.ts';
-import type { Steps } from '../../../../../protocol/mesos/codec/long-messages.ts';
+import type { Steps } from '../../../../../protocol/mesos/codec/incremental-writer.ts';
 import type { Caller } from '../../../../shared/auth/caller.ts';
 import type { Kernel } from '../../../kernel/kernel.ts';
 import type { Agent } from '../../../model/agent.ts';

@@ -1,6 +1,6 @@
 /** The large responses of the operator API. */
-import { Long, type Steps } from '../../../../../protocol/mesos/codec/long-messages.ts';
-import { portsFirst } from '../../../../../protocol/mesos/resource-forms.ts';
+import { LazyMessage, type Steps } from '../../../../../protocol/mesos/codec/incremental-writer.ts';
+import { sortPortsFirst } from '../../../../../protocol/mesos/resource-format.ts';
 import type { Caller } from '../../../../shared/auth/caller.ts';
 import type { Kernel } from '../../../kernel/kernel.ts';
 import { agentInfoView, agentView } from './agents.ts';
@@ -13,13 +13,13 @@ import { executorView, taskView } from './tasks.ts';
 export function* buildFromSnapshot(
   kernel: Kernel,
   caller: Caller,
-  view: (snapshot: Snapshot) => Long,
-): Steps<Long> {
+  view: (snapshot: Snapshot) => LazyMessage,
+): Steps<LazyMessage> {
   return view(yield* Snapshot.withUsage(kernel, caller));
 }
 
-export function stateView(snapshot: Snapshot): Long {
-  return new Long({
+export function stateView(snapshot: Snapshot): LazyMessage {
+  return new LazyMessage({
     get_tasks: tasksView(snapshot),
     get_executors: executorsView(snapshot),
     get_frameworks: frameworksView(snapshot),
@@ -27,20 +27,20 @@ export function stateView(snapshot: Snapshot): Long {
   });
 }
 
-export function tasksView(snapshot: Snapshot): Long {
+export function tasksView(snapshot: Snapshot): LazyMessage {
   const all = snapshot.allFrameworks();
   const listTasks = (kind: 'tasks' | 'unreachable' | 'completed') =>
     all.values().flatMap((entry) => entry[kind].values().map(taskView));
-  return new Long({
+  return new LazyMessage({
     tasks: listTasks('tasks'),
     unreachable_tasks: listTasks('unreachable'),
     completed_tasks: listTasks('completed'),
   });
 }
 
-export function executorsView({ frameworks }: Snapshot): Long {
+export function executorsView({ frameworks }: Snapshot): LazyMessage {
   const launches = frameworks.values().flatMap(({ executors }) => executors);
-  return new Long({
+  return new LazyMessage({
     executors: launches.map((launch) => ({
       executor_info: executorView(launch),
       agent_id: { value: launch.agentId },
@@ -48,24 +48,24 @@ export function executorsView({ frameworks }: Snapshot): Long {
   });
 }
 
-export function frameworksView({ kernel, frameworks, completed }: Snapshot): Long {
+export function frameworksView({ kernel, frameworks, completed }: Snapshot): LazyMessage {
   const view = ({ framework, offers, usage }: FrameworkSnapshot) =>
-    new Long({
+    new LazyMessage({
       ...frameworkView(framework),
       offers: offers[0] && offers.values().map((offer) => formatOffer(kernel, offer, framework)),
       allocated_resources: usage.used.entries(),
-      offered_resources: usage.offered.entries(portsFirst),
+      offered_resources: usage.offered.entries(sortPortsFirst),
       offer_constraints: framework.offerConstraints?.constraints ?? {},
     });
-  return new Long({
+  return new LazyMessage({
     frameworks: frameworks.values().map(view),
     completed_frameworks: completed.values().map(view),
   });
 }
 
-export function agentsView(snapshot: Snapshot): Long {
+export function agentsView(snapshot: Snapshot): LazyMessage {
   const { kernel, agents, awaited } = snapshot;
-  return new Long({
+  return new LazyMessage({
     agents: agents.values().map((agent) => agentView(kernel, agent, snapshot.usageOn(agent.id))),
     recovered_agents: awaited.values().map(agentInfoView),
   });
@@ -75,7 +75,7 @@ export function agentsView(snapshot: Snapshot): Long {
  * Lists the operations whose status the framework has not acknowledged. Only the id of an
  * operation's request is stored.
  */
-export function operationsView({ frameworks }: Snapshot): Long {
+export function operationsView({ frameworks }: Snapshot): LazyMessage {
   const some = frameworks.filter(({ framework }) => framework.operations.size > 0);
   const operations = some.values().flatMap(({ framework }) =>
     Array.from(framework.operations.values(), (status) => ({
@@ -87,5 +87,5 @@ export function operationsView({ frameworks }: Snapshot): Long {
       uuid: status.uuid,
     })),
   );
-  return new Long({ operations: some[0] && operations });
+  return new LazyMessage({ operations: some[0] && operations });
 }

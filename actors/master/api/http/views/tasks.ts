@@ -2,9 +2,12 @@
 
 import { LOCAL_USER } from '../../../../../protocol/auth/owners.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { resourcesInForm } from '../../../../../protocol/mesos/resource-forms.ts';
-import { executorSettings, taskSettings } from '../../../../../protocol/mesos/shown-settings.ts';
-import { statusInForm } from '../../../../../protocol/mesos/status-form.ts';
+import {
+  redactExecutorSettings,
+  redactTaskSettings,
+} from '../../../../../protocol/mesos/redaction.ts';
+import { toWireResources } from '../../../../../protocol/mesos/resource-format.ts';
+import { toWireStatus } from '../../../../../protocol/mesos/status-format.ts';
 import { buildContainerStatus } from '../../../../shared/scheduler/container-status.ts';
 import { getLaunchOwner, type Launch } from '../../../model/launch.ts';
 import type { TaskSnapshot } from '../../../model/task-snapshot.ts';
@@ -15,14 +18,14 @@ export function taskView(task: TaskSnapshot): Mesos<'Task'> {
   const lastUpdate = statuses.findLast(({ uuid }) => uuid !== undefined);
   const owner = getLaunchOwner(task.launch);
   return {
-    ...taskSettings(info, framework.isBundled),
+    ...redactTaskSettings(info, framework.isBundled),
     // Mesos has no other field for the task's owner.
     ...(owner !== LOCAL_USER && { user: info.command?.user ?? owner }),
     framework_id: { value: framework.id },
     executor_id: membership && { value: membership.executorId },
     agent_id: { value: agentId },
     state: statuses.at(-1)?.state ?? task.state,
-    resources: resourcesInForm(info.resources, { allocatedTo: role }),
+    resources: toWireResources(info.resources, { allocatedTo: role }),
     statuses,
     status_update_state: lastUpdate?.state,
     status_update_uuid: lastUpdate?.uuid,
@@ -56,15 +59,15 @@ export function statusViews({ launch, history }: TaskSnapshot): Mesos<'TaskStatu
       status.healthy ??= checks.failures === 0;
     if (reason === 'REASON_FRAMEWORK_REMOVED') status.message = `Framework ${framework.id} removed`;
     if (state === 'TASK_UNREACHABLE' && !isAware) status.state = 'TASK_LOST';
-    return statusInForm(status, isAware) as Mesos<'TaskStatus'>;
+    return toWireStatus(status, isAware) as Mesos<'TaskStatus'>;
   });
 }
 
 export function executorView({ executor, framework, role }: Launch): Mesos<'ExecutorInfo'> {
   const { resources } = executor!;
   return {
-    ...executorSettings(executor!),
+    ...redactExecutorSettings(executor!),
     framework_id: { value: framework.id },
-    resources: resourcesInForm(resources, { allocatedTo: role }),
+    resources: toWireResources(resources, { allocatedTo: role }),
   } as Mesos<'ExecutorInfo'>;
 }

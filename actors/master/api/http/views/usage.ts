@@ -1,6 +1,6 @@
 /** Sums the resources of a framework or an agent by role and reservation, as Mesos lists them. */
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { resourcesInForm } from '../../../../../protocol/mesos/resource-forms.ts';
+import { toWireResources } from '../../../../../protocol/mesos/resource-format.ts';
 import {
   type MesosResource,
   type Reservation,
@@ -53,7 +53,7 @@ export class Usage {
 
 /** Includes both `role` and `reservations`, because operator tools may read either. */
 export function toBothFormats(entries: readonly MesosResource[], allocatedTo?: string) {
-  return resourcesInForm(entries, { allocatedTo, isRefined: false }).map((entry, index) => ({
+  return toWireResources(entries, { allocatedTo, isRefined: false }).map((entry, index) => ({
     ...entry,
     reservations: entries[index]!.reservations,
   })) as Mesos<'Resource'>[];

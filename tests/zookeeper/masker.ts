@@ -12,21 +12,21 @@ import type { Stat } from './wire/records.ts';
 const CONTAINER_OWNER = -(2n ** 63n);
 const TTL_OWNER_BYTE = 0xffn;
 
-const LONGEST_TEXT = 100;
+const TEXT_LENGTH_MAX = 100;
 
-export class Masks {
+export class Masker {
   readonly #zxids = new Map<bigint, string>();
   readonly #sessions = new Map<bigint, string>();
 
   /** Masks a zxid. Zero and negative values are constants, and stay as they are. */
   zxid(value: bigint): string {
-    return value <= 0n ? String(value) : named(this.#zxids, value, 'zxid');
+    return value <= 0n ? String(value) : assignName(this.#zxids, value, 'zxid');
   }
 
   session(value: bigint): string {
     if (value === CONTAINER_OWNER || BigInt.asUintN(64, value) >> 56n === TTL_OWNER_BYTE)
       return `0x${BigInt.asUintN(64, value).toString(16)}`;
-    return value === 0n ? '0' : named(this.#sessions, value, 'session');
+    return value === 0n ? '0' : assignName(this.#sessions, value, 'session');
   }
 
   /**
@@ -46,11 +46,11 @@ export class Masks {
   }
 
   /** Formats a reply's body or a request's fields as one line. */
-  text(value: unknown): string {
-    return JSON.stringify(withoutAddresses(value), (key, each) => {
+  format(value: unknown): string {
+    return JSON.stringify(maskAddresses(value), (key, each) => {
       if (key === 'stat') return this.stat(each as Stat);
       if (typeof each === 'bigint') return String(each);
-      if (typeof each === 'string' && each.length > LONGEST_TEXT)
+      if (typeof each === 'string' && each.length > TEXT_LENGTH_MAX)
         return `${each.slice(0, 10)}… (${each.length} characters)`;
       return each;
     });
@@ -61,7 +61,7 @@ export class Masks {
  * Masks a member configuration. IDs and roles are compared; addresses, order and data length are
  * not.
  */
-function withoutAddresses(value: unknown): unknown {
+function maskAddresses(value: unknown): unknown {
   const { data, stat } = (value ?? {}) as { data?: unknown; stat?: Stat };
   if (typeof data !== 'string' || stat === undefined || !/^server\.\d+=/.test(data)) return value;
   const masked = data
@@ -75,7 +75,7 @@ function withoutAddresses(value: unknown): unknown {
   return { ...(value as object), data: masked, stat: { ...stat, version, dataLength: -1 } };
 }
 
-function named(names: Map<bigint, string>, value: bigint, kind: string): string {
+function assignName(names: Map<bigint, string>, value: bigint, kind: string): string {
   const known = names.get(value);
   if (known !== undefined) return known;
   const name = `${kind} ${names.size + 1}`;

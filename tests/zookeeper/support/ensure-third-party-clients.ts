@@ -4,13 +4,15 @@
  */
 
 import { ensureKerberos, kerberosMissing } from '../kerberos/programs.ts';
-import { ensureForeignClients, foreignClientsMissing } from './foreign-clients.ts';
+import { ensureThirdPartyClients, thirdPartyClientsMissing } from './third-party-clients.ts';
 
 try {
-  const progress = (what: string) => console.log(`${what} …`);
-  const present = await ensureForeignClients(progress);
+  const progress = (message: string) => console.log(`${message} …`);
+  const present = await ensureThirdPartyClients(progress);
   console.log(
-    present ? "ZooKeeper's Java and C clients, Curator, kazoo and Patroni" : foreignClientsMissing,
+    present
+      ? "ZooKeeper's Java and C clients, Curator, kazoo and Patroni"
+      : thirdPartyClientsMissing,
   );
   console.log((await ensureKerberos(progress)) ? 'Kerberos' : kerberosMissing);
 } catch (error) {

@@ -9,29 +9,32 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface, type Interface } from 'node:readline';
 import { text } from 'node:stream/consumers';
-import { classPath } from '../support/foreign-clients.ts';
+import { classPath } from '../support/third-party-clients.ts';
 
-export class JavaHost {
+export class JavaScenarioRunner {
   readonly #directory: string;
   readonly #process: ChildProcessWithoutNullStreams;
   readonly #lines: AsyncIterator<string>;
   readonly #reader: Interface;
   /** Injects a fault that a scenario requests: `kill PORT` or `pause PATH`. */
-  readonly #grant: (wish: string) => Promise<void>;
+  readonly #injectFault: (fault: string) => Promise<void>;
 
   private constructor(
     directory: string,
     child: ChildProcessWithoutNullStreams,
-    grant: (wish: string) => Promise<void>,
+    injectFault: (fault: string) => Promise<void>,
   ) {
     this.#directory = directory;
     this.#process = child;
     this.#reader = createInterface({ input: child.stdout });
     this.#lines = this.#reader[Symbol.asyncIterator]();
-    this.#grant = grant;
+    this.#injectFault = injectFault;
   }
 
-  static async start(servers: string, grant: (wish: string) => Promise<void>): Promise<JavaHost> {
+  static async start(
+    servers: string,
+    injectFault: (fault: string) => Promise<void>,
+  ): Promise<JavaScenarioRunner> {
     const directory = mkdtempSync(join(tmpdir(), 'mesozoo-java-'));
     try {
       await compile(directory);
@@ -44,14 +47,14 @@ export class JavaHost {
       ...['-cp', `${directory}:${classPath}`, 'ScenarioRunner', servers],
     ]);
     child.stderr.pipe(process.stderr);
-    return new JavaHost(directory, child, grant);
+    return new JavaScenarioRunner(directory, child, injectFault);
   }
 
   /**
    * Runs a scenario such as "Tree createsEveryKindOfZnode". Rejects with the Java stack trace if it
    * fails.
    */
-  async carryOut(scenario: string): Promise<void> {
+  async run(scenario: string): Promise<void> {
     this.#process.stdin.write(`${scenario}\n`);
     for (;;) {
       const { value, done } = await this.#lines.next();
@@ -59,7 +62,7 @@ export class JavaHost {
       const [word, ...rest] = value.split(' ');
       if (word === 'passed') return;
       if (word === 'failed') throw new Error(rest.join(' ').replaceAll('|', '\n'));
-      await this.#grant(rest.join(' '));
+      await this.#injectFault(rest.join(' '));
       this.#process.stdin.write('done\n');
     }
   }
@@ -87,6 +90,6 @@ async function compile(directory: string): Promise<void> {
     ...['-encoding', 'UTF-8', '-proc:none', '-cp', classPath, '-d', directory],
     ...sources,
   ]);
-  const [complaints, [code]] = await Promise.all([text(compiler.stderr), once(compiler, 'exit')]);
-  if (code !== 0) throw new Error(`javac exited with ${code}: ${complaints}`);
+  const [stderr, [code]] = await Promise.all([text(compiler.stderr), once(compiler, 'exit')]);
+  if (code !== 0) throw new Error(`javac exited with ${code}: ${stderr}`);
 }

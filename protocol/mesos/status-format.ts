@@ -1,15 +1,15 @@
-/** A status of a task as Mesos tells it: its states for what is lost, its reasons, and the end of a command in its words. */
+/** Converts a task status to Mesos' states, reasons and exit messages. */
 import type { TaskStatus } from '../frameworks/framework-events.ts';
 import type { TaskReason } from '../tasks/task-states.ts';
 
-export interface ShownStatus
+export interface WireStatus
   extends Omit<TaskStatus, 'state' | 'reason' | 'exit_code' | 'signal' | 'used'> {
   readonly state: string;
   readonly reason?: string | undefined;
   readonly unreachable_time?: { readonly nanoseconds: number };
 }
 
-/** Reasons of ours that Mesos calls otherwise; null where it gives none. */
+/** Maps mesozoo's reasons to those of Mesos. Null means that Mesos sends no reason. */
 const reasons: Readonly<Partial<Record<TaskReason, string | null>>> = {
   REASON_COMMAND_EXITED: null,
   REASON_COMMAND_SIGNALLED: null,
@@ -26,8 +26,11 @@ const reasons: Readonly<Partial<Record<TaskReason, string | null>>> = {
   REASON_TASK_UNKNOWN: 'REASON_RECONCILIATION',
 };
 
-/** What TASK_LOST is to those who are PARTITION_AWARE. Of an agent that did not come back nobody knows more. */
-const losses: Readonly<Partial<Record<TaskReason, string>>> = {
+/**
+ * The state that replaces TASK_LOST for PARTITION_AWARE frameworks. Tasks of an agent that never
+ * returned stay TASK_LOST.
+ */
+const partitionAwareStates: Readonly<Partial<Record<TaskReason, string>>> = {
   REASON_INVALID_OFFERS: 'TASK_DROPPED',
   REASON_INSUFFICIENT_RESOURCES: 'TASK_DROPPED',
   REASON_AGENT_DRAINING: 'TASK_DROPPED',
@@ -40,10 +43,10 @@ const losses: Readonly<Partial<Record<TaskReason, string>>> = {
   REASON_CONTAINER_PREEMPTED: 'TASK_GONE',
 };
 
-/** What no executor can know of itself. */
-const TOLD_BY_AGENT = /^REASON_(CONTAINER|EXECUTOR|RESOURCES|AGENT_RESTARTED|TASK_KILLED_DURING)/;
+/** Reasons that an executor cannot observe itself, so Mesos reports them with SOURCE_AGENT. */
+const AGENT_REASONS = /^REASON_(CONTAINER|EXECUTOR|RESOURCES|AGENT_RESTARTED|TASK_KILLED_DURING)/;
 
-/** As strsignal(3) has them. */
+/** Signal descriptions from strsignal(3). */
 const signalTexts: Readonly<Record<string, string>> = {
   SIGHUP: 'Hangup',
   SIGINT: 'Interrupt',
@@ -65,31 +68,42 @@ const signalTexts: Readonly<Record<string, string>> = {
   SIGSYS: 'Bad system call',
 };
 
-export function statusInForm(status: TaskStatus, isPartitionAware = false): ShownStatus {
-  const { exit_code: code, not_executed, signal, used: _, reason: ours, ...shown } = status;
-  // Mesos' launcher ends so where it cannot execute the program.
+export function toWireStatus(status: TaskStatus, isPartitionAware = false): WireStatus {
+  const {
+    exit_code: code,
+    not_executed,
+    signal,
+    used: _,
+    reason: internalReason,
+    ...fields
+  } = status;
+  // Mesos' launcher exits with status 1 if it cannot execute the program.
   const exit_code = not_executed ? 1 : code;
-  const named = ours && reasons[ours];
-  const reason = named === null ? undefined : (named ?? ours);
-  const isOfAgent = shown.source === 'SOURCE_EXECUTOR' && TOLD_BY_AGENT.test(reason ?? '');
-  const message = (isOfAgent ? undefined : endText(exit_code, signal)) ?? shown.message;
-  const loss = isPartitionAware && shown.state === 'TASK_LOST' ? ours && losses[ours] : undefined;
-  // In Mesos the executor says so when it begins.
-  const isKilling = shown.state === 'TASK_KILLING' && shown.uuid !== undefined;
+  const mappedReason = internalReason && reasons[internalReason];
+  const reason = mappedReason === null ? undefined : (mappedReason ?? internalReason);
+  const isFromAgent = fields.source === 'SOURCE_EXECUTOR' && AGENT_REASONS.test(reason ?? '');
+  const message =
+    (isFromAgent ? undefined : formatExitMessage(exit_code, signal)) ?? fields.message;
+  const partitionAwareState =
+    isPartitionAware && fields.state === 'TASK_LOST'
+      ? internalReason && partitionAwareStates[internalReason]
+      : undefined;
+  // In Mesos, the executor sends TASK_KILLING when it starts the kill.
+  const isKilling = fields.state === 'TASK_KILLING' && fields.uuid !== undefined;
   return {
-    ...shown,
-    state: loss ?? shown.state,
-    source: isOfAgent ? 'SOURCE_AGENT' : isKilling ? 'SOURCE_EXECUTOR' : shown.source,
+    ...fields,
+    state: partitionAwareState ?? fields.state,
+    source: isFromAgent ? 'SOURCE_AGENT' : isKilling ? 'SOURCE_EXECUTOR' : fields.source,
     ...(reason !== undefined && { reason }),
     ...(message !== undefined && { message }),
-    ...(shown.state === 'TASK_UNREACHABLE' && {
-      unreachable_time: { nanoseconds: Math.round(shown.timestamp * 1e9) },
+    ...(fields.state === 'TASK_UNREACHABLE' && {
+      unreachable_time: { nanoseconds: Math.round(fields.timestamp * 1e9) },
     }),
   };
 }
 
-/** Undefined where neither is known. */
-export function endText(exitCode: number | undefined, signal: string | undefined) {
+/** Returns undefined if neither the exit code nor the signal is known. */
+export function formatExitMessage(exitCode: number | undefined, signal: string | undefined) {
   if (signal !== undefined)
     return `Command terminated with signal ${signalTexts[signal] ?? signal}`;
   return exitCode === undefined ? undefined : `Command exited with status ${exitCode}`;

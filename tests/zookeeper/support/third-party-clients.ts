@@ -8,7 +8,7 @@ import { installPackages } from '../../support/packages.ts';
 /** The jar's manifest lists its dependencies. slf4j-nop turns logging off. */
 export const classPath = '/usr/share/java/zookeeper.jar:/usr/share/java/slf4j-nop.jar';
 /** Debian installs the C client's sample programs here, outside PATH. */
-export const programsOfC = '/usr/lib/zookeeper/bin';
+export const cClientDirectory = '/usr/lib/zookeeper/bin';
 /** Includes ZooKeeper's client. */
 export const curatorClassPath = `${classPath}:/usr/share/java/curator-recipes.jar`;
 /** Debian's Python, for which kazoo and Patroni are installed. */
@@ -20,7 +20,7 @@ const packages = [
   ...['libcurator-recipes-java', 'python3-kazoo', 'patroni'],
 ];
 const files = [
-  ...[...curatorClassPath.split(':'), `${programsOfC}/cli_mt`],
+  ...[...curatorClassPath.split(':'), `${cClientDirectory}/cli_mt`],
   ...[`${pythonPackages}/kazoo`, `${pythonPackages}/patroni`],
 ];
 
@@ -29,7 +29,9 @@ function areInstalled(): boolean {
 }
 
 /** Returns false if the clients are missing and cannot be installed. In CI, throws instead. */
-export async function ensureForeignClients(progress: (what: string) => void): Promise<boolean> {
+export async function ensureThirdPartyClients(
+  progress: (message: string) => void,
+): Promise<boolean> {
   if (areInstalled() || (await installPackages(packages, areInstalled, progress))) return true;
   if (process.env.CI)
     throw new Error('The ZooKeeper clients are required in CI, but could not be installed.');
@@ -40,7 +42,7 @@ export async function ensureForeignClients(progress: (what: string) => void): Pr
  * The reason for skipping the client tests, or undefined if they can run. They are never skipped in
  * CI.
  */
-export const foreignClientsMissing =
+export const thirdPartyClientsMissing =
   areInstalled() || process.env.CI
     ? undefined
     : 'skipping the ZooKeeper client tests: the clients are not installed, and installing them needs root ' +

@@ -1,30 +1,30 @@
-/** What a process has taken of the machine so far, by Linux' own account. */
+/** Reads a process's cumulative resource usage from /proc. */
 import { readdirSync, readFileSync } from 'node:fs';
 
-export interface Use {
-  /** Of the threads that it has now. */
+export interface ProcessUsage {
+  /** Summed over the current threads. */
   readonly cpuMs: number;
-  /** How often one of them has gone to sleep. */
+  /** Voluntary context switches of those threads. */
   readonly wakeUps: number;
   readonly threads: number;
   readonly pssMiB: number;
-  /** The part of that which is no file. */
+  /** The part of PSS that is not file-backed. */
   readonly anonymousMiB: number;
 }
 
-/** Undefined for one that has ended. */
-export function useOf(pid: number): Use | undefined {
+/** Returns undefined if the process has exited. */
+export function readUsage(pid: number): ProcessUsage | undefined {
   try {
     const threads = readdirSync(`/proc/${pid}/task`).map((id) => `/proc/${pid}/task/${id}`);
     const sum = (file: string, pattern: RegExp) =>
-      threads.reduce((total, thread) => total + numberIn(`${thread}/${file}`, pattern), 0);
+      threads.reduce((total, thread) => total + readNumber(`${thread}/${file}`, pattern), 0);
     const memory = `/proc/${pid}/smaps_rollup`;
     return {
       cpuMs: sum('schedstat', /^(\d+)/) / 1e6,
       wakeUps: sum('status', /^voluntary_ctxt_switches:\s+(\d+)/m),
       threads: threads.length,
-      pssMiB: numberIn(memory, /^Pss:\s+(\d+)/m) / 1024,
-      anonymousMiB: numberIn(memory, /^Pss_Anon:\s+(\d+)/m) / 1024,
+      pssMiB: readNumber(memory, /^Pss:\s+(\d+)/m) / 1024,
+      anonymousMiB: readNumber(memory, /^Pss_Anon:\s+(\d+)/m) / 1024,
     };
   } catch (error) {
     if (['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined;
@@ -32,8 +32,8 @@ export function useOf(pid: number): Use | undefined {
   }
 }
 
-/** For people: `coord-1`, `supervisor`. */
-export function nameOf(pid: number): string {
+/** Returns a display name such as `coord-1` or `supervisor`. */
+export function readProcessName(pid: number): string {
   const line = readFileSync(`/proc/${pid}/cmdline`, 'utf8').replaceAll('\0', ' ').trim();
   const [program = ''] = line.split(' ');
   if (!program.endsWith('node')) return program.split('/').at(-1)!;
@@ -42,6 +42,6 @@ export function nameOf(pid: number): string {
   );
 }
 
-function numberIn(file: string, pattern: RegExp): number {
+function readNumber(file: string, pattern: RegExp): number {
   return Number(pattern.exec(readFileSync(file, 'utf8'))?.[1] ?? 0);
 }

@@ -11,7 +11,7 @@ beforeAll(async () => {
 afterAll(() => cluster.stop());
 
 /** Sends the word, and reads until the server closes the connection. */
-async function told(word: string, member = 0): Promise<string> {
+async function sendFourLetterWord(word: string, member = 0): Promise<string> {
   const { host, port } = cluster.zookeeperAddresses[member]!;
   const socket = connect(port, host);
   socket.write(word);
@@ -20,28 +20,28 @@ async function told(word: string, member = 0): Promise<string> {
 
 describe('four-letter words', () => {
   it('report liveness and the compatible ZooKeeper version', async () => {
-    expect(await told('ruok')).toBe('imok');
-    expect(await told('isro')).toBe('rw');
-    expect(await told('envi')).toMatch(
+    expect(await sendFourLetterWord('ruok')).toBe('imok');
+    expect(await sendFourLetterWord('isro')).toBe('rw');
+    expect(await sendFourLetterWord('envi')).toMatch(
       /^Environment:\nzookeeper\.version=3\.\d+\.\d+-.*, built on \d{4}-\d\d-\d\d \d\d:\d\d UTC\n/,
     );
   });
 
   it('report one leader and two followers', async () => {
     const modes = await Promise.all(
-      [0, 1, 2].map(async (member) => /Mode: (\w+)/.exec(await told('srvr', member))?.[1]),
+      [0, 1, 2].map(
+        async (member) => /Mode: (\w+)/.exec(await sendFourLetterWord('srvr', member))?.[1],
+      ),
     );
     expect(modes.sort()).toEqual(['follower', 'follower', 'leader']);
   });
 
   it('report metrics, watches and configuration', async () => {
-    const monitored = await told('mntr');
-    expect(monitored).toMatch(/^zk_version\t3\./);
+    const metrics = await sendFourLetterWord('mntr');
+    expect(metrics).toMatch(/^zk_version\t3\./);
     for (const name of ['znode_count', 'approximate_data_size', 'open_file_descriptor_count'])
-      expect(Number(new RegExp(`^zk_${name}\t(\\d+)$`, 'm').exec(monitored)?.[1])).toBeGreaterThan(
-        0,
-      );
-    expect(await told('wchs')).toContain('Total watches:0');
-    expect(await told('conf')).toContain('tickTime=2000');
+      expect(Number(new RegExp(`^zk_${name}\t(\\d+)$`, 'm').exec(metrics)?.[1])).toBeGreaterThan(0);
+    expect(await sendFourLetterWord('wchs')).toContain('Total watches:0');
+    expect(await sendFourLetterWord('conf')).toContain('tickTime=2000');
   });
 });

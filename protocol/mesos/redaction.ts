@@ -1,15 +1,21 @@
-/** What masters and agents show of how a task or an executor was set up. No environment: it is where people put their secrets. */
+/**
+ * Redacts task and executor settings for the master and agent APIs. Environments are removed
+ * because they often contain secrets.
+ */
 
 import type { ExecutorInfo } from '../frameworks/executor-api.ts';
 import type { ContainerVolume } from '../tasks/spec/container-info.ts';
 import type { TaskInfo } from '../tasks/spec/task-info.ts';
 
-type KeptInfo = Omit<TaskInfo, 'agent_id' | 'command'> & {
+type StoredTaskInfo = Omit<TaskInfo, 'agent_id' | 'command'> & {
   readonly command?: { readonly user?: string };
 };
 
-/** Fields of Mesos' Task. What a submitted task runs is its owner's business. */
-export function taskSettings(info: KeptInfo, isSubmitted: boolean) {
+/**
+ * Returns the settings fields of a Mesos Task. For a submitted task, also removes the health check
+ * command, which is private to its owner.
+ */
+export function redactTaskSettings(info: StoredTaskInfo, isSubmitted: boolean) {
   const {
     name,
     task_id,
@@ -28,36 +34,39 @@ export function taskSettings(info: KeptInfo, isSubmitted: boolean) {
     kill_policy,
     limits,
     user: info.command?.user,
-    container: container && shownContainer(container),
+    container: container && redactContainer(container),
     health_check: check && {
       ...check,
-      command: isSubmitted ? undefined : shownCommand(check.command),
+      command: isSubmitted ? undefined : redactCommand(check.command),
     },
   };
 }
 
-export function executorSettings(info: ExecutorInfo) {
+export function redactExecutorSettings(info: ExecutorInfo) {
   const { command, container } = info;
   return {
     ...info,
-    command: shownCommand(command),
-    container: container && shownContainer(container),
+    command: redactCommand(command),
+    container: container && redactContainer(container),
   };
 }
 
-function shownCommand(command: object | undefined) {
+function redactCommand(command: object | undefined) {
   return command && { ...command, environment: undefined };
 }
 
-/** The options of drivers for logs and volumes carry tokens and passwords. */
-function shownContainer(container: NonNullable<TaskInfo['container']>) {
+/**
+ * Removes `env` and `log-opt` parameters and volume driver options, which can contain tokens and
+ * passwords.
+ */
+function redactContainer(container: NonNullable<TaskInfo['container']>) {
   const { docker, type = docker ? 'DOCKER' : 'MESOS' } = container;
   const parameters = docker?.parameters?.filter(({ key }) => key !== 'env' && key !== 'log-opt');
-  const volumes = container.volumes?.map(shownVolume);
+  const volumes = container.volumes?.map(redactVolume);
   return { ...container, type, volumes, docker: docker && { ...docker, parameters } };
 }
 
-function shownVolume(volume: ContainerVolume): ContainerVolume {
+function redactVolume(volume: ContainerVolume): ContainerVolume {
   if (volume.source?.type !== 'DOCKER_VOLUME') return volume;
   const { driver_options: _, ...docker_volume } = volume.source.docker_volume;
   return { ...volume, source: { ...volume.source, docker_volume } };

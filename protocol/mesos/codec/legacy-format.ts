@@ -1,12 +1,17 @@
-/** Mesos' messages as the endpoints of before v1 show them, on masters and agents. What is undefined is not written. */
+/**
+ * Converts Mesos messages to the format of the pre-v1 HTTP endpoints of masters and agents.
+ * Undefined fields are not serialized.
+ */
 import { orderedPorts, type PortRange } from '../../resources/resources.ts';
 import type { Mesos } from '../messages.ts';
 import { withDefaults } from './json-writer.ts';
 
-type Valued = Pick<Mesos<'Attribute'>, 'name' | 'scalar' | 'ranges' | 'text'>;
+type NamedValue = Pick<Mesos<'Attribute'>, 'name' | 'scalar' | 'ranges' | 'text'>;
 
-/** Sums by name: `{disk: 0, mem: 32, gpus: 0, cpus: 0.1, ports: '[31000-31000]'}`. */
-export function oldResources(resources: readonly Valued[] = []): Record<string, number | string> {
+/** Sums resources by name: `{disk: 0, mem: 32, gpus: 0, cpus: 0.1, ports: '[31000-31000]'}`. */
+export function toLegacyResources(
+  resources: readonly NamedValue[] = [],
+): Record<string, number | string> {
   const sums: Record<string, number> = { disk: 0, mem: 0, gpus: 0, cpus: 0 };
   const ports: PortRange[] = [];
   for (const { name, scalar, ranges } of resources) {
@@ -19,13 +24,13 @@ export function oldResources(resources: readonly Valued[] = []): Record<string, 
   return { ...sums, ports: `[${ranges.join(', ')}]` };
 }
 
-export function oldAttributes(attributes: readonly Valued[] = []) {
+export function toLegacyAttributes(attributes: readonly NamedValue[] = []) {
   return Object.fromEntries(
     attributes.map(({ name, text, scalar }) => [name, (text ?? scalar)?.value]),
   );
 }
 
-export function oldTask(task: Mesos<'Task'>) {
+export function toLegacyTask(task: Mesos<'Task'>) {
   const { discovery, container, health_check, limits } = task;
   return {
     id: task.task_id.value,
@@ -34,10 +39,10 @@ export function oldTask(task: Mesos<'Task'>) {
     executor_id: task.executor_id?.value ?? '',
     slave_id: task.agent_id.value,
     state: task.state,
-    resources: oldResources(task.resources),
-    limits: limits && oldLimits(limits),
+    resources: toLegacyResources(task.resources),
+    limits: limits && toLegacyLimits(limits),
     role: task.resources?.[0]?.allocation_info?.role,
-    statuses: task.statuses?.map(oldStatus) ?? [],
+    statuses: task.statuses?.map(toLegacyStatus) ?? [],
     user: task.user,
     labels: task.labels?.labels,
     discovery: discovery && withDefaults('DiscoveryInfo', discovery),
@@ -46,7 +51,7 @@ export function oldTask(task: Mesos<'Task'>) {
   };
 }
 
-function oldLimits(limits: NonNullable<Mesos<'Task'>['limits']>) {
+function toLegacyLimits(limits: NonNullable<Mesos<'Task'>['limits']>) {
   return Object.fromEntries(
     Object.entries(limits)
       .filter(([, limit]) => limit !== undefined)
@@ -54,7 +59,13 @@ function oldLimits(limits: NonNullable<Mesos<'Task'>['limits']>) {
   );
 }
 
-function oldStatus({ state, timestamp, labels, container_status, healthy }: Mesos<'TaskStatus'>) {
+function toLegacyStatus({
+  state,
+  timestamp,
+  labels,
+  container_status,
+  healthy,
+}: Mesos<'TaskStatus'>) {
   return {
     state,
     timestamp,

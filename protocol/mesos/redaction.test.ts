@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { executorInfo } from '../frameworks/executor-api.ts';
-import { executorSettings } from './shown-settings.ts';
+import { redactExecutorSettings } from './redaction.ts';
 
-test('environments and the options of drivers are not shown', () => {
+test('redacts environments and driver options', () => {
   const parameters = ['env', 'log-opt'].map((key) => ({ key, value: 'token=hidden' }));
   const driver_options = { parameter: [{ key: 'o', value: 'password=hidden' }] };
   const source = { type: 'DOCKER_VOLUME', docker_volume: { name: 'share', driver_options } };
@@ -15,7 +15,7 @@ test('environments and the options of drivers are not shown', () => {
       volumes: [{ container_path: '/data', mode: 'RW', source }],
     },
   });
-  const shown = JSON.stringify(executorSettings(info));
-  expect(shown).toContain('share');
-  expect(shown).not.toContain('hidden');
+  const redacted = JSON.stringify(redactExecutorSettings(info));
+  expect(redacted).toContain('share');
+  expect(redacted).not.toContain('hidden');
 });
