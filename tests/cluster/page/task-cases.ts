@@ -247,12 +247,10 @@ export function taskCases(fixture: () => Fixture): void {
         await see(`it's a "day"`, '.output-text');
         const numbers = [Number(await inShell(command))];
         const { tasks } = await call<{ tasks: { taskId: string }[] }>('task.list', { numbers });
-        const requests = [page.url().split('/').at(-1)!, tasks[0]!.taskId].map(
-          async (taskId) => {
-            const { request } = await call<TaskView>('task.get', { taskId });
-            return { ...request, idempotencyKey: undefined, umask: undefined };
-          },
-        );
+        const requests = [page.url().split('/').at(-1)!, tasks[0]!.taskId].map(async (taskId) => {
+          const { request } = await call<TaskView>('task.get', { taskId });
+          return { ...request, idempotencyKey: undefined, umask: undefined };
+        });
         expect(await requests[0]).toEqual(await requests[1]);
         await press('Submit a copy');
         await see('Copied from echo (owner local).');
