@@ -4,7 +4,15 @@
  * that are evaluated on first use (decision 27); each long-lived program is a single file (decision
  * 53).
  */
-import { mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -72,6 +80,11 @@ export async function bundleProgram(parent: string, program: string): Promise<vo
   removeOutdated(directory);
 }
 
+/** Such a module builds its schemas when it is evaluated, which most commands do not need. */
+function definesSchemas(id: string): boolean {
+  return isOwnSource(id) && readFileSync(id, 'utf8').includes("import { z } from 'zod'");
+}
+
 function bundleChunks(directory: string): Promise<OutputChunk[]> {
   return generate(
     COMMAND_LINE,
@@ -92,7 +105,7 @@ function bundleChunks(directory: string): Promise<OutputChunk[]> {
           {
             name: 'common',
             minShareCount: 8,
-            test: (id) => !/\/(zod|re2js|tweetnacl|cli\/slurm)\//.test(id),
+            test: (id) => !/\/(zod|re2js|tweetnacl|cli\/slurm)\//.test(id) && !definesSchemas(id),
           },
         ],
       },
