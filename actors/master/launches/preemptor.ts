@@ -36,22 +36,22 @@ export class Preemptor {
     if (policy !== 'capacity' && policy !== 'drf') return;
     const demands = [...allocator.listBlockedDemands()];
     if (demands.length === 0) return;
-    const mapLaunchesByAllocation = this.mapLaunchesByAllocation();
+    const byAllocation = this.mapLaunchesByAllocation();
     const ending: Allocation[] = [];
-    for (const [allocation, launch] of mapLaunchesByAllocation)
+    for (const [allocation, launch] of byAllocation)
       if (launch.chart.context.killRequested) ending.push(allocation);
     for (const allocation of selectVictims({ ledger, policy, demands, ending })) {
-      const launch = mapLaunchesByAllocation.get(allocation);
+      const launch = byAllocation.get(allocation);
       if (launch !== undefined) this.evict(launch);
       else offers.rescindAllocation(allocation);
     }
   }
 
   private mapLaunchesByAllocation(): ReadonlyMap<Allocation, Launch> {
-    const mapLaunchesByAllocation = new Map<Allocation, Launch>();
+    const byAllocation = new Map<Allocation, Launch>();
     for (const launch of this.deps.launches.all())
-      for (const allocation of launch.allocations) mapLaunchesByAllocation.set(allocation, launch);
-    return mapLaunchesByAllocation;
+      for (const allocation of launch.allocations) byAllocation.set(allocation, launch);
+    return byAllocation;
   }
 
   private evict(launch: Launch): void {
