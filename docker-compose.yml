@@ -59,7 +59,7 @@ x-agent-environment: &agent-environment
   # Tasks would die with the container, so they are stopped gracefully and requeued.
   MESOZOO_TASKS_AT_STOP: requeue
   # All three agents see the whole host, so each offers a third of its resources.
-  MESOZOO_AGENTS_ON_MACHINE: 3
+  MESOZOO_AGENTS_PER_HOST: 3
   # Agents fetch task files from each other by host name.
   MESOZOO_HTTP_HOST: 0.0.0.0
   MESOZOO_HTTP_SECRET: ${MESOZOO_CLIENT_SECRET:?generate the secrets first with "npm run secrets"}

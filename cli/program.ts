@@ -45,7 +45,7 @@ const commandGroups: Readonly<Record<string, CommandTable>> = {
   'Monitor the cluster:': {
     status: async () => (await import('./commands/cluster/status.ts')).addStatus,
     top: async () => (await import('./commands/cluster/top.ts')).addTop,
-    page: async () => (await import('./commands/cluster/page.ts')).addPage,
+    ui: async () => (await import('./commands/cluster/ui.ts')).addUi,
     metrics: async () => (await import('./commands/cluster/metrics.ts')).addMetrics,
     usage: async () => (await import('./commands/tasks/usage.ts')).addUsage,
     history: async () => (await import('./commands/tasks/history.ts')).addHistory,

@@ -58,9 +58,11 @@ export async function bundleProgram(parent: string, program: string): Promise<vo
   const files = await (program === COMMANDS
     ? bundleChunks(directory)
     : bundleSingleFile(program, directory));
-  const pages =
+  const browserChunks =
     program === programSources.master ? await Promise.all(WEB_ENTRIES.map(bundleForBrowser)) : [];
-  const sources = [...files, ...pages].flatMap(({ moduleIds }) => moduleIds).filter(isOwnSource);
+  const sources = [...files, ...browserChunks]
+    .flatMap(({ moduleIds }) => moduleIds)
+    .filter(isOwnSource);
   const inputs = [...sources, ...BUILD_INPUTS.map((file) => join(root, file))].map((path) => [
     relative(root, path),
     statSync(path).mtimeMs,
@@ -74,7 +76,7 @@ export async function bundleProgram(parent: string, program: string): Promise<vo
         JSON.stringify(buildLineTable(file.map)),
       );
   }
-  for (const { fileName, code } of pages) writeAtomically(join(directory, fileName), code);
+  for (const { fileName, code } of browserChunks) writeAtomically(join(directory, fileName), code);
   const entry = files.find(({ isEntry }) => isEntry)!.fileName;
   writeAtomically(join(directory, 'manifest.json'), JSON.stringify({ entry, inputs }));
   removeOutdated(directory);
@@ -150,13 +152,13 @@ function bundleSingleFile(source: string, directory: string): Promise<OutputChun
   );
 }
 
-const toScriptName = (page: string) => `web${page.replaceAll('/', '-').replace(/ts$/, 'js')}`;
+const toScriptName = (entry: string) => `web${entry.replaceAll('/', '-').replace(/ts$/, 'js')}`;
 
-async function bundleForBrowser(page: string): Promise<OutputChunk> {
+async function bundleForBrowser(entry: string): Promise<OutputChunk> {
   const [script] = await generate(
-    `web${page}`,
+    `web${entry}`,
     { platform: 'browser', treeshake: true },
-    { format: 'esm', entryFileNames: toScriptName(page), codeSplitting: false, comments: false },
+    { format: 'esm', entryFileNames: toScriptName(entry), codeSplitting: false, comments: false },
   );
   return script!;
 }
@@ -166,8 +168,10 @@ const webScripts: Plugin = {
   load: {
     filter: { id: /\/web\/server\/bundles\.ts$/ },
     handler() {
-      const entries = WEB_ENTRIES.map((page) => `"${page}": __dirname + "/${toScriptName(page)}"`);
-      return `export const pageBundles = { ${entries.join(', ')} };`;
+      const entries = WEB_ENTRIES.map(
+        (entry) => `"${entry}": __dirname + "/${toScriptName(entry)}"`,
+      );
+      return `export const browserBundles = { ${entries.join(', ')} };`;
     },
   },
 };

@@ -208,12 +208,12 @@ export class AgentActor implements Actor {
       processes,
       send: (to, message) => this.send(to, message),
     });
-    const { machine } = options;
+    const { joinedHost } = options;
     const deps = { ...ports, log, options, registration, attempts, timing: this.timing };
     this.presence =
-      machine === undefined
+      joinedHost === undefined
         ? new SessionPresence(deps, openClient)
-        : new JoinedHostPresence(deps, machine);
+        : new JoinedHostPresence(deps, joinedHost);
   }
 
   // ── Lifecycle ──────────────────────────────────────────────────────────────────────────────────────────────────
@@ -259,7 +259,7 @@ export class AgentActor implements Actor {
     const deps = { clock: this.ports.clock, log, timing, attempts, updates, registration };
     this.shutdown ??= new Shutdown(deps, this.options.tasksAtStop?.() ?? 'keep');
     this.shutdown.whenComplete(done);
-    registration.lifecycle.offer({ type: 'STOP_REQUESTED' });
+    registration.lifecycle.trySend({ type: 'STOP_REQUESTED' });
     this.presence.changed();
   }
 
@@ -355,7 +355,7 @@ export class AgentActor implements Actor {
 
   private send(to: MasterId, message: AgentMessageBody): void {
     const { agentId } = this.registration;
-    const subject = this.subjects.toMaster(to, this.options.machine);
+    const subject = this.subjects.toMaster(to, this.options.joinedHost);
     this.ports.transport.publish(subject, pack({ ...message, agentId }));
   }
 }

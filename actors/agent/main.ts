@@ -70,8 +70,8 @@ void runProcess({
       : await followNatsAnonymousAccess(requestedHttp, new AnonymousProbe(config.nats, log));
     removeShutdownReport(config.data);
     const http = openHttp();
-    const { machine } = config;
-    const digest = machine === undefined ? `system:${config.systemSecret}` : config.machineSecret!;
+    const { joinedHost } = config;
+    const digest = joinedHost === undefined ? `system:${config.systemSecret}` : config.hostSecret!;
     const url = config.url ?? buildAgentUrl(config.httpHost, config.port, config.hostname);
     const ip = config.ip ?? (await findLocalIp(config.httpHost, config.hostname));
     const common = {
@@ -79,9 +79,9 @@ void runProcess({
       random: systemRandom,
       log,
       transport:
-        machine === undefined
+        joinedHost === undefined
           ? connected.transport
-          : relayThroughLeader(connected.transport, config.cluster, machine),
+          : relayThroughLeader(connected.transport, config.cluster, joinedHost),
     };
     const files = new LocalTaskFiles(common, {
       data: config.data,
@@ -105,14 +105,14 @@ void runProcess({
       },
       create(ports: AgentPorts) {
         const overrides = { ...config, gpus: gpus?.own.length };
-        const total = detectHostResources(config.data, overrides, config.agentsOnMachine);
+        const total = detectHostResources(config.data, overrides, config.agentsPerHost);
         const { outputDays, outputMib = Math.max(1024, total.disk / 4) } = config;
         actor = new AgentActor(ports, {
           cluster: config.cluster,
           hostname: config.hostname,
           ip,
           ...(config.name !== undefined && { name: config.name }),
-          ...(machine !== undefined && { machine }),
+          ...(joinedHost !== undefined && { joinedHost }),
           account: { name: getCurrentAccount(), uid: process.getuid!() },
           gpus,
           total,

@@ -19,7 +19,7 @@ test('each znode is read once, whatever the page size, including reads queued by
         return data === undefined ? null : Uint8Array.of(data % 256);
       });
       const children = [...nodes.keys()].map((path) => path.slice(3));
-      const value = { sync: {}, children: { children, more: false }, 'get.many': { found } }[name];
+      const value = { sync: {}, children: { children, more: false }, 'get.bulk': { found } }[name];
       waiting.push(() => result({ ok: true, value }));
     },
   } as unknown as CoordClient;
@@ -51,7 +51,7 @@ test('the next reader picks up changes made during paging, and znodes left unrea
   let zxid = 1;
   const waiting: (() => void)[] = [];
   const buildReply = (name: string, { after = '', changedSince = 0, paths = [] as string[] }) => {
-    if (name === 'get.many')
+    if (name === 'get.bulk')
       return { found: paths.map((path) => Uint8Array.of(nodes.get(path.slice(3))!)) };
     const rest = [...nodes.keys()].filter((each) => each > after);
     const children = rest.slice(0, 2);

@@ -152,7 +152,7 @@ export class TreeReader {
 
   private readData(requests: readonly DataRequest[], finished: () => void): void {
     const paths = requests.map(({ path }) => path);
-    this.read('get.many', { paths }, (result) => {
+    this.read('get.bulk', { paths }, (result) => {
       const found = result?.found ?? [];
       // Requeue the paths that did not fit into the reply.
       this.data.push(...requests.slice(found.length));

@@ -23,7 +23,7 @@ function started(retention = {}) {
   };
   const inputs = (taskId: string) =>
     cluster.ask('task.inputs', { taskId }).sources as InputSource[];
-  const map = cluster.submit({ name: 'map', array: { indices: '1-3' }, makes: ['counts'] });
+  const map = cluster.submit({ name: 'map', array: { indices: '1-3' }, artifacts: ['counts'] });
   return { cluster, finish, inputs, map };
 }
 
@@ -40,7 +40,7 @@ test('a reduce gets the files of all elements, or of those that it names', () =>
 
 test("an element and its retry get the files of the matching element and of the array's dependencies", () => {
   const { cluster, finish, inputs, map } = started();
-  const model = cluster.submit({ name: 'model', makes: ['weights'] });
+  const model = cluster.submit({ name: 'model', artifacts: ['weights'] });
   const dependsOn = [model, { taskId: map, elements: 'same' }];
   const next = cluster.submit({ name: 'next', array: { indices: '1-3' }, dependsOn });
   finish(model, `${map}_1`, `${map}_2`);
@@ -60,7 +60,7 @@ test('the retry of an array also provides the files of the elements that had fin
   const first = cluster.submit({
     name: 'map',
     array: { indices: '1-3', atOnce: 1 },
-    makes: ['counts'],
+    artifacts: ['counts'],
   });
   cluster.ask('task.kill', { taskId: first, elements: '2' });
   finish(`${first}_1`, `${first}_3`);
@@ -75,7 +75,7 @@ test('the retry of an array also provides the files of the elements that had fin
 
 test('archived tasks still provide their files', () => {
   const { cluster, finish, inputs, map } = started({ count: 0 });
-  const model = cluster.submit({ name: 'model', makes: ['weights'] });
+  const model = cluster.submit({ name: 'model', artifacts: ['weights'] });
   finish(model, `${map}_1`, `${map}_2`, `${map}_3`);
   cluster.world.runUntil(
     () => (cluster.stateInTree(map) ?? cluster.stateInTree(model)) === undefined,
@@ -90,7 +90,7 @@ test('archived tasks still provide their files', () => {
 
 test('dependencies with the same name get directories named by their ids', () => {
   const { cluster, finish, inputs } = started();
-  const twins = [1, 2].map(() => cluster.submit({ name: 'twin', makes: ['out'] }));
+  const twins = [1, 2].map(() => cluster.submit({ name: 'twin', artifacts: ['out'] }));
   finish(...twins);
   expect(
     inputs(cluster.submit({ name: 'both', dependsOn: twins })).map(({ name }) => name),
@@ -105,7 +105,7 @@ test('file names that expand without bound do not harm the master', () => {
     name: 'n'.repeat(63),
     array,
     output: { stdout: pattern },
-    makes: [pattern],
+    artifacts: [pattern],
   });
   cluster.run(100);
   expect([cluster.get(`${id}_1`).state, cluster.crashes]).toEqual(['TASK_STAGING', []]);

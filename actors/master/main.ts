@@ -91,7 +91,7 @@ void runProcess({
           digest: `system:${config.systemSecret}`,
           executor: config.executor,
           policy: config.policy,
-          electionDelayMs: (config.standBackSeconds ?? 0) * 1000,
+          electionDelayMs: (config.electionDelaySeconds ?? 0) * 1000,
           timing: {
             sessionTimeoutMs: Math.round(config.sessionTimeoutSeconds * 1000),
             agentRestartTimeoutMs: config.agentRestartSeconds * 1000,

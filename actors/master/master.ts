@@ -50,7 +50,7 @@ export class MasterActor implements Actor, LeadershipOwner {
   private sending = false;
   private candidate: ContenderHandle | undefined;
   private allocation: AcquiredLock | undefined;
-  private readAhead: WarmStandby | undefined;
+  private warmStandby: WarmStandby | undefined;
   private leadership: Leadership | undefined;
   private httpServer: MasterHttpServer | undefined;
   /** Incremented for each candidacy, so that callbacks of an earlier one can be ignored. */
@@ -74,8 +74,8 @@ export class MasterActor implements Actor, LeadershipOwner {
       inspectionId: masterId,
     });
     this.client.onState((state) => {
-      if (state === 'connected') this.offer({ type: 'SESSION_CONNECTED' });
-      if (state === 'expired') this.offer({ type: 'SESSION_EXPIRED' });
+      if (state === 'connected') this.trySend({ type: 'SESSION_CONNECTED' });
+      if (state === 'expired') this.trySend({ type: 'SESSION_EXPIRED' });
     });
   }
 
@@ -123,7 +123,7 @@ export class MasterActor implements Actor, LeadershipOwner {
         this.ports.clock.after(SHUTDOWN_POLL_MS, stopWhenIdle);
         return;
       }
-      this.offer({ type: 'STOPPED' });
+      this.trySend({ type: 'STOPPED' });
       // Closing the session deletes the candidate znode, so another master takes over at once.
       this.client.close(() => {
         this.httpServer?.close();
@@ -145,7 +145,7 @@ export class MasterActor implements Actor, LeadershipOwner {
       masterId,
       version,
       series: series?.() ?? [],
-      recordsReadAhead: this.readAhead?.records ?? 0,
+      preloadedRecords: this.warmStandby?.records ?? 0,
       leading: this.servingLeadership()?.getMetricsInput(),
     });
   }
@@ -186,10 +186,10 @@ export class MasterActor implements Actor, LeadershipOwner {
   }
 
   /** Ignores the event if the current state does not accept it. */
-  private offer(event: Parameters<Lifecycle<typeof masterMachine>['send']>[0]): void {
+  private trySend(event: Parameters<Lifecycle<typeof masterMachine>['send']>[0]): void {
     if (this.lifecycle === undefined) return;
     this.sending = true;
-    this.lifecycle.offer(event);
+    this.lifecycle.trySend(event);
     this.runEffects();
   }
 
@@ -215,7 +215,7 @@ export class MasterActor implements Actor, LeadershipOwner {
 
   private abandonSession(): void {
     this.candidacy += 1;
-    this.readAhead?.stop();
+    this.warmStandby?.stop();
     this.httpServer?.forgetLeader();
     if (this.client.state !== 'closed' && this.client.state !== 'expired') this.client.close();
   }
@@ -243,14 +243,14 @@ export class MasterActor implements Actor, LeadershipOwner {
           },
           onLost: (error) => {
             this.ports.log.info('deposed', { error });
-            if (isCurrent()) this.offer({ type: 'DEPOSED' });
+            if (isCurrent()) this.trySend({ type: 'DEPOSED' });
           },
         },
       );
     };
     awaitSystemTree(this.client, this.ports, isCurrent, () => {
       this.httpServer?.followLeader(this.client);
-      this.readAhead = new WarmStandby(this.ports, this.client, this.options);
+      this.warmStandby = new WarmStandby(this.ports, this.client, this.options);
       awaitOtherCandidate(
         this.client,
         this.ports.clock,
@@ -275,7 +275,7 @@ export class MasterActor implements Actor, LeadershipOwner {
 
   onLeadershipLost(reason: string): void {
     this.ports.log.error('leadership lost', { reason });
-    this.offer({ type: 'DEPOSED' });
+    this.trySend({ type: 'DEPOSED' });
   }
 
   private beginLeadership(): void {
@@ -285,7 +285,7 @@ export class MasterActor implements Actor, LeadershipOwner {
       client: this.client,
       candidate: this.allocation!,
       secrets: this.secrets,
-      ...this.readAhead!.stop(),
+      ...this.warmStandby!.stop(),
       master: this,
     });
     this.watchQuorum(this.leadership);
@@ -310,7 +310,7 @@ export class MasterActor implements Actor, LeadershipOwner {
         : this.tickMs;
     clock.after(msUntilAlignedTick(clock, periodMs), () => {
       if (this.leadership !== leadership) return;
-      this.offer({ type: this.mayLead ? 'QUORUM_RESTORED' : 'QUORUM_LOST' });
+      this.trySend({ type: this.mayLead ? 'QUORUM_RESTORED' : 'QUORUM_LOST' });
       this.watchQuorum(leadership);
     });
   }

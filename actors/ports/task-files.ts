@@ -19,7 +19,7 @@ export interface Inputs {
 export interface AttemptExit extends AttemptLocation {
   /** Undefined if a signal ended the command. */
   readonly exitCode: number | undefined;
-  readonly makes?: DeclaredArtifacts | undefined;
+  readonly artifacts?: DeclaredArtifacts | undefined;
 }
 
 export interface Transfer {

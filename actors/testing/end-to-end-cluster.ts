@@ -110,16 +110,16 @@ export class EndToEndCluster {
 
   private startAgent(): void {
     const { cluster, clock, storage, processes, files, options } = this;
-    const { machine } = options;
+    const { joinedHost } = options;
     const own = cluster.world.ports(`agent${++this.starts}`);
-    const inbox = machine && `${hostInboxPrefix(machine)}.${this.starts}`;
+    const inbox = joinedHost && `${hostInboxPrefix(joinedHost)}.${this.starts}`;
     const ports: AgentPorts = {
       ...own,
       storage,
       processes,
       ...(files && { files }),
-      ...(machine && {
-        transport: relayThroughLeader(Object.assign(own.transport, { inbox }), 'mz', machine),
+      ...(joinedHost && {
+        transport: relayThroughLeader(Object.assign(own.transport, { inbox }), 'mz', joinedHost),
       }),
       http: {
         listen: (_, httpHandler) => {
@@ -143,7 +143,7 @@ export class EndToEndCluster {
         hostname: 'host',
         version: '0',
         digest: 'system:secret',
-        ...(machine && { digest: deriveHostSecret('secret', machine) }),
+        ...(joinedHost && { digest: deriveHostSecret('secret', joinedHost) }),
         total: { cpus: 8, mem: 4096, disk: 4096, gpus: 0, ports: [[31000, 31009]] },
         attributes: { docker: 'yes', sandbox: 'yes' },
         http: { host: '0.0.0.0', port: 5051 },

@@ -2,7 +2,7 @@
 import { cpus } from 'node:os';
 import { median } from '../load/histogram.ts';
 import { printTable } from '../report.ts';
-import { ZOOKEEPER } from './rivals/rival.ts';
+import { ZOOKEEPER } from './contenders/contender.ts';
 
 export type Goal =
   /** Ratio of our result to ZooKeeper's. */
@@ -23,10 +23,10 @@ export interface Comparison {
 export class Comparisons {
   private readonly rows = new Map<string, Comparison & { values: Map<string, number[]> }>();
 
-  add(rival: string, figure: Omit<Comparison, 'values'>, value: number): void {
+  add(contender: string, figure: Omit<Comparison, 'values'>, value: number): void {
     const row = this.rows.get(figure.what) ?? { ...figure, values: new Map() };
     this.rows.set(figure.what, row);
-    row.values.set(rival, [...(row.values.get(rival) ?? []), value]);
+    row.values.set(contender, [...(row.values.get(contender) ?? []), value]);
   }
 
   get all(): readonly Comparison[] {

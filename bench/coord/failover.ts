@@ -1,8 +1,8 @@
 /** Measures the longest write outage after the leader is killed with SIGKILL. */
 import { pause } from '../../tests/cluster/harness.ts';
+import type { Contender } from './contenders/contender.ts';
 import { type LoadConnection, openConnection, type Server } from './load/connection.ts';
 import { createTemplate, setTemplate } from './load/frames.ts';
-import type { Rival } from './rivals/rival.ts';
 
 const PACE_MS = 5;
 const RECONNECT_MS = 10;
@@ -14,14 +14,14 @@ const NODE_EXISTS = -110;
 /**
  * Returns seconds. Rejects if no write succeeds within 30 s. Does not restart the killed server.
  */
-export async function longestWithoutWrite(rival: Rival, leader: number): Promise<number> {
-  const pid = rival.serverPids()[leader];
+export async function longestWithoutWrite(contender: Contender, leader: number): Promise<number> {
+  const pid = contender.serverPids()[leader];
   if (pid === undefined)
     throw new Error('cannot kill the leader: it was not started by this benchmark');
   const path = `/failover-${process.pid}`;
-  await create(rival.servers, path);
+  await create(contender.servers, path);
   const watch = { last: performance.now(), longest: 0, going: true };
-  const writers = rival.servers.map((server) => write(server, path, watch));
+  const writers = contender.servers.map((server) => write(server, path, watch));
   await pause(SETTLE_MS);
   watch.longest = 0;
   process.kill(pid, 'SIGKILL');

@@ -11,10 +11,10 @@ import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { readOptions } from '../options.ts';
 import { Comparisons, printComparisons } from './comparison.ts';
+import type { Contender } from './contenders/contender.ts';
+import { startOurs, useExternalServers } from './contenders/ours.ts';
+import { startZookeeper } from './contenders/zookeeper.ts';
 import { isLoadName, loads } from './load/loads.ts';
-import { startedElsewhere, startOurs } from './rivals/ours.ts';
-import type { Rival } from './rivals/rival.ts';
-import { startZookeeper } from './rivals/zookeeper.ts';
 import { measureFailover, measureLoad, measureMemory, waitUntilIdle, warmUp } from './round.ts';
 
 const values = readOptions({
@@ -47,40 +47,40 @@ if (!wellFormed) {
   process.exit(2);
 }
 
-const given = servers && startedElsewhere(servers);
+const given = servers && useExternalServers(servers);
 const ours = given?.name ?? 'ours';
-const rivals: Rival[] = [];
+const contenders: Contender[] = [];
 const comparisons = new Comparisons();
 
-function optionsFor(rival: Rival, progress: string) {
+function optionsFor(contender: Contender, progress: string) {
   return {
     seconds,
     figure: (...[figure, value]: [Parameters<typeof comparisons.add>[1], number]) =>
-      comparisons.add(rival.name, figure, value),
-    progress: (line: string) => console.error(`${progress}, ${rival.name}: ${line}`),
+      comparisons.add(contender.name, figure, value),
+    progress: (line: string) => console.error(`${progress}, ${contender.name}: ${line}`),
   };
 }
 
 try {
-  if (values.against === 'zookeeper') rivals.push(await startZookeeper());
-  else if (values.against !== undefined) rivals.push(await startCheckout(values.against));
-  rivals.push(given ?? (await startOurs()));
-  for (const rival of rivals) await warmUp(rival, chosen, warmUpSeconds);
+  if (values.against === 'zookeeper') contenders.push(await startZookeeper());
+  else if (values.against !== undefined) contenders.push(await startCheckout(values.against));
+  contenders.push(given ?? (await startOurs()));
+  for (const contender of contenders) await warmUp(contender, chosen, warmUpSeconds);
   for (let round = 1; round <= rounds; round++) {
     const progress = `round ${round} of ${rounds}`;
     for (const name of chosen)
-      for (const rival of rivals) {
-        await waitUntilIdle(rivals);
-        await measureLoad(rival, name, round, optionsFor(rival, progress));
+      for (const contender of contenders) {
+        await waitUntilIdle(contenders);
+        await measureLoad(contender, name, round, optionsFor(contender, progress));
       }
   }
-  for (const rival of rivals) measureMemory(rival, optionsFor(rival, ''));
+  for (const contender of contenders) measureMemory(contender, optionsFor(contender, ''));
   for (let round = 1; round <= rounds && !values['no-failover']; round++)
-    for (const rival of rivals)
-      if (rival !== given)
-        await measureFailover(rival, optionsFor(rival, `round ${round} of ${rounds}`));
+    for (const contender of contenders)
+      if (contender !== given)
+        await measureFailover(contender, optionsFor(contender, `round ${round} of ${rounds}`));
 } finally {
-  for (const rival of rivals) await rival.stop();
+  for (const contender of contenders) await contender.stop();
 }
 if (values.json)
   console.log(
@@ -91,8 +91,8 @@ if (values.json)
 else printComparisons(comparisons.all, ours);
 process.exit(0);
 
-async function startCheckout(directory: string): Promise<Rival> {
-  const file = pathToFileURL(resolve(directory, 'bench/coord/rivals/ours.ts'));
+async function startCheckout(directory: string): Promise<Contender> {
+  const file = pathToFileURL(resolve(directory, 'bench/coord/contenders/ours.ts'));
   const { startOurs: start } = (await import(file.href)) as { startOurs: typeof startOurs };
   return { ...(await start()), name: 'other' };
 }

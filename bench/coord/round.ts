@@ -3,12 +3,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { cpuTimeMs, stolenShareFromNow } from '../load/cpu-time.ts';
 import { median } from '../load/histogram.ts';
 import type { Comparison, Goal } from './comparison.ts';
+import type { Contender } from './contenders/contender.ts';
+import { waitForLeader } from './contenders/four-letter-words.ts';
 import { longestWithoutWrite } from './failover.ts';
 import { drive } from './load/drive.ts';
 import { type Load, type LoadName, loads } from './load/loads.ts';
 import { residentBytes, withDescendants } from './process-tree.ts';
-import { untilLed } from './rivals/four-letter-words.ts';
-import type { Rival } from './rivals/rival.ts';
 
 /** Performance goals relative to ZooKeeper, set high enough to justify a migration. */
 const goals: Readonly<Partial<Record<LoadName, { rate?: Goal; p50?: Goal; p99?: Goal }>>> = {
@@ -35,22 +35,22 @@ export interface MeasureOptions {
 
 /** Runs each load once without measuring it, so that the JIT compilers have seen it. */
 export async function warmUp(
-  rival: Rival,
+  contender: Contender,
   names: readonly LoadName[],
   seconds: number,
 ): Promise<void> {
   // The servers run the same code whichever generator sends a request.
   for (const name of names)
     await drive(
-      rival.servers,
+      contender.servers,
       { ...loads[name], client: 'batched' },
       { seconds, readServerCpuMs: () => 0 },
     );
 }
 
 /** Waits for deferred snapshots and garbage collection, so that they do not slow the next load. */
-export async function waitUntilIdle(rivals: readonly Rival[]): Promise<void> {
-  const readTotalMs = () => rivals.reduce((sum, rival) => sum + readCpuMs(rival), 0);
+export async function waitUntilIdle(contenders: readonly Contender[]): Promise<void> {
+  const readTotalMs = () => contenders.reduce((sum, contender) => sum + readCpuMs(contender), 0);
   for (let checks = 0; checks < IDLE_CHECKS_MAX; checks++) {
     const beforeMs = readTotalMs();
     await sleep(IDLE_MS);
@@ -59,8 +59,8 @@ export async function waitUntilIdle(rivals: readonly Rival[]): Promise<void> {
   console.error('the servers did not become idle; the next load competes with their work');
 }
 
-function readCpuMs(rival: Rival): number {
-  return cpuTimeMs(withDescendants([...rival.serverPids(), ...rival.helperPids()]));
+function readCpuMs(contender: Contender): number {
+  return cpuTimeMs(withDescendants([...contender.serverPids(), ...contender.helperPids()]));
 }
 
 /**
@@ -68,7 +68,7 @@ function readCpuMs(rival: Rival): number {
  * the first server, so that a load with a single connection visits each server in turn.
  */
 export async function measureLoad(
-  rival: Rival,
+  contender: Contender,
   name: LoadName,
   round: number,
   options: MeasureOptions,
@@ -76,10 +76,13 @@ export async function measureLoad(
   const load: Load = loads[name];
   const goal = goals[name] ?? {};
   const { seconds } = options;
-  const first = round % rival.servers.length;
-  const servers = [...rival.servers.slice(first), ...rival.servers.slice(0, first)];
+  const first = round % contender.servers.length;
+  const servers = [...contender.servers.slice(first), ...contender.servers.slice(0, first)];
   const readStolenShare = stolenShareFromNow();
-  const result = await drive(servers, load, { seconds, readServerCpuMs: () => readCpuMs(rival) });
+  const result = await drive(servers, load, {
+    seconds,
+    readServerCpuMs: () => readCpuMs(contender),
+  });
   const stolenPercent = 100 * readStolenShare();
   const toUsPerRequest = (cpuMs: number) => (cpuMs * 1000) / (result.perSecond * seconds);
   options.progress(
@@ -88,7 +91,7 @@ export async function measureLoad(
   const report = (suffix: string, unit: string, value: number, goal?: Goal) =>
     options.figure({ what: `${load.title}${suffix}`, unit, goal }, value);
   report('', '/s', result.perSecond, goal.rate);
-  if (rival.serverPids().length > 0)
+  if (contender.serverPids().length > 0)
     report(': server cpu per request', 'µs', toUsPerRequest(result.serverCpuMs));
   report(': client cpu per request', 'µs', toUsPerRequest(result.clientCpuMs));
   report(': worst second', '/s', result.worstSecond);
@@ -99,23 +102,26 @@ export async function measureLoad(
   report(': errors', '', result.errors);
 }
 
-export function measureMemory(rival: Rival, options: MeasureOptions): void {
-  const servers = rival.serverPids();
+export function measureMemory(contender: Contender, options: MeasureOptions): void {
+  const servers = contender.serverPids();
   if (servers.length === 0) return;
   const each = servers.map((pid) => residentBytes(withDescendants([pid])) / MIB);
   const figure = { what: 'resident memory of one server after the run', unit: 'MiB' };
   options.figure({ ...figure, goal: { ratioAtMost: 0.5 } }, median(each));
-  const helpers = residentBytes(withDescendants(rival.helperPids())) / MIB;
+  const helpers = residentBytes(withDescendants(contender.helperPids())) / MIB;
   options.figure({ what: 'resident memory of shared processes (NATS)', unit: 'MiB' }, helpers);
 }
 
 /** Kills and restarts the leader. Must run after all other measurements. */
-export async function measureFailover(rival: Rival, options: MeasureOptions): Promise<void> {
+export async function measureFailover(
+  contender: Contender,
+  options: MeasureOptions,
+): Promise<void> {
   // A server killed in the previous round may still be loading a large tree.
-  await untilLed(rival.servers);
-  const leader = await rival.leader();
-  const seconds = await longestWithoutWrite(rival, leader);
-  rival.revive(leader);
+  await waitForLeader(contender.servers);
+  const leader = await contender.leader();
+  const seconds = await longestWithoutWrite(contender, leader);
+  contender.restart(leader);
   options.progress(`leader killed, ${seconds.toFixed(2)} s without a write`);
   const figure = { what: 'leader killed: longest time without a write', unit: 's' };
   options.figure({ ...figure, goal: { atMost: 0.5 } }, seconds);

@@ -8,8 +8,8 @@ import { printFigures } from '../report.ts';
 import { measureFailover } from './failover.ts';
 import { measureInspectedTransition } from './inspected-transition.ts';
 import { measureInspection } from './inspection.ts';
+import { measureInspectorUi } from './inspector-ui.ts';
 import { measureOwners } from './owners.ts';
-import { measurePage } from './page.ts';
 import { measureStart } from './start.ts';
 import { measureTasks } from './tasks.ts';
 import { measureZnodes } from './znodes.ts';
@@ -30,7 +30,7 @@ const measures = {
   failover: () => measureFailover({ rounds }),
   transition: () => measureInspectedTransition({ rounds }),
   inspection: () => measureInspection({ rounds, tasks: seconds * 1000 }),
-  page: () => measurePage({ rounds, seconds }),
+  ui: () => measureInspectorUi({ rounds, seconds }),
 } as const;
 
 const unknown = values.only?.find((name) => !(name in measures));

@@ -104,7 +104,7 @@ function toCandidates(values: readonly string[]): SourceResult {
 }
 
 async function completeTasks({ connect, target }: SourceDeps, kind = 'all'): Promise<SourceResult> {
-  const { subjects, request: ask } = await connect();
+  const { subjects, request: send } = await connect();
   const isLive = ['kill', 'hold', 'release', 'change', 'exec', 'stats'].includes(
     target.command.name(),
   );
@@ -113,7 +113,7 @@ async function completeTasks({ connect, target }: SourceDeps, kind = 'all'): Pro
     limit: TASKS_MAX,
     ...(isLive && { states: taskStates.filter((state) => !isFinal(state)) }),
   };
-  const { tasks: found } = await ask<TaskReplies['list']>(subjects.task('list'), request, options);
+  const { tasks: found } = await send<TaskReplies['list']>(subjects.task('list'), request, options);
   const names = new Map<string, Candidate>();
   // The list is sorted newest first, and a name selects its newest task.
   for (const { name, state } of found)
@@ -138,30 +138,30 @@ async function completeQueues({ connect }: SourceDeps): Promise<SourceResult> {
 }
 
 async function completeSchedules({ connect }: SourceDeps): Promise<SourceResult> {
-  const { subjects, request: ask } = await connect();
+  const { subjects, request: send } = await connect();
   const request = { limit: limits.listPage };
-  const page = await ask<CronReplies['list']>(subjects.cron('list'), request, options);
+  const page = await send<CronReplies['list']>(subjects.cron('list'), request, options);
   return toCandidates(page.schedules.map(({ name }) => name));
 }
 
 async function completeVolumes({ connect }: SourceDeps): Promise<SourceResult> {
-  const { subjects, request: ask } = await connect();
+  const { subjects, request: send } = await connect();
   const request = { limit: limits.listPage };
-  const page = await ask<VolumeReplies['list']>(subjects.volume('list'), request, options);
+  const page = await send<VolumeReplies['list']>(subjects.volume('list'), request, options);
   return toCandidates(page.volumes.map(({ id, name, role }) => (role ? id : name)));
 }
 
 async function completeUsers({ connect }: SourceDeps): Promise<SourceResult> {
-  const { subjects, request: ask } = await connect();
+  const { subjects, request: send } = await connect();
   const request = { limit: limits.listPage };
-  const page = await ask<UserReplies['list']>(subjects.user('list'), request, options);
+  const page = await send<UserReplies['list']>(subjects.user('list'), request, options);
   return toCandidates(page.users.map(({ name }) => name));
 }
 
 async function completeRoles({ connect }: SourceDeps): Promise<SourceResult> {
-  const { subjects, request: ask } = await connect();
+  const { subjects, request: send } = await connect();
   const request = { limit: limits.listPage };
-  const page = await ask<RoleReplies['list']>(subjects.role('list'), request, options);
+  const page = await send<RoleReplies['list']>(subjects.role('list'), request, options);
   return {
     candidates: page.roles.map(({ role, waiting, tasks: running }) => ({
       value: role,
@@ -171,10 +171,10 @@ async function completeRoles({ connect }: SourceDeps): Promise<SourceResult> {
 }
 
 async function completeAgents({ connect, target }: SourceDeps): Promise<SourceResult> {
-  const { subjects, request: ask } = await connect();
+  const { subjects, request: send } = await connect();
   if (target.command.parent?.name() === 'agent') {
     const request = { limit: limits.listPage };
-    const page = await ask<AgentReplies['agents']>(subjects.agents('agents'), request, options);
+    const page = await send<AgentReplies['agents']>(subjects.agents('agents'), request, options);
     const isUndrain = target.command.name() === 'undrain';
     return {
       candidates: page.agents
@@ -185,7 +185,7 @@ async function completeAgents({ connect, target }: SourceDeps): Promise<SourceRe
         })),
     };
   }
-  const state = await ask<ClusterState>(subjects.clusterState(), {}, options);
+  const state = await send<ClusterState>(subjects.clusterState(), {}, options);
   return {
     candidates: state.agents.map(({ agentId, hostname, state: agentState }) => ({
       value: agentId,

@@ -36,11 +36,11 @@ export interface Status {
 /** Reads what is available. Parts that get no answer are undefined or empty. */
 export async function readStatus(connection: Connection, options: RequestOptions): Promise<Status> {
   const { subjects } = connection;
-  const ask = <Reply>(subject: string) =>
+  const send = <Reply>(subject: string) =>
     orUndefined(connection.request<Reply>(subject, {}, { ...options, idempotent: true }));
   const [state, metrics, masters] = await Promise.all([
-    ask<ClusterState>(subjects.clusterState()),
-    ask<Metrics>(subjects.metrics()),
+    send<ClusterState>(subjects.clusterState()),
+    send<Metrics>(subjects.metrics()),
     orUndefined(readMasters(connection, { ...options, idempotent: true })),
   ]);
   return { state, metrics, masters: masters ?? [], coordsRespond: masters !== undefined };

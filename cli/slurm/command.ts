@@ -45,7 +45,7 @@ export async function requestTask<Name extends keyof TaskReplies>(
   name: Name,
   request: object,
 ): Promise<TaskReplies[Name]> {
-  const { request: ask, subjects } = await call.connect();
-  const repeatable = name !== 'signal' && name !== 'requeue';
-  return ask(subjects.task(name), request, { idempotent: repeatable });
+  const { request: send, subjects } = await call.connect();
+  const idempotent = name !== 'signal' && name !== 'requeue';
+  return send(subjects.task(name), request, { idempotent });
 }

@@ -145,7 +145,7 @@ class TaskStream {
   async run(): Promise<TaskView> {
     for (;;) {
       this.isWakePending = false;
-      const task = await this.ask('get', { taskId: this.taskId });
+      const task = await this.send('get', { taskId: this.taskId });
       this.trackAttempt(task);
       if (task.attempt === undefined) this.skipped.clear();
       const ended = isFinal(task.state);
@@ -169,7 +169,7 @@ class TaskStream {
   }
 
   private trackAttempt(task: TaskView): void {
-    const attemptId = (task.attempt?.parts?.[this.rank] ?? task.attempt)?.attemptId;
+    const attemptId = (task.attempt?.ranks?.[this.rank] ?? task.attempt)?.attemptId;
     if (attemptId === undefined || attemptId === this.attemptId) return;
     this.attemptId = attemptId;
     this.offsets.stdout = 0;
@@ -187,7 +187,7 @@ class TaskStream {
     const { clock } = this.connection.ports;
     if (this.options.streams.length === 0 || clock.monotonicMs() < this.leaseUntilMs) return;
     try {
-      const { leaseMs } = await this.ask('follow', { taskId: this.taskId, rank: this.rank });
+      const { leaseMs } = await this.send('follow', { taskId: this.taskId, rank: this.rank });
       this.leaseUntilMs = clock.monotonicMs() + leaseMs / 3;
     } catch (error) {
       if (!hasNoOutput(error)) throw error;
@@ -222,7 +222,7 @@ class TaskStream {
       const attemptId = this.attemptId;
       let reply: TaskReplies['output'];
       try {
-        reply = await this.ask('output', {
+        reply = await this.send('output', {
           taskId: this.taskId,
           stream,
           offset: this.offsets[stream],
@@ -278,7 +278,7 @@ class TaskStream {
     });
   }
 
-  private ask<Name extends TaskRequestName & keyof TaskReplies>(
+  private send<Name extends TaskRequestName & keyof TaskReplies>(
     name: Name,
     request: object,
   ): Promise<TaskReplies[Name]> {

@@ -37,7 +37,7 @@ function printAddresses(deps: SummaryDeps, { cluster, logins }: ReadyCluster): v
   // users can read.
   const login = needsLogin && process.stdout.isTTY ? logins.local : undefined;
   const linkHint =
-    needsLogin && login === undefined ? `   (run "${name} page" for a link that logs you in)` : '';
+    needsLogin && login === undefined ? `   (run "${name} ui" for a link that logs you in)` : '';
   const port = cluster.httpPorts.masters[0];
   if (port !== undefined)
     terminal.line(

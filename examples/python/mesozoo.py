@@ -77,7 +77,7 @@ class Request(TypedDict, total=False):
     umask: str
     files: Sequence[Mapping[str, str | bool]]
     output: Output
-    makes: Sequence[str]
+    artifacts: Sequence[str]
     resources: Mapping[str, float]
     array: Array
     gang: Mapping[str, int]
@@ -119,9 +119,9 @@ class ArrayCounts(TypedDict):
     waiting: int
     running: int
     finished: int
-    unfinished: int
-    passed: int
-    unfinishedIndices: NotRequired[str]
+    unsuccessful: int
+    expanded: int
+    unsuccessfulIndices: NotRequired[str]
 
 
 class Summary(TypedDict):
@@ -177,7 +177,7 @@ class Cluster:
         with _submit_environment(request, here) as full_request:
             # With a key, a retry after a lost reply returns the same task.
             keyed = {"idempotencyKey": f"mesozoo-auto/{secrets.token_hex(16)}", **full_request}
-            return str((await self.request("task.submit", keyed, repeatable=True))["taskId"])
+            return str((await self.request("task.submit", keyed, idempotent=True))["taskId"])
 
     async def wait(self, *task_ids: str, timeout_seconds: float = math.inf) -> list[Summary]:
         """Returns the results in argument order. On TimeoutError, the tasks keep running."""
@@ -186,7 +186,7 @@ class Cluster:
         while rest := [each for each in task_ids if each not in ended]:
             seconds = max(0, min(_WAIT_SECONDS, until - time.monotonic()))
             request = {"taskIds": rest[:_TASKS_PER_WAIT], "timeoutSeconds": seconds}
-            reply = await self.request("task.wait", request, repeatable=True)
+            reply = await self.request("task.wait", request, idempotent=True)
             if reply["ended"]:
                 ended.update((task["taskId"], task) for task in reply["tasks"])
             elif time.monotonic() >= until:
@@ -195,13 +195,13 @@ class Cluster:
 
     async def get(self, task_id: str) -> Task:
         """Element 7 of an array has the id `f"{task_id}_7"`, in all methods."""
-        return cast(Task, await self.request("task.get", {"taskId": task_id}, repeatable=True))
+        return cast(Task, await self.request("task.get", {"taskId": task_id}, idempotent=True))
 
     async def tasks(self, **filters: Unpack[Filter]) -> AsyncIterator[Task]:
         """Iterates over all matching tasks in id order."""
         request = dict(filters)
         while True:
-            page = await self.request("task.list", request, repeatable=True)
+            page = await self.request("task.list", request, idempotent=True)
             for task in page["tasks"]:
                 yield task
             if not page["more"] or not page["tasks"]:
@@ -214,7 +214,7 @@ class Cluster:
         offset = 0
         while True:
             request = {"taskId": task_id, "stream": stream, "offset": offset}
-            chunk = await self.request("task.output", request, repeatable=True)
+            chunk = await self.request("task.output", request, idempotent=True)
             data = chunk.get("data", "").encode() or base64.b64decode(chunk.get("dataBase64", ""))
             written += data
             offset = chunk["offset"] + len(data)
@@ -223,29 +223,29 @@ class Cluster:
 
     async def explain(self, task_id: str) -> str:
         """Explains the task's state in one sentence."""
-        reply = await self.request("task.explain", {"taskId": task_id}, repeatable=True)
-        return str(reply["why"])
+        reply = await self.request("task.explain", {"taskId": task_id}, idempotent=True)
+        return str(reply["summary"])
 
     async def kill(self, task_id: str) -> None:
         """Returns without waiting for the task to end. Ignores a task that has already ended."""
         try:
-            await self.request("task.kill", {"taskId": task_id}, repeatable=True)
+            await self.request("task.kill", {"taskId": task_id}, idempotent=True)
         except MesozooError as error:
             if error.code != "TASK_ENDED":
                 raise
 
     async def hold(self, task_id: str) -> None:
         """Keeps a waiting task from starting until it is released."""
-        await self.request("task.hold", {"taskId": task_id}, repeatable=True)
+        await self.request("task.hold", {"taskId": task_id}, idempotent=True)
 
     async def release(self, task_id: str) -> None:
         """Lets a held task start."""
         await self.request("task.release", {"taskId": task_id})
 
     async def retry(self, task_id: str) -> str:
-        """Reruns an ended task, or an array's unfinished elements. Returns the new task's id."""
+        """Reruns an ended task, or an array's unsuccessful elements. Returns the new task's id."""
         request = {"taskId": task_id, "idempotencyKey": f"mesozoo-auto/{secrets.token_hex(16)}"}
-        return str((await self.request("task.retry", request, repeatable=True))["taskId"])
+        return str((await self.request("task.retry", request, idempotent=True))["taskId"])
 
     async def schedule(
         self,
@@ -258,12 +258,12 @@ class Cluster:
         """Adds a schedule under the task's name, and returns it: `nextAtMs` is its first run."""
         with _submit_environment(task, here) as full_request:
             request = {"schedule": expression, "timeZone": time_zone, "task": full_request}
-            return await self.request("cron.add", request, repeatable=True)
+            return await self.request("cron.add", request, idempotent=True)
 
     async def request(
-        self, subject: str, request: Mapping[str, object], *, repeatable: bool = False
+        self, subject: str, request: Mapping[str, object], *, idempotent: bool = False
     ) -> dict[str, Any]:
-        """Sends any request, such as "task.change". Set `repeatable` if it is idempotent."""
+        """Sends any request, such as "task.change". Set `idempotent` if it is safe to repeat."""
         until = time.monotonic() + self.retry_seconds
         definite = True
         while True:
@@ -272,7 +272,7 @@ class Cluster:
             except MesozooError as error:
                 # An earlier attempt whose reply was lost may have taken effect.
                 error.definite = definite = definite and error.definite
-                retryable = error.code in _REJECTED or (repeatable and error.code in _INDEFINITE)
+                retryable = error.code in _REJECTED or (idempotent and error.code in _INDEFINITE)
                 if not retryable or time.monotonic() >= until:
                     raise
             await asyncio.sleep(0.2)

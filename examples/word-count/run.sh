@@ -12,6 +12,6 @@ trap 'rm -f "$files"' EXIT
 find "$directory/" -type f >"$files"
 
 # An array, with one element for each file.
-map=$(mesozoo submit --detach --name map --each "$files" --include map.sh --makes counts.txt -- sh map.sh {})
+map=$(mesozoo submit --detach --name map --each "$files" --include map.sh --artifact counts.txt -- sh map.sh {})
 # Starts when all elements have finished, and receives their artifacts.
 mesozoo submit --name reduce --depends-on "$map" --include reduce.sh -- sh reduce.sh </dev/null

@@ -20,10 +20,13 @@ export function parseJoinedHost(agentId: string): string | undefined {
  */
 export function newAgentId(
   unique: string,
-  { name, machine }: { readonly name?: string | undefined; readonly machine?: string | undefined },
+  {
+    name,
+    joinedHost,
+  }: { readonly name?: string | undefined; readonly joinedHost?: string | undefined },
 ): AgentId {
   const end = `S${Number.parseInt(unique.slice(8), 16) % 10_000}`;
-  if (machine !== undefined) return `${machine}-M${unique.slice(0, 8)}-${end}` as AgentId;
+  if (joinedHost !== undefined) return `${joinedHost}-M${unique.slice(0, 8)}-${end}` as AgentId;
   const readable = name?.replace(/[^A-Za-z0-9_-]+/g, '-').slice(0, 40);
   return `${readable ? `${readable}-` : ''}${unique}-${end}` as AgentId;
 }

@@ -249,7 +249,7 @@ export type AgentLoginReply = {
 };
 
 export const agentLoginEndpoints = {
-  'agent.ask.login': defineEndpoint({
+  'agent.request.login': defineEndpoint({
     description: "Authenticates a client of an agent's HTTP port and returns its grants.",
     request: agentLoginRequest,
     reply: replyType<AgentLoginReply>(),

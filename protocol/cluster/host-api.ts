@@ -1,5 +1,5 @@
 /**
- * Host management (public API): `mz.machine.invite`, `mz.machine.list` and `mz.machine.leave`. The
+ * Host management (public API): `mz.host.invite`, `mz.host.list` and `mz.host.leave`. The
  * leading master authorizes a request, and a supervisor (`mesozoo up`) executes it.
  */
 import { z } from 'zod';
@@ -25,7 +25,7 @@ export const hostAddress = z
   .refine((address) => address !== '0.0.0.0' && address !== '::', addressExpected);
 
 export const hostEndpoints = {
-  'machine.invite': defineEndpoint({
+  'host.invite': defineEndpoint({
     description: 'Creates a join token for one host, valid for an hour.',
     request: z.strictObject({
       coord: z.boolean().default(false).describe('The new host also runs a coord'),
@@ -45,12 +45,12 @@ export const hostEndpoints = {
     audit: auditSettings,
     webUi: false,
   }),
-  'machine.list': defineEndpoint({
+  'host.list': defineEndpoint({
     description: 'Lists the hosts of the cluster and their processes.',
     request: z.strictObject({}),
     reply: replyType<{
       /** Empty until the first `invite`. */
-      readonly machines: readonly HostView[];
+      readonly hosts: readonly HostView[];
       /** The number of join tokens that are still valid. */
       readonly invitations: number;
       /**
@@ -63,13 +63,13 @@ export const hostEndpoints = {
     audit: 'none',
     webUi: false,
   }),
-  'machine.leave': defineEndpoint({
+  'host.leave': defineEndpoint({
     description: 'Decommissions a host once its tasks have ended, and revokes its key.',
     request: z.strictObject({
       name: hostName,
       now: z.boolean().default(false).describe('Kill its tasks instead of waiting for them'),
     }),
-    /** Decommissioning has started. It is complete when `machine.list` no longer shows the host. */
+    /** Decommissioning has started. It is complete when `host.list` no longer shows the host. */
     reply: replyType<Record<string, never>>(),
     permission: 'operator',
     audit: auditSettings,

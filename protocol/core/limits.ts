@@ -82,7 +82,7 @@ export const limits = {
   watchesPerSession: 500_000,
   /** Child names in one reply. A longer list is paged, with `more` set. */
   childrenPerPage: 10_000,
-  /** Znodes that one `get.many` request reads. */
+  /** Znodes that one `get.bulk` request reads. */
   pathsPerGet: 1000,
   /** How long a member keeps trying to answer a read or a ping. */
   requestDeadlineMs: 10_000,
@@ -93,7 +93,7 @@ export const limits = {
    */
   submissionBytes: 512 * 1024,
   filesPerTask: 256,
-  /** Entries of `makes`: each may be a directory or a pattern. */
+  /** Entries of `artifacts`: each may be a directory or a pattern. */
   artifactPatternsPerTask: 64,
   /** Artifact files and directories of one task or array element; one reply lists them all. */
   artifactFilesPerTask: 10_000,

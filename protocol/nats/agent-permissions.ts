@@ -6,7 +6,7 @@ import { ANY_HOST, createSubjects, hostInboxPrefix } from './subjects.ts';
 
 /**
  * Matches the inbox of every connection: `_INBOX.<id>`, `_MZ_INBOX.<role>.<id>`, `_MZ_INBOX.<user
- * or machine>.<name>.<id>`.
+ * or host>.<name>.<id>`.
  */
 const inboxes = ['_INBOX.*', '_MZ_INBOX.*.*', '_MZ_INBOX.*.*.*'];
 
@@ -21,7 +21,7 @@ export function agentPermissions(
   const subjects = createSubjects(cluster);
   return {
     publish: [
-      `${subjects.ofMachine(host)}.>`,
+      `${subjects.fromHost(host)}.>`,
       subjects.agentRequest('*'),
       // For the files of other agents, which require a grant. The other subjects here contain
       // unguessable tokens.

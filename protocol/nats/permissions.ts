@@ -96,7 +96,7 @@ function isOwned({ kind, pattern, publishes, listens }: SubjectRow): boolean {
 /**
  * A login that may use a whole family of subjects gets a wildcard (`task.*`), so that a misspelled
  * request fails with "no responders". `znode.get` is also listed explicitly because it is a prefix
- * of `znode.get.many`; nats-server 2.10.27 denies it otherwise.
+ * of `znode.get.bulk`; nats-server 2.10.27 denies it otherwise.
  */
 function toPatterns(rows: readonly SubjectRow[], prefix: string): string[] {
   const permitted = new Set(rows);

@@ -30,7 +30,7 @@ const requestRows =
 const znode = requestRows<ZnodeRequestName>('znode', 'coord');
 const session = requestRows<keyof SessionReplies>('session', 'coord');
 
-/** The endpoints for agents share the row `agent.ask.*`. */
+/** The endpoints for agents share the row `agent.request.*`. */
 const endpointRows = masterEndpointList
   .filter(({ permission }) => permission !== 'agent')
   .map(
@@ -59,7 +59,7 @@ export const subjectTable: readonly SubjectRow[] = [
     listens: [],
     kind: 'message',
     description:
-      'The same for the agent of a joined host, `<machine>.<token>`, which is the only subscriber. It can reply only under `<inbox>.at.<machine>.`.',
+      'The same for the agent of a joined host, `<host>.<token>`, which is the only subscriber. It can reply only under `<inbox>.at.<host>.`.',
   },
   {
     pattern: 'task.events.*',
@@ -84,7 +84,7 @@ export const subjectTable: readonly SubjectRow[] = [
   },
   znode('create', 'Creates a znode: persistent, ephemeral (in a session) or sequential.'),
   znode('get', "A znode's data and Stat."),
-  znode('get.many', 'The data of several znodes, as many as fit into a message.'),
+  znode('get.bulk', 'The data of several znodes, as many as fit into a message.'),
   znode('set', "Replaces a znode's data."),
   znode('delete', 'Deletes a znode without children.'),
   znode('exists', 'Whether a znode exists, and its Stat.'),
@@ -223,7 +223,7 @@ export const subjectTable: readonly SubjectRow[] = [
     listens: [],
     kind: 'message',
     description:
-      'The same for the agent of a joined host, `<machine>.<id>`, which is the only subscriber.',
+      'The same for the agent of a joined host, `<host>.<id>`, which is the only subscriber.',
   },
   {
     pattern: 'agent.of.*.>',
@@ -241,7 +241,7 @@ export const subjectTable: readonly SubjectRow[] = [
     description: 'A new leader announces itself, so that agents can register.',
   },
   {
-    pattern: 'agent.ask.*',
+    pattern: 'agent.request.*',
     publishes: ['agent'],
     listens: ['master'],
     kind: 'request',

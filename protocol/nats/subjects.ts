@@ -29,7 +29,7 @@ export const inboxPrefixes: Readonly<Record<Role, string>> = {
 
 /** Returns the inbox prefix of a joined host's agent. */
 export function hostInboxPrefix(host: string): string {
-  return `_MZ_INBOX.machine.${host}`;
+  return `_MZ_INBOX.host.${host}`;
 }
 
 /**
@@ -37,7 +37,7 @@ export function hostInboxPrefix(host: string): string {
  * connection.
  */
 export function parseInboxHost(inbox: string): string | undefined {
-  return /^_MZ_INBOX\.machine\.([^.]+)\./.exec(inbox)?.[1];
+  return /^_MZ_INBOX\.host\.([^.]+)\./.exec(inbox)?.[1];
 }
 
 /**
@@ -179,7 +179,7 @@ export function createSubjects(cluster: string, owner: string = LOCAL_USER) {
     /** The agent of a joined host passes its host's name. */
     toMaster: (id: MasterId, host?: string) =>
       host === undefined ? `${cluster}.master.to.${id}` : `${fromHost(host)}.to.${id}`,
-    ofMachine: fromHost,
+    fromHost,
     /**
      * Wildcards that match `toAgent` and `taskAt` for the agents of one joined host; undefined
      * selects the agents of no joined host.
@@ -190,8 +190,8 @@ export function createSubjects(cluster: string, owner: string = LOCAL_USER) {
     seekLeader: (host: string) => `${fromHost(host)}.seek`,
     relayFromHost: (host: string, subject: string) => `${fromHost(host)}.pass.${subject}`,
     leaderAnnouncement: () => `${cluster}.agent.all`,
-    agentRequest: (name: 'inputs' | 'login' | '*') => `${cluster}.agent.ask.${name}`,
-    machine: (name: HostRequestName) => `${owned}.machine.${name}`,
+    agentRequest: (name: 'inputs' | 'login' | '*') => `${cluster}.agent.request.${name}`,
+    host: (name: HostRequestName) => `${owned}.host.${name}`,
     supervisors: (which: 'any' | 'all') => `${cluster}.supervisors.${which}`,
     secrets: () => `${cluster}.secrets.all`,
     historyAll: () => `${cluster}.history.all`,

@@ -421,7 +421,7 @@ export const taskRequests = requestSchemas(taskEndpoints);
 export type TaskReplies = EndpointReplies<typeof taskEndpoints>;
 
 export const agentInputEndpoints = {
-  'agent.ask.inputs': defineEndpoint({
+  'agent.request.inputs': defineEndpoint({
     ...taskEndpoints['task.inputs'],
     description:
       'Like `task.inputs`, for the agent of a joined host that is about to start the task.',

@@ -10,7 +10,7 @@ import { countPorts, validateContainerRequest } from './spec/container-request.t
 import { executionFields } from './spec/execution-settings.ts';
 import { countCheckPorts, NO_NETWORK, usesNetwork } from './spec/health.ts';
 import { text } from './spec/process-text.ts';
-import { makesRequest, outputRequest } from './spec/task-files.ts';
+import { artifactsRequest, outputRequest } from './spec/task-files.ts';
 import { directoryFingerprintPattern, markerFilePattern, variableName } from './spec/task-info.ts';
 import { validateLimits } from './spec/task-limits.ts';
 import { notifyUrl } from './task-completion.ts';
@@ -56,7 +56,7 @@ const fileContent = z.string().max(limits.submissionBytes);
 
 /** Gang scheduling: several ranks that start at the same time or not at all. */
 export const gang = z.strictObject({
-  parts: z.int().min(1).max(limits.ranksPerTask),
+  ranks: z.int().min(1).max(limits.ranksPerTask),
   perAgent: z.int().min(1).max(limits.ranksPerTask).default(1),
 });
 export type Gang = z.output<typeof gang>;
@@ -151,7 +151,7 @@ export const submitRequest = z
       .describe(
         'Files for `stdout` and `stderr`, relative to the working directory, with sbatch patterns such as `out/%a.txt`; `stdout` alone receives both streams. They are truncated unless `append` is set',
       ),
-    makes: makesRequest
+    artifacts: artifactsRequest
       .optional()
       .describe(
         'Artifacts: files and directories that the task must create in its working directory, or else it fails. Dependent tasks receive them in `$MESOZOO_INPUTS`',
@@ -227,7 +227,7 @@ export const submitRequest = z
       .extend({ endsWithFirst: z.boolean().optional() })
       .optional()
       .describe(
-        'Gang scheduling: `parts` ranks, each with these resources, start together, at most `perAgent` per agent. With `endsWithFirst`, the others are killed when rank 0 finishes',
+        'Gang scheduling: `ranks` processes, each with these resources, start together, at most `perAgent` per agent. With `endsWithFirst`, the others are killed when rank 0 finishes',
       ),
     notify: notifyUrl
       .optional()

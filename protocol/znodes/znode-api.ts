@@ -89,7 +89,7 @@ export const znodeRequests = {
    * Reads the data of several znodes, without Stats. The reply covers as many of the first paths as
    * fit into a message.
    */
-  'get.many': z.strictObject({
+  'get.bulk': z.strictObject({
     ...common,
     paths: z.array(z.string()).min(1).max(limits.pathsPerGet),
     linearizable,
@@ -194,7 +194,7 @@ export interface ZnodeReplies {
    * At least one entry, in the order of the paths: the data (in JSON as text or base64), or null if
    * the znode does not exist.
    */
-  'get.many': {
+  'get.bulk': {
     found: (string | Uint8Array | { dataBase64: string } | null)[];
     zxid: number;
   };

@@ -11,7 +11,7 @@ import { type ConnectedTransport, type ConnectOptions, connectTransport } from '
 interface RoleConfig {
   readonly nats: string;
   readonly natsSecret?: string;
-  readonly machine?: string;
+  readonly joinedHost?: string;
   readonly natsKey?: string;
   readonly natsCa?: string;
 }
@@ -28,10 +28,10 @@ export async function connectRole(
     role,
     name,
     ...(config.natsSecret !== undefined && {
-      user: config.machine ?? role,
+      user: config.joinedHost ?? role,
       pass: config.natsSecret,
     }),
-    ...(config.machine !== undefined && { inboxPrefix: hostInboxPrefix(config.machine) }),
+    ...(config.joinedHost !== undefined && { inboxPrefix: hostInboxPrefix(config.joinedHost) }),
     ...(config.natsCa !== undefined && { tls: { ca: config.natsCa } }),
     ...(config.natsKey !== undefined && {
       signNonce: (await import('../net/tls/host-key.ts')).createNkeyAuthenticator(config.natsKey),

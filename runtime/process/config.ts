@@ -114,7 +114,7 @@ function requireAgentSecrets(
   context: z.RefinementCtx,
 ): void {
   const required =
-    config.machine === undefined ? ['natsSecret', 'systemSecret'] : ['machineSecret'];
+    config.joinedHost === undefined ? ['natsSecret', 'systemSecret'] : ['hostSecret'];
   for (const field of required)
     if (config[field] === undefined)
       context.addIssue({ code: 'custom', path: [field], message: 'is missing' });
@@ -224,7 +224,7 @@ const schemas = {
       /**
        * Delays this master's candidacy after its start, so that another master is elected first.
        */
-      standBackSeconds: seconds.optional(),
+      electionDelaySeconds: seconds.optional(),
       /**
        * Time until the tasks of an unreachable agent are lost: if it announced a restart, and
        * otherwise.
@@ -253,10 +253,10 @@ const schemas = {
       ...common,
       ...httpOptions,
       /**
-       * The name under which this host joined. If set, `machineSecret` replaces the shared secrets.
+       * The name under which this host joined. If set, `hostSecret` replaces the shared secrets.
        */
-      machine: token.optional(),
-      machineSecret: secret.optional(),
+      joinedHost: token.optional(),
+      hostSecret: secret.optional(),
       /**
        * Paths of PEM files: the host's key, which authenticates it to NATS, and the cluster's CA
        * certificate.
@@ -295,7 +295,7 @@ const schemas = {
        */
       tasksAtStop: z.enum(['keep', 'requeue', 'end']).default('keep'),
       /** The number of agents that share this host's detected resources. */
-      agentsOnMachine: integer.min(1).max(1000).default(1),
+      agentsPerHost: integer.min(1).max(1000).default(1),
       /** This agent's position among them, which selects its share of the GPUs. */
       agentNumber: integer.min(1).max(1000).optional(),
       attributes: attributes.default({}),
@@ -404,7 +404,7 @@ function formatIssues(kind: ProcessKind, error: z.ZodError): string {
       const field = issue.path[0];
       if (field === undefined) return issue.message;
       if (field === 'natsSecret') return `MESOZOO_${kind.toUpperCase()}_SECRET: ${issue.message}`;
-      if (field === 'machineSecret') return `MESOZOO_MACHINE_SECRET: ${issue.message}`;
+      if (field === 'hostSecret') return `MESOZOO_HOST_SECRET: ${issue.message}`;
       if (field === 'systemSecret') return `MESOZOO_SYSTEM_SECRET: ${issue.message}`;
       return `${toFlagName(String(field))}: ${issue.message}`;
     })

@@ -44,7 +44,7 @@ export class ProcessOracle {
     this.live.get(process.hostname)?.delete(process);
   }
 
-  private checkHost(machine: string, live: ReadonlySet<VirtualProcess>): void {
+  private checkHost(host: string, live: ReadonlySet<VirtualProcess>): void {
     const sum = (name: string) =>
       [...live].reduce((total, { spec }) => total + Number(spec.env[name] ?? 0), 0);
     const cpus = sum(taskEnvironment.cpus);
@@ -52,7 +52,7 @@ export class ProcessOracle {
     if (cpus > this.total.cpus || mem > this.total.mem)
       this.violations.report(
         'no-overcommit',
-        `${machine} runs ${cpus} cpus and ${mem} MiB of ${this.total.cpus} and ${this.total.mem}: ${[...live].map(({ sandbox }) => sandbox).join(', ')}`,
+        `${host} runs ${cpus} cpus and ${mem} MiB of ${this.total.cpus} and ${this.total.mem}: ${[...live].map(({ sandbox }) => sandbox).join(', ')}`,
       );
   }
 }

@@ -25,14 +25,14 @@ describe('scripts', () => {
 
 function launch(command: string, seed = 1, input?: 'stream') {
   const world = new World({ seed });
-  const machine = new HostProcesses({
+  const host = new HostProcesses({
     hostname: 'm1',
     scheduler: world.scheduler,
     random: world.random.fork('m1'),
     trace: world.trace,
   });
   const lifetime = new Lifetime('agent');
-  const port = machine.attach(lifetime);
+  const port = host.attach(lifetime);
   let identity: ProcessIdentity | undefined;
   port.launch(
     { sandbox: 't.1', argv: ['/bin/sh', '-c', command], env: {}, ...(input && { input }) },
@@ -43,24 +43,24 @@ function launch(command: string, seed = 1, input?: 'stream') {
   world.runForMs(20);
   const ends: ProcessEnd[] = [];
   const watch = (by = port) => by.watch('t.1', identity!, (end) => ends.push(end));
-  return { world, machine, lifetime, port, identity: () => identity!, ends, watch };
+  return { world, host, lifetime, port, identity: () => identity!, ends, watch };
 }
 
 test('a process runs, writes its output, and its exit is reported once', () => {
-  const { world, port, ends, watch, machine } = launch('echo hi; sleep 1; exit 3');
+  const { world, port, ends, watch, host } = launch('echo hi; sleep 1; exit 3');
   watch();
   world.runForMs(500);
-  expect([ends, machine.running().length]).toEqual([[], 1]);
+  expect([ends, host.running().length]).toEqual([[], 1]);
   world.runForMs(1000);
-  expect([ends, machine.running().length]).toEqual([[{ kind: 'exited', exitCode: 3 }], 0]);
+  expect([ends, host.running().length]).toEqual([[{ kind: 'exited', exitCode: 3 }], 0]);
   expect(new TextDecoder().decode(port.readOutput('t.1', 'stdout', 0, 100)!.bytes)).toBe('hi\n');
 });
 
 test('a process outlives its agent, whose next run gets its exit status', () => {
-  const { world, machine, lifetime, ends, watch, identity } = launch('sleep 1; exit 4');
+  const { world, host, lifetime, ends, watch, identity } = launch('sleep 1; exit 4');
   lifetime.end();
   world.runForMs(2000);
-  const next = machine.attach(new Lifetime('agent again'));
+  const next = host.attach(new Lifetime('agent again'));
   expect(next.find('t.1')).toEqual(identity());
   watch(next);
   world.runForMs(10);
@@ -99,9 +99,9 @@ test('a process reads its standard input to the end', () => {
 });
 
 test('a power cut ends all processes without an exit record', () => {
-  const { world, machine, ends, watch } = launch('sleep 9');
-  machine.crashHost();
-  watch(machine.attach(new Lifetime('agent again')));
+  const { world, host, ends, watch } = launch('sleep 9');
+  host.crashHost();
+  watch(host.attach(new Lifetime('agent again')));
   world.runForMs(10);
   expect(ends).toEqual([{ kind: 'vanished' }]);
 });

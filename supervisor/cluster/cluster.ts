@@ -338,7 +338,7 @@ export class Cluster {
     const extraArguments = this.options.getExtraArguments?.('master', port) ?? [];
     const history = ['--history', this.options.data.resolve(`master-${number}`)];
     const defersElection = this.options.prefersFirstMaster && number > 1 && !this.hasStarted;
-    const electionDelay = defersElection ? ['--stand-back-seconds', '5'] : [];
+    const electionDelay = defersElection ? ['--election-delay-seconds', '5'] : [];
     return this.buildNodeCommand('master', this.natsUrl, [
       ...identity,
       ...history,
@@ -355,7 +355,7 @@ export class Cluster {
       ...['--name', `agent-${number}`, '--data', this.options.data.resolve(`agent-${number}`)],
       ...['--port', String(port)],
       ...['--ports', taskPorts ?? `${first + portOffset}-${last + portOffset}`],
-      ...['--agents-on-machine', String(this.options.agents), '--agent-number', String(number)],
+      ...['--agents-per-host', String(this.options.agents), '--agent-number', String(number)],
       ...(getExtraArguments?.('agent', port) ?? []),
     ]);
     this.processNamesByChild.set(`agent-${number}`, command[command.lastIndexOf('--name') + 1]!);

@@ -73,7 +73,7 @@ export async function fetchConfiguration(connection: Connection): Promise<Config
 /** Roles and slots are omitted while no master is the leader. */
 export async function fetchCoordStatuses(
   connection: Connection,
-  patienceMs: number,
+  timeoutMs: number,
 ): Promise<{ readonly coords: readonly CoordStatus[]; readonly hasLeadingMaster: boolean }> {
   const [configured, state] = await Promise.all([
     fetchConfiguration(connection),
@@ -81,7 +81,7 @@ export async function fetchCoordStatuses(
       .request<ClusterState>(
         connection.subjects.clusterState(),
         {},
-        { retryTimeoutMs: patienceMs, deadlineMs: patienceMs, idempotent: true },
+        { retryTimeoutMs: timeoutMs, deadlineMs: timeoutMs, idempotent: true },
       )
       .catch((error: unknown) => {
         if (error instanceof MesozooError) return undefined;

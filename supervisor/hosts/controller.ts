@@ -147,7 +147,7 @@ export class HostController {
       invitations.filter((each) => getInvitationState(each, nowMs) === 'open');
     if (openAt(this.store.lastClusterTimeMs).length > 0) await this.store.readClusterTimeMs();
     return {
-      machines: hosts.flatMap((host) => {
+      hosts: hosts.flatMap((host) => {
         const state = states.getState(host.id);
         return state === undefined ? [] : [buildHostView(host, state, agents)];
       }),

@@ -41,7 +41,7 @@ const POLL_MS = 100;
 /** If joining takes longer than this, the supervisor reports what it is waiting for. */
 const SLOW_START_MS = 10_000;
 
-const EMPTY_HOST_LIST: HostReplies['list'] = { machines: [], invitations: 0 };
+const EMPTY_HOST_LIST: HostReplies['list'] = { hosts: [], invitations: 0 };
 
 export interface LocalHostDeps {
   readonly options: UpOptions;

@@ -40,7 +40,7 @@ beforeAll(async () => {
     password: `p_${user}`,
     permissions: agentPermissions('mz', user),
   }));
-  await cluster.configureNats('machines', { logins });
+  await cluster.configureNats('hosts', { logins });
   evil = await eventually(() =>
     connect({
       servers: cluster.natsUrl,
@@ -62,8 +62,8 @@ beforeAll(async () => {
       PATH: process.env.PATH,
       MESOZOO_NATS: cluster.natsUrl,
       MESOZOO_AGENT_SECRET: 'p_far',
-      MESOZOO_MACHINE: 'far',
-      MESOZOO_MACHINE_SECRET: deriveHostSecret(system, 'far'),
+      MESOZOO_JOINED_HOST: 'far',
+      MESOZOO_HOST_SECRET: deriveHostSecret(system, 'far'),
       MESOZOO_DATA: join(cluster.directory, 'far'),
       MESOZOO_HOSTNAME: 'far',
       MESOZOO_PORT: String(farPort),
@@ -116,7 +116,7 @@ const allSubjects = subjectTable
   .map(({ pattern }) => pattern.replaceAll('*', 'far').replace('>', 'x'))
   .flatMap((subject) => [`mz.${subject}`, `mz.as.ada.${subject}`]);
 const inboxes = ['_INBOX.c', '_MZ_INBOX.master.c', '_MZ_INBOX.coord.c', '_MZ_INBOX.agent.c']
-  .concat('_MZ_INBOX.user.ada.c', '_MZ_INBOX.machine.far.c')
+  .concat('_MZ_INBOX.user.ada.c', '_MZ_INBOX.host.far.c')
   .flatMap((inbox) => [`${inbox}.1`, `${inbox}.token.1`, `${inbox}.at.far.token.1`]);
 
 describe('the agent of a joined host', { timeout: 120_000 }, () => {
@@ -127,7 +127,7 @@ describe('the agent of a joined host', { timeout: 120_000 }, () => {
 
   it('exchanges artifacts with other agents', async () => {
     const step = (name: string, where: string[], ...more: string[]) =>
-      runOk('', 'submit', '-n', name, ...where, '--makes', name, ...more);
+      runOk('', 'submit', '-n', name, ...where, '--artifact', name, ...more);
     await step('a', ELSEWHERE, '--', 'echo 1 >a');
     await step('b', ON_FAR, '--depends-on', 'a', '--', '(cat a; echo 2) >b');
     expect(await step('c', ELSEWHERE, '--depends-on', 'b', '--', 'tee c <b')).toContain('1\n2\n');
@@ -161,7 +161,7 @@ describe('the agent of a joined host', { timeout: 120_000 }, () => {
 describe('a hostile agent', { timeout: 120_000 }, () => {
   it('may publish only to request files, inputs and world-readable znodes', async () => {
     expect(await filterAllowed('publish', [...allSubjects, '$SRV.PING'])).toEqual([
-      ...['mz.task.at.far', 'mz.task.at.far.far', 'mz.znode.get', 'mz.agent.ask.far'],
+      ...['mz.task.at.far', 'mz.task.at.far.far', 'mz.znode.get', 'mz.agent.request.far'],
     ]);
   });
 
@@ -211,7 +211,7 @@ describe('a hostile agent', { timeout: 120_000 }, () => {
     const granted = JSON.parse(Buffer.from(access.grant, 'base64url').subarray(32).toString());
     expect(await read(evilSeal.sign(granted))).toMatchObject({ error: { code: 'AUTH_FAILED' } });
     expect(await read(access.grant)).toMatchObject({ data: 'mine\n' });
-    expect(await requestJson(evil, 'mz.agent.ask.inputs', { taskId })).toMatchObject({
+    expect(await requestJson(evil, 'mz.agent.request.inputs', { taskId })).toMatchObject({
       error: { code: 'NO_AUTH' },
     });
   });

@@ -24,7 +24,7 @@ import { reservePortOffset } from '../support/nats-server.ts';
 const entry = join(import.meta.dirname, '../../cli/launcher/mesozoo.mjs');
 const TIMEOUT_MS = 120_000;
 const SMALL = ['--cpus', '0.1', '--mem', '64'];
-const directory = mkdtempSync(join(tmpdir(), 'mesozoo-machines-'));
+const directory = mkdtempSync(join(tmpdir(), 'mesozoo-hosts-'));
 const offsets = new Map<string, number>();
 const getData = (name: string) => new DataDirectory(join(directory, name));
 /** The host whose NATS server the operator connects to. */
@@ -47,7 +47,7 @@ async function operator(...args: string[]): Promise<string> {
 }
 
 async function getLocationArgs(name: string): Promise<string[]> {
-  if (!offsets.has(name)) offsets.set(name, await reservePortOffset(5, [4222, 5050]));
+  if (!offsets.has(name)) offsets.set(name, await reservePortOffset(5, [4222, 5050, 5150, 5250]));
   return ['--data', getData(name).path, '--port-offset', String(offsets.get(name)), '--no-link'];
 }
 
@@ -55,8 +55,8 @@ const invite = async (...args: string[]): Promise<string> =>
   JSON.parse(await operator('invite', '--json', ...args)).token;
 const joinAs = async (name: string, token: string) =>
   mesozoo('join', token, '--name', name, ...(await getLocationArgs(name)));
-const machines = async () =>
-  (JSON.parse(await operator('machines', '--json')) as HostReplies['list']).machines;
+const listHosts = async () =>
+  (JSON.parse(await operator('machines', '--json')) as HostReplies['list']).hosts;
 const getPorts = (name: string) => getHostPorts({ portOffset: offsets.get(name)! });
 const connectToFirst = (login = {}) => connect({ port: 4222 + offsets.get('first')!, ...login });
 
@@ -172,7 +172,7 @@ test('an agent host stores no shared secret, and its key authorizes only its own
   connectWithHostKey = (server) =>
     connect({ port: getPorts(server).nats, tls, authenticator, inboxPrefix, reconnect: false });
   const connection = await connectWithHostKey('first');
-  for (const subject of ['mz.task.submit', 'mz.machine.invite', 'mz.supervisors.any'])
+  for (const subject of ['mz.task.submit', 'mz.host.invite', 'mz.supervisors.any'])
     await expect(connection.request(subject, '{}', { timeout: 30_000 })).rejects.toThrow(
       /Permissions Violation/,
     );
@@ -191,14 +191,14 @@ test('only operators may invite and remove hosts, and both are audited', async (
     inboxPrefix: '_MZ_INBOX.master',
   });
   for (const [name, request] of Object.entries({ invite: {}, leave: { name: agentHost } })) {
-    const subject = `mz.as.ada.machine.${name}`;
+    const subject = `mz.as.ada.host.${name}`;
     const reply = await connection.request(subject, JSON.stringify(request), { timeout: 30_000 });
     expect(reply.json()).toMatchObject({ error: { code: 'NOT_ALLOWED' } });
   }
   await connection.close();
   const audit = await operator('audit');
-  expect(audit).toMatch(/local .* machine.invite/);
-  expect(audit).toMatch(/ada .* machine.leave/);
+  expect(audit).toMatch(/local .* host.invite/);
+  expect(audit).toMatch(/ada .* host.leave/);
   expect(audit).not.toContain('mz1.');
 });
 
@@ -209,14 +209,14 @@ test(
       const joined = await joinAs(name, await invite('--coord', '--master'));
       expect(joined.code, joined.all).toBe(0);
     }
-    const coords = async () => (await machines()).map((machine) => machine.coords);
+    const coords = async () => (await listHosts()).map((host) => host.coords);
     await expect.poll(coords).toEqual([[1], [], [4], [5]]);
     await expect.poll(() => readEnrollment(getData(agentHost))?.servers.length).toBe(3);
     expect((await psByContext()).all).toContain('rejected a connection without credentials');
     // Pause instead of killing, so that no connection is closed, as in a power loss.
     signalAll('first', 'SIGSTOP');
     operatorHost = 'd';
-    const isAway = async () => (await machines())[0]?.state === 'away';
+    const isAway = async () => (await listHosts())[0]?.state === 'away';
     await expect.poll(isAway, { timeout: 60_000 }).toBe(true);
     expect(await operator('submit', ...SMALL, '--on', agentHost, '--', 'echo on')).toBe('on');
     await operator('leave', readEnrollment(getData('first'))!.name);
@@ -241,7 +241,7 @@ test(
     const connections = await Promise.all(['d', 'e'].map(connectWithHostKey));
     const left = mesozoo('leave', ...data);
     await expect.poll(() => operator('agent', 'ls')).toContain('draining');
-    expect((await machines())[0]).toMatchObject({ state: 'leaving', tasks: 1 });
+    expect((await listHosts())[0]).toMatchObject({ state: 'leaving', tasks: 1 });
     await endTask(taskId, 'last');
     expect(await left).toMatchObject({ code: 0 });
     await Promise.all(connections.map((connection) => connection.closed()));

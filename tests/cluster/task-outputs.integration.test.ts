@@ -91,7 +91,7 @@ describe('results', { timeout: 120_000 }, () => {
     ['submit -o /proc/none/out -- true', 1, /failed: its output cannot be written.*name a file/],
     ['submit -o %q -- true', 2, /after "%" one of/],
     [
-      'submit --makes model.bin -- true',
+      'submit --artifact model.bin -- true',
       1,
       /cannot collect the artifact model.bin: there is no such file/,
     ],
@@ -106,7 +106,7 @@ describe('results', { timeout: 120_000 }, () => {
   it('are passed to a dependent task on another agent, and can be copied with cp', async () => {
     const produce = 'mkdir -p d/empty; head -c 5000000 /dev/urandom >d/big; sha256sum d/big >d/sum';
     const producer: TaskView = JSON.parse(
-      await runOk(`mesozoo submit --json -n maker --no-cwd --makes d -- '${produce}'`),
+      await runOk(`mesozoo submit --json -n maker --no-cwd --artifact d -- '${produce}'`),
     );
     const elsewhere = `--no-cwd --constraint 'agentId!=${producer.attempt!.agentId}'`;
     const check = 'test -d d/empty && sha256sum -c d/sum';
@@ -127,7 +127,7 @@ describe('results', { timeout: 120_000 }, () => {
   it('of an element go to the same element of the next array', async () => {
     const array = { indices: '1-3' };
     const tasks = [
-      { name: 'first', array, makes: ['f'], command: 'echo "of $MESOZOO_INDEX" >f' },
+      { name: 'first', array, artifacts: ['f'], command: 'echo "of $MESOZOO_INDEX" >f' },
       {
         name: 'second',
         array,

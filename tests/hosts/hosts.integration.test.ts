@@ -98,10 +98,10 @@ describe.skipIf(await ensurePrograms()).each(servers)(
     let farJoinCommand: string;
 
     const operator = (args: string) => operatorHost.runOk(`mesozoo ${args}`);
-    const machines = async () =>
-      (JSON.parse(await operator('machines --json')) as HostReplies['list']).machines;
+    const listHosts = async () =>
+      (JSON.parse(await operator('machines --json')) as HostReplies['list']).hosts;
     const getState = async ({ name }: Host) =>
-      (await machines()).find((each) => each.name === name)?.state;
+      (await listHosts()).find((each) => each.name === name)?.state;
     const runHostnameOn = ({ name }: Host) => operator(`submit ${SMALL} --on ${name} -- hostname`);
 
     /**
@@ -218,7 +218,7 @@ describe.skipIf(await ensurePrograms()).each(servers)(
     test('three hosts run one coord each', async () => {
       for (const host of [second, third])
         await host.runOk(await operator('invite --coord --master'));
-      const coords = async () => (await machines()).map((host) => host.coords.length);
+      const coords = async () => (await listHosts()).map((host) => host.coords.length);
       await expect.poll(coords, pollOptions).toEqual([1, 0, 1, 1]);
       expect(await runHostnameOn(second)).toBe('second');
     });
@@ -257,7 +257,7 @@ describe.skipIf(await ensurePrograms()).each(servers)(
       await finish();
       expect(await runHostnameOn(far)).toBe('far');
       await operator('leave first --now');
-      expect((await machines()).map(({ name }) => name)).toEqual(['far', 'second', 'third']);
+      expect((await listHosts()).map(({ name }) => name)).toEqual(['far', 'second', 'third']);
     });
 
     test('a host leaves after its task has ended; its systemd unit is removed, and a copy of its key is useless', async () => {
@@ -277,7 +277,7 @@ describe.skipIf(await ensurePrograms()).each(servers)(
       expect((await far.run('mesozoo up --data stolen')).all).toContain(
         'has been removed from the cluster',
       );
-      expect((await machines()).map(({ name }) => name)).toEqual(['second', 'third']);
+      expect((await listHosts()).map(({ name }) => name)).toEqual(['second', 'third']);
     });
   },
 );

@@ -54,7 +54,7 @@ export class VirtualCluster {
   readonly coord: CoordNode;
   readonly masters: readonly Server<MasterActor>[];
   /** Each agent has 2 cpus, 1024 MiB of memory and 4096 MiB of disk. */
-  readonly agents: readonly (Server<AgentActor> & { readonly machine: HostProcesses })[];
+  readonly agents: readonly (Server<AgentActor> & { readonly hostProcesses: HostProcesses })[];
   private readonly client = new Lifetime('client');
   readonly nats = new SimulatedConnection(this.world.server, this.client, {
     node: 'client',
@@ -176,14 +176,14 @@ export class VirtualCluster {
     const [name, port] = [`agent-${number}`, getHttpPort('agent', number, 0)];
     const { scheduler, trace } = this.world;
     const random = this.world.random.fork(name);
-    const machine = new HostProcesses({ hostname: name, scheduler, random, trace });
+    const hostProcesses = new HostProcesses({ hostname: name, scheduler, random, trace });
     const process = new SimulatedProcess<AgentActor>({
       world: this.world,
       name,
       inboxPrefix: inboxPrefixes.agent,
       listens: true,
       disk: new SimulatedDisk(scheduler, random.fork('disk')),
-      processes: machine,
+      processes: hostProcesses,
       create: (ports) =>
         new AgentActor(ports as AgentPorts, {
           ...common,
@@ -195,7 +195,7 @@ export class VirtualCluster {
           http: { host: common.ip, ...options.http, port },
         }),
     });
-    return { port, process, machine };
+    return { port, process, hostProcesses };
   }
 }
 

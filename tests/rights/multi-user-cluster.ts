@@ -103,9 +103,9 @@ export function createObjectsOfAda(users: MultiUserCluster) {
     notify: `http://localhost/${SECRET}`,
   };
   const submit = (more: object) => users.submit('ada', { ...personal, ...more });
-  cluster.agents[0]!.machine.directories.set(`/${SECRET}/${MARKER_FILE}`, '1:2:3');
+  cluster.agents[0]!.hostProcesses.directories.set(`/${SECRET}/${MARKER_FILE}`, '1:2:3');
   const objects = {
-    running: submit({ command: `echo ${SECRET}; sleep 1000`, makes: [SECRET] }),
+    running: submit({ command: `echo ${SECRET}; sleep 1000`, artifacts: [SECRET] }),
     failed: submit({ command: 'false' }),
     waiting: submit({ cwd: `/${SECRET}`, cwdMarker: MARKER_FILE, resources: { cpus: 100 } }),
     array: submit({ array: { values: [SECRET, SECRET] }, held: true }),

@@ -99,9 +99,9 @@ const rows: readonly Row[] = [
   ['cluster.undrain', 'operators', { agentId }],
   ['cluster.gone', 'operators', { agentId }],
   ['cluster.unreserve', 'operators', { agentId, role: 'lab' }],
-  ['machine.list', 'everybody', {}],
-  ['machine.invite', 'operators', {}],
-  ['machine.leave', 'operators', { name: 'none' }],
+  ['host.list', 'everybody', {}],
+  ['host.invite', 'operators', {}],
+  ['host.leave', 'operators', { name: 'none' }],
   ['role.list', 'everybody', {}],
   ['role.preview', 'everybody', { roles: [{ role: 'lab', weight: 2 }] }],
   ['role.apply', 'operators', { roles: [{ role: 'lab', weight: 2 }] }],
@@ -121,7 +121,7 @@ const rows: readonly Row[] = [
 ];
 
 /** Endpoints for agents, which cannot be reached through a user's subjects. */
-const agentEndpoints = ['agent.ask.inputs', 'agent.ask.login'];
+const agentEndpoints = ['agent.request.inputs', 'agent.request.login'];
 
 test('every endpoint of the master has a rule', () => {
   expect(new Set([...rows.map(([name]) => name), ...agentEndpoints])).toEqual(new Set(routes));
@@ -180,7 +180,7 @@ describe.each(rows)('%s (%s) %j', (name, rule, payload) => {
       );
       if (user !== 'nil' && user !== 'eve') continue;
       // Host requests need a supervisor, which this cluster lacks.
-      if (name !== 'machine.list') expect(answer.error).toBeUndefined();
+      if (name !== 'host.list') expect(answer.error).toBeUndefined();
       expect(JSON.stringify(answer)).not.toMatch(new RegExp(`${SECRET}|${MESSAGE}`));
     }
   });

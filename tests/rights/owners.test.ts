@@ -88,7 +88,7 @@ test("a role's per-user limit counts by owner, even if a framework names another
   expect(users.getErrorCode('ada', 'framework.call', asking('top'))).toBe('NOT_ALLOWED');
   users.do('ada', 'framework.call', asking('lab'));
   const explain = { type: 'EXPLAIN', ...own, explain: { request_id: 'r' } };
-  expect(users.do('ada', 'framework.call', explain).waitingFor).toBe('bound');
+  expect(users.do('ada', 'framework.call', explain).waitingFor).toBe('quota');
   // Otherwise eve would get the stream of the first subscription.
   const again = { type: 'SUBSCRIBE', subscribe: { framework_info }, events };
   expect(users.getErrorCode('eve', 'framework.call', again)).toBe('NOT_ALLOWED');
@@ -120,7 +120,7 @@ test("bulk actions default to the caller's tasks and skip those of others; a ret
 
 test("a task may depend on another user's task, but not on its artifacts", () => {
   const users = new MultiUserCluster();
-  const producer = users.submit('ada', { makes: ['out'] });
+  const producer = users.submit('ada', { artifacts: ['out'] });
   const dependent = request({ dependsOn: [producer] });
   expect(users.getErrorCode('eve', 'task.submit', dependent)).toBe('NOT_ALLOWED');
   for (const user of ['ada', 'oli']) users.do(user, 'task.submit', dependent);
@@ -170,7 +170,7 @@ test('a non-root agent runs only the tasks of its own user, whatever account the
     'TASK_QUEUED',
     'TASK_FAILED',
   ]);
-  expect(users.do('eve', 'task.explain', { taskId: ofEve }).why).toBe(
+  expect(users.do('eve', 'task.explain', { taskId: ofEve }).summary).toBe(
     'no agent can run tasks as the account eve',
   );
 });

@@ -3,4 +3,4 @@
  * need not strip types. scripts/bundle.ts builds the scripts and fills in this table; it is empty
  * when running from source.
  */
-export const pageBundles: Readonly<Record<string, string>> = {};
+export const browserBundles: Readonly<Record<string, string>> = {};

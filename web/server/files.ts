@@ -8,7 +8,7 @@ import { readdir, readFile, stat } from 'node:fs/promises';
 import { stripTypeScriptTypes } from 'node:module';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { pageBundles } from './bundles.ts';
+import { browserBundles } from './bundles.ts';
 
 export interface ServedFile {
   readonly body: Buffer;
@@ -109,7 +109,7 @@ export class StaticFiles {
 
   private resolvePath(path: string): string | undefined {
     if (path === '/') return join(this.directory, 'index.html');
-    if (Object.hasOwn(pageBundles, path)) return pageBundles[path];
+    if (Object.hasOwn(browserBundles, path)) return browserBundles[path];
     if (path === '/cluster/') return join(this.directory, 'cluster', 'index.html');
     if (path.startsWith('/protocol/')) {
       const name = path.slice('/protocol/'.length);

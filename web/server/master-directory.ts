@@ -59,7 +59,7 @@ export class MasterDirectory {
 
   private async read(): Promise<void> {
     const { requests, cluster } = this.deps;
-    const requestZnode = <Name extends 'children' | 'get.many'>(name: Name, body: object) =>
+    const requestZnode = <Name extends 'children' | 'get.bulk'>(name: Name, body: object) =>
       requests.read<ZnodeReplies[Name]>(
         createSubjects(cluster).znode(name),
         { ...body, linearizable: false },
@@ -70,7 +70,7 @@ export class MasterDirectory {
       .filter((name) => name.startsWith(treePaths.masterPrefix))
       .slice(0, MASTERS_MAX)
       .map((name) => `${treePaths.masters}/${name}`);
-    const read = paths.length === 0 ? undefined : await requestZnode('get.many', { paths });
+    const read = paths.length === 0 ? undefined : await requestZnode('get.bulk', { paths });
     if (read === undefined) return;
     this.masters = read.found.flatMap((text) => {
       const address = typeof text === 'string' && decodeMasterAddress(Buffer.from(text));

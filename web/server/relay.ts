@@ -81,7 +81,12 @@ export class Relay {
     const subject = this.resolveSubject(endpoint);
     if (subject === undefined)
       return serializeError('BAD_REQUEST', `endpoint "${endpoint}" is not available to the web UI`);
-    return this.deps.requests.send(subject, body, timeoutMs, `page:${this.deps.principal.address}`);
+    return this.deps.requests.send(
+      subject,
+      body,
+      timeoutMs,
+      `web-ui:${this.deps.principal.address}`,
+    );
   }
 
   private send(id: number, reply: string): void {

@@ -38,7 +38,7 @@ export class RequestClient {
     const { transport, random } = deps;
     this.inbox = `${transport.inbox}.${Buffer.from(random.bytes(12)).toString('hex')}`;
     const subscribe = (inbox: string, validate: (text: string) => string) =>
-      transport.subscribe(`${inbox}.page.>`, ({ subject, payload, status }) =>
+      transport.subscribe(`${inbox}.web-ui.>`, ({ subject, payload, status }) =>
         this.pending.get(subject)?.(
           status === NO_RESPONDERS
             ? serializeError('UNAVAILABLE')
@@ -58,13 +58,13 @@ export class RequestClient {
   /**
    * Never rejects: failures are returned as `{error}` replies. `from` is recorded in the audit log.
    */
-  send(subject: string, body: object, timeoutMs: number, from = 'page'): Promise<string> {
+  send(subject: string, body: object, timeoutMs: number, from = 'web-ui'): Promise<string> {
     const { transport, clock } = this.deps;
     if (!transport.isConnected())
       return Promise.resolve(serializeError('UNAVAILABLE', 'this master is not connected to NATS'));
     const host = parseSubjectHost(subject);
     const inbox = host === undefined ? this.inbox : hostWritableInbox(transport.inbox, host);
-    const reply = `${inbox}.page.${++this.count}.${originToken(from)}`;
+    const reply = `${inbox}.web-ui.${++this.count}.${originToken(from)}`;
     return new Promise((resolve) => {
       const timer = clock.after(timeoutMs, () => end(serializeError('TIMEOUT')));
       const end = (text: string) => {

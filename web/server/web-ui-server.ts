@@ -17,7 +17,7 @@ import { getTcpEnds } from '../../runtime/net/tcp-ends.ts';
 import { rejectedCode } from '../model/inspector-protocol.ts';
 import { livePath, relayPath, type Session, sandboxPath } from '../model/relay-protocol.ts';
 import { authenticate, type HttpHandler, type Principal } from './authentication.ts';
-import { pageBundles } from './bundles.ts';
+import { browserBundles } from './bundles.ts';
 import { buildHeaders, type ServedFile, StaticFiles } from './files.ts';
 import { EventHub, type EventHubOptions } from './inspector/event-hub.ts';
 import { MasterDirectory } from './master-directory.ts';
@@ -156,7 +156,7 @@ export class WebUiServer {
    */
   private async index(): Promise<ServedFile | undefined> {
     const file = await this.files.read('/cluster/');
-    if (file === undefined || '/cluster/main.ts' in pageBundles) return file;
+    if (file === undefined || '/cluster/main.ts' in browserBundles) return file;
     const links = (await this.files.list('cluster'))
       .filter((path) => path.endsWith('.ts'))
       .map((path) => `<link rel="modulepreload" href="/web${path}">`);

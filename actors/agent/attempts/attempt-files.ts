@@ -70,17 +70,17 @@ export function storeResults(
     output,
     user,
     working_directory: directory,
-    makes: declared,
+    artifacts: declared,
   } = attempt.task!.info.command!;
-  const makes = isTaskRequest(attempt) ? declared : undefined;
+  const artifacts = isTaskRequest(attempt) ? declared : undefined;
   const status = statusNow();
   const isOwnEnd = attempt.stopping === undefined && status.state !== 'TASK_LOST';
-  if (files === undefined || (output ?? makes) === undefined || !isOwnEnd) {
+  if (files === undefined || (output ?? artifacts) === undefined || !isOwnEnd) {
     done(status);
     return;
   }
   const { exitCode, ...facts } = status;
-  const exit = { attemptId: attempt.attemptId, user, directory, output, makes, exitCode };
+  const exit = { attemptId: attempt.attemptId, user, directory, output, artifacts, exitCode };
   attempt.transfer = files.finalize(exit, (failure) => {
     if (failure === undefined || attempt.stopping !== undefined) done(statusNow());
     else

@@ -27,7 +27,7 @@ export interface AgentIdentity {
 interface IdentityScope {
   readonly cluster: string;
   readonly name?: string;
-  readonly machine?: string;
+  readonly joinedHost?: string;
 }
 
 /**
@@ -36,7 +36,7 @@ interface IdentityScope {
  */
 export function readIdentity(
   storage: Storage,
-  { cluster, machine }: IdentityScope,
+  { cluster, joinedHost }: IdentityScope,
   log: Logger,
 ): AgentIdentity | undefined {
   if (!storage.list().some((file) => file.name === FILE)) return undefined;
@@ -56,7 +56,7 @@ export function readIdentity(
       'WRONG_DATA_DIRECTORY',
       `the agent's data belong to the cluster "${identity.cluster}", not "${cluster}": use another directory`,
     );
-  if (parseJoinedHost(identity.agentId) === machine) return identity;
+  if (parseJoinedHost(identity.agentId) === joinedHost) return identity;
   log.warn('the host has rejoined: starting as a new agent', { was: identity.agentId });
   return undefined;
 }

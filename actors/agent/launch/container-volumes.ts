@@ -9,10 +9,13 @@ import type {
 import { getParameterValues } from '../../../protocol/tasks/spec/docker-parameters.ts';
 import type { EngineVolume, Mount } from '../../ports/containers.ts';
 
-/** With `makesHostPaths`, missing host paths are created, as Mesos does for the type DOCKER. */
-export function translateVolumes({ volumes = [], docker }: ContainerInfo, makesHostPaths = false) {
+/** With `createsHostPaths`, missing host paths are created, as Mesos does for the type DOCKER. */
+export function translateVolumes(
+  { volumes = [], docker }: ContainerInfo,
+  createsHostPaths = false,
+) {
   const all = [
-    ...volumes.map((volume) => translateVolume(volume, makesHostPaths)),
+    ...volumes.map((volume) => translateVolume(volume, createsHostPaths)),
     ...getParameterValues(docker?.parameters, 'volume').map((text) => {
       const [name, target, mode] = text.split(':');
       return toMountOrVolume({ name: name!, target: target!, readOnly: mode === 'ro' });

@@ -35,7 +35,7 @@ export function withContainer(spec: LaunchSpec, info: TaskInfo): LaunchSpec {
     return { ...spec, container: { kind: 'sandbox', ...common, network } };
   }
   const { argv, entrypoint } = buildCommand(info);
-  const { makes, inputs } = info.command!;
+  const { artifacts, inputs } = info.command!;
   const ofImage: ImageSpec = {
     kind: 'image',
     ...common,
@@ -44,7 +44,7 @@ export function withContainer(spec: LaunchSpec, info: TaskInfo): LaunchSpec {
     engineVolumes,
     prefersImageUser: isAsInMesos,
     alwaysPull: docker?.force_pull_image ?? mesos?.image?.cached === false,
-    startsInSandbox: (makes ?? inputs ?? spec.files) !== undefined,
+    startsInSandbox: (artifacts ?? inputs ?? spec.files) !== undefined,
     network: getNetwork(container),
     published: getPublishedPorts(container),
     privileged: docker?.privileged === true,

@@ -6,8 +6,8 @@ import { AgentWorld, launchMessage } from '../testing/world.ts';
 const HOUR_MS = 3_600_000;
 
 function running(options: Partial<AgentOptions> = {}) {
-  const machine = { bootId: 'first' };
-  const uptime = () => ({ ...machine, ms: world.clock.nowMs });
+  const host = { bootId: 'first' };
+  const uptime = () => ({ ...host, ms: world.clock.nowMs });
   const world: AgentWorld = AgentWorld.registered({ uptime, ...options });
   world.launch('a.1', { timeoutMs: 60_000 });
   const last = () =>
@@ -15,7 +15,7 @@ function running(options: Partial<AgentOptions> = {}) {
       ...world.updates('a.1'),
       ...world.messages('register').flatMap(({ attempts }) => attempts[0]?.unacknowledged ?? []),
     ].sort((a, b) => b.number - a.number)[0];
-  return { world, machine, last };
+  return { world, host, last };
 }
 
 it('a shutdown leaves running attempts alone, and releases those that have not begun', () => {
@@ -82,10 +82,10 @@ it.each([
   ['first', 'REASON_EXIT_UNKNOWN'],
   ['second', 'REASON_AGENT_RESTARTED'],
 ])('what is gone in the %s boot is lost with %s', (bootId, reason) => {
-  const { world, machine, last } = running();
+  const { world, host, last } = running();
   world.crash();
   world.processes.end('a.1', { kind: 'vanished' });
-  machine.bootId = bootId;
+  host.bootId = bootId;
   world.restart();
   expect(last()).toMatchObject({ state: 'TASK_LOST', reason });
 });

@@ -32,10 +32,10 @@ export interface AgentOptions {
    * The name of the agent's joined host. If set, the agent acts only for that host and has no
    * session.
    */
-  readonly machine?: string;
+  readonly joinedHost?: string;
   /**
    * The system's `user:password` for the digest scheme, which protects the agent's znode and
-   * unseals payloads. With `machine` it is that host's secret.
+   * unseals payloads. With `joinedHost` it is that host's secret.
    */
   readonly digest: string;
   /** An absolute path, for display only. */

@@ -208,7 +208,7 @@ export class FakeCoord {
     if (name === 'exists')
       return { exists: node !== undefined, ...(node && { stat: { ...node.stat } }), zxid };
     if (name === 'sync') return { zxid };
-    if (name === 'get.many') {
+    if (name === 'get.bulk') {
       const paths = request.paths as string[];
       return { found: paths.map((each) => this.nodes.get(each)?.data ?? null), zxid };
     }

@@ -63,7 +63,7 @@ export interface Bootstrap {
  * member whose disk was wiped rejoins, whatever its command line, and never creates a second
  * cluster.
  */
-export const BOOTSTRAP_FILE = 'founding';
+export const BOOTSTRAP_FILE = 'bootstrap';
 
 export function encodeBootstrap(bootstrap: Bootstrap): Uint8Array {
   return Buffer.from(`${JSON.stringify(bootstrap)}\n`);

@@ -31,8 +31,8 @@ export interface TaskDescription extends ExecutionSettings {
   /** Bundled frameworks only: the encrypted payload, which only agents can open. */
   readonly sealed?: string;
   readonly secretsId?: string;
-  /** Used by the `tasks` framework only; see `makes` and `inputs` of `TaskInfo`. */
-  readonly makes?: DeclaredArtifacts;
+  /** Used by the `tasks` framework only; see `artifacts` and `inputs` of `TaskInfo`. */
+  readonly artifacts?: DeclaredArtifacts;
   readonly inputs?: boolean;
 
   readonly labels?: Readonly<Record<string, string>>;
@@ -78,7 +78,7 @@ export function taskInfo(task: TaskDescription): TaskInfoInput {
 
 function toCommandInfo(task: TaskDescription): TaskInfoInput['command'] {
   const { command, argv, image, env, user, cwd, stdin, uris } = task;
-  const { output, makes, inputs, sealed, secretsId } = task;
+  const { output, artifacts, inputs, sealed, secretsId } = task;
   // With an image, `arguments` does not repeat the program as argv[0].
   const program =
     argv === undefined
@@ -94,7 +94,7 @@ function toCommandInfo(task: TaskDescription): TaskInfoInput['command'] {
     ...pickProcessSettings(task),
     ...(output !== undefined && { output }),
     ...(uris !== undefined && { uris: uris.map(toCommandUri) }),
-    ...(makes !== undefined && { makes }),
+    ...(artifacts !== undefined && { artifacts }),
     ...(inputs === true && { inputs }),
     ...(sealed !== undefined && { sealed }),
     ...(secretsId !== undefined && { secrets_id: secretsId }),

@@ -16,9 +16,9 @@ import type { ExecutorManager } from '../launches/executors.ts';
 import type { StatusUpdateHandler } from '../launches/status-updates.ts';
 import type { Agent } from '../model/agent.ts';
 import { isConnected } from '../model/agent.ts';
-import type { Directories } from '../relay/directories.ts';
+import type { DirectoryProber } from '../relay/directories.ts';
 import type { JoinedHostProxy } from '../relay/joined-hosts.ts';
-import type { OutputRelay } from '../relay/relay.ts';
+import type { AgentRelay } from '../relay/relay.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 import type { EventBus } from '../state/event-bus.ts';
@@ -41,8 +41,8 @@ export interface AgentInboxDeps {
   readonly liveness: LivenessMonitor;
   readonly registration: RegistrationHandler;
   readonly updates: StatusUpdateHandler;
-  readonly relay: OutputRelay;
-  readonly directories: Directories;
+  readonly relay: AgentRelay;
+  readonly directories: DirectoryProber;
   readonly executors: ExecutorManager;
   readonly volumes: VolumeManager;
   readonly schedule: MaintenanceSchedule;
@@ -154,11 +154,11 @@ function createHandlers(deps: AgentInboxDeps): RegisteredHandlers {
     },
     presence: (message, agent) => deps.joinedHosts.updatePresence(agent, message),
     leaving: ({ restarts }, agent) => liveness.onLeaving(agent, restarts),
-    outputRead: (message) => relay.answered(message),
-    following: (message) => relay.answered(message),
-    attached: (message) => relay.answered(message),
-    executed: (message) => relay.answered(message),
-    signalled: (message) => relay.answered(message),
-    directoryProbed: (message) => directories.answered(message),
+    outputRead: (message) => relay.onReply(message),
+    following: (message) => relay.onReply(message),
+    attached: (message) => relay.onReply(message),
+    executed: (message) => relay.onReply(message),
+    signalled: (message) => relay.onReply(message),
+    directoryProbed: (message) => directories.onReply(message),
   };
 }

@@ -50,10 +50,10 @@ import { MaintenanceController } from '../operators/maintenance-controller.ts';
 import { Operators } from '../operators/operators.ts';
 import { ReservationManager } from '../operators/reservation-manager.ts';
 import { WriteBatcher } from '../persistence/write-batcher.ts';
-import { CoordStates } from '../relay/coords.ts';
-import { Directories } from '../relay/directories.ts';
+import { CoordStatusCollector } from '../relay/coords.ts';
+import { DirectoryProber } from '../relay/directories.ts';
 import { JoinedHostProxy } from '../relay/joined-hosts.ts';
-import { OutputRelay } from '../relay/relay.ts';
+import { AgentRelay } from '../relay/relay.ts';
 import { Allocator } from '../scheduling/allocator/allocator.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import { policies } from '../scheduling/policies/policies.ts';
@@ -189,14 +189,14 @@ export function addLaunchLayer(below: ReturnType<typeof addOfferLayer>) {
 export function addAgentLayer(below: ReturnType<typeof addLaunchLayer>) {
   const { timing, users, writes, leader, epoch } = below;
   const joinedHosts = new JoinedHostProxy(below);
-  const relay = new OutputRelay({
+  const relay = new AgentRelay({
     ...below,
     joinedHosts,
     timeoutMs: timing.relayTimeoutMs,
     getCredentialVersion: (name) => users.getCredentialVersion(name),
     afterCommit: (effect) => writes.afterCommit(effect),
   });
-  const directories = new Directories({ ...below, isSettled: () => leader.isSettled() });
+  const directories = new DirectoryProber({ ...below, isSettled: () => leader.isSettled() });
   const liveness = new LivenessMonitor(below);
   const registration = new RegistrationHandler(below);
   return {
@@ -205,7 +205,10 @@ export function addAgentLayer(below: ReturnType<typeof addLaunchLayer>) {
     relay,
     directories,
     liveness,
-    coords: new CoordStates({ ...below, gatherMs: timing.coordStatusWaitMs }, String(epoch)),
+    coords: new CoordStatusCollector(
+      { ...below, gatherMs: timing.coordStatusWaitMs },
+      String(epoch),
+    ),
     inbox: new AgentInbox({ ...below, joinedHosts, relay, directories, liveness, registration }),
   };
 }

@@ -29,7 +29,7 @@ import { IDLE_TICKS } from '../config/options.ts';
 import { createKernel, type Kernel, type ServingLeadership, tickKernel } from '../kernel/kernel.ts';
 import type { KernelDeps } from '../kernel/layers.ts';
 import type { Counts, LeaderMetricsInput } from '../metrics/prometheus.ts';
-import { Supervisors } from '../relay/supervisors.ts';
+import { SupervisorRelay } from '../relay/supervisors.ts';
 import { PLACEMENTS_PER_TURN } from '../scheduling/allocator/allocator.ts';
 import { VolumeController } from '../volumes/volume-controller.ts';
 import type { RecoveredLaunches } from './recovered-launches.ts';
@@ -51,7 +51,7 @@ export class Leadership implements ServingLeadership {
   readonly kernel: Kernel;
   readonly natsApi: NatsDispatcher;
   private readonly deps: LeadershipDeps;
-  private readonly supervisors: Supervisors;
+  private readonly supervisors: SupervisorRelay;
   private readonly recovery: Recovery;
   /**
    * Launches are loaded in time slices: 100,000 at once would block the session's pings for
@@ -123,7 +123,7 @@ export class Leadership implements ServingLeadership {
       users,
       taskWithVolume,
     });
-    this.supervisors = new Supervisors(this.kernel);
+    this.supervisors = new SupervisorRelay(this.kernel);
     this.natsApi = new NatsDispatcher({
       cluster: options.cluster,
       epoch,
@@ -182,7 +182,7 @@ export class Leadership implements ServingLeadership {
     });
     kernel.eventBus.allocationTimes.add(kernel.clock.monotonicMs() - beganMs);
     const made = kernel.offers.sendOffers(allocation.placements);
-    const more = kernel.offerTimeouts.makeUnprovenOptimistic(made) || allocation.more;
+    const more = kernel.offerTimeouts.releaseContendedOffers(made) || allocation.more;
     if (this.areOffersDue && !more) {
       this.areOffersDue = false;
       kernel.preemptor.preempt();
@@ -309,7 +309,7 @@ export class Leadership implements ServingLeadership {
     const toMs = kernel.clock.wallMs();
     yield* forEachInSteps([...kernel.launches.all()], (launch) => {
       const { chart, role, resources, stagedAtMs: fromMs } = launch;
-      if (chart.region === 'ended') launch.framework.endedLaunches += 1;
+      if (chart.outerState === 'ended') launch.framework.endedLaunches += 1;
       if (chart.isFinal) kernel.launches.remove(launch);
       else if (chart.isActive) held.push({ role, resources, fromMs, toMs });
     });
@@ -353,7 +353,7 @@ export class Leadership implements ServingLeadership {
       kernel.subjects.toMaster(this.deps.options.masterId),
       (delivery) => kernel.inbox.receive(delivery),
     );
-    kernel.joinedHosts.begin((delivery, machine) => kernel.inbox.receive(delivery, machine));
+    kernel.joinedHosts.begin((delivery, host) => kernel.inbox.receive(delivery, host));
     // Runs the first tick soon, for deadlines that expired while there was no leader.
     this.scheduleTick(false);
     this.deps.master.onRecovered();

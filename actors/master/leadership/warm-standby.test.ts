@@ -47,7 +47,7 @@ function requestsAt({ coord }: SmallCluster): { name: string; paths: string[] }[
 
 function countRecords({ actor }: RunningMaster): number | undefined {
   const families = actor.metricFamilies();
-  return families.find(({ name }) => name.endsWith('_read_ahead'))?.samples[0]?.value;
+  return families.find(({ name }) => name.endsWith('_preloaded_records'))?.samples[0]?.value;
 }
 
 test('the new leader reads only the changed znodes, and has the current state', () => {

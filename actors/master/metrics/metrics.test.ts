@@ -167,7 +167,7 @@ test('Prometheus gets the same values from the leader, and no cluster metrics fr
   expect([...ofOther.keys()]).toEqual([
     'mesozoo_master_info',
     'mesozoo_master_leading',
-    'mesozoo_master_records_read_ahead',
+    'mesozoo_master_preloaded_records',
     'a',
   ]);
   expect(ofOther.get('mesozoo_master_leading')?.samples.get('')).toBe(0);

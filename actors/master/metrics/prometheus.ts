@@ -17,7 +17,7 @@ export interface MasterMetricsInput {
   readonly version: string;
   /** Metrics of the process. */
   readonly series: readonly SingleMetric[];
-  readonly recordsReadAhead: number;
+  readonly preloadedRecords: number;
   /** Set only on the leader. */
   readonly leading: LeaderMetricsInput | undefined;
 }
@@ -36,7 +36,7 @@ export function masterFamilies({
   masterId,
   version,
   series,
-  recordsReadAhead,
+  preloadedRecords,
   leading,
 }: MasterMetricsInput): MetricFamily[] {
   return [
@@ -51,7 +51,7 @@ export function masterFamilies({
       '1 if this master is the leader; only the leader exports cluster metrics',
     ),
     toMetricFamily(
-      { name: 'mesozoo_master_records_read_ahead', kind: 'gauge', value: recordsReadAhead },
+      { name: 'mesozoo_master_preloaded_records', kind: 'gauge', value: preloadedRecords },
       'Tasks and launches preloaded by this warm standby; 0 on the leader',
     ),
     ...series.map((single) => toMetricFamily(single)),

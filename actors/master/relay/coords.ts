@@ -1,4 +1,7 @@
-/** Asks all coords how they are: a question to every member, answers gathered for a short while. */
+/**
+ * Queries the status of all coords (scatter-gather): broadcasts one request and collects the
+ * replies for `gatherMs`.
+ */
 
 import type { ClusterState } from '../../../protocol/cluster/cluster-api.ts';
 import { decode, encode } from '../../../protocol/core/codec.ts';
@@ -8,58 +11,60 @@ import type { Clock, Delivery, Logger, Subscription, Transport } from '../../por
 
 type CoordView = ClusterState['coords'][number];
 
-export class CoordStates {
-  private readonly parts: {
-    readonly transport: Transport;
-    readonly clock: Clock;
-    readonly log: Logger;
-    readonly subjects: Subjects;
-    readonly gatherMs: number;
-  };
+export interface CoordStatusDeps {
+  readonly transport: Transport;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly subjects: Subjects;
+  readonly gatherMs: number;
+}
+
+export class CoordStatusCollector {
+  private readonly deps: CoordStatusDeps;
   private readonly inbox: string;
   private readonly subscription: Subscription;
-  private waiting: ((coords: readonly CoordView[]) => void)[] = [];
-  private gathered = new Map<number, CoordView>();
-  private ended = false;
+  private handlers: ((coords: readonly CoordView[]) => void)[] = [];
+  private replies = new Map<number, CoordView>();
+  private isEnded = false;
 
   /** `token` makes the inbox unique to one leadership. */
-  constructor(parts: CoordStates['parts'], token: string) {
-    this.parts = parts;
-    this.inbox = `${parts.transport.inbox}.coords-${token}`;
-    this.subscription = parts.transport.subscribe(this.inbox, (delivery) => this.receive(delivery));
+  constructor(deps: CoordStatusDeps, token: string) {
+    this.deps = deps;
+    this.inbox = `${deps.transport.inbox}.coords-${token}`;
+    this.subscription = deps.transport.subscribe(this.inbox, (delivery) => this.receive(delivery));
   }
 
-  /** Those who ask while answers are gathered share them. */
-  ask(handler: (coords: readonly CoordView[]) => void): void {
-    this.waiting.push(handler);
-    if (this.waiting.length > 1) return;
-    this.gathered = new Map();
-    const { transport, subjects, clock, gatherMs } = this.parts;
+  /** A call during a running query shares the result of that query. */
+  query(handler: (coords: readonly CoordView[]) => void): void {
+    this.handlers.push(handler);
+    if (this.handlers.length > 1) return;
+    this.replies = new Map();
+    const { transport, subjects, clock, gatherMs } = this.deps;
     transport.publish(subjects.quorumState(), encode({}, 'msgpack'), { reply: this.inbox });
-    clock.after(gatherMs, () => this.tell());
+    clock.after(gatherMs, () => this.finishQuery());
   }
 
   end(): void {
-    this.ended = true;
+    this.isEnded = true;
     this.subscription.unsubscribe();
   }
 
-  private tell(): void {
-    if (this.ended) return;
-    const coords = [...this.gathered.values()].sort((a, b) => a.id - b.id);
-    const { waiting } = this;
-    this.waiting = [];
-    for (const handler of waiting) handler(coords);
+  private finishQuery(): void {
+    if (this.isEnded) return;
+    const coords = [...this.replies.values()].sort((a, b) => a.id - b.id);
+    const { handlers } = this;
+    this.handlers = [];
+    for (const handler of handlers) handler(coords);
   }
 
   private receive({ payload }: Delivery): void {
     if (payload.length === 0) return;
     try {
       const { id, role, ballot, decidedUpTo, zxid } = decode(payload).value as unknown as CoordView;
-      if (typeof id === 'number') this.gathered.set(id, { id, role, ballot, decidedUpTo, zxid });
+      if (typeof id === 'number') this.replies.set(id, { id, role, ballot, decidedUpTo, zxid });
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
-      this.parts.log.warn('answer of a coord is not readable', { error: error.message });
+      this.deps.log.warn('malformed status reply from a coord', { error: error.message });
     }
   }
 }

@@ -1,7 +1,9 @@
 /**
- * Finds out which agents have one certain directory, and not another one of the same name: one in which a mark lies, or one
- * that looks as it does on an agent that is known to have it. Inode and times are the same wherever a file system is
- * mounted; on another one they are not, even where one machine is a copy of the other, since the mark has changed them.
+ * Finds the agents that share one particular directory, not merely a path of the same name. An
+ * agent qualifies if it sees the submitter's marker file, or if its fingerprint of the directory
+ * (inode and timestamps) equals that of an agent known to share it. A fingerprint is the same on
+ * every mount of a file system. It differs even on a cloned host, because creating the marker file
+ * changed the timestamps.
  */
 
 import type { AgentMessages } from '../../../protocol/agents/messages.ts';
@@ -16,78 +18,86 @@ import type { Clock } from '../../ports/actor.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 
-export interface DirectoriesDeps {
+export interface DirectoryProberDeps {
   readonly clock: Clock;
   readonly agents: AgentRegistry;
   readonly messenger: AgentMessenger;
-  /** Whether the agents that are there have had time to register with this leader. */
+  /** Whether all running agents have had time to register with this leader. */
   readonly isSettled: () => boolean;
 }
 
-interface Look {
+interface Probe {
   readonly directory: Directory;
-  readonly mark?: string | undefined;
-  readonly begunMs: number;
-  readonly patienceMs: number;
-  readonly asked: Set<AgentId>;
-  /** Asked, and no answer yet. */
-  readonly open: Set<AgentId>;
-  readonly prints: Map<AgentId, string>;
-  problem?: string | undefined;
-  /** Also those that register while it lasts. */
-  readonly asksAll: boolean;
-  /** What was found so far is enough, if nothing more comes soon. */
-  readonly hasFound: (prints: Prints) => boolean;
-  readonly done: (look: Look) => void;
+  readonly marker?: string | undefined;
+  readonly startedAtMs: number;
+  readonly timeoutMs: number;
+  readonly queried: Set<AgentId>;
+  /** Queried agents that have not replied yet. */
+  readonly pending: Set<AgentId>;
+  readonly fingerprints: Map<AgentId, string>;
+  error?: string | undefined;
+  /** Whether to query every active agent, including those that register during the probe. */
+  readonly queriesAll: boolean;
+  /** Whether the replies so far suffice to end the probe after `GRACE_MS`. */
+  readonly hasMatch: (fingerprints: Fingerprints) => boolean;
+  readonly done: (probe: Probe) => void;
 }
 
-/** Once one agent has it, nobody waits longer for one whose file system hangs: what comes later is found later. */
-const SOON_MS = 500;
-/** Shorter than clients wait for an answer. */
-const PATIENCE_MS = 4_000;
-const COMPARED_WITH = 3;
-/** Whoever submits from a directory does it again: one agent then answers for all that had it a moment ago. */
-const RECENT_MS = 60_000;
+/**
+ * Once one agent has matched, a probe lasts at most this long, so that a hung file system cannot
+ * delay it. `findMore` finds the slow agents later.
+ */
+const GRACE_MS = 500;
+/** Shorter than the clients' request timeout. */
+const PROBE_TIMEOUT_MS = 4_000;
+/** The number of known agents whose fingerprints `findMore` compares with. */
+const REFERENCE_AGENTS = 3;
+/**
+ * Users submit repeatedly from one directory. While a result is cached, probing one of its agents
+ * confirms all of them.
+ */
+const CACHE_TTL_MS = 60_000;
 
-type Prints = ReadonlyMap<AgentId, string>;
+type Fingerprints = ReadonlyMap<AgentId, string>;
 
-interface Recent {
+interface CachedResult {
   readonly agents: readonly AgentId[];
-  /** How many were asked, and answered. */
-  readonly asked: number;
+  /** The number of agents that were queried. All of them replied. */
+  readonly queried: number;
   readonly atMs: number;
 }
 
-export class Directories implements DirectorySearch {
-  private readonly deps: DirectoriesDeps;
-  private readonly looks = new Map<string, Look>();
-  /** By `keyOf`. */
-  private readonly recent = new Map<string, Recent>();
+export class DirectoryProber implements DirectorySearch {
+  private readonly deps: DirectoryProberDeps;
+  private readonly probes = new Map<string, Probe>();
+  /** By `getCacheKey`. */
+  private readonly cache = new Map<string, CachedResult>();
   private lastId = 0;
 
-  constructor(deps: DirectoriesDeps) {
+  constructor(deps: DirectoryProberDeps) {
     this.deps = deps;
   }
 
-  find(directory: Directory, mark: string, found: DirectoryFound): void {
+  find(directory: Directory, marker: string, found: DirectoryFound): void {
     const { agents } = this.deps;
-    const before = this.recent.get(keyOf(directory));
-    const active = [...agents.all()].filter(({ chart }) => chart.state === 'active').length;
-    const first = before?.asked === active && before.agents.find((id) => agents.isActive(id));
+    const cached = this.cache.get(getCacheKey(directory));
+    const activeCount = [...agents.all()].filter(({ chart }) => chart.state === 'active').length;
+    const first =
+      cached?.queried === activeCount && cached.agents.find((id) => agents.isActive(id));
     if (!first) {
-      this.findAll(directory, mark, found);
+      this.findAll(directory, marker, found);
       return;
     }
-    this.look(
+    this.startProbe(
       {
         directory,
-        mark: fileOf(mark),
-        patienceMs: SOON_MS,
-        asksAll: false,
-        hasFound: () => false,
-        done: ({ prints }) => {
-          if (having(mark, prints).length > 0) found(before.agents, before.asked);
-          else this.findAll(directory, mark, found);
+        marker: getMarkerFile(marker),
+        timeoutMs: GRACE_MS,
+        queriesAll: false,
+        hasMatch: () => false,
+        done: ({ fingerprints }) => {
+          if (findMatches(marker, fingerprints).length > 0) found(cached.agents, cached.queried);
+          else this.findAll(directory, marker, found);
         },
       },
       [first],
@@ -100,131 +110,130 @@ export class Directories implements DirectorySearch {
     found: (agents: readonly AgentId[]) => void,
   ): void {
     const { agents } = this.deps;
-    const having = new Set(known);
-    const others = [...agents.all()].filter(({ id }) => agents.isActive(id) && !having.has(id));
-    const some = known.filter((id) => agents.isActive(id)).slice(0, COMPARED_WITH);
-    if (others.length === 0 || some.length === 0) return;
-    this.look(
+    const knownIds = new Set(known);
+    const others = [...agents.all()].filter(({ id }) => agents.isActive(id) && !knownIds.has(id));
+    const references = known.filter((id) => agents.isActive(id)).slice(0, REFERENCE_AGENTS);
+    if (others.length === 0 || references.length === 0) return;
+    this.startProbe(
       {
         directory,
-        patienceMs: PATIENCE_MS,
-        asksAll: false,
-        hasFound: () => false,
-        done: ({ prints }) => {
-          const right = new Set(some.map((id) => prints.get(id)));
+        timeoutMs: PROBE_TIMEOUT_MS,
+        queriesAll: false,
+        hasMatch: () => false,
+        done: ({ fingerprints }) => {
+          const expected = new Set(references.map((id) => fingerprints.get(id)));
           found(
-            others.map(({ id }) => id).filter((id) => prints.has(id) && right.has(prints.get(id))),
+            others
+              .map(({ id }) => id)
+              .filter((id) => fingerprints.has(id) && expected.has(fingerprints.get(id))),
           );
         },
       },
-      [...some, ...others.map(({ id }) => id)],
+      [...references, ...others.map(({ id }) => id)],
     );
   }
 
-  answered({
-    agentId,
-    requestId,
-    fingerprint,
-    error: problem,
-  }: AgentMessages['directoryProbed']): void {
-    const look = this.looks.get(requestId);
-    if (look === undefined || !look.open.delete(agentId)) return;
-    if (fingerprint !== undefined) look.prints.set(agentId, fingerprint);
-    look.problem ??= problem;
-    this.settle(requestId, look);
+  onReply({ agentId, requestId, fingerprint, error }: AgentMessages['directoryProbed']): void {
+    const probe = this.probes.get(requestId);
+    if (probe === undefined || !probe.pending.delete(agentId)) return;
+    if (fingerprint !== undefined) probe.fingerprints.set(agentId, fingerprint);
+    probe.error ??= error;
+    this.finishIfDone(requestId, probe);
   }
 
   tick(): void {
     const nowMs = this.deps.clock.monotonicMs();
-    for (const [key, { atMs }] of this.recent)
-      if (nowMs - atMs > RECENT_MS) this.recent.delete(key);
-    for (const [id, look] of this.looks) {
-      if (look.asksAll) this.askAll(id, look);
-      this.settle(id, look);
+    for (const [key, { atMs }] of this.cache)
+      if (nowMs - atMs > CACHE_TTL_MS) this.cache.delete(key);
+    for (const [id, probe] of this.probes) {
+      if (probe.queriesAll) this.queryAll(id, probe);
+      this.finishIfDone(id, probe);
     }
   }
 
   end(): void {
-    this.looks.clear();
+    this.probes.clear();
   }
 
-  private findAll(directory: Directory, mark: string, found: DirectoryFound): void {
-    this.look({
+  private findAll(directory: Directory, marker: string, found: DirectoryFound): void {
+    this.startProbe({
       directory,
-      mark: fileOf(mark),
-      patienceMs: PATIENCE_MS,
-      asksAll: true,
-      hasFound: (prints) => having(mark, prints).length > 0,
-      done: ({ prints, asked, open, problem }) => {
-        const agents = having(mark, prints);
+      marker: getMarkerFile(marker),
+      timeoutMs: PROBE_TIMEOUT_MS,
+      queriesAll: true,
+      hasMatch: (fingerprints) => findMatches(marker, fingerprints).length > 0,
+      done: ({ fingerprints, queried, pending, error }) => {
+        const agents = findMatches(marker, fingerprints);
         const atMs = this.deps.clock.monotonicMs();
-        if (agents.length > 0 && open.size === 0)
-          this.recent.set(keyOf(directory), { agents, asked: asked.size, atMs });
-        found(agents, asked.size, problem);
+        if (agents.length > 0 && pending.size === 0)
+          this.cache.set(getCacheKey(directory), { agents, queried: queried.size, atMs });
+        found(agents, queried.size, error);
       },
     });
   }
 
-  private look(
-    what: Omit<Look, 'begunMs' | 'asked' | 'open' | 'prints'>,
-    whom?: readonly AgentId[],
+  private startProbe(
+    options: Omit<Probe, 'startedAtMs' | 'queried' | 'pending' | 'fingerprints'>,
+    agentIds?: readonly AgentId[],
   ): void {
     const { clock } = this.deps;
     const id = String(++this.lastId);
-    const look: Look = {
-      ...what,
-      begunMs: clock.monotonicMs(),
-      asked: new Set(),
-      open: new Set(),
-      prints: new Map(),
+    const probe: Probe = {
+      ...options,
+      startedAtMs: clock.monotonicMs(),
+      queried: new Set(),
+      pending: new Set(),
+      fingerprints: new Map(),
     };
-    this.looks.set(id, look);
-    if (whom === undefined) this.askAll(id, look);
-    else for (const agentId of whom) this.ask(id, look, agentId);
-    clock.after(SOON_MS, () => this.settle(id, look));
+    this.probes.set(id, probe);
+    if (agentIds === undefined) this.queryAll(id, probe);
+    else for (const agentId of agentIds) this.query(id, probe, agentId);
+    clock.after(GRACE_MS, () => this.finishIfDone(id, probe));
   }
 
-  private askAll(id: string, look: Look): void {
+  private queryAll(id: string, probe: Probe): void {
     for (const agent of this.deps.agents.all())
-      if (agent.chart.state === 'active' && !look.asked.has(agent.id)) this.ask(id, look, agent.id);
+      if (agent.chart.state === 'active' && !probe.queried.has(agent.id))
+        this.query(id, probe, agent.id);
   }
 
-  private ask(requestId: string, look: Look, agentId: AgentId): void {
-    look.asked.add(agentId);
-    look.open.add(agentId);
-    const { directory, mark } = look;
+  private query(requestId: string, probe: Probe, agentId: AgentId): void {
+    probe.queried.add(agentId);
+    probe.pending.add(agentId);
+    const { directory, marker } = probe;
     this.deps.messenger.send(agentId, {
       type: 'probeDirectory',
       requestId,
       path: directory.path,
       ...(directory.account !== undefined && { account: directory.account }),
-      ...(mark !== undefined && { markerFile: mark }),
+      ...(marker !== undefined && { markerFile: marker }),
     });
   }
 
-  private settle(id: string, look: Look): void {
-    if (!this.looks.has(id)) return;
-    const agoMs = this.deps.clock.monotonicMs() - look.begunMs;
-    const isComplete = look.open.size === 0 && (!look.asksAll || this.deps.isSettled());
-    const isEnough = look.hasFound(look.prints) && (look.open.size === 0 || agoMs >= SOON_MS);
-    if (!isComplete && !isEnough && agoMs < look.patienceMs) return;
-    this.looks.delete(id);
-    look.done(look);
+  private finishIfDone(id: string, probe: Probe): void {
+    if (!this.probes.has(id)) return;
+    const elapsedMs = this.deps.clock.monotonicMs() - probe.startedAtMs;
+    const isComplete = probe.pending.size === 0 && (!probe.queriesAll || this.deps.isSettled());
+    const isEnough =
+      probe.hasMatch(probe.fingerprints) && (probe.pending.size === 0 || elapsedMs >= GRACE_MS);
+    if (!isComplete && !isEnough && elapsedMs < probe.timeoutMs) return;
+    this.probes.delete(id);
+    probe.done(probe);
   }
 }
 
-function keyOf({ path, account = '' }: Directory): string {
+function getCacheKey({ path, account = '' }: Directory): string {
   return `${account}:${path}`;
 }
 
-function fileOf(mark: string): string | undefined {
-  return markerFilePattern.test(mark) ? mark : undefined;
+function getMarkerFile(marker: string): string | undefined {
+  return markerFilePattern.test(marker) ? marker : undefined;
 }
 
-/** Where nobody could leave a file, the mark is what the directory looks like. */
-function having(mark: string, prints: Prints): AgentId[] {
-  const isFile = fileOf(mark) !== undefined;
-  return [...prints]
-    .filter(([, fingerprint]) => isFile || fingerprint === mark)
+/** If no marker file could be created, the marker is the directory's fingerprint. */
+function findMatches(marker: string, fingerprints: Fingerprints): AgentId[] {
+  const isFile = getMarkerFile(marker) !== undefined;
+  return [...fingerprints]
+    .filter(([, fingerprint]) => isFile || fingerprint === marker)
     .map(([agentId]) => agentId);
 }

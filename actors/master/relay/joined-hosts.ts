@@ -35,8 +35,8 @@ const ZNODE_INTERVAL_MS = 1_000;
  * The agent's lease starts later than the master's, and its last output may still be in transit.
  */
 const LEASE_SLACK_MS = 5_000;
-/** `<cluster>.agent.of.<machine>.…` */
-const MACHINE_TOKEN = 3;
+/** `<cluster>.agent.of.<host>.…` */
+const HOST_TOKEN_INDEX = 3;
 
 export class JoinedHostProxy {
   private readonly deps: JoinedHostProxyDeps;
@@ -61,7 +61,7 @@ export class JoinedHostProxy {
     const leading = { type: 'leading', masterId, epoch, hostname };
     const listen = (pattern: string, handler: typeof receive) =>
       transport.subscribe(pattern, (delivery) =>
-        handler(delivery, delivery.subject.split('.')[MACHINE_TOKEN]!),
+        handler(delivery, delivery.subject.split('.')[HOST_TOKEN_INDEX]!),
       );
     this.subscriptions = [
       listen(subjects.toMaster(masterId, '*'), receive),

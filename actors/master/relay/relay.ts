@@ -1,4 +1,7 @@
-/** Questions about output, which the task's agent answers: passed on, matched by request id, each with a deadline. */
+/**
+ * Relays a framework's requests about a task (read or follow output, attach, signal, exec) to the
+ * task's agent. Replies are matched by request id, and each request has a deadline.
+ */
 
 import type { AgentMessages } from '../../../protocol/agents/messages.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
@@ -40,34 +43,35 @@ type Attach = Extract<FrameworkCall, { type: 'ATTACH' }>['attach'];
 type ReadOutput = Extract<FrameworkCall, { type: 'READ_OUTPUT' }>['read_output'];
 type FollowOutput = Extract<FrameworkCall, { type: 'FOLLOW_OUTPUT' }>['follow_output'];
 
-interface Pending {
+interface PendingRequest {
   readonly framework: Framework;
-  /** Who was asked: no other is believed. */
+  /** Replies from any other agent are ignored. */
   readonly agentId: AgentId;
   readonly deadlineMs: number;
-  readonly answered: (message: OutputRead | Following | Attached | Signalled | Executed) => void;
+  readonly onReply: (message: OutputRead | Following | Attached | Signalled | Executed) => void;
   readonly refuse: Refuse;
 }
 
-export class OutputRelay {
+export class AgentRelay {
   private readonly deps: RelayDeps;
-  private readonly pending = new Map<string, Pending>();
-  /** How many of them each framework waits for. */
-  private readonly waitingFor = new Map<Framework, number>();
+  private readonly pending = new Map<string, PendingRequest>();
+  /** The number of pending requests of each framework. */
+  private readonly pendingCounts = new Map<Framework, number>();
   private lastId = 0;
 
   constructor(deps: RelayDeps) {
     this.deps = deps;
   }
 
-  /** Throws NO_OUTPUT when there is nobody to ask. */
-  output(framework: Framework, asked: ReadOutput, respond: Respond, refuse: Refuse): void {
-    const { attemptId, agentId } = this.whom(framework, asked);
-    const requestId = this.expect(framework, agentId, refuse, (message) => {
-      if (message.type !== 'outputRead' || !message.found) refuse(noneAt(agentId, asked));
-      else respond(outputReply(message, respond.form));
+  /** Throws NO_OUTPUT if the task's agent is unknown or not active. */
+  readOutput(framework: Framework, request: ReadOutput, respond: Respond, refuse: Refuse): void {
+    const { attemptId, agentId } = this.locateOutput(framework, request);
+    const requestId = this.addPending(framework, agentId, refuse, (message) => {
+      if (message.type !== 'outputRead' || !message.found)
+        refuse(createNoOutputError(agentId, request));
+      else respond(buildOutputReply(message, respond.format));
     });
-    const { stream, offset, length } = asked;
+    const { stream, offset, length } = request;
     this.deps.messenger.send(agentId, {
       type: 'readOutput',
       requestId,
@@ -78,17 +82,17 @@ export class OutputRelay {
     });
   }
 
-  /** A lease. Throws NO_OUTPUT when there is nobody to ask. */
-  follow(framework: Framework, asked: FollowOutput, respond: Respond, refuse: Refuse): void {
-    const { attemptId, agentId } = this.whom(framework, asked);
+  /** Starts or renews a lease on live output. Throws NO_OUTPUT if the agent is unavailable. */
+  follow(framework: Framework, request: FollowOutput, respond: Respond, refuse: Refuse): void {
+    const { attemptId, agentId } = this.locateOutput(framework, request);
     const leaseMs = limits.followLeaseMs;
-    // Names of task requests are for the bundled ones: nobody publishes under that of another's.
-    const topic = ((framework.isBundled && asked.topic) ||
+    // Only bundled frameworks choose the topic, so that no other can publish under a foreign task id.
+    const topic = ((framework.isBundled && request.topic) ||
       attemptId.replaceAll('.', '-')) as TaskId;
-    const listeners = (framework.isBundled && asked.listeners) || [framework.owner];
-    const requestId = this.expect(framework, agentId, refuse, (message) => {
+    const listeners = (framework.isBundled && request.listeners) || [framework.owner];
+    const requestId = this.addPending(framework, agentId, refuse, (message) => {
       if (message.type !== 'following' || !message.found) {
-        refuse(noneAt(agentId, asked));
+        refuse(createNoOutputError(agentId, request));
         return;
       }
       const reply: CallReplies['FOLLOW_OUTPUT'] = {
@@ -106,7 +110,7 @@ export class OutputRelay {
         topic,
         leaseMs,
       );
-    // After the launch, where that waits for its decision.
+    // Must not overtake a launch message that is still waiting for its commit.
     this.deps.afterCommit(() =>
       this.deps.messenger.send(agentId, {
         type: 'follow',
@@ -119,13 +123,13 @@ export class OutputRelay {
     );
   }
 
-  /** The client speaks with the agent from then on: no master stands between them. Throws NO_OUTPUT. */
-  attach(framework: Framework, asked: Attach, respond: Respond, refuse: Refuse): void {
-    const { attemptId, agentId } = this.whom(framework, asked);
-    const requestId = this.expect(framework, agentId, refuse, (message) => {
+  /** Replies with a subject on which the client reaches the agent directly. Throws NO_OUTPUT. */
+  attach(framework: Framework, request: Attach, respond: Respond, refuse: Refuse): void {
+    const { attemptId, agentId } = this.locateOutput(framework, request);
+    const requestId = this.addPending(framework, agentId, refuse, (message) => {
       if (message.type !== 'attached' || !message.found) {
-        const { value } = asked.task_id;
-        refuse(new MesozooError('NO_OUTPUT', `task ${value} does not run on agent ${agentId}`));
+        const { value } = request.task_id;
+        refuse(new MesozooError('NO_OUTPUT', `task ${value} is not running on agent ${agentId}`));
         return;
       }
       const reply: CallReplies['ATTACH'] = {
@@ -137,146 +141,163 @@ export class OutputRelay {
       type: 'attach',
       requestId,
       attemptId,
-      ...this.visitorOf(framework, asked),
+      ...this.getSessionUser(framework, request),
     });
   }
 
-  /** Refuses with NOT_RUNNING, or UNAVAILABLE where the agent is silent. */
-  signal(framework: Framework, asked: Signal, respond: Respond, refuse: Refuse): void {
-    const { task_id, signal, to } = asked;
-    const notRunning = () => new MesozooError('NOT_RUNNING', `task ${task_id.value} does not run`);
+  /** Fails with NOT_RUNNING, or with UNAVAILABLE if the agent does not reply. */
+  signal(framework: Framework, request: Signal, respond: Respond, refuse: Refuse): void {
+    const { task_id, signal, to } = request;
+    const notRunning = () =>
+      new MesozooError('NOT_RUNNING', `task ${task_id.value} is not running`);
     const launch = framework.launches.get(task_id.value);
     if (launch === undefined) throw notRunning();
     if (launch.membership?.isCustom)
       throw new MesozooError('BAD_REQUEST', 'a custom executor runs this task: send it a MESSAGE');
     const { attemptId, agentId } = launch;
-    const requestId = this.expect(framework, agentId, refuse, (message) => {
+    const requestId = this.addPending(framework, agentId, refuse, (message) => {
       if (message.type === 'signalled' && message.found) respond({});
       else refuse(notRunning());
     });
     this.deps.messenger.send(agentId, { type: 'signal', requestId, attemptId, signal, to });
   }
 
-  /** Refuses with NOT_RUNNING, LAUNCH_FAILED, or TIMEOUT where the agent is silent. */
-  exec(framework: Framework, asked: Exec, respond: Respond, refuse: Refuse): void {
-    const { task_id, env, terminal, stdin = '', timeoutSeconds = limits.execSeconds } = asked;
-    const notRunning = () => new MesozooError('NOT_RUNNING', `task ${task_id.value} does not run`);
+  /** Fails with NOT_RUNNING or LAUNCH_FAILED, or with TIMEOUT if the agent does not reply. */
+  exec(framework: Framework, request: Exec, respond: Respond, refuse: Refuse): void {
+    const { task_id, env, terminal, stdin = '', timeoutSeconds = limits.execSeconds } = request;
+    const notRunning = () =>
+      new MesozooError('NOT_RUNNING', `task ${task_id.value} is not running`);
     const launch = framework.launches.get(task_id.value);
     if (launch === undefined) throw notRunning();
     const { attemptId, agentId } = launch;
     if (this.deps.agents.get(agentId)?.chart.state !== 'active')
-      throw new MesozooError('UNAVAILABLE', `agent ${agentId}, which runs the task, is not heard`);
-    const buffered = asked.stream ? undefined : { stdin, timeoutMs: timeoutSeconds * 1000 };
-    const answered: Pending['answered'] = (message) => {
+      throw new MesozooError('UNAVAILABLE', `the task's agent ${agentId} is not connected`);
+    const buffered = request.stream ? undefined : { stdin, timeoutMs: timeoutSeconds * 1000 };
+    const onReply: PendingRequest['onReply'] = (message) => {
       const { token, result, failure } = message.type === 'executed' ? message : {};
       if (token !== undefined) respond({ subject: this.deps.subjects.taskAt(agentId, token) });
       else if (result !== undefined) respond(result);
       else
         refuse(failure === undefined ? notRunning() : new MesozooError('LAUNCH_FAILED', failure));
     };
-    // Not UNAVAILABLE, after which a client would have it run again.
-    const silent: Refuse = ({ message }) => refuse(new MesozooError('TIMEOUT', message));
-    const requestId = this.expect(framework, agentId, silent, answered, buffered?.timeoutMs);
-    const argv = asked.argv ?? ['/bin/sh', '-c', asked.command!];
+    // Not UNAVAILABLE: the client would retry, and the command could run twice.
+    const onTimeout: Refuse = ({ message }) => refuse(new MesozooError('TIMEOUT', message));
+    const requestId = this.addPending(framework, agentId, onTimeout, onReply, buffered?.timeoutMs);
+    const argv = request.argv ?? ['/bin/sh', '-c', request.command!];
     this.deps.messenger.send(agentId, {
       type: 'exec',
       requestId,
       attemptId,
       argv,
       env,
-      ...this.visitorOf(framework, asked),
+      ...this.getSessionUser(framework, request),
       ...(terminal && { terminal }),
       ...(buffered && { buffered }),
     });
   }
 
-  /** The agent ends the visit when he loses the right to it (actors/agent/exec/exec-sessions.ts). */
-  private visitorOf(framework: Framework, asked: Attach | Exec) {
-    const name = (framework.isBundled && asked.onBehalfOf) || framework.owner;
+  /**
+   * Names the session's user, so that the agent can close the session when the user's permission is
+   * revoked (actors/agent/exec/exec-sessions.ts).
+   */
+  private getSessionUser(framework: Framework, request: Attach | Exec) {
+    const name = (framework.isBundled && request.onBehalfOf) || framework.owner;
     if (name === LOCAL_USER) return {};
     return { user: { name, credentialVersion: this.deps.getCredentialVersion(name) } };
   }
 
-  answered(message: OutputRead | Following | Attached | Signalled | Executed): void {
-    const found = this.pending.get(message.requestId);
-    // Too late, a repeat, or from one that was not asked.
-    if (found?.agentId !== message.agentId) return;
-    this.settled(message.requestId, found);
-    found.answered(message);
+  onReply(message: OutputRead | Following | Attached | Signalled | Executed): void {
+    const pending = this.pending.get(message.requestId);
+    // The reply is late, a duplicate, or from the wrong agent.
+    if (pending?.agentId !== message.agentId) return;
+    this.removePending(message.requestId, pending);
+    pending.onReply(message);
   }
 
   tick(): void {
     const nowMs = this.deps.clock.monotonicMs();
     for (const [id, pending] of this.pending) {
       if (pending.deadlineMs > nowMs) continue;
-      this.settled(id, pending);
-      pending.refuse(new MesozooError('UNAVAILABLE', 'the agent of the task does not answer'));
+      this.removePending(id, pending);
+      pending.refuse(new MesozooError('UNAVAILABLE', "the task's agent did not reply in time"));
     }
   }
 
   /**
-   * A bundled framework's task ids are those of the attempts. Of another's task whose end is acknowledged the master knows
-   * nothing: its agent, which the framework names, still has what it has written. Throws NO_OUTPUT.
+   * Finds the attempt and agent that have a task's output. A bundled framework's task ids are attempt
+   * ids. The master forgets a task once its terminal update is acknowledged; the framework must then
+   * name the agent, which still has the output. Throws NO_OUTPUT.
    */
-  private whom(
+  private locateOutput(
     framework: Framework,
-    asked: { readonly task_id: { value: string }; readonly agent_id?: { value: string } },
+    request: { readonly task_id: { value: string }; readonly agent_id?: { value: string } },
   ): { readonly attemptId: AttemptId; readonly agentId: AgentId } {
-    const taskId = asked.task_id.value;
+    const taskId = request.task_id.value;
     const launch = framework.launches.get(taskId);
-    // What a custom executor runs has no sandbox but that of the executor.
-    const runs = launch?.membership?.isCustom ? launch.membership.executor : launch?.attemptId;
+    // The tasks of a custom executor share the executor's sandbox.
+    const sandboxOwner = launch?.membership?.isCustom
+      ? launch.membership.executor
+      : launch?.attemptId;
     const attemptId = framework.isBundled
       ? (taskId as AttemptId)
-      : (runs ?? buildLatestAttemptId(getAttemptIdPrefix(framework, taskId)));
-    const agentId = launch?.agentId ?? (asked.agent_id?.value as AgentId | undefined);
+      : (sandboxOwner ?? buildLatestAttemptId(getAttemptIdPrefix(framework, taskId)));
+    const agentId = launch?.agentId ?? (request.agent_id?.value as AgentId | undefined);
     if (agentId === undefined)
       throw new MesozooError(
         'NO_OUTPUT',
-        `no task ${taskId} is known: if its end was acknowledged, name its agent in "agent_id"`,
+        `unknown task ${taskId}: if its terminal update was acknowledged, specify its agent in "agent_id"`,
       );
-    const standing = this.deps.agents.get(agentId)?.chart.state;
-    if (standing !== 'active')
+    const state = this.deps.agents.get(agentId)?.chart.state;
+    if (state !== 'active')
       throw new MesozooError(
         'NO_OUTPUT',
-        `agent ${agentId}, which has the output, is ${standing ?? 'not registered'}`,
+        `agent ${agentId}, which has the output, is ${state ?? 'not registered'}`,
       );
     return { attemptId, agentId };
   }
 
-  private settled(id: string, { framework }: Pending): void {
+  private removePending(id: string, { framework }: PendingRequest): void {
     this.pending.delete(id);
-    const left = this.waitingFor.get(framework)! - 1;
-    if (left > 0) this.waitingFor.set(framework, left);
-    else this.waitingFor.delete(framework);
+    const remaining = this.pendingCounts.get(framework)! - 1;
+    if (remaining > 0) this.pendingCounts.set(framework, remaining);
+    else this.pendingCounts.delete(framework);
   }
 
-  private expect(
+  private addPending(
     framework: Framework,
     agentId: AgentId,
     refuse: Refuse,
-    answered: Pending['answered'],
-    takesMs = 0,
+    onReply: PendingRequest['onReply'],
+    extraTimeoutMs = 0,
   ): string {
-    const waiting = this.waitingFor.get(framework) ?? 0;
-    const isFull = waiting >= limits.outputRequestsPerFramework && !framework.isBundled;
+    const count = this.pendingCounts.get(framework) ?? 0;
+    const isFull = count >= limits.outputRequestsPerFramework && !framework.isBundled;
     if (isFull || this.pending.size >= limits.operationsWaiting)
-      throw new MesozooError('TOO_MANY_REQUESTS', 'too many questions about output wait');
-    this.waitingFor.set(framework, waiting + 1);
+      throw new MesozooError(
+        'TOO_MANY_REQUESTS',
+        'too many requests to agents are pending; try again later',
+      );
+    this.pendingCounts.set(framework, count + 1);
     const id = String(++this.lastId);
-    const deadlineMs = this.deps.clock.monotonicMs() + this.deps.timeoutMs + takesMs;
-    this.pending.set(id, { framework, agentId, deadlineMs, answered, refuse });
+    const deadlineMs = this.deps.clock.monotonicMs() + this.deps.timeoutMs + extraTimeoutMs;
+    this.pending.set(id, { framework, agentId, deadlineMs, onReply, refuse });
     return id;
   }
 }
 
-function noneAt(agentId: AgentId, { task_id }: ReadOutput | FollowOutput): MesozooError {
+function createNoOutputError(
+  agentId: AgentId,
+  { task_id }: ReadOutput | FollowOutput,
+): MesozooError {
   return new MesozooError('NO_OUTPUT', `agent ${agentId} has no output of task ${task_id.value}`);
 }
 
-/** JSON has text where the bytes are UTF-8, else base64. */
-function outputReply(message: OutputRead, form: Respond['form']): CallReplies['READ_OUTPUT'] {
+/** In JSON, the data is text if it is valid UTF-8, and base64 otherwise. */
+function buildOutputReply(
+  message: OutputRead,
+  format: Respond['format'],
+): CallReplies['READ_OUTPUT'] {
   const { data, offset, size } = message;
-  if (form === 'msgpack') return { data, offset, size };
+  if (format === 'msgpack') return { data, offset, size };
   return { ...toJsonData(data), offset, size };
 }

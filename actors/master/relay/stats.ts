@@ -1,4 +1,4 @@
-/** What running tasks use, from the last word of each agent: nobody is asked for it. */
+/** Reports the resource usage of running tasks from the agents' last reports, without a query. */
 import { hasPassed } from '../../../protocol/tasks/check-results.ts';
 import type { StatsRequest, TaskStats } from '../../../protocol/tasks/exec-api.ts';
 import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
@@ -6,30 +6,35 @@ import type { Agent } from '../model/agent.ts';
 import { getTaskId, type Launch } from '../model/launch.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 
-export function statsOf(agents: AgentRegistry, asked: StatsRequest): TaskReplies['stats'] {
-  const { taskId, agentId, after = '', limit } = asked;
-  const found = [...agents.all()]
+export function listTaskStats(agents: AgentRegistry, request: StatsRequest): TaskReplies['stats'] {
+  const { taskId, agentId, after = '', limit } = request;
+  const launches = [...agents.all()]
     .filter(({ id }) => agentId === undefined || id === agentId)
     .flatMap(({ attempts }) => [...attempts.values()])
-    .filter((launch) => launch.attemptId > after && (taskId === undefined || isOf(launch, taskId)))
+    .filter(
+      (launch) =>
+        launch.attemptId > after && (taskId === undefined || belongsToTask(launch, taskId)),
+    )
     .sort((a, b) => (a.attemptId < b.attemptId ? -1 : 1));
-  const tasks = found.slice(0, limit).map((launch) => rowOf(launch, agents.get(launch.agentId)!));
-  return { tasks, more: found.length > limit };
+  const tasks = launches
+    .slice(0, limit)
+    .map((launch) => buildRow(launch, agents.get(launch.agentId)!));
+  return { tasks, more: launches.length > limit };
 }
 
-function isOf(launch: Launch, taskId: string): boolean {
-  const own = taskIdOf(launch);
-  return own === taskId || (launch.framework.isBundled && own.replace(/_\d+$/, '') === taskId);
+function belongsToTask(launch: Launch, taskId: string): boolean {
+  const id = getLaunchTaskId(launch);
+  return id === taskId || (launch.framework.isBundled && id.replace(/_\d+$/, '') === taskId);
 }
 
-export function taskIdOf({ framework, attemptId, info }: Launch): string {
+export function getLaunchTaskId({ framework, attemptId, info }: Launch): string {
   return framework.isBundled ? getTaskId(attemptId) : info.task_id.value;
 }
 
-function rowOf(launch: Launch, agent: Agent): TaskStats {
+function buildRow(launch: Launch, agent: Agent): TaskStats {
   const { attemptId, agentId, info, framework, resources, checks } = launch;
   const row = {
-    taskId: taskIdOf(launch),
+    taskId: getLaunchTaskId(launch),
     attemptId,
     name: info.name,
     frameworkId: framework.id,

@@ -1,4 +1,7 @@
-/** Requests about machines. The master judges who may ask; a supervisor, which has keys, ports and processes, answers. */
+/**
+ * Forwards host requests (`mz.host.*`), which the master has authorized, to a supervisor. The
+ * supervisors own the keys, ports and processes that these requests need.
+ */
 
 import type { HostReplies, HostRequestName } from '../../../protocol/cluster/host-api.ts';
 import { encode } from '../../../protocol/core/codec.ts';
@@ -13,7 +16,7 @@ const deadlinesMs = { invite: limits.inviteDeadlineMs, list: 4_000, leave: 4_000
 
 type Deps = Pick<Ports, 'clock' | 'random' | 'transport'> & { readonly subjects: Subjects };
 
-export class Supervisors {
+export class SupervisorRelay {
   private readonly deps: Deps;
   private requests: RequestMultiplexer | undefined;
 
@@ -26,10 +29,10 @@ export class Supervisors {
   ): DeferredHandler<object, HostReplies[Name]> {
     return {
       handle: (request, { respond, refuse }) =>
-        this.ask(name, request, (outcome) =>
+        this.forward(name, request, (outcome) =>
           outcome.kind === 'reply'
             ? respond(outcome.value as HostReplies[Name])
-            : refuse(errorOf(outcome)),
+            : refuse(toError(outcome)),
         ),
     };
   }
@@ -38,23 +41,24 @@ export class Supervisors {
     this.requests?.close();
   }
 
-  private ask(
+  private forward(
     name: HostRequestName,
     request: { readonly address?: string },
     done: (outcome: Outcome) => void,
   ): void {
     this.requests ??= new RequestMultiplexer(this.deps);
-    // Which machine has an address, only they know.
+    // Only the supervisors know which host has a given address, so all of them get the request.
     const subject = this.deps.subjects.supervisors(request.address === undefined ? 'any' : 'all');
     this.requests.request(subject, encode({ name, request }, 'msgpack'), deadlinesMs[name], done);
   }
 }
 
-function errorOf(outcome: Exclude<Outcome, { kind: 'reply' }>): MesozooError {
+function toError(outcome: Exclude<Outcome, { kind: 'reply' }>): MesozooError {
   if (outcome.kind === 'error') return outcome.error;
-  if (outcome.kind === 'timeout') return new MesozooError('TIMEOUT', 'no supervisor has answered');
+  if (outcome.kind === 'timeout')
+    return new MesozooError('TIMEOUT', 'no supervisor replied in time');
   return new MesozooError(
     'UNAVAILABLE',
-    'no supervisor listens: machines are kept by a cluster that runs under "mesozoo up"',
+    'no supervisor is running: only a cluster started with "mesozoo up" can manage hosts',
   );
 }

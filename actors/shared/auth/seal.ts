@@ -43,17 +43,17 @@ const PURPOSE = 'mesozoo: task payloads';
 const GRANT_PURPOSE = 'mesozoo: grants for files';
 const NAME_PURPOSE = 'mesozoo: names of secrets';
 const NAME_BYTES = 16;
-const HOST_PURPOSE = 'mesozoo: the secret of the machine ';
+const HOST_PURPOSE = 'mesozoo: the secret of the host ';
 /** Bounds the cache, because any request can name a host. */
 const HOST_SEALS_MAX = 4096;
 
 /** Derives the secret of a joined host. It reveals neither the system secret nor another host's. */
-export function deriveHostSecret(systemSecret: string, machine: string): string {
-  return deriveSecret(`system:${systemSecret}`, machine);
+export function deriveHostSecret(systemSecret: string, host: string): string {
+  return deriveSecret(`system:${systemSecret}`, host);
 }
 
-function deriveSecret(digest: string, machine: string): string {
-  const key = hkdfSync('sha256', digest, '', HOST_PURPOSE + machine, KEY_BYTES);
+function deriveSecret(digest: string, host: string): string {
+  const key = hkdfSync('sha256', digest, '', HOST_PURPOSE + host, KEY_BYTES);
   return `m_${Buffer.from(key).toString('base64url')}`;
 }
 
@@ -74,11 +74,11 @@ export class Seal {
 
   /** Returns the seal that the given agent holds. Call it on the system's seal. */
   forAgent(agentId: string): Seal {
-    const machine = parseJoinedHost(agentId);
-    if (machine === undefined) return this;
+    const host = parseJoinedHost(agentId);
+    if (host === undefined) return this;
     if (this.hostSeals.size > HOST_SEALS_MAX) this.hostSeals.clear();
-    const seal = this.hostSeals.get(machine) ?? new Seal(deriveSecret(this.secret, machine));
-    this.hostSeals.set(machine, seal);
+    const seal = this.hostSeals.get(host) ?? new Seal(deriveSecret(this.secret, host));
+    this.hostSeals.set(host, seal);
     return seal;
   }
 

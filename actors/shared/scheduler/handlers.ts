@@ -6,7 +6,7 @@ import type { Caller } from '../auth/caller.ts';
 export interface Respond<Reply = unknown> {
   (reply: Reply): void;
   /** The encoding of the reply, for values whose representation depends on it. */
-  readonly form: 'json' | 'msgpack';
+  readonly format: 'json' | 'msgpack';
 }
 
 export interface RequestContext<Reply> {
@@ -48,4 +48,4 @@ export type EndpointsIn<Area extends string> = Extract<EndpointName, `${Area}.${
 /** The endpoints that the bundled task framework serves. `task.stats` covers all frameworks, so the master serves it. */
 export type BundledEndpoint =
   | Exclude<EndpointsIn<'task' | 'cron'>, 'task.stats'>
-  | 'agent.ask.inputs';
+  | 'agent.request.inputs';

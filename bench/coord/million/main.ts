@@ -9,17 +9,17 @@ import { pause, startCluster, type TestCluster } from '../../../tests/cluster/ha
 import { Histogram } from '../../load/histogram.ts';
 import { readOptions } from '../../options.ts';
 import { type Figure, printFigures } from '../../report.ts';
+import { sendCommand } from '../contenders/four-letter-words.ts';
 import { openConnection, type Server } from '../load/connection.ts';
 import { createTemplate, getTemplate, setTemplate } from '../load/frames.ts';
 import { residentBytes } from '../process-tree.ts';
-import { answerOf } from '../rivals/four-letter-words.ts';
 import { fill, KNOWN_PATH, ROOT, setMany, VALUE_BYTES, ZNODES_MIN } from './fill.ts';
 import { Stalls } from './stalls.ts';
 
 const values = readOptions({
   znodes: { type: 'string', default: '1000000' },
   sets: { type: 'string', default: '1000000' },
-  rounds: { type: 'string', default: '1' },
+  rounds: { type: 'string', default: '3' },
   json: { type: 'boolean', default: false },
 });
 const [znodes, sets, rounds] = [values.znodes, values.sets, values.rounds].map(Number) as [
@@ -39,7 +39,7 @@ const MEMBERS = [1, 2, 3];
 const SETTLE_MS = 3000;
 /** Timeout for snapshots, because a small tree may never trigger one. */
 const SNAPSHOT_MS_MAX = 60_000;
-const LOOK_MS = 20;
+const POLL_INTERVAL_MS = 20;
 const PAUSE_GOAL = { atMost: 50 };
 const figures = new Map<string, Figure & { values: number[] }>();
 
@@ -53,7 +53,7 @@ async function measure(): Promise<void> {
   try {
     await measureGrowth(cluster, stalls);
     await measureSnapshots(cluster, stalls);
-    await measureAbsence(cluster, stalls);
+    await measureCatchUp(cluster, stalls);
     await measureStarts(cluster);
   } finally {
     await cluster.stop();
@@ -62,13 +62,13 @@ async function measure(): Promise<void> {
 }
 
 async function measureGrowth(cluster: TestCluster, stalls: Stalls): Promise<void> {
-  const before = pidsOf(cluster).map((pid) => residentBytes([pid]));
+  const before = listPids(cluster).map((pid) => residentBytes([pid]));
   const fromMs = Date.now();
   add('znodes created', await fill(cluster.zookeeperAddresses, znodes), '/s');
-  addPause('during creates', 'a member', stalls.worst(pidsOf(cluster), fromMs));
+  addPause('during creates', 'a member', stalls.worst(listPids(cluster), fromMs));
   const filledMs = Date.now();
   await pause(SETTLE_MS);
-  const each = pidsOf(cluster).map((pid, index) => {
+  const each = listPids(cluster).map((pid, index) => {
     const grown = residentBytes([pid]) - (before[index] as number);
     return grown / znodes - VALUE_BYTES;
   });
@@ -81,7 +81,7 @@ async function measureGrowth(cluster: TestCluster, stalls: Stalls): Promise<void
  * that ended at `fromMs`.
  */
 async function measureLoneWriter(cluster: TestCluster, fromMs: number): Promise<void> {
-  const writer = await openConnection(addressOf(cluster, 1));
+  const writer = await openConnection(getAddress(cluster, 1));
   const set = setTemplate(KNOWN_PATH, Buffer.alloc(VALUE_BYTES));
   const latencies = new Histogram();
   writer.start(
@@ -90,8 +90,8 @@ async function measureLoneWriter(cluster: TestCluster, fromMs: number): Promise<
     (_now, latencyMs) => latencies.add(latencyMs),
   );
   const isOver = () =>
-    snapshotsSince(cluster, fromMs) >= MEMBERS.length || Date.now() - fromMs > SNAPSHOT_MS_MAX;
-  do await pause(10 * LOOK_MS);
+    countSnapshotsSince(cluster, fromMs) >= MEMBERS.length || Date.now() - fromMs > SNAPSHOT_MS_MAX;
+  do await pause(10 * POLL_INTERVAL_MS);
   while (!isOver());
   await writer.stop();
   writer.close();
@@ -104,24 +104,24 @@ async function measureSnapshots(cluster: TestCluster, stalls: Stalls): Promise<v
   const fromMs = Date.now();
   add('znodes set', await setMany(cluster.zookeeperAddresses, znodes, sets), '/s');
   await pause(SETTLE_MS);
-  add('snapshots taken meanwhile, by all members', snapshotsSince(cluster, fromMs), '');
-  addPause('during sets', 'a member', stalls.worst(pidsOf(cluster), fromMs));
-  const resident = pidsOf(cluster).map((pid) => residentBytes([pid]) / 2 ** 20);
+  add('snapshots taken meanwhile, by all members', countSnapshotsSince(cluster, fromMs), '');
+  addPause('during sets', 'a member', stalls.worst(listPids(cluster), fromMs));
+  const resident = listPids(cluster).map((pid) => residentBytes([pid]) / 2 ** 20);
   add('resident memory of the largest member', Math.max(...resident), 'MiB');
 }
 
-async function measureAbsence(cluster: TestCluster, stalls: Stalls): Promise<void> {
+async function measureCatchUp(cluster: TestCluster, stalls: Stalls): Promise<void> {
   const leader = Number((await cluster.leadingCoord()).slice('coord-'.length));
-  const away = MEMBERS.find((member) => member !== leader) as number;
-  const others = MEMBERS.filter((member) => member !== away);
-  const servers = others.map((member) => addressOf(cluster, member));
-  await cluster.kill(`coord-${away}`);
+  const lagging = MEMBERS.find((member) => member !== leader) as number;
+  const others = MEMBERS.filter((member) => member !== lagging);
+  const servers = others.map((member) => getAddress(cluster, member));
+  await cluster.kill(`coord-${lagging}`);
   await setMany(servers, znodes, sets);
   await pause(SETTLE_MS);
-  const watched = await openConnection(addressOf(cluster, leader));
+  const watched = await openConnection(getAddress(cluster, leader));
   const fromMs = Date.now();
   const startedAt = performance.now();
-  cluster.start(`coord-${away}`);
+  cluster.start(`coord-${lagging}`);
   let slowestMs = 0;
   watched.start(
     1,
@@ -130,17 +130,17 @@ async function measureAbsence(cluster: TestCluster, stalls: Stalls): Promise<voi
       slowestMs = Math.max(slowestMs, latencyMs);
     },
   );
-  await untilServing(addressOf(cluster, away));
+  await waitUntilServing(getAddress(cluster, lagging));
   const servingMs = Date.now();
-  await untilZxid(addressOf(cluster, away), await zxidOf(servers[0] as Server));
+  await waitForZxid(getAddress(cluster, lagging), await readZxid(servers[0] as Server));
   const seconds = (performance.now() - startedAt) / 1000;
   await watched.stop();
   watched.close();
   add(`member that missed ${sets} sets: restart and catch-up`, seconds, 's');
-  const pids = others.map((member) => pidOf(cluster, member));
+  const pids = others.map((member) => getPid(cluster, member));
   addPause('meanwhile', 'the others', stalls.worst(pids, fromMs));
   add('meanwhile: slowest get at the leader', slowestMs, 'ms');
-  const own = stalls.worst([pidOf(cluster, away)], servingMs);
+  const own = stalls.worst([getPid(cluster, lagging)], servingMs);
   addPause('meanwhile, once it serves', 'the restarted member', own);
 }
 
@@ -150,39 +150,39 @@ async function measureStarts(cluster: TestCluster): Promise<void> {
   await cluster.kill(`coord-${member}`);
   const oneAt = performance.now();
   cluster.start(`coord-${member}`);
-  await untilReading(addressOf(cluster, member));
+  await waitUntilReadable(getAddress(cluster, member));
   add('member killed and started: first read', (performance.now() - oneAt) / 1000, 's', {
     atMost: 10,
   });
   await Promise.all(MEMBERS.map((one) => cluster.kill(`coord-${one}`)));
   const allAt = performance.now();
   for (const one of MEMBERS) cluster.start(`coord-${one}`);
-  await untilWriting(addressOf(cluster, 1));
+  await waitUntilWritable(getAddress(cluster, 1));
   add('all members killed and started: first write', (performance.now() - allAt) / 1000, 's', {
     atMost: 10,
   });
 }
 
-// ── Polling the ensemble ─ ──────────────────────────────────────────────────────────────────────────────────────
+// ── Polling the ensemble ───────────────────────────────────────────────────────────────────────────────────────
 
-async function untilServing(server: Server): Promise<void> {
-  while ((await answerOf(server, 'srvr')) === '') await pause(LOOK_MS);
+async function waitUntilServing(server: Server): Promise<void> {
+  while ((await sendCommand(server, 'srvr')) === '') await pause(POLL_INTERVAL_MS);
 }
 
-async function untilReading(server: Server): Promise<void> {
-  while ((await tried(server, getTemplate(KNOWN_PATH))) !== 0) await pause(LOOK_MS);
+async function waitUntilReadable(server: Server): Promise<void> {
+  while ((await tryRequest(server, getTemplate(KNOWN_PATH))) !== 0) await pause(POLL_INTERVAL_MS);
 }
 
-async function untilWriting(server: Server): Promise<void> {
+async function waitUntilWritable(server: Server): Promise<void> {
   for (let attempt = 0; ; attempt++) {
     const path = `${ROOT}/started-${process.pid}-${attempt}`;
-    if ((await tried(server, createTemplate(path, Buffer.alloc(0)))) === 0) return;
-    await pause(LOOK_MS);
+    if ((await tryRequest(server, createTemplate(path, Buffer.alloc(0)))) === 0) return;
+    await pause(POLL_INTERVAL_MS);
   }
 }
 
 /** Returns the ZooKeeper error code, or undefined if the server does not accept sessions yet. */
-async function tried(
+async function tryRequest(
   server: Server,
   template: ReturnType<typeof getTemplate>,
 ): Promise<number | undefined> {
@@ -199,16 +199,16 @@ async function tried(
   }
 }
 
-async function zxidOf(server: Server): Promise<bigint> {
-  const zxid = /^Zxid: (0x[0-9a-f]+)$/m.exec(await answerOf(server, 'srvr'))?.[1];
+async function readZxid(server: Server): Promise<bigint> {
+  const zxid = /^Zxid: (0x[0-9a-f]+)$/m.exec(await sendCommand(server, 'srvr'))?.[1];
   return BigInt(zxid ?? 0);
 }
 
-async function untilZxid(server: Server, zxid: bigint): Promise<void> {
-  while ((await zxidOf(server)) < zxid) await pause(LOOK_MS);
+async function waitForZxid(server: Server, zxid: bigint): Promise<void> {
+  while ((await readZxid(server)) < zxid) await pause(POLL_INTERVAL_MS);
 }
 
-function snapshotsSince(cluster: TestCluster, fromMs: number): number {
+function countSnapshotsSince(cluster: TestCluster, fromMs: number): number {
   return MEMBERS.flatMap((member) =>
     readFileSync(join(cluster.directory, 'logs', `coord-${member}.log`), 'utf8').split('\n'),
   ).filter((line) => {
@@ -217,17 +217,17 @@ function snapshotsSince(cluster: TestCluster, fromMs: number): number {
   }).length;
 }
 
-function pidsOf(cluster: TestCluster): number[] {
-  return MEMBERS.map((member) => pidOf(cluster, member));
+function listPids(cluster: TestCluster): number[] {
+  return MEMBERS.map((member) => getPid(cluster, member));
 }
 
-function pidOf(cluster: TestCluster, member: number): number {
+function getPid(cluster: TestCluster, member: number): number {
   const pid = cluster.pidOf(`coord-${member}`);
   if (pid === undefined) throw new Error(`coord-${member} is not running`);
   return pid;
 }
 
-function addressOf(cluster: TestCluster, member: number): Server {
+function getAddress(cluster: TestCluster, member: number): Server {
   return cluster.zookeeperAddresses[member - 1] as Server;
 }
 

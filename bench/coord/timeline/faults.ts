@@ -1,6 +1,6 @@
 /** The schedule of faults injected while the servers are under load. */
 import { pause } from '../../../tests/cluster/harness.ts';
-import type { Rival } from '../rivals/rival.ts';
+import type { Contender } from '../contenders/contender.ts';
 
 const REVIVE_MS = 3000;
 
@@ -8,7 +8,7 @@ interface Fault {
   readonly name: string;
   readonly atSeconds: number;
   readonly lastsSeconds: number;
-  inject(rival: Rival, lastsMs: number): Promise<void>;
+  inject(contender: Contender, lastsMs: number): Promise<void>;
 }
 
 export const faults: readonly Fault[] = [
@@ -19,34 +19,37 @@ export const faults: readonly Fault[] = [
 ];
 export const TIMELINE_SECONDS = 60;
 
-export async function injectAll(rival: Rival, told: (line: string) => void): Promise<void> {
+export async function injectAll(
+  contender: Contender,
+  report: (line: string) => void,
+): Promise<void> {
   const startMs = performance.now();
   for (const { name, atSeconds, lastsSeconds, inject } of faults) {
     await pause(atSeconds * 1000 - (performance.now() - startMs));
-    told(name);
-    await inject(rival, lastsSeconds * 1000);
+    report(name);
+    await inject(contender, lastsSeconds * 1000);
   }
 }
 
 /** `behind` selects the server: 0 for the leader, 1 for the next one. */
 function kill(behind: number): Fault['inject'] {
-  return async (rival, lastsMs) => {
-    const server = await serverAfterLeader(rival, behind);
-    rival.signal(server, 'SIGKILL');
+  return async (contender, lastsMs) => {
+    const server = await serverAfterLeader(contender, behind);
+    contender.signal(server, 'SIGKILL');
     await pause(lastsMs);
-    rival.revive(server);
+    contender.restart(server);
   };
 }
 
 function stop(behind: number): Fault['inject'] {
-  return async (rival, lastsMs) => {
-    const server = await serverAfterLeader(rival, behind);
-    rival.signal(server, 'SIGSTOP');
+  return async (contender, lastsMs) => {
+    const server = await serverAfterLeader(contender, behind);
+    contender.signal(server, 'SIGSTOP');
     await pause(lastsMs);
-    rival.signal(server, 'SIGCONT');
+    contender.signal(server, 'SIGCONT');
   };
 }
 
-async function serverAfterLeader(rival: Rival, behind: number): Promise<number> {
-  return ((await rival.leader()) + behind) % rival.servers.length;
+async function serverAfterLeader(contender: Contender, behind: number): Promise<number> {
+  return ((await contender.leader()) + behind) % contender.servers.length;
 }

@@ -4,8 +4,8 @@
  */
 import { writeFileSync } from 'node:fs';
 import { readOptions } from '../../options.ts';
-import { startOurs } from '../rivals/ours.ts';
-import { startZookeeper } from '../rivals/zookeeper.ts';
+import { startOurs } from '../contenders/ours.ts';
+import { startZookeeper } from '../contenders/zookeeper.ts';
 import { chart, type Line } from './chart.ts';
 import { injectAll, TIMELINE_SECONDS } from './faults.ts';
 import { STEP_MS, Throughput } from './throughput.ts';
@@ -18,19 +18,19 @@ if (values.out === undefined || ![undefined, 'zookeeper'].includes(values.agains
 
 const lines: Line[] = [];
 for (const start of values.against === undefined ? [startOurs] : [startZookeeper, startOurs]) {
-  const rival = await start();
+  const contender = await start();
   try {
-    const throughput = new Throughput(rival.servers, TIMELINE_SECONDS);
-    const told = (fault: string) => console.error(`${rival.name}: ${fault}`);
-    await Promise.all([throughput.run(), injectAll(rival, told)]);
-    lines.push({ name: rival.name, steps: throughput.steps });
+    const throughput = new Throughput(contender.servers, TIMELINE_SECONDS);
+    const report = (fault: string) => console.error(`${contender.name}: ${fault}`);
+    await Promise.all([throughput.run(), injectAll(contender, report)]);
+    lines.push({ name: contender.name, steps: throughput.steps });
     const median = [...throughput.steps].sort((a, b) => a - b)[throughput.steps.length >> 1] ?? 0;
     console.log(
-      `${rival.name}: median ${Math.round((median * 1000) / STEP_MS)} sets/s, ` +
+      `${contender.name}: median ${Math.round((median * 1000) / STEP_MS)} sets/s, ` +
         `longest without a success ${(longestRunOfZeros(throughput.steps) * STEP_MS) / 1000} s`,
     );
   } finally {
-    await rival.stop();
+    await contender.stop();
   }
 }
 writeFileSync(

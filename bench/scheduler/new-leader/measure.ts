@@ -95,7 +95,7 @@ function waitForSuccessor(
 }
 
 async function waitForPreload(port: number, records: number): Promise<void> {
-  const line = `\nmesozoo_master_records_read_ahead ${records}\n`;
+  const line = `\nmesozoo_master_preloaded_records ${records}\n`;
   while (!(await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()).includes(line))
     await pause(500);
 }

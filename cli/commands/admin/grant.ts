@@ -82,9 +82,9 @@ async function changeGrant(
   grant: object,
 ): Promise<number> {
   const { request, subjects } = context.connection;
-  const repeatable = action === 'grant';
+  const idempotent = action === 'grant';
   const reply = await request<UserReplies[typeof action]>(subjects.user(action), grant, {
-    idempotent: repeatable,
+    idempotent,
   });
   if (context.json) context.printJson(reply);
   else {

@@ -41,12 +41,12 @@ Examples:
       const request = policy === undefined ? undefined : { policy, strict };
       validateRequest(request, strict);
       await runWithCluster(deps, command, async (context) => {
-        const { subjects, request: ask } = context.connection;
+        const { subjects, request: send } = context.connection;
         const options = { idempotent: true };
         const reply =
           request === undefined
-            ? await ask<PolicyReplies['get']>(subjects.policy('get'), {}, options)
-            : await ask<PolicyReplies['set']>(subjects.policy('set'), request, options);
+            ? await send<PolicyReplies['get']>(subjects.policy('get'), {}, options)
+            : await send<PolicyReplies['set']>(subjects.policy('set'), request, options);
         if (context.json) context.printJson(reply);
         else context.print(`${formatPolicy(reply)}\n`);
         return exitCodes.ok;

@@ -57,9 +57,9 @@ function addAdd(user: Command, deps: CommandDeps): void {
   addClusterOptions(command).action(
     async (name: string, { account, group }: { account?: string; group?: string[] | false }) =>
       runWithCluster(deps, command, async (context) => {
-        const { request: ask, subjects } = context.connection;
+        const { request: send, subjects } = context.connection;
         const request = { name, account, groups: group === false ? [] : group };
-        const added = await ask<UserReplies['add']>(subjects.user('add'), request);
+        const added = await send<UserReplies['add']>(subjects.user('add'), request);
         if (added.password !== undefined)
           await waitUntilNatsAccepts(context, command, name, added.password);
         if (context.json) context.printJson(added);
@@ -80,7 +80,7 @@ function addAdd(user: Command, deps: CommandDeps): void {
 }
 
 function formatAccountNotice(account: string): string {
-  return `Tasks run as the account "${account}", which must exist on the agents' hosts. If this is another account on the cluster's own host, programs and the web UI now need a login: see "mesozoo whoami --env" and "mesozoo page".`;
+  return `Tasks run as the account "${account}", which must exist on the agents' hosts. If this is another account on the cluster's own host, programs and the web UI now need a login: see "mesozoo whoami --env" and "mesozoo ui".`;
 }
 
 function addList(user: Command, deps: CommandDeps): void {

@@ -103,7 +103,7 @@ async function printVariables(context: Context, url: string): Promise<void> {
 async function readExternalAddress({ request, subjects }: Connection) {
   try {
     const options = { idempotent: true, retryTimeoutMs: 2_000 };
-    return (await request<HostReplies['list']>(subjects.machine('list'), {}, options)).outside;
+    return (await request<HostReplies['list']>(subjects.host('list'), {}, options)).outside;
   } catch (error) {
     // No supervisor serves this request when the cluster runs in containers or on an external NATS
     // server.

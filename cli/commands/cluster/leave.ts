@@ -29,7 +29,7 @@ export function addLeave(program: Command, deps: CommandDeps): void {
       .command('leave')
       .description('remove a host from the cluster after its tasks have ended'),
   )
-    .argument('[machine]', 'host name, for operators (default: this host)')
+    .argument('[host]', 'host name, for operators (default: this host)')
     .option('--now', 'do not wait for running tasks; they are lost')
     .option('--data <dir>', "this host's data directory (default: .mesozoo)")
     .addHelpText(
@@ -83,17 +83,13 @@ async function decommissionThisHost(data: DataDirectory, now: boolean): Promise<
 
 async function decommissionHost(context: Context, name: string, now: boolean): Promise<number> {
   const { connection } = context;
-  await connection.request(
-    connection.subjects.machine('leave'),
-    { name, now },
-    { idempotent: true },
-  );
+  await connection.request(connection.subjects.host('leave'), { name, now }, { idempotent: true });
   const reportProgress = onlyChanges((text) => context.report(`${name}: ${text}`));
   for (;;) {
     await pause(POLL_INTERVAL_MS);
-    const machine = (await listHosts(context)).machines.find((each) => each.name === name);
-    if (machine?.state !== 'leaving') break;
-    reportProgress(formatProgress(machine));
+    const host = (await listHosts(context)).hosts.find((each) => each.name === name);
+    if (host?.state !== 'leaving') break;
+    reportProgress(formatProgress(host));
   }
   if (context.json) context.printJson({ name, hasLeft: true });
   else context.print(`${name} has left, and its key is revoked\n`);

@@ -40,7 +40,7 @@ Examples:
     runWithCluster(deps, invite, async (context) => {
       const { connection } = context;
       const reply = await connection.request<HostReplies['invite']>(
-        connection.subjects.machine('invite'),
+        connection.subjects.host('invite'),
         { coord, master, address },
         { deadlineMs: limits.inviteDeadlineMs + 1_000, isLongRunning: true },
       );
@@ -55,21 +55,21 @@ Examples:
 }
 
 export function addMachines(program: Command, deps: CommandDeps): void {
-  const machines = addClusterOptions(
+  const command = addClusterOptions(
     program.command('machines').description("list the cluster's hosts and what runs on them"),
   ).addHelpText('after', '\nExamples:\n  mesozoo machines\n  mesozoo machines --json');
-  machines.action(() => runWithCluster(deps, machines, printHosts));
+  command.action(() => runWithCluster(deps, command, printHosts));
 }
 
 export function listHosts({ connection }: Context): Promise<HostReplies['list']> {
-  return connection.request(connection.subjects.machine('list'), {}, { idempotent: true });
+  return connection.request(connection.subjects.host('list'), {}, { idempotent: true });
 }
 
 async function printHosts(context: Context): Promise<number> {
   const reply = await listHosts(context);
-  const { machines, invitations } = reply;
+  const { hosts, invitations } = reply;
   if (context.json) context.printJson(reply);
-  else if (machines.length === 0)
+  else if (hosts.length === 0)
     context.print('The cluster has one host. Add more with "mesozoo invite".\n');
   else {
     context.print(
@@ -86,11 +86,11 @@ async function printHosts(context: Context): Promise<number> {
             value: ({ agents }) => agents.map(getAgentName).join(',') || undefined,
           },
         ],
-        machines,
+        hosts,
       ),
     );
     if (invitations > 0) context.report(`Unused join tokens: ${invitations}`);
-    for (const warning of findHostWarnings(machines)) context.report(warning);
+    for (const warning of findHostWarnings(hosts)) context.report(warning);
   }
   return exitCodes.ok;
 }
@@ -99,17 +99,17 @@ async function printHosts(context: Context): Promise<number> {
  * Warns about hosts that cannot leave and, once coords or masters are spread over several hosts,
  * about single points of failure.
  */
-export function findHostWarnings(machines: readonly HostView[]): string[] {
-  const sum = (of: (machine: HostView) => number) =>
-    machines.reduce((total, machine) => total + of(machine), 0);
+export function findHostWarnings(hosts: readonly HostView[]): string[] {
+  const sum = (of: (host: HostView) => number) =>
+    hosts.reduce((total, host) => total + of(host), 0);
   const [coords, masters] = [sum((each) => each.coords.length), sum((each) => each.masters)];
   const isSpread = sum((each) => Math.min(1, each.coords.length + each.masters)) > 1;
-  return machines.flatMap((machine) => {
-    const { name, problem } = machine;
+  return hosts.flatMap((host) => {
+    const { name, problem } = host;
     const lost =
-      2 * machine.coords.length >= coords
+      2 * host.coords.length >= coords
         ? 'no majority of coords is left; three hosts with --coord tolerate the loss of any one'
-        : machine.masters === masters && 'no master is left: mesozoo invite --master';
+        : host.masters === masters && 'no master is left: mesozoo invite --master';
     return [
       ...(problem === undefined ? [] : [`${name} cannot leave yet: ${problem}`]),
       ...(isSpread && lost ? [`Without ${name} ${lost}.`] : []),

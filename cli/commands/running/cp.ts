@@ -78,12 +78,13 @@ export function addLs(program: Command, deps: CommandDeps): void {
     runWithCluster(deps, command, async (context) => {
       const { task, path } = await resolveSource(context, word);
       const { taskId } = task;
-      const ask = await openTaskDirectory(context.connection, taskId, options.rank);
-      const all = await listEntries({ taskId, ask, path }, options.recursive ? undefined : 1).catch(
-        (error) => {
-          throw toFileError(error, word);
-        },
-      );
+      const requestFile = await openTaskDirectory(context.connection, taskId, options.rank);
+      const all = await listEntries(
+        { taskId, requestFile, path },
+        options.recursive ? undefined : 1,
+      ).catch((error) => {
+        throw toFileError(error, word);
+      });
       const entries = all[0]!.kind === 'directory' ? all.slice(1) : all;
       if (context.json) context.printJson(entries);
       else
@@ -119,7 +120,7 @@ async function copyAll(
         const source = {
           taskId,
           path,
-          ask: await openTaskDirectory(context.connection, taskId, rank),
+          requestFile: await openTaskDirectory(context.connection, taskId, rank),
         };
         const name = basename(path) === '..' ? '' : basename(path);
         if (target === '-') await printFile(context, source);
@@ -168,8 +169,9 @@ async function* listRuns(
   else for (const index of indices) yield { taskId: getElementId(index), directory: String(index) };
 }
 
-async function printFile(context: Context, { ask, path }: Source): Promise<void> {
-  const read = (offset: number, length: number) => ask({ do: 'read', path, offset, length });
+async function printFile(context: Context, { requestFile, path }: Source): Promise<void> {
+  const read = (offset: number, length: number) =>
+    requestFile({ do: 'read', path, offset, length });
   for await (const data of readChunks(read, 0, (await read(0, 1)).size))
     await new Promise<void>((resolve) => context.stdout.write(data, () => resolve()));
 }

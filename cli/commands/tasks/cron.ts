@@ -61,11 +61,11 @@ Examples:
     );
     return command.action((name: string) =>
       runWithCluster(deps, command, async (context) => {
-        const { request: ask, subjects } = context.connection;
-        const repeatable = request !== 'remove';
+        const { request: send, subjects } = context.connection;
+        const idempotent = request !== 'remove';
         return printSchedule(
           context,
-          await ask(subjects.cron(request), { name }, { idempotent: repeatable }),
+          await send(subjects.cron(request), { name }, { idempotent }),
           text,
         );
       }),
@@ -132,7 +132,7 @@ Examples:
     const options = command.opts<AddOptions>();
     const { tz: timeZone = getLocalTimeZone(), missed, overlap, replace } = options;
     await runWithCluster(deps, command, async (context) => {
-      const { request: ask, subjects } = context.connection;
+      const { request: send, subjects } = context.connection;
       const baseRequest = await buildRequest(context.connection, words, options);
       const submitEnvironment = createSubmitEnvironment(context, options);
       const task = submitEnvironment.apply(baseRequest);
@@ -144,7 +144,7 @@ Examples:
         ...(overlap && { overlap }),
         ...(replace && { replace }),
       };
-      const adding = ask<ScheduleView>(subjects.cron('add'), request, { idempotent: true });
+      const adding = send<ScheduleView>(subjects.cron('add'), request, { idempotent: true });
       return printSchedule(context, await adding.finally(submitEnvironment.cleanUp), formatStatus);
     });
   });
@@ -170,12 +170,12 @@ function getLocalTimeZone(): string {
 }
 
 async function listSchedules(context: Context): Promise<number> {
-  const { request: ask, subjects } = context.connection;
+  const { request: send, subjects } = context.connection;
   const all: ScheduleView[] = [];
   for (let more = true; more; ) {
     const last = all.at(-1);
     const request = last === undefined ? {} : { after: last.id };
-    const page = await ask<CronReplies['list']>(subjects.cron('list'), request, {
+    const page = await send<CronReplies['list']>(subjects.cron('list'), request, {
       idempotent: true,
     });
     all.push(...page.schedules);

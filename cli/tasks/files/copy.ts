@@ -21,7 +21,7 @@ const CONCURRENT_COPIES = 4;
 
 export interface Source {
   readonly taskId: string;
-  readonly ask: FileRequester;
+  readonly requestFile: FileRequester;
   readonly path: string;
 }
 export type Entry = FileEntry & { readonly path: string };
@@ -31,9 +31,9 @@ export interface Copied {
 }
 
 /** Lists the source itself, then its descendants. */
-export function listEntries({ ask, path }: Source, depth?: number): Promise<Entry[]> {
+export function listEntries({ requestFile, path }: Source, depth?: number): Promise<Entry[]> {
   return Array.fromAsync(
-    walk((below, after) => ask({ do: 'list', path: below, after }), path, depth),
+    walk((below, after) => requestFile({ do: 'list', path: below, after }), path, depth),
   );
 }
 
@@ -65,12 +65,16 @@ export async function copyTo(
 }
 
 /** Returns false if the file changed during the copy. */
-async function copyFile({ ask, taskId }: Source, entry: Entry, target: string): Promise<boolean> {
+async function copyFile(
+  { requestFile, taskId }: Source,
+  entry: Entry,
+  target: string,
+): Promise<boolean> {
   // Write through a symbolic link, as cp(1) does.
   const path = await realpath(target).catch(() => target);
   let isUnchanged = true;
   const read: ReadChunk = async (offset, length) => {
-    const piece = await ask({ do: 'read', path: entry.path, offset, length });
+    const piece = await requestFile({ do: 'read', path: entry.path, offset, length });
     isUnchanged &&= piece.modifiedAtMs === entry.modifiedAtMs;
     return piece;
   };

@@ -32,15 +32,23 @@ export async function followOutputFiles(
     handlers.missed?.(toFileError(error, streams.map((stream) => names[stream]).join(', ')));
   if ((options.attempt ?? attempts) !== attempts)
     return miss(new Error('a later attempt has overwritten the file; remove --try'));
-  let opened: { attemptId: string; ask: FileRequester } | undefined;
+  let opened: { attemptId: string; requestFile: FileRequester } | undefined;
   let offsets: Partial<Record<Stream, number>> = {};
   const readNewOutput = async (attemptId: string) => {
     if (opened?.attemptId !== attemptId) {
-      opened = { attemptId, ask: await openTaskDirectory(connection, taskId, options.rank) };
+      opened = {
+        attemptId,
+        requestFile: await openTaskDirectory(connection, taskId, options.rank),
+      };
       if (request.output?.append !== true) offsets = {};
     }
     for (const stream of streams)
-      offsets[stream] = await readOutputFile(opened.ask, stream, offsets[stream] ?? 0, handlers);
+      offsets[stream] = await readOutputFile(
+        opened.requestFile,
+        stream,
+        offsets[stream] ?? 0,
+        handlers,
+      );
   };
   for (;;) {
     const { state, attempt } = await followTask(
@@ -60,13 +68,13 @@ export async function followOutputFiles(
 
 /** Passes the file's content from the given offset to the handler. Resolves with the new offset. */
 async function readOutputFile(
-  ask: FileRequester,
+  requestFile: FileRequester,
   stream: Stream,
   from: number,
   { output }: TaskStreamHandlers,
 ): Promise<number> {
   for (let offset = from; ; ) {
-    const { data, size } = await ask({ do: 'readOutput', stream, offset });
+    const { data, size } = await requestFile({ do: 'readOutput', stream, offset });
     // The file was truncated.
     if (size < offset) offset = 0;
     else if (data.length === 0) return offset;

@@ -48,7 +48,7 @@ export async function openTaskDirectory(
     return url;
   };
   let direct: Promise<string | undefined> | undefined;
-  let patienceMs = FIRST_TIMEOUT_MS;
+  let timeoutMs = FIRST_TIMEOUT_MS;
   return async (query) => {
     if ('length' in query && Number(query.length) > DIRECT_FROM_BYTES)
       direct ??= findUrl().catch(() => undefined);
@@ -57,7 +57,7 @@ export async function openTaskDirectory(
     try {
       return await withRetries<never>(
         () => (url === undefined ? overNats(request) : post(url, request)),
-        patienceMs,
+        timeoutMs,
       );
     } catch (cause) {
       if (!isTransient(cause)) throw cause;
@@ -67,7 +67,7 @@ export async function openTaskDirectory(
         { cause },
       );
     } finally {
-      patienceMs = RETRY_TIMEOUT_MS;
+      timeoutMs = RETRY_TIMEOUT_MS;
     }
   };
 }

@@ -61,10 +61,12 @@ function isLarge({ request }: JobTask): boolean {
   );
 }
 
-async function plan({ request: ask, subjects }: Connection, { request }: JobTask): Promise<void> {
-  const { never, why } = await ask<PlanReply>(subjects.task('plan'), request, { idempotent: true });
+async function plan({ request: send, subjects }: Connection, { request }: JobTask): Promise<void> {
+  const { never, summary } = await send<PlanReply>(subjects.task('plan'), request, {
+    idempotent: true,
+  });
   if (never === true && request.gang !== undefined)
-    throw new MesozooError('GANG_TOO_LARGE', `gang: ${why}`);
+    throw new MesozooError('GANG_TOO_LARGE', `gang: ${summary}`);
 }
 
 function checkElements(task: JobTask, { elements }: JobDependency, other: JobTask): void {

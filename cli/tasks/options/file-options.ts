@@ -13,7 +13,7 @@ export interface FileOptions {
   readonly output?: string;
   readonly error?: string;
   readonly append?: boolean;
-  readonly makes?: string[];
+  readonly artifact?: string[];
   readonly volume?: Volumes;
 }
 
@@ -34,7 +34,7 @@ export function addFileOptions(command: Command, env: Platform['env']): void {
     .option('-e <file>', 'same as --error, as in sbatch; -e NAME=VALUE is the same as --env')
     .option('--append', 'append to the output files instead of truncating them')
     .option(
-      '--makes <file>',
+      '--artifact <file>',
       'a file or directory that the task produces for its dependents (repeatable)',
       collectList,
     )
@@ -53,12 +53,12 @@ export function addFileOptions(command: Command, env: Platform['env']): void {
 
 export function buildFileFields(
   options: FileOptions,
-): Pick<SubmitInput, 'output' | 'makes' | 'uris' | 'volumes'> {
-  const { output: stdout, error: stderr, append, makes, uri: uris } = options;
+): Pick<SubmitInput, 'output' | 'artifacts' | 'uris' | 'volumes'> {
+  const { output: stdout, error: stderr, append, artifact: artifacts, uri: uris } = options;
   return {
     ...((stdout ?? stderr ?? append) !== undefined && { output: { stdout, stderr, append } }),
     ...(uris !== undefined && { uris }),
-    ...(makes !== undefined && { makes }),
+    ...(artifacts !== undefined && { artifacts }),
     ...(options.volume !== undefined && { volumes: options.volume }),
   };
 }

@@ -29,7 +29,7 @@ export function isBelow(path: string): boolean {
   return path.split('/').every((part) => !/^\.{0,2}$|\0/.test(part));
 }
 
-export const makesRequest = z
+export const artifactsRequest = z
   .array(
     z
       .string()
@@ -73,7 +73,7 @@ export interface InputSource {
  */
 export type Grant = { readonly agentId: string; readonly untilMs: number } & Granted;
 export type Granted =
-  | ({ readonly to: 'attempt'; readonly visitor?: SessionUser } & AttemptLocation)
+  | ({ readonly to: 'attempt'; readonly grantee?: SessionUser } & AttemptLocation)
   | { readonly to: 'artifacts'; readonly submission: string };
 
 /** The location and owner of an attempt's files. */

@@ -150,7 +150,7 @@ export const taskInfo = z
          * `tasks` framework only: the artifacts that the task must produce, and whether it receives
          * those listed by `mz.task.inputs`.
          */
-        makes: declaredArtifacts.optional(),
+        artifacts: declaredArtifacts.optional(),
         inputs: z.literal(true).optional(),
         /**
          * Mesozoo extension: the encrypted payload (variables and sandbox files), which only agents

@@ -13,13 +13,13 @@ function pretended(script: string, options: Partial<NvidiaOptions> = {}, timeout
   const gpuDevices = mkdtempSync(join(root, 'dev'));
   const nvidiaSmi = join(gpuDevices, 'nvidia-smi');
   writeFileSync(nvidiaSmi, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
-  return new Nvidia({ nvidiaSmi, gpuDevices, agentsOnMachine: 1, ...options }, timeoutMs);
+  return new Nvidia({ nvidiaSmi, gpuDevices, agentsPerHost: 1, ...options }, timeoutMs);
 }
 
 it.each([
   [{}, undefined, [0, 1, 2]],
   [{ gpus: 1 }, undefined, [0]],
-  [{ agentsOnMachine: 2, agentNumber: 2 }, undefined, [1]],
+  [{ agentsPerHost: 2, agentNumber: 2 }, undefined, [1]],
   [{}, '2,GPU-1', [1, 2]],
 ])('with %j and %s visible, the agent has %j', async (options, visible, expected) => {
   const { gpus, capability } = await pretended(THREE, options).find(visible);

@@ -25,7 +25,7 @@ export interface NvidiaOptions {
    * index.
    */
   readonly gpus?: number | undefined;
-  readonly agentsOnMachine: number;
+  readonly agentsPerHost: number;
   /** Selects this agent's share of the GPUs (from 1). Default: all GPUs. */
   readonly agentNumber?: number | undefined;
 }
@@ -54,7 +54,7 @@ export class Nvidia {
    * CUDA_VISIBLE_DEVICES.
    */
   async find(visible?: string): Promise<{ gpus?: HostGpus; capability: Capability }> {
-    const { gpus: count, agentsOnMachine, agentNumber } = this.options;
+    const { gpus: count, agentsPerHost, agentNumber } = this.options;
     const { output, error } = await this.runQuery('--query-gpu=index,uuid,name,memory.total');
     const rows = [...output.matchAll(/^ *(\d+), *(GPU-[\w-]+) *(?:, *([^,\r\n]*).*)?$/gm)];
     // Some of these nodes are created only when CUDA is first used.
@@ -78,8 +78,7 @@ export class Nvidia {
     const own = all
       .filter((gpu) => visible?.split(',').some((word) => matchesGpu(gpu, word.trim())) ?? true)
       .filter(
-        (_, position) =>
-          agentNumber === undefined || position % agentsOnMachine === agentNumber - 1,
+        (_, position) => agentNumber === undefined || position % agentsPerHost === agentNumber - 1,
       )
       .slice(0, count);
     const value = rows.find(([, , id]) => id === own[0]?.id)?.[3]?.trim() || undefined;

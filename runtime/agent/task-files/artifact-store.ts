@@ -168,7 +168,7 @@ async function findAll(patterns: readonly string[], { read, roots }: ArtifactOri
       const matches = await read('match', roots[0]!, normalize(pattern).replace(/\/$/, ''));
       if (matches.length === 0)
         throw noFile(
-          "there is no such file in the task's working directory; write it there, or correct --makes",
+          "there is no such file in the task's working directory; write it there, or correct --artifact",
         );
       for (const match of matches) await collect(match);
     } catch (error) {

@@ -48,7 +48,7 @@ export class FileServer {
     payload: Uint8Array,
     channel: Channel,
   ): Promise<{ body: Uint8Array; error?: ErrorBody }> {
-    const form = detectFormat(payload);
+    const format = detectFormat(payload);
     try {
       if (payload.length > limits.taskRequestBytes) throw new MesozooError('PAYLOAD_TOO_LARGE');
       const { data, ...rest }: Partial<FileChunk> = await this.handle(
@@ -56,11 +56,14 @@ export class FileServer {
         channel,
       );
       return {
-        body: encode({ ...rest, ...(data && form === 'json' ? toJsonData(data) : { data }) }, form),
+        body: encode(
+          { ...rest, ...(data && format === 'json' ? toJsonData(data) : { data }) },
+          format,
+        ),
       };
     } catch (cause) {
       const error = toFileError(cause).toBody();
-      return { body: encode({ error }, form), error };
+      return { body: encode({ error }, format), error };
     }
   }
 
@@ -91,8 +94,8 @@ export class FileServer {
       );
     this.inFlight += 1;
     try {
-      const visitor = grant.to === 'attempt' ? grant.visitor : undefined;
-      const reason = visitor && (await this.deps.revocations.findRevocationReason(visitor));
+      const grantee = grant.to === 'attempt' ? grant.grantee : undefined;
+      const reason = grantee && (await this.deps.revocations.findRevocationReason(grantee));
       if (reason !== undefined) throw new MesozooError('NOT_ALLOWED', reason);
       return await this.execute(request, grant, channel);
     } finally {

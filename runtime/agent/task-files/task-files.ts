@@ -203,13 +203,13 @@ export class LocalTaskFiles implements TaskFiles {
   }
 
   finalize(exit: AttemptExit, done: (failure: string | undefined) => void): Transfer {
-    const { makes, exitCode, user } = exit;
+    const { artifacts, exitCode, user } = exit;
     const work = async (signal: AbortSignal) => {
       await this.checkOutput(exit);
-      if (makes === undefined || exitCode !== 0) return;
-      const paths = makes.paths.map((path) => this.expandPattern(exit, path));
+      if (artifacts === undefined || exitCode !== 0) return;
+      const paths = artifacts.paths.map((path) => this.expandPattern(exit, path));
       await this.store.store(
-        { ...makes, paths },
+        { ...artifacts, paths },
         { read: this.readers.forAccount(user), roots: this.getRoots(exit), signal },
       );
     };

@@ -115,8 +115,8 @@ export function readAgentOnlyEnv(data: DataDirectory): Record<string, string> | 
   if (enrollment?.hostSecret === undefined) return undefined;
   const { key, ca } = getTlsPaths(data);
   return {
-    MESOZOO_MACHINE: enrollment.id,
-    MESOZOO_MACHINE_SECRET: enrollment.hostSecret,
+    MESOZOO_JOINED_HOST: enrollment.id,
+    MESOZOO_HOST_SECRET: enrollment.hostSecret,
     MESOZOO_NATS: formatNatsUrls(enrollment.servers),
     MESOZOO_NATS_KEY: key,
     MESOZOO_NATS_CA: ca,

@@ -21,7 +21,7 @@ beforeEach(() => {
 afterEach(() => rmSync(root, { recursive: true }));
 
 const readRecord = (index: number) =>
-  decodeBootstrap(readFileSync(join(disks[index]?.data as string, 'state', 'founding')));
+  decodeBootstrap(readFileSync(join(disks[index]?.data as string, 'state', 'bootstrap')));
 
 it('writes the same bootstrap record to every disk if all are empty', async () => {
   const clusterId = await bootstrapCluster(disks);
@@ -41,7 +41,7 @@ it('resumes after a crash, as long as no coord has started', async () => {
 it('ignores a temporary file left by a crash', async () => {
   const state = join(disks[0]?.data as string, 'state');
   mkdirSync(state);
-  writeFileSync(join(state, '.new-founding'), '{"clu');
+  writeFileSync(join(state, '.new-bootstrap'), '{"clu');
   const clusterId = await bootstrapCluster(disks);
   expect([0, 1, 2].map((index) => readRecord(index).clusterId)).toEqual(Array(3).fill(clusterId));
 });
@@ -49,11 +49,11 @@ it('ignores a temporary file left by a crash', async () => {
 it('bootstraps despite a half-written record, and removes it', async () => {
   const state = join(disks[0]?.data as string, 'state');
   mkdirSync(state);
-  writeFileSync(join(state, '.new-founding'), '{"clus');
+  writeFileSync(join(state, '.new-bootstrap'), '{"clus');
   const clusterId = await bootstrapCluster(disks);
   expect(clusterId).toBeDefined();
   expect([0, 1, 2].map((index) => readRecord(index).clusterId)).toEqual(Array(3).fill(clusterId));
-  expect(readdirSync(state)).toEqual(['founding']);
+  expect(readdirSync(state)).toEqual(['bootstrap']);
 });
 
 it.each([0, 1, 2])('reuses the record that is already on disk %i', async (kept) => {
@@ -66,7 +66,7 @@ it.each([0, 1, 2])('reuses the record that is already on disk %i', async (kept) 
 
 it('replaces a damaged record, and one for other members', async () => {
   await bootstrapCluster(disks.slice(0, 2));
-  writeFileSync(join(disks[1]?.data as string, 'state', 'founding'), 'null');
+  writeFileSync(join(disks[1]?.data as string, 'state', 'bootstrap'), 'null');
   const clusterId = await bootstrapCluster(disks);
   for (const index of [0, 1, 2])
     expect(readRecord(index)).toEqual({ clusterId, members: [1, 2, 3] });

@@ -45,7 +45,10 @@ const files = {
 
 function start(more: object = {}): void {
   const http = { host: '0.0.0.0', port: 5051, anonymous: 'none' as const, ...more };
-  fixture = new EndToEndCluster({ machine: 'far', account: { name: 'root', uid: 0 }, http }, files);
+  fixture = new EndToEndCluster(
+    { joinedHost: 'far', account: { name: 'root', uid: 0 }, http },
+    files,
+  );
   const { cluster, framework } = fixture;
   framework.scheduler.suppress();
   fixture.accept([]);
@@ -255,7 +258,7 @@ describe('with users', () => {
   test('streams stay open while no leader responds', () => {
     const stream = requestAs('olga', call('ATTACH_CONTAINER_OUTPUT', container()));
     fixture.cluster.world.intercept = ({ subject }) =>
-      subject.includes('.ask.') ? 'lose' : 'deliver';
+      subject.includes('.agent.request.') ? 'lose' : 'deliver';
     fixture.run(10_000);
     expect(stream.isClosed).toBe(false);
   });
@@ -271,7 +274,7 @@ describe('with users', () => {
 
   test('without a leader, a cached authentication stays valid for a minute', () => {
     fixture.cluster.world.intercept = ({ subject }) =>
-      subject.includes('.ask.') ? 'lose' : 'deliver';
+      subject.includes('.agent.request.') ? 'lose' : 'deliver';
     const statuses = () => {
       const responses = ['ada', 'olga'].map((user) => requestAs(user, { path: '/state' }));
       fixture.run(3000);

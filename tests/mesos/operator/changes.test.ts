@@ -113,7 +113,7 @@ test('a machine that is down for maintenance loses its tasks, and cannot registe
   ]);
   change('START_MAINTENANCE', { machines });
   failOver(cluster, web);
-  expect([web.lastStatus('a').state, cluster.agents[0]!.machine.running()]).toEqual([
+  expect([web.lastStatus('a').state, cluster.agents[0]!.hostProcesses.running()]).toEqual([
     'TASK_LOST',
     [],
   ]);
@@ -152,7 +152,7 @@ test('operators can tear down a NATS framework, but not the built-in one', () =>
     cluster.request({ path: '/teardown', body: `frameworkId=${id}` }).status;
   expect(['web', 'web', 'tasks'].map(tearDown)).toEqual([200, 400, 400]);
   cluster.run(5_000);
-  expect(cluster.agents[0]!.machine.running()).toEqual([]);
+  expect(cluster.agents[0]!.hostProcesses.running()).toEqual([]);
   expect(get('/frameworks').completed_frameworks).toMatchObject([
     { id: 'web', tasks: [], completed_tasks: [{ state: 'TASK_KILLED' }] },
   ]);

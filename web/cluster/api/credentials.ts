@@ -20,7 +20,7 @@ export function clearLogin(): void {
 }
 
 /**
- * Moves the `#login=…` that `mesozoo page` prints from the URL into sessionStorage. Returns whether
+ * Moves the `#login=…` that `mesozoo ui` prints from the URL into sessionStorage. Returns whether
  * it was present.
  */
 export function consumeLoginFromUrl(): boolean {

@@ -17,7 +17,7 @@ export function Login(): VNode {
   return html`<form class="panel login" onSubmit=${onSubmit}>
     <h2>Log in to this cluster</h2>
     <p>This command prints a login link:</p>
-    <${Command} text="mesozoo page" />
+    <${Command} text="mesozoo ui" />
     <p>Or enter your user name and password. They are stored only until this tab is closed.</p>
     <label>User name<input class="field" name="name" required autocomplete="username" autocapitalize="none" /></label>
     <label>Password<input class="field" name="password" type="password" required autocomplete="current-password" /></label>

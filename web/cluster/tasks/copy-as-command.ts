@@ -92,7 +92,7 @@ export function formatSubmitCommand(request: SubmitInput): {
     ...rest
   } = request;
   const { array, dependsOn = [], constraints = [], retry, timeoutSeconds, gang, ...more } = rest;
-  const { held, exclusive, singleton, user, placement, umask, makes = [], ...others } = more;
+  const { held, exclusive, singleton, user, placement, umask, artifacts = [], ...others } = more;
   const { cpus, mem, disk, gpus, ports, ...customResources } = resources;
   const options: readonly (readonly [name: string, value: unknown])[] = [
     ['detach', true],
@@ -114,8 +114,8 @@ export function formatSubmitCommand(request: SubmitInput): {
     ['at-once', array?.values && array.atOnce],
     ...dependsOn.map((one) => ['depends-on', formatDependency(one)] as const),
     ...constraints.flatMap(formatRules).map((rule) => ['where', rule] as const),
-    ...makes.map((path) => ['makes', path] as const),
-    ['nodes', gang && Math.ceil(gang.parts / (gang.perAgent ?? 1))],
+    ...artifacts.map((path) => ['artifact', path] as const),
+    ['nodes', gang && Math.ceil(gang.ranks / (gang.perAgent ?? 1))],
     ['tasks-per-node', gang?.perAgent],
     ['retry', retry?.attempts],
     ['timeout', timeoutSeconds && formatSeconds(timeoutSeconds)],

@@ -12,16 +12,16 @@ const SEEK_MS = 1_000;
 
 export class JoinedHostPresence implements AgentPresence {
   private readonly deps: PresenceDeps;
-  private readonly machine: string;
+  private readonly host: string;
   private readonly inbox: string;
   /** Empty before `start` and after `close`. */
   private subscriptions: readonly Subscription[] = [];
   private seeking: Timer | undefined;
   private reportTimer: Timer | undefined;
 
-  constructor(deps: PresenceDeps, machine: string) {
+  constructor(deps: PresenceDeps, host: string) {
     this.deps = deps;
-    this.machine = machine;
+    this.host = host;
     this.inbox = `${deps.transport.inbox}.leader`;
   }
 
@@ -57,7 +57,7 @@ export class JoinedHostPresence implements AgentPresence {
   private seek(): void {
     const { transport, options } = this.deps;
     if (this.subscriptions.length === 0) return;
-    const subject = createSubjects(options.cluster).seekLeader(this.machine);
+    const subject = createSubjects(options.cluster).seekLeader(this.host);
     transport.publish(subject, new Uint8Array(0), { reply: this.inbox });
     this.seekLater();
   }
@@ -77,20 +77,16 @@ export class JoinedHostPresence implements AgentPresence {
  * Wraps `transport` so that output and inspection events go to the leader, under the host's name,
  * to be relayed.
  */
-export function relayThroughLeader(
-  transport: Transport,
-  cluster: string,
-  machine: string,
-): Transport {
+export function relayThroughLeader(transport: Transport, cluster: string, host: string): Transport {
   const subjects = createSubjects(cluster);
-  const own = `${subjects.ofMachine(machine)}.`;
+  const own = `${subjects.fromHost(host)}.`;
   return {
     inbox: transport.inbox,
     maxPayloadBytes: transport.maxPayloadBytes,
     publish: (subject, payload, options) => {
       const isEvent = options?.reply === undefined && !subject.startsWith(own) && !isInbox(subject);
       transport.publish(
-        isEvent ? subjects.relayFromHost(machine, subject) : subject,
+        isEvent ? subjects.relayFromHost(host, subject) : subject,
         payload,
         options,
       );

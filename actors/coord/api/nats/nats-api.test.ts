@@ -276,15 +276,15 @@ describe('replies', () => {
     expect(request('children', { path: '/p', changedSince: zxid }).changed).toEqual([1_002, 1_003]);
   });
 
-  it('to get.many contain the first znodes that fit into a message', () => {
+  it('to get.bulk contain the first znodes that fit into a message', () => {
     const paths = ['/many', '/many/nothing', '/many/a', '/many/b', '/many/c'];
     request('create', { path: '/many', data: 'x' });
     for (const path of paths.slice(2)) request('create', { path, data: path.repeat(20_000) });
-    const { found } = request('get.many', { paths }) as { found: string[] };
+    const { found } = request('get.bulk', { paths }) as { found: string[] };
     expect(found.slice(0, 2)).toEqual(['x', null]);
     expect(found.slice(2).map((data) => data.slice(0, 7))).toEqual(['/many/a']);
-    expect(errorCode(request('get.many', { paths: ['/many', 'many'] }))).toBe('BAD_PATH');
-    expect(errorCode(request('get.many', { paths: [] }))).toBe('BAD_REQUEST');
+    expect(errorCode(request('get.bulk', { paths: ['/many', 'many'] }))).toBe('BAD_PATH');
+    expect(errorCode(request('get.bulk', { paths: [] }))).toBe('BAD_REQUEST');
   });
 
   it('to every request have the shape of the API', () => {
@@ -595,7 +595,7 @@ describe('watches', () => {
     client.request(`${ownerSubject}.get`, { sessionId, path: '/', watch: true });
     client.request(`${ownerSubject}.set`, { sessionId, path: '/', data: 'x' });
     const event = payloads.find((payload) => decode(payload).value.event !== undefined)!;
-    expect(decode(event).form).toBe('msgpack');
+    expect(decode(event).format).toBe('msgpack');
     expect(encode(decode(event).value, 'msgpack')).toEqual(Buffer.from(event));
   });
 });
@@ -603,11 +603,11 @@ describe('watches', () => {
 it.each([subjects.znode('create'), subjects.quorumState()])(
   'malformed MessagePack sent to %s is rejected in MessagePack',
   (subject) => {
-    const forms: string[] = [];
-    client.onPayload = (payload) => forms.push(decode(payload).form);
+    const formats: string[] = [];
+    client.onPayload = (payload) => formats.push(decode(payload).format);
     const bytesAsText = Uint8Array.of(0x81, 0xa1, 0x61, 0xa1, 0xff);
     expect(errorCode(client.request(subject, bytesAsText))).toBe('BAD_REQUEST');
-    expect(forms).toEqual(['msgpack']);
+    expect(formats).toEqual(['msgpack']);
   },
 );
 

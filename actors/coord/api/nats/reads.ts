@@ -16,7 +16,7 @@ export interface ReadContext {
 
 export type ReadBody =
   | ReadGet
-  | ReadMany
+  | ReadBulk
   | ZnodeReplies['exists']
   | ZnodeReplies['children']
   | ZnodeReplies['sync']
@@ -29,8 +29,8 @@ export interface ReadGet {
   readonly zxid: number;
 }
 
-/** The result of `get.many`, also with raw data. */
-export interface ReadMany {
+/** The result of `get.bulk`, also with raw data. */
+export interface ReadBulk {
   readonly values: readonly (Uint8Array | undefined)[];
   readonly zxid: number;
 }
@@ -48,8 +48,8 @@ export function read(name: ZnodeRequestName, body: AnyZnodeBody, context: ReadCo
   switch (name) {
     case 'get':
       return readData(body as ZnodeBody<'get'>, context);
-    case 'get.many':
-      return readMany(body as ZnodeBody<'get.many'>, context);
+    case 'get.bulk':
+      return readBulk(body as ZnodeBody<'get.bulk'>, context);
     case 'exists':
       return readExists(body as ZnodeBody<'exists'>, context);
     case 'children':
@@ -72,7 +72,7 @@ function readData({ path, watch }: ZnodeBody<'get'>, context: ReadContext): Read
   return { data, stat, zxid: context.state.zxid };
 }
 
-function readMany({ paths }: ZnodeBody<'get.many'>, { state, identities }: ReadContext): ReadMany {
+function readBulk({ paths }: ZnodeBody<'get.bulk'>, { state, identities }: ReadContext): ReadBulk {
   const values: (Uint8Array | undefined)[] = [];
   let bytes = 0;
   for (const path of paths) {

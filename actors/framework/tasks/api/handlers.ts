@@ -65,11 +65,11 @@ export function createTaskHandlers(
     submission: Pick<Task, 'request' | 'owner'>,
     directoryAgents?: readonly AgentId[],
   ) => {
-    let why: string | undefined;
+    let summary: string | undefined;
     scheduler.explain({ request: toResourceRequest(submission, directoryAgents) }, (result) => {
-      if (result.ok && result.reply.never === true) why = result.reply.why;
+      if (result.ok && result.reply.never === true) summary = result.reply.summary;
     });
-    return why;
+    return summary;
   };
   const submit = (submission: Submission) => {
     const { owner, request, directoryAgents } = submission;
@@ -271,7 +271,7 @@ export function createTaskHandlers(
       grantTaskFiles(grantDeps, findAccessible(caller, taskId), rank, caller.name),
     'task.inputs': ({ taskId, from }, caller) =>
       listInputs(grantDeps, taskStore, findControllable(caller, taskId), from),
-    'agent.ask.inputs': {
+    'agent.request.inputs': {
       admit: ({ taskId }, reply) => requireTaskOnHost(taskStore, taskId, reply),
       handle: ({ taskId, from }, { caller, respond }) =>
         respond(listInputs(grantDeps, taskStore, findControllable(caller, taskId), from)),

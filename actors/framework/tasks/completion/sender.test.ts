@@ -26,7 +26,7 @@ const summary = {
 const HANG_UP = 0;
 
 describe.each([
-  ['with what this machine has', `${programs}:/usr/bin:/bin`],
+  ['with what this host has', `${programs}:/usr/bin:/bin`],
   ['without curl', programs],
 ])('%s', (_, PATH) => {
   test.each([

@@ -55,30 +55,30 @@ export function grantTaskFiles(
     );
   if (attempt === undefined)
     throw new MesozooError('NO_OUTPUT', `task ${id} has not started, so it has no files`);
-  const part = (attempt.parts ?? [attempt])[rank];
-  if (part === undefined)
-    throw new MesozooError('BAD_REQUEST', `rank: task ${id} has no part ${rank}`);
+  const rankAttempt = (attempt.ranks ?? [attempt])[rank];
+  if (rankAttempt === undefined)
+    throw new MesozooError('BAD_REQUEST', `rank: task ${id} has no rank ${rank}`);
   const user = request.user ?? deps.getAccount(task.owner);
-  const visitor = {
+  const grantee = {
     name,
     asOperator: name !== task.owner,
     credentialVersion: deps.getCredentialVersion(name),
   };
-  return signGrant(deps, [part.agentId, part.hostname], {
+  return signGrant(deps, [rankAttempt.agentId, rankAttempt.hostname], {
     to: 'attempt',
-    attemptId: part.attemptId,
+    attemptId: rankAttempt.attemptId,
     user,
     directory: request.cwd,
     output: resolveOutputFiles({ number, request, attempt, rank }),
-    ...(name !== LOCAL_USER && { visitor }),
+    ...(name !== LOCAL_USER && { grantee }),
   });
 }
 
 /** Returns the artifacts that the agent must store. In a gang, rank 0 produces them. */
 export function declareArtifacts(task: Task, run: RankRun): DeclaredArtifacts | undefined {
-  const { makes } = task.request;
-  if (makes === undefined || run.rank > 0) return undefined;
-  const paths = makes.map((pattern) => expandFileName(pattern, run));
+  const { artifacts } = task.request;
+  if (artifacts === undefined || run.rank > 0) return undefined;
+  const paths = artifacts.map((pattern) => expandFileName(pattern, run));
   return {
     paths,
     submission: getSubmissionKey(task),
@@ -109,7 +109,7 @@ export function findProducers(
   { request, element }: Task,
 ): readonly Dependency[] {
   const direct = normalizeDependencies(request).filter(
-    ({ taskId }) => taskStore.findIfReadable(taskId as TaskId)?.request.makes !== undefined,
+    ({ taskId }) => taskStore.findIfReadable(taskId as TaskId)?.request.artifacts !== undefined,
   );
   if (element === undefined) return direct;
   const inherited = producersByArray.get(element.array) ?? findProducers(taskStore, element.array);
@@ -170,9 +170,9 @@ export function listInputs(
 /** Requires that the task runs on the host that owns the reply subject `inbox`. Throws NO_AUTH. */
 export function requireTaskOnHost(taskStore: TaskStore, taskId: unknown, inbox = ''): void {
   const task = typeof taskId === 'string' ? taskStore.get(taskId as TaskId) : undefined;
-  const parts = task?.chart.isActive ? (task.attempt!.parts ?? [task.attempt!]) : [];
+  const ranks = task?.chart.isActive ? (task.attempt!.ranks ?? [task.attempt!]) : [];
   const host = parseInboxHost(inbox);
-  if (host === undefined || !parts.some(({ agentId }) => parseJoinedHost(agentId) === host))
+  if (host === undefined || !ranks.some(({ agentId }) => parseJoinedHost(agentId) === host))
     throw new MesozooError('NO_AUTH', 'a host may request the inputs only of tasks that it runs');
 }
 

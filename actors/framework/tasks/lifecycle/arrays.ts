@@ -9,7 +9,7 @@ import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { parseIndices } from '../../../../protocol/tasks/arrays/index-ranges.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import { formatUnfinished } from '../model/array-progress.ts';
+import { formatUnsuccessful } from '../model/array-progress.ts';
 import { createTaskChart } from '../model/chart.ts';
 import { sumSpent } from '../model/earlier-attempts.ts';
 import { buildElementRequest } from '../model/request.ts';
@@ -55,7 +55,7 @@ export class ArrayController {
     if (!task.chart.isFinal) {
       progress.live.set(position, task);
       if (task.attempts > 0) progress.started += 1;
-    } else if (task.chart.state !== 'TASK_FINISHED') progress.unfinished.add(position);
+    } else if (task.chart.state !== 'TASK_FINISHED') progress.unsuccessful.add(position);
   }
 
   /** Called after every launch of a task. */
@@ -74,7 +74,7 @@ export class ArrayController {
     progress.live.delete(position);
     recordArtifactLocation(task);
     if (attempts > 0) progress.started -= 1;
-    if (chart.state !== 'TASK_FINISHED') progress.unfinished.add(position);
+    if (chart.state !== 'TASK_FINISHED') progress.unsuccessful.add(position);
     if (task.attempt?.used !== undefined)
       progress.used = {
         cpuSeconds: (progress.used?.cpuSeconds ?? 0) + sumSpent(task).cpuSeconds,
@@ -88,7 +88,7 @@ export class ArrayController {
   stop(array: Task, kill: (element: Task) => void): void {
     const progress = array.array!;
     const { count } = progress.elements;
-    for (; progress.next < count; progress.next++) progress.unfinished.add(progress.next);
+    for (; progress.next < count; progress.next++) progress.unsuccessful.add(progress.next);
     for (const element of [...progress.live.values()]) kill(element);
     this.advance(array);
   }
@@ -112,11 +112,11 @@ export class ArrayController {
       throw new MesozooError('TASK_ENDED', `task ${array.id} has ended as ${array.chart.state}`);
     // Iterate over the elements, not over the indices, of which there may be far more.
     const selected = parseIndices(indices)!;
-    const { elements, next, unfinished } = progress;
+    const { elements, next, unsuccessful } = progress;
     const isSelected = (position: number) =>
       selected.positionOf(elements.at(position)) !== undefined;
     for (let position = next; position < elements.count; position++)
-      if (isSelected(position)) unfinished.add(position);
+      if (isSelected(position)) unsuccessful.add(position);
     for (const element of [...progress.live.values()])
       if (isSelected(element.element!.position)) kill(element);
     this.deps.taskStore.changed(array, array.chart.state);
@@ -139,12 +139,12 @@ export class ArrayController {
       live.size - progress.started < QUEUED_ELEMENTS_MAX
     ) {
       const position = progress.next++;
-      if (progress.unfinished.has(position)) continue;
+      if (progress.unsuccessful.has(position)) continue;
       canRun ??= createRunnableFilter(taskStore, array.request);
       const index = elements.at(position);
       if (canRun(index)) this.createElement(array, position, index);
       // Up to a million elements may fail at once here, so no task is created for them.
-      else progress.unfinished.add(position);
+      else progress.unsuccessful.add(position);
     }
     if (progress.next !== before) taskStore.changed(array, array.chart.state);
   }
@@ -179,13 +179,13 @@ export class ArrayController {
 
   private endIfDone(array: Task): void {
     const { lifecycle, clock } = this.deps;
-    const { next, live, unfinished, elements } = array.array!;
+    const { next, live, unsuccessful, elements } = array.array!;
     const { count } = elements;
     if (live.size > 0 || next < count || !isQueuedOrActive(array)) return;
     // The array is still queued if all its elements were killed before any started.
     this.markRunning(array);
     const details: TransitionDetails = { atMs: clock.wallMs() };
-    if (unfinished.size === 0)
+    if (unsuccessful.size === 0)
       lifecycle.send(array, 'ATTEMPT_FINISHED', { ...details, exitCode: 0 });
     else
       lifecycle.send(
@@ -193,7 +193,7 @@ export class ArrayController {
         array.chart.context.killRequested ? 'ATTEMPT_KILLED' : 'ATTEMPT_FAILED',
         {
           ...details,
-          message: `${unfinished.size} of ${count} elements did not finish: ${formatUnfinished(array.array!)}`,
+          message: `${unsuccessful.size} of ${count} elements did not finish: ${formatUnsuccessful(array.array!)}`,
         },
       );
   }
@@ -207,7 +207,7 @@ function isQueuedOrActive({ chart }: Task): boolean {
 /** Records the agent of a finished element. */
 function recordArtifactLocation({ element, attempt, request, chart }: Task): void {
   const progress = element!.array.array!;
-  if (request.makes === undefined || chart.state !== 'TASK_FINISHED') return;
+  if (request.artifacts === undefined || chart.state !== 'TASK_FINISHED') return;
   const { agentId, hostname } = attempt!;
   if (progress.artifacts?.agents[agentId] !== undefined) return;
   progress.artifacts = {

@@ -113,5 +113,5 @@ export class DependencyTracker {
 }
 
 function isNeededLater({ dependency, on }: Condition): boolean {
-  return dependency.elements === SAME_ELEMENT || on.request.makes !== undefined;
+  return dependency.elements === SAME_ELEMENT || on.request.artifacts !== undefined;
 }

@@ -35,7 +35,7 @@ export function toTaskInfo(
   inputs = false,
 ): TaskInfoInput {
   const { request } = task;
-  const { attemptId, resources } = attempt.parts?.[rank] ?? attempt;
+  const { attemptId, resources } = attempt.ranks?.[rank] ?? attempt;
   // Only rank 0 of a gang gets the client's input.
   const { stdin, terminal } = rank === 0 ? request : {};
   const { sealed, secretsId } = getSubmittedTask(task).payload ?? {};
@@ -48,7 +48,7 @@ export function toTaskInfo(
     resources,
     labels: undefined,
     output: resolveOutputFiles(run),
-    makes: declareArtifacts(task, run),
+    artifacts: declareArtifacts(task, run),
     inputs,
     stdin,
     terminal,
@@ -104,7 +104,7 @@ export function toResourceRequest(
     volumes: request.volumes?.map((one) => one.name),
     placement,
     exclusive: request.exclusive,
-    gang: gang && { parts: gang.parts, perAgent: gang.perAgent },
+    gang: gang && { ranks: gang.ranks, perAgent: gang.perAgent },
   };
 }
 
@@ -117,14 +117,14 @@ export function formatMissingDirectory(path: string): string {
  * Returns the variables by which ranks find each other. MESOZOO_HOSTS has one entry per rank, even
  * if ranks share a host.
  */
-function buildGangVariables({ parts }: Gang, rank: number): Readonly<Record<string, string>> {
+function buildGangVariables({ ranks }: Gang, rank: number): Readonly<Record<string, string>> {
   return {
     MESOZOO_RANK: String(rank),
-    MESOZOO_PARTS: String(parts.length),
-    MESOZOO_HOSTS: parts.map(({ hostname }) => hostname).join(','),
+    MESOZOO_RANKS: String(ranks.length),
+    MESOZOO_HOSTS: ranks.map(({ hostname }) => hostname).join(','),
     // On a joined host, rank 0 has no credentials to query the ports of the other ranks.
-    ...(parseJoinedHost(parts[0]!.agentId) !== undefined && {
-      MESOZOO_PART_PORTS: parts
+    ...(parseJoinedHost(ranks[0]!.agentId) !== undefined && {
+      MESOZOO_RANK_PORTS: ranks
         .map(({ resources }) => resources.ports.map((range) => range.join('-')).join(','))
         .join(';'),
     }),

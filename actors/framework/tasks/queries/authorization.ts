@@ -72,7 +72,7 @@ export function authorizeSubmission(
   // its artifacts.
   for (const { taskId } of normalizeDependencies(request)) {
     const producer = taskStore.find(taskId as TaskId);
-    if (producer?.request.makes === undefined) continue;
+    if (producer?.request.artifacts === undefined) continue;
     const subject = `dependsOn: task ${taskId} would pass on its artifacts, and`;
     requireManagePermission(caller, producer.owner, producer.request.queue, subject);
   }
@@ -150,6 +150,6 @@ export function redactRequest(request: TaskRequest): TaskRequest {
   };
 }
 
-function withoutMessages({ checkMessage, parts, ...attempt }: AttemptView): AttemptView {
-  return { ...attempt, parts: parts?.map(({ checkMessage: _, ...part }) => part) };
+function withoutMessages({ checkMessage, ranks, ...attempt }: AttemptView): AttemptView {
+  return { ...attempt, ranks: ranks?.map(({ checkMessage: _, ...rank }) => rank) };
 }

@@ -41,16 +41,16 @@ function validateCopies(request: TaskRequest, bytes: number): void {
       'PAYLOAD_TOO_LARGE',
       `dependsOn: at most ${limits.arrayDependencies} element-wise dependencies are allowed: depend on whole arrays instead`,
     );
-  if (bytes * (request.gang?.parts ?? 1) > limits.gangBytes)
+  if (bytes * (request.gang?.ranks ?? 1) > limits.gangBytes)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
-      `gang: ${bytes} bytes for each part exceed the total of ${limits.gangBytes}: put large files on a shared file system`,
+      `gang: ${bytes} bytes for each rank exceed the total of ${limits.gangBytes}: put large files on a shared file system`,
     );
 }
 
-function validateValues({ command, argv = [], output, makes = [], array }: TaskRequest): void {
+function validateValues({ command, argv = [], output, artifacts = [], array }: TaskRequest): void {
   if (array?.values === undefined) return;
-  const texts = [command, ...argv, ...makes, output?.stdout, output?.stderr];
+  const texts = [command, ...argv, ...artifacts, output?.stdout, output?.stderr];
   const placeholders = findPlaceholders(texts.join(' ')).length;
   const longest = array.values.reduce((most, { length }) => Math.max(most, length), 0);
   if (

@@ -4,8 +4,8 @@ import type { BundledFramework } from '../../../client/system/bundled-framework.
 import type { EndpointHandlers } from '../../../shared/scheduler/handlers.ts';
 import type { Kernel } from '../../kernel/kernel.ts';
 import { preview } from '../../operators/preview.ts';
-import { statsOf } from '../../relay/stats.ts';
-import type { Supervisors } from '../../relay/supervisors.ts';
+import { listTaskStats } from '../../relay/stats.ts';
+import type { SupervisorRelay } from '../../relay/supervisors.ts';
 import type { VolumeController } from '../../volumes/volume-controller.ts';
 import { AgentRowCache } from '../overview/agent-rows.ts';
 import { listFrameworks } from '../overview/framework-rows.ts';
@@ -28,20 +28,21 @@ export interface HandlerDeps {
   /** The bundled task framework. */
   readonly tasks: BundledFramework;
   readonly volumes: VolumeController;
-  readonly supervisors: Supervisors;
+  readonly supervisors: SupervisorRelay;
 }
 
 export function createHandlers(deps: HandlerDeps): EndpointHandlers {
   const { kernel, leadership, tasks, volumes, supervisors } = deps;
   const agentRows = new AgentRowCache(kernel);
   return {
+    // `task.submit` and the other task endpoints: actors/framework/tasks/api/handlers.ts.
     ...tasks.handlers,
     ...createRoleHandlers(kernel.operators),
     ...createAgentHandlers(kernel.agentController),
     ...createVolumeHandlers(volumes),
     ...createUserHandlers(kernel.users, kernel.audit),
     'framework.call': createFrameworkCallHandler(kernel),
-    'task.stats': (request) => statsOf(kernel.agents, request),
+    'task.stats': (request) => listTaskStats(kernel.agents, request),
     'metrics.get': () => leadership.metrics(),
     'role.preview': (changes) => preview(kernel, changes),
     'cluster.overview': () => buildOverview(kernel, agentRows, tasks),
@@ -49,14 +50,14 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
     'cluster.frameworks': (request) => listFrameworks(kernel, request),
     'cluster.state': {
       handle: (_, { respond }) =>
-        kernel.coords.ask((coords) => respond({ ...leadership.clusterState(), coords })),
+        kernel.coords.query((coords) => respond({ ...leadership.clusterState(), coords })),
     },
     'cluster.quorum': {
       handle: (_, { respond }) =>
-        kernel.coords.ask((coords) => respond({ leader: leadership.leader, coords })),
+        kernel.coords.query((coords) => respond({ leader: leadership.leader, coords })),
     },
-    'machine.invite': supervisors.createHandler('invite'),
-    'machine.list': supervisors.createHandler('list'),
-    'machine.leave': supervisors.createHandler('leave'),
+    'host.invite': supervisors.createHandler('invite'),
+    'host.list': supervisors.createHandler('list'),
+    'host.leave': supervisors.createHandler('leave'),
   };
 }

@@ -53,7 +53,7 @@ export function createVolumeHandlers(
 export function createUserHandlers(
   users: UserStore,
   audit: AuditLog,
-): EndpointHandlers<EndpointsIn<'user'> | 'agent.ask.login'> {
+): EndpointHandlers<EndpointsIn<'user'> | 'agent.request.login'> {
   return {
     'user.add': (request) => users.add(request),
     'user.remove': ({ name }) => users.remove(name),
@@ -65,6 +65,6 @@ export function createUserHandlers(
     'user.password': ({ name, renew }, caller) => users.password(name ?? caller.name, renew),
     'user.audit': (filter, caller) =>
       audit.list(caller.may('operate') ? filter : { ...filter, user: caller.name }),
-    'agent.ask.login': (login) => users.authenticateAtAgent(login),
+    'agent.request.login': (login) => users.authenticateAtAgent(login),
   };
 }

@@ -14,7 +14,7 @@ import type { FrameworkId } from '../../../../protocol/core/ids.ts';
 import { add, tally, toAmounts, toQuantities } from '../../../../protocol/resources/quantities.ts';
 import type { Kernel } from '../../kernel/kernel.ts';
 import type { Framework } from '../../model/framework.ts';
-import { taskIdOf } from '../../relay/stats.ts';
+import { getLaunchTaskId } from '../../relay/stats.ts';
 
 type Deps = Pick<Kernel, 'frameworks' | 'ledger' | 'clock'>;
 
@@ -74,7 +74,7 @@ function buildDetails({ clock }: Deps, framework: Framework, limit: number): Fra
     .values()
     .filter(({ chart }) => chart.isActive)
     .map((launch) => ({
-      taskId: taskIdOf(launch),
+      taskId: getLaunchTaskId(launch),
       attemptId: launch.attemptId,
       state: launch.chart.state!,
       agentId: launch.agentId,

@@ -18,14 +18,14 @@ import type { UserStore } from '../../auth/user-store.ts';
 import type { ExecutorManager } from '../../launches/executors.ts';
 import type { LaunchLifecycle } from '../../launches/lifecycle.ts';
 import type { StatusSender } from '../../launches/status-sender.ts';
-import type { ChangingCall } from '../../model/calls.ts';
+import type { MutatingCall } from '../../model/calls.ts';
 import type { Framework } from '../../model/framework.ts';
 import { qualifyRequestId } from '../../model/framework.ts';
 import { getKillGraceMs } from '../../model/launch.ts';
 import type { InverseOfferManager } from '../../offers/inverse-offers.ts';
 import type { OfferBackoff } from '../../offers/offer-backoff.ts';
 import type { OfferTimeouts } from '../../offers/offer-timeouts.ts';
-import type { OutputRelay } from '../../relay/relay.ts';
+import type { AgentRelay } from '../../relay/relay.ts';
 import type { Allocator } from '../../scheduling/allocator/allocator.ts';
 import type { PendingRequest } from '../../scheduling/placement/request.ts';
 import type { AgentRegistry } from '../../state/agent-registry.ts';
@@ -50,7 +50,7 @@ export interface CallHandlerDeps {
   readonly reconciler: Reconciler;
   readonly launchLifecycle: LaunchLifecycle;
   readonly statuses: StatusSender;
-  readonly relay: OutputRelay;
+  readonly relay: AgentRelay;
   readonly explain: Explainer;
   readonly offerBackoff: OfferBackoff;
   readonly executors: ExecutorManager;
@@ -61,7 +61,7 @@ export interface CallHandlerDeps {
   readonly users: UserStore;
 }
 
-type CallOf<Type extends ChangingCall['type']> = Extract<ChangingCall, { type: Type }>;
+type CallOf<Type extends MutatingCall['type']> = Extract<MutatingCall, { type: Type }>;
 
 export class CallHandler {
   private readonly deps: CallHandlerDeps;
@@ -85,7 +85,7 @@ export class CallHandler {
     const { relay, explain, offerBackoff } = this.deps;
     switch (call.type) {
       case 'READ_OUTPUT':
-        relay.output(framework, call.read_output, respond, refuse);
+        relay.readOutput(framework, call.read_output, respond, refuse);
         return;
       case 'FOLLOW_OUTPUT':
         relay.follow(framework, call.follow_output, respond, refuse);
@@ -120,7 +120,7 @@ export class CallHandler {
   }
 
   /** Throws MesozooError if the call is rejected. */
-  apply(framework: Framework, call: ChangingCall): void {
+  apply(framework: Framework, call: MutatingCall): void {
     const { acceptHandler, reconciler, frameworks, offerBackoff, offerTimeouts, rateLimiter } =
       this.deps;
     if (!framework.isBundled) rateLimiter.charge(framework, countItems(framework, call));
@@ -196,7 +196,7 @@ export class CallHandler {
   private kill(framework: Framework, { kill }: CallOf<'KILL'>): void {
     const { clock, launchLifecycle } = this.deps;
     const launch = framework.launches.get(kill.task_id.value);
-    if (launch === undefined || launch.chart.region !== 'active') {
+    if (launch === undefined || launch.chart.outerState !== 'active') {
       this.deps.reconciler.reconcileTask(framework, kill);
       return;
     }
@@ -340,7 +340,7 @@ function getRequestUser({ owner }: Framework, { user = LOCAL_USER }: ResourcesRe
 }
 
 /** Counts the tasks or requests in a call, for rate limiting. */
-function countItems(framework: Framework, call: ChangingCall): number {
+function countItems(framework: Framework, call: MutatingCall): number {
   switch (call.type) {
     case 'ACCEPT':
       return call.accept.operations.reduce(

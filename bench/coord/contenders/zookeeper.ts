@@ -9,12 +9,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { reservePort } from '../../../tests/support/nats-server.ts';
 import { ZOOKEEPER_JAR } from '../load/java-client.ts';
-import { untilLed } from './four-letter-words.ts';
-import { type Rival, ZOOKEEPER } from './rival.ts';
+import { type Contender, ZOOKEEPER } from './contender.ts';
+import { waitForLeader } from './four-letter-words.ts';
 
 const MAIN = 'org.apache.zookeeper.server.quorum.QuorumPeerMain';
 
-export async function startZookeeper(): Promise<Rival> {
+export async function startZookeeper(): Promise<Contender> {
   if (!existsSync(ZOOKEEPER_JAR))
     throw new Error(`ZooKeeper is not installed (no ${ZOOKEEPER_JAR}): apt-get install zookeeper`);
   const directory = mkdtempSync(join(tmpdir(), 'bench-zookeeper-'));
@@ -45,7 +45,7 @@ export async function startZookeeper(): Promise<Rival> {
     rmSync(directory, { recursive: true, force: true });
   };
   try {
-    await untilLed(servers);
+    await waitForLeader(servers);
   } catch (error) {
     await stop();
     throw error;
@@ -55,9 +55,9 @@ export async function startZookeeper(): Promise<Rival> {
     servers,
     serverPids: () => processes.flatMap(({ pid }) => (pid === undefined ? [] : [pid])),
     helperPids: () => [],
-    leader: () => untilLed(servers),
+    leader: () => waitForLeader(servers),
     signal: (server, signal) => void processes[server]?.kill(signal),
-    revive: (server) => {
+    restart: (server) => {
       processes[server] = startServer(join(directory, String(server + 1)));
     },
     stop,

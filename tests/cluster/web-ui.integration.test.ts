@@ -10,10 +10,10 @@ import { openClusterPage } from '../../web/testing/cluster-page.ts';
 import { load } from '../../web/testing/page.ts';
 import { browserMissing, launchBrowser } from '../support/browser.ts';
 import { longMasterSessionEnv, requestJson, startCluster, type TestCluster } from './harness.ts';
-import { clusterCases, failoverCase } from './page/cluster-cases.ts';
-import type { Fixture } from './page/fixture.ts';
-import { serverCases } from './page/server-cases.ts';
-import { taskCases } from './page/task-cases.ts';
+import { clusterCases, failoverCase } from './web-ui/cluster-cases.ts';
+import type { Fixture } from './web-ui/fixture.ts';
+import { serverCases } from './web-ui/server-cases.ts';
+import { taskCases } from './web-ui/task-cases.ts';
 
 if (browserMissing !== undefined) console.log(browserMissing);
 
@@ -29,7 +29,7 @@ describe.skipIf(browserMissing !== undefined)('the web UI', () => {
     const { transport } = await connectTransport({
       url: cluster.natsUrl,
       role: 'client',
-      name: 'page',
+      name: 'web-ui',
       log: createLogger({ level: 'silent', fields: {} }),
     });
     server = await serveInspection({

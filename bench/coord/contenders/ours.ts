@@ -1,8 +1,8 @@
 /** Starts three coords and NATS as `npm start` does, or wraps servers that are already running. */
 import { startCluster } from '../../../tests/cluster/harness.ts';
 import type { Server } from '../load/connection.ts';
-import { untilLed } from './four-letter-words.ts';
-import type { Rival } from './rival.ts';
+import type { Contender } from './contender.ts';
+import { waitForLeader } from './four-letter-words.ts';
 
 const coords = ['coord-1', 'coord-2', 'coord-3'];
 
@@ -10,7 +10,7 @@ const coords = ['coord-1', 'coord-2', 'coord-3'];
  * Also starts a master, because the cluster's health check requires one. The master is not
  * measured.
  */
-export async function startOurs(): Promise<Rival> {
+export async function startOurs(): Promise<Contender> {
   const cluster = await startCluster({ coords: coords.length, masters: 1, agents: 0 });
   const pids = (parts: readonly string[]) =>
     parts.map((part) => {
@@ -26,24 +26,24 @@ export async function startOurs(): Promise<Rival> {
     leader: async () => coords.indexOf(await cluster.leadingCoord()),
     signal: (server, signal) => cluster.signal(coords[server] ?? '', signal),
     // The supervisor restarts killed coords.
-    revive: () => undefined,
+    restart: () => undefined,
     stop: () => cluster.stop(),
   };
 }
 
-function notOurs(): never {
+function rejectExternal(): never {
   throw new Error('cannot stop or start servers given with --servers');
 }
 
-export function startedElsewhere(servers: readonly Server[]): Rival {
+export function useExternalServers(servers: readonly Server[]): Contender {
   return {
     name: 'given',
     servers,
     serverPids: () => [],
     helperPids: () => [],
-    leader: () => untilLed(servers),
-    signal: notOurs,
-    revive: notOurs,
+    leader: () => waitForLeader(servers),
+    signal: rejectExternal,
+    restart: rejectExternal,
     stop: async () => undefined,
   };
 }

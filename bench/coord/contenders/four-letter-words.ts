@@ -3,29 +3,29 @@ import { connect } from 'node:net';
 import { pause } from '../../../tests/cluster/harness.ts';
 import type { Server } from '../load/connection.ts';
 
-const ASK_TIMEOUT_MS = 2000;
+const COMMAND_TIMEOUT_MS = 2000;
 const ELECTION_TIMEOUT_MS = 60_000;
 
 /**
  * Returns the mode (`leader`, `follower`, …), or undefined if the server is unreachable or not
  * serving.
  */
-export async function modeOf(server: Server): Promise<string | undefined> {
-  return /^Mode: (\w+)$/m.exec(await answerOf(server, 'srvr'))?.[1];
+export async function queryMode(server: Server): Promise<string | undefined> {
+  return /^Mode: (\w+)$/m.exec(await sendCommand(server, 'srvr'))?.[1];
 }
 
 /** Returns an empty string if the server does not respond. */
-export function answerOf(server: Server, word: string): Promise<string> {
+export function sendCommand(server: Server, word: string): Promise<string> {
   return new Promise((resolve) => {
-    let answer = '';
+    let response = '';
     const socket = connect(server, () => socket.write(word));
-    socket.setTimeout(ASK_TIMEOUT_MS, () => socket.destroy());
+    socket.setTimeout(COMMAND_TIMEOUT_MS, () => socket.destroy());
     socket.on('data', (chunk) => {
-      answer += chunk.toString();
+      response += chunk.toString();
     });
     // An error is followed by 'close', and is treated like an empty response.
     socket.on('error', () => undefined);
-    socket.on('close', () => resolve(answer));
+    socket.on('close', () => resolve(response));
   });
 }
 
@@ -33,10 +33,10 @@ export function answerOf(server: Server, word: string): Promise<string> {
  * Waits until all servers are serving and one is the leader, and returns its index. Rejects after a
  * minute.
  */
-export async function untilLed(servers: readonly Server[]): Promise<number> {
+export async function waitForLeader(servers: readonly Server[]): Promise<number> {
   const startedAt = performance.now();
   for (;;) {
-    const modes = await Promise.all(servers.map(modeOf));
+    const modes = await Promise.all(servers.map(queryMode));
     const leader = modes.indexOf('leader');
     if (leader >= 0 && modes.every((mode) => mode !== undefined)) return leader;
     if (performance.now() - startedAt > ELECTION_TIMEOUT_MS)

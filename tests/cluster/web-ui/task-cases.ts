@@ -195,8 +195,8 @@ export function taskCases(fixture: () => Fixture): void {
         const { page, see, press, fill } = await open(`#/task/${taskId}`);
         await see('before finished', '.task-summaries');
         await see('What would let it run');
-        const { why, remedy } = await call<ExplainReply>('task.explain', { taskId });
-        await see(`${why.slice(1)}. What would let it run: ${remedy}.`, '.explanation');
+        const { summary, remedy } = await call<ExplainReply>('task.explain', { taskId });
+        await see(`${summary.slice(1)}. What would let it run: ${remedy}.`, '.explanation');
         await press('Hold');
         await see('It is held until it is released.');
         const { number } = await call<TaskView>('task.get', { taskId });

@@ -1,4 +1,4 @@
-/** `mesozoo page`: prints the URL of the web UI, including the caller's login. */
+/** `mesozoo ui`: prints the URL of the web UI, including the caller's login. */
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
 import { MesozooError } from '../../../protocol/core/errors.ts';
@@ -9,9 +9,9 @@ import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatWebUiUrl } from '../../format/web-ui-url.ts';
 
-export function addPage(program: Command, deps: CommandDeps): void {
+export function addUi(program: Command, deps: CommandDeps): void {
   const command = program
-    .command('page')
+    .command('ui')
     .description('print the URL of the web UI, including your login')
     .addHelpText(
       'after',
@@ -19,7 +19,7 @@ export function addPage(program: Command, deps: CommandDeps): void {
 The link contains your password: do not share it.
 
 Examples:
-  mesozoo page`,
+  mesozoo ui`,
     );
   addClusterOptions(command).action(() =>
     runWithCluster(deps, command, async (context) => {

@@ -17,7 +17,10 @@ const categories = [
   'disabled-by-default-devtools.timeline.frame',
 ];
 
-export async function measurePage(options: { rounds: number; seconds: number }): Promise<Figure[]> {
+export async function measureInspectorUi(options: {
+  rounds: number;
+  seconds: number;
+}): Promise<Figure[]> {
   const medians: number[] = [];
   const slowest: number[] = [];
   for (let round = 0; round < options.rounds; round++) {

@@ -1,7 +1,7 @@
 /** An ensemble under comparison. */
 import type { Server } from '../load/connection.ts';
 
-export interface Rival {
+export interface Contender {
   readonly name: string;
   readonly servers: readonly Server[];
   /** The pid of each server, in the order of `servers`. Empty for externally started servers. */
@@ -12,7 +12,7 @@ export interface Rival {
   leader(): Promise<number>;
   signal(server: number, signal: NodeJS.Signals): void;
   /** Restarts a killed server, unless a supervisor does so. */
-  revive(server: number): void;
+  restart(server: number): void;
   stop(): Promise<void>;
 }
 

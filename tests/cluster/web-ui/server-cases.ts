@@ -134,7 +134,7 @@ export function serverCases(fixture: () => Fixture): void {
         'NOT_ALLOWED',
       );
       expect(await fixture().call('user.audit', { user: 'bob' })).toMatchObject({
-        entries: [{ action: 'role.apply', from: expect.stringContaining('page') }],
+        entries: [{ action: 'role.apply', from: expect.stringContaining('web-ui') }],
       });
       expect(await waitForClose('/web/live', createHandshake(password))).toEqual([rejectedCode]);
       for (const path of ['/web/link', '/web/live'])
