@@ -81,6 +81,7 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<MasterMessages> {
     registered: (message) => registration.registered(message),
     registerAgain: () => registration.registerAgain(),
     ping: (message) => registration.ping(message),
+    // The device allocator probes the GPUs if needed, and then calls `AttemptManager.launch`.
     launch: (message) => deps.devices.launch(message),
     kill: ({ attemptId, graceMs }) => attempts.kill(attemptId, graceMs),
     abandon: ({ attemptId }) => attempts.abandon(attemptId),

@@ -18,7 +18,10 @@ export interface RequestClient {
 }
 export type ReplyBody = Record<string, unknown>;
 
-export function createRequestClient(ports: Ports, form: PayloadFormat = 'msgpack'): RequestClient {
+export function createRequestClient(
+  ports: Ports,
+  format: PayloadFormat = 'msgpack',
+): RequestClient {
   const requests = new RequestMultiplexer(ports);
   return {
     request: (subject, request, options = {}) =>
@@ -29,7 +32,7 @@ export function createRequestClient(ports: Ports, form: PayloadFormat = 'msgpack
         };
         try {
           const deadlineMs = options.deadlineMs ?? limits.requestDeadlineMs;
-          requests.request(subject, encode(request, form), deadlineMs, settle);
+          requests.request(subject, encode(request, format), deadlineMs, settle);
         } catch (error) {
           reject(error);
         }

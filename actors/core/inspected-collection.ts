@@ -17,6 +17,7 @@ export interface GroupOptions<One> {
   };
   describe(item: One): {
     readonly id: string;
+    readonly label?: string;
     readonly snapshot: AnyMachineSnapshot;
     readonly sinceMs: number;
   };
@@ -67,7 +68,7 @@ export class InspectedCollection<One> {
 
   private toInspected(item: One): InspectedActor {
     const { kind, machine, describe } = this.options;
-    const { id, snapshot, sinceMs } = describe(item);
-    return { kind, id, machine, snapshot: () => snapshot, sinceMs: () => sinceMs };
+    const { id, label, snapshot, sinceMs } = describe(item);
+    return { kind, id, label, machine, snapshot: () => snapshot, sinceMs: () => sinceMs };
   }
 }

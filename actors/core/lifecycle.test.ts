@@ -64,8 +64,8 @@ describe('a lifecycle', () => {
     expect(() => lifecycle.send({ type: 'CLOSED' })).toThrow(
       'door.1: event CLOSED is not possible in state "closed"',
     );
-    expect(lifecycle.offer({ type: 'CLOSED' })).toBe(false);
-    expect(lifecycle.offer({ type: 'OPENED' })).toBe(true);
+    expect(lifecycle.trySend({ type: 'CLOSED' })).toBe(false);
+    expect(lifecycle.trySend({ type: 'OPENED' })).toBe(true);
   });
 
   test('accepts no event in a final state, even one defined at the root', () => {
@@ -76,8 +76,8 @@ describe('a lifecycle', () => {
       states: { going: {}, over: { type: 'final' } },
     });
     const lifecycle = new Lifecycle(life, { id: 'life.1', clock: manualClock().clock });
-    expect(lifecycle.offer({ type: 'ENDED' })).toBe(true);
-    expect(lifecycle.offer({ type: 'ENDED' })).toBe(false);
+    expect(lifecycle.trySend({ type: 'ENDED' })).toBe(true);
+    expect(lifecycle.trySend({ type: 'ENDED' })).toBe(false);
   });
 
   test('throws what an action threw', () => {

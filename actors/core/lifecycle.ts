@@ -73,7 +73,7 @@ export class Lifecycle<Machine extends AnyStateMachine> {
   }
 
   /** Sends an event that may legitimately arrive too late. Returns whether the state handled it. */
-  offer(event: EventFromLogic<Machine>): boolean {
+  trySend(event: EventFromLogic<Machine>): boolean {
     // XState's `can` accepts root-level transitions even in a final state.
     if (this.isDone() || !this.snapshot().can(event)) return false;
     this.dispatch(event);

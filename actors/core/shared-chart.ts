@@ -5,6 +5,11 @@
  * context holds only what the guards read, there are few distinct snapshots. Each is created once
  * and shared, and XState computes each transition once (about 35 µs). A lifecycle costs only a
  * reference to its snapshot.
+ *
+ * A snapshot names its position at three levels. For a task in `active.staging`:
+ * - `value`, of type `Phase`, is the innermost XState state: `staging`.
+ * - `outerState` is the top-level XState state: `active`.
+ * - `state` is the state that the API reports, which several phases may share: `TASK_STAGING`.
  */
 import { type AnyMachineSnapshot, type AnyStateMachine, transition } from 'xstate';
 import { assert, InvariantError } from '../../protocol/core/errors.ts';
@@ -17,12 +22,14 @@ export interface PersistedChart<Phase extends string, Context> {
 
 export interface ChartSnapshot<Phase extends string, Context, State>
   extends PersistedChart<Phase, Context> {
-  /** The tag of the state. */
+  /** The state that the API reports, derived by `getState`. */
   readonly state: State;
-  /** The outermost state. */
-  readonly region: string;
+  /** The top-level state that contains `value`, or `value` itself if it has no parent. */
+  readonly outerState: string;
+  /** Whether `outerState` is `active`. */
   readonly isActive: boolean;
   readonly isFinal: boolean;
+  /** XState's own snapshot, for transitions and the inspector. */
   readonly snapshot: AnyMachineSnapshot;
 }
 
@@ -48,7 +55,7 @@ export class SharedChart<
   private readonly getState: (snapshot: AnyMachineSnapshot) => State;
   private readonly actions: ReadonlySet<string>;
   /** Maps an innermost state to the full XState value. */
-  private readonly values = new Map<string, unknown>();
+  private readonly stateValues = new Map<string, unknown>();
   private readonly cached = new Map<
     string,
     CachedState<ChartSnapshot<Phase, Context, State>, Action>
@@ -72,13 +79,13 @@ export class SharedChart<
     this.actions = new Set(actions);
     for (const outer of Object.values(machine.root.states)) {
       const inner = Object.keys(outer.states);
-      if (inner.length === 0) this.values.set(outer.key, outer.key);
-      for (const key of inner) this.values.set(key, { [outer.key]: key });
+      if (inner.length === 0) this.stateValues.set(outer.key, outer.key);
+      for (const key of inner) this.stateValues.set(key, { [outer.key]: key });
     }
   }
 
   get phases(): readonly Phase[] {
-    return [...this.values.keys()] as Phase[];
+    return [...this.stateValues.keys()] as Phase[];
   }
 
   /** Throws InvariantError for a state that the chart does not have. */
@@ -88,9 +95,9 @@ export class SharedChart<
   }: PersistedChart<Phase, Context>): ChartSnapshot<Phase, Context, State> {
     const found = this.cached.get(toKey(value, context));
     if (found !== undefined) return found.chart;
-    const whole = this.values.get(value);
-    assert(whole !== undefined, `the chart ${this.machine.id} has no state ${value}`);
-    return this.intern(this.machine.resolveState({ value: whole as never, context })).chart;
+    const stateValue = this.stateValues.get(value);
+    assert(stateValue !== undefined, `the chart ${this.machine.id} has no state ${value}`);
+    return this.intern(this.machine.resolveState({ value: stateValue as never, context })).chart;
   }
 
   /** Throws InvariantError if the current state does not handle the event. */
@@ -146,15 +153,15 @@ export class SharedChart<
     const key = toKey(value, context);
     const found = this.cached.get(key);
     if (found !== undefined) return found;
-    const region =
+    const outerState =
       typeof snapshot.value === 'string' ? snapshot.value : Object.keys(snapshot.value)[0]!;
     const cached = {
       chart: {
         value,
         context,
         state: this.getState(snapshot),
-        region,
-        isActive: region === 'active',
+        outerState,
+        isActive: outerState === 'active',
         isFinal: snapshot.status === 'done',
         snapshot,
       },

@@ -38,11 +38,11 @@ describe('an array', () => {
     expect(agent.started).toHaveLength(10);
     expect(cluster.get(id).array).toEqual({
       elements: 10,
-      passed: 10,
+      expanded: 10,
       waiting: 0,
       running: 0,
       finished: 10,
-      unfinished: 0,
+      unsuccessful: 0,
     });
     expect(cluster.listStates(id).at(0)).toBe('TASK_QUEUED');
     expect(cluster.get(`${id}_7`)).toMatchObject({
@@ -112,7 +112,7 @@ describe('an array', () => {
     expect(cluster.get(id)).toMatchObject({
       state: 'TASK_FAILED',
       message: '1 of 3 elements did not finish: 7',
-      array: { finished: 2, unfinished: 1, unfinishedIndices: '7' },
+      array: { finished: 2, unsuccessful: 1, unsuccessfulIndices: '7' },
     });
   });
 
@@ -131,7 +131,7 @@ describe('an array', () => {
     cluster.run(50);
     expect(cluster.get(id)).toMatchObject({
       state: 'TASK_KILLED',
-      array: { finished: 1, unfinished: 999, unfinishedIndices: '2-1000' },
+      array: { finished: 1, unsuccessful: 999, unsuccessfulIndices: '2-1000' },
     });
     const waiting = submit({ indices: '1-3' }, { resources: { cpus: 3 } });
     cluster.run(50);
@@ -157,7 +157,7 @@ describe('an array', () => {
     cluster.ask('task.release', { taskId: id });
     cluster.run(100);
     expect(agent.started).toHaveLength(4);
-    expect(cluster.ask('task.explain', { taskId: id }).why).toMatch(
+    expect(cluster.ask('task.explain', { taskId: id }).summary).toMatch(
       /^5 elements: 2 finished, 0 failed or killed, 2 running, 1 waiting; next element: no agent has enough free resources/,
     );
     expect(cluster.crashes).toEqual([]);

@@ -18,7 +18,7 @@ test.each([
   const { cluster, master, plain } = withPlainAgent();
   const taskId = cluster.submit({ name: 't', ...request });
   cluster.run(100);
-  expect(cluster.ask('task.explain', { taskId }).why).toContain(words);
+  expect(cluster.ask('task.explain', { taskId }).summary).toContain(words);
   const able = cluster.agent('able', master, {}, { [ability]: 'yes' });
   cluster.run(100);
   expect([plain.attempts.size, able.attempts.size]).toEqual([0, 1]);

@@ -36,8 +36,8 @@ test('each agent runs as many as it has cpus', () => {
 
 test('each rank of a gang gets the defaults of its own agent', () => {
   const { submit } = withAgents({ cpus: 2, mem: 1000 }, { cpus: 0.5, mem: 700 });
-  const { attempt } = submit({ gang: { parts: 3, perAgent: 2 } });
-  expect(attempt?.parts?.map(({ resources }) => resources.mem).sort()).toEqual([500, 500, 700]);
+  const { attempt } = submit({ gang: { ranks: 3, perAgent: 2 } });
+  expect(attempt?.ranks?.map(({ resources }) => resources.mem).sort()).toEqual([500, 500, 700]);
 });
 
 test('the maximum of a role is enforced', () => {

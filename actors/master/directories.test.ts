@@ -57,7 +57,7 @@ test('a dry run lists the agents that lack the directory; without agents the tas
   cluster.run(100);
   expect(cluster.ask('task.plan', request)).toMatchObject({
     runsNow: false,
-    why: expect.stringContaining('use --no-cwd to run without it'),
+    summary: expect.stringContaining('use --no-cwd to run without it'),
     agents: [{ agentId: 'a1', lacks: [`not allowed: it does not have the directory ${cwd}`] }],
   });
 });

@@ -33,9 +33,9 @@ test('health is shown and published, adds no history, and survives a failover', 
   cluster.failOver(master);
   cluster.run(1000);
   expect(cluster.get(taskId)).toMatchObject({ history, attempt: { healthy: false } });
-  expect(cluster.ask('task.explain', { taskId }).why).toMatch(/running, unhealthy. It hangs/);
+  expect(cluster.ask('task.explain', { taskId }).summary).toMatch(/running, unhealthy. It hangs/);
   checked(0);
-  expect(cluster.ask('task.explain', { taskId }).why).toMatch(/running, healthy$/);
+  expect(cluster.ask('task.explain', { taskId }).summary).toMatch(/running, healthy$/);
   expect(cluster.crashes).toEqual([]);
 });
 
@@ -54,7 +54,7 @@ test('an attempt that is killed as unhealthy counts as failed, and is retried', 
 });
 
 test('a gang is healthy when all its ranks are', () => {
-  const { cluster, taskId, checked } = started({ gang: { parts: 2, perAgent: 2 } });
+  const { cluster, taskId, checked } = started({ gang: { ranks: 2, perAgent: 2 } });
   const seen = (
     [
       [0, 0],
@@ -62,7 +62,7 @@ test('a gang is healthy when all its ranks are', () => {
       [1, 1],
     ] as const
   ).map(([rank, failures]) => {
-    checked(failures, cluster.get(taskId).attempt!.parts![rank]!.attemptId as AttemptId);
+    checked(failures, cluster.get(taskId).attempt!.ranks![rank]!.attemptId as AttemptId);
     return cluster.get(taskId).attempt!.healthy;
   });
   expect(seen).toEqual([undefined, true, false]);

@@ -35,7 +35,7 @@ test('tasks of other roles count as ahead, but not those that can never run', ()
 test('a dry run accounts for the backfill reservation of an earlier task', () => {
   const { submit, explain, plan } = nearlyFull(1);
   const large = submit(4);
-  const reported = { waitingFor: 'turn', ahead: 1, agents: [{ lacks: [`held for ${large}`] }] };
+  const reported = { waitingFor: 'queue', ahead: 1, agents: [{ lacks: [`held for ${large}`] }] };
   expect(plan()).toMatchObject({ ...reported, runsNow: false });
   expect(explain(submit(1))).toMatchObject(reported);
 });
@@ -52,7 +52,7 @@ test('a role maximum is explained with its numbers, and whether waiting helps', 
   const { cluster, submit, explain } = nearlyFull(1);
   cluster.ask('role.set', { role: 'default', maximum: { cpus: 3.5 } });
   expect(explain(submit(1))).toMatchObject({
-    why: 'role default has a maximum of cpus=3.5 and holds 3; this one needs 1',
+    summary: 'role default has a maximum of cpus=3.5 and holds 3; this one needs 1',
     remedy: 'a greater "maximum" of role default, or the end of its tasks',
   });
   expect(explain(submit(4)).remedy).toContain('waiting does not help');

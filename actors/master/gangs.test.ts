@@ -6,7 +6,7 @@ import { SmallCluster } from './testing/small-cluster.ts';
 
 const threeRanks: Partial<SubmitInput> & { name: string } = {
   name: 'mpi',
-  gang: { parts: 3 },
+  gang: { ranks: 3 },
   resources: { cpus: 2 },
 };
 
@@ -17,18 +17,18 @@ function withAgents(count = 3) {
   const agents = Array.from({ length: count }, (_, index) => cluster.agent(`a${index}`, master));
   cluster.run(4_000);
   const listRanks = (id: string) =>
-    (cluster.get(id).attempt?.parts ?? []).map((part) => ({
-      ...part,
-      attemptId: part.attemptId as AttemptId,
-      agent: agents.find(({ agentId }) => agentId === part.agentId)!,
+    (cluster.get(id).attempt?.ranks ?? []).map((rank) => ({
+      ...rank,
+      attemptId: rank.attemptId as AttemptId,
+      agent: agents.find(({ agentId }) => agentId === rank.agentId)!,
     }));
   const start = (request = threeRanks) => {
     const id = cluster.submit(request);
     cluster.run(50);
-    const parts = listRanks(id);
-    for (const { agent, attemptId } of parts) agent.run(attemptId);
+    const ranks = listRanks(id);
+    for (const { agent, attemptId } of ranks) agent.run(attemptId);
     cluster.run(50);
-    return { id, parts };
+    return { id, ranks };
   };
   return { cluster, master, agents, listRanks, start };
 }
@@ -38,23 +38,23 @@ describe('a gang', () => {
     const { cluster, listRanks } = withAgents();
     const id = cluster.submit(threeRanks);
     cluster.run(50);
-    const parts = listRanks(id);
-    expect(parts.map(({ agentId }) => agentId)).toEqual(['a0', 'a1', 'a2']);
-    const { info } = parts[1]!.agent.attempts.get(parts[1]!.attemptId)!.message;
+    const ranks = listRanks(id);
+    expect(ranks.map(({ agentId }) => agentId)).toEqual(['a0', 'a1', 'a2']);
+    const { info } = ranks[1]!.agent.attempts.get(ranks[1]!.attemptId)!.message;
     expect(info.command?.environment?.variables).toEqual([
       { name: 'MESOZOO_TASK_NUMBER', value: '1' },
       { name: 'MESOZOO_RANK', value: '1' },
-      { name: 'MESOZOO_PARTS', value: '3' },
+      { name: 'MESOZOO_RANKS', value: '3' },
       { name: 'MESOZOO_HOSTS', value: 'a0.host,a1.host,a2.host' },
     ]);
     expect(cluster.get(id).state).toBe('TASK_STAGING');
-    for (const { agent, attemptId } of parts) agent.run(attemptId);
+    for (const { agent, attemptId } of ranks) agent.run(attemptId);
     cluster.run(50);
     expect(cluster.get(id).state).toBe('TASK_RUNNING');
-    parts[0]!.agent.finish(parts[0]!.attemptId);
+    ranks[0]!.agent.finish(ranks[0]!.attemptId);
     cluster.run(50);
     expect(cluster.get(id).state).toBe('TASK_RUNNING');
-    for (const { agent, attemptId } of parts.slice(1)) agent.finish(attemptId);
+    for (const { agent, attemptId } of ranks.slice(1)) agent.finish(attemptId);
     cluster.run(50);
     expect(cluster.get(id)).toMatchObject({ state: 'TASK_FINISHED', exitCode: 0 });
     expect(cluster.listStates(id).at(-1)).toBe('TASK_FINISHED');
@@ -63,26 +63,26 @@ describe('a gang', () => {
 
   test('ends with the state of the first rank that fails, and the other ranks are killed', () => {
     const { cluster, start } = withAgents();
-    const { id, parts } = start();
-    parts[1]!.agent.status(parts[1]!.attemptId, 'TASK_FAILED', {
+    const { id, ranks } = start();
+    ranks[1]!.agent.status(ranks[1]!.attemptId, 'TASK_FAILED', {
       exitCode: 3,
       message: 'exit code 3',
     });
     cluster.run(50);
-    expect(parts[0]!.agent.killed).toEqual([parts[0]!.attemptId]);
+    expect(ranks[0]!.agent.killed).toEqual([ranks[0]!.attemptId]);
     expect(cluster.get(id)).toMatchObject({
       state: 'TASK_FAILED',
       exitCode: 3,
-      message: 'part 1 on a1.host: exit code 3',
+      message: 'rank 1 on a1.host: exit code 3',
     });
   });
 
   test('may end when its first rank ends', () => {
     const { cluster, start } = withAgents();
-    const { id, parts } = start({ ...threeRanks, gang: { parts: 3, endsWithFirst: true } });
-    parts[0]!.agent.finish(parts[0]!.attemptId);
+    const { id, ranks } = start({ ...threeRanks, gang: { ranks: 3, endsWithFirst: true } });
+    ranks[0]!.agent.finish(ranks[0]!.attemptId);
     cluster.run(50);
-    expect(parts.map(({ agent }) => agent.killed.length)).toEqual([0, 1, 1]);
+    expect(ranks.map(({ agent }) => agent.killed.length)).toEqual([0, 1, 1]);
     expect(cluster.get(id)).toMatchObject({ state: 'TASK_FINISHED', exitCode: 0 });
   });
 
@@ -123,10 +123,10 @@ describe('a gang', () => {
 
   test('continues after a failover', () => {
     const { cluster, master, start } = withAgents();
-    const { id, parts } = start();
+    const { id, ranks } = start();
     cluster.failOver(master);
     expect(cluster.get(id).state).toBe('TASK_RUNNING');
-    for (const { agent, attemptId } of parts) agent.finish(attemptId);
+    for (const { agent, attemptId } of ranks) agent.finish(attemptId);
     cluster.run(1_000);
     expect(cluster.get(id)).toMatchObject({ state: 'TASK_FINISHED', attempts: 1 });
     expect(cluster.crashes).toEqual([]);
@@ -134,12 +134,12 @@ describe('a gang', () => {
 
   test('that fails while there is no leader is ended by the next leader', () => {
     const { cluster, master, start } = withAgents();
-    const { id, parts } = start();
+    const { id, ranks } = start();
     master.kill();
-    parts[0]!.agent.status(parts[0]!.attemptId, 'TASK_FAILED', { exitCode: 1 });
+    ranks[0]!.agent.status(ranks[0]!.attemptId, 'TASK_FAILED', { exitCode: 1 });
     cluster.failOver(master);
     cluster.run(1_000);
-    expect(parts[1]!.agent.killed).toHaveLength(1);
+    expect(ranks[1]!.agent.killed).toHaveLength(1);
     expect(cluster.get(id)).toMatchObject({ state: 'TASK_FAILED', exitCode: 1 });
   });
 
@@ -154,12 +154,12 @@ describe('a gang', () => {
     expect(cluster.get(id)).toMatchObject({ state: 'TASK_QUEUED', reason: 'REASON_AGENT_REMOVED' });
   });
 
-  test('that can never fit is refused at once, and says why', () => {
+  test('that can never fit is refused at once, with the reason', () => {
     const { cluster } = withAgents();
-    const tooMany = { name: 'mpi', command: 'true', gang: { parts: 4 } };
+    const tooMany = { name: 'mpi', command: 'true', gang: { ranks: 4 } };
     expect(cluster.refusal('task.submit', tooMany)).toMatchObject({
       code: 'GANG_TOO_LARGE',
-      message: 'gang: the current agents could run 3 parts of this size at the same time, not 4',
+      message: 'gang: the current agents could run 3 ranks of this size at the same time, not 4',
     });
     expect(cluster.ask('task.list', {}).tasks).toEqual([]);
     expect(cluster.ask('task.plan', tooMany)).toMatchObject({ runsNow: false, never: true });
@@ -167,10 +167,10 @@ describe('a gang', () => {
     expect(cluster.refusal('task.submit', tooLarge).message).toMatch(
       /^gang: it asks for more than any agent has/,
     );
-    const shared = { ...tooMany, gang: { parts: 4, perAgent: 2 } };
+    const shared = { ...tooMany, gang: { ranks: 4, perAgent: 2 } };
     expect(cluster.ask('task.plan', shared)).toMatchObject({
       runsNow: true,
-      why: 'it would run now, on a0.host, a1.host',
+      summary: 'it would run now, on a0.host, a1.host',
     });
   });
 
@@ -182,8 +182,8 @@ describe('a gang', () => {
     cluster.run(50);
     expect(cluster.ask('task.explain', { taskId: id })).toMatchObject({
       waitingFor: 'resources',
-      why: expect.stringContaining(
-        'its 3 parts must start at the same time, and 2 of 3 agents have room',
+      summary: expect.stringContaining(
+        'its 3 ranks must start at the same time, and 2 of 3 agents have enough free resources',
       ),
     });
     for (const agent of agents) if (agent.attempts.size > 0) agent.finish(cluster.attempt(small));
@@ -197,7 +197,7 @@ describe('a gang', () => {
     expect(cluster.ask('task.output', { taskId: id, rank: 2 })).toMatchObject({ data: 'hi\n' });
     expect(cluster.refusal('task.output', { taskId: id, rank: 3 })).toMatchObject({
       code: 'BAD_REQUEST',
-      message: `rank: task ${id} has 3 parts, counted from 0`,
+      message: `rank: task ${id} has 3 ranks, counted from 0`,
     });
   });
 });

@@ -75,7 +75,7 @@ test('the next leader knows a task that was just archived, and does not reuse it
   const before = cluster.get(taskId);
   failOver(first, second);
   expect(cluster.get(taskId)).toEqual(before);
-  expect(cluster.ask('task.explain', { taskId }).why).toMatch(/has ended/);
+  expect(cluster.ask('task.explain', { taskId }).summary).toMatch(/has ended/);
   expect(JSON.stringify(cluster.ask('task.wait', { taskIds: [taskId] }))).toContain(
     'TASK_FINISHED',
   );

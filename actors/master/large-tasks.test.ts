@@ -29,12 +29,12 @@ test('every second element of a million is killed, and then the rest', () => {
   cluster.failOver(master);
   expect(cluster.get(taskId).array).toMatchObject({
     held: true,
-    unfinishedIndices: expect.stringMatching(/^1,3,5,7,9,11,/),
+    unsuccessfulIndices: expect.stringMatching(/^1,3,5,7,9,11,/),
   });
   expect(cluster.refusal('task.retry', { taskId, elements }).message).toMatch(/in smaller ranges/);
   cluster.ask('task.kill', { taskId });
   const next = cluster.submit({ name: 'next', array, dependsOn: [{ taskId, elements: 'same' }] });
-  expect(cluster.get(next).array).toMatchObject({ unfinishedIndices: '1-1000000' });
+  expect(cluster.get(next).array).toMatchObject({ unsuccessfulIndices: '1-1000000' });
   expect(cluster.crashes).toEqual([]);
 }, 120_000);
 
@@ -43,7 +43,7 @@ test.each([
     'a value in many places',
     { argv: ['{}'.repeat(20_000)], array: { values: ['x'.repeat(60_000)] } },
   ],
-  ['a large file for many parts', { command: 'true', files: file(400_000), gang: { parts: 256 } }],
+  ['a large file for many ranks', { command: 'true', files: file(400_000), gang: { ranks: 256 } }],
   [
     'an array with very many variables',
     {

@@ -325,7 +325,7 @@ describe('explain', () => {
       agents: [{ lacks: ['cpus: 2 wanted, 1 available'] }],
     });
     expect(cluster.ask('task.explain', { taskId: small })).toMatchObject({
-      waitingFor: 'turn',
+      waitingFor: 'queue',
       ahead: 1,
     });
   });

@@ -38,7 +38,9 @@ describe('times', () => {
   test('a task starts at its begin time, also after a failover', () => {
     const { cluster, master, state, inSeconds } = started();
     const taskId = cluster.submit({ name: 'n', beginAtMs: inSeconds(60) });
-    expect(cluster.ask('task.explain', { taskId }).why).toBe('it is scheduled to begin in 60 s');
+    expect(cluster.ask('task.explain', { taskId }).summary).toBe(
+      'it is scheduled to begin in 60 s',
+    );
     cluster.failOver(master);
     cluster.run(50_000);
     expect(state(taskId)).toBe('TASK_BLOCKED');
@@ -130,11 +132,11 @@ test('all waiting elements of an array are killed, created or not, and running o
   const array = cluster.submit({ name: 'n', resources: { cpus: 2 }, array: { indices: '1-1000' } });
   cluster.run(500);
   cluster.ask('task.kill', { taskId: array, elements: '901-1000' });
-  expect(settled(array).array).toMatchObject({ waiting: 898, unfinished: 100 });
+  expect(settled(array).array).toMatchObject({ waiting: 898, unsuccessful: 100 });
   const request = { do: 'kill', array, states: ['TASK_QUEUED'] };
   expect(cluster.ask('task.bulk', { ...request, dryRun: true }).count).toBe(898);
   expect(cluster.ask('task.bulk', request).count).toBe(898);
-  expect(settled(array).array).toMatchObject({ running: 2, waiting: 0, unfinished: 998 });
+  expect(settled(array).array).toMatchObject({ running: 2, waiting: 0, unsuccessful: 998 });
 });
 
 describe('an exclusive task', () => {
@@ -154,7 +156,7 @@ describe('an exclusive task', () => {
 
   test('shares its agent among its own ranks', () => {
     const { cluster, settled } = started();
-    const id = cluster.submit({ name: 'n', exclusive: true, gang: { parts: 3, perAgent: 3 } });
+    const id = cluster.submit({ name: 'n', exclusive: true, gang: { ranks: 3, perAgent: 3 } });
     expect(settled(id)).toMatchObject({
       state: 'TASK_RUNNING',
       attempt: { resources: { cpus: 4 } },
@@ -204,7 +206,10 @@ describe('dependencies on elements', () => {
     const taskId = cluster.submit({ name: 'first', array, held: true });
     const second = cluster.submit({ name: 'n', array, dependsOn: [{ taskId, elements: 'same' }] });
     cluster.ask('task.kill', { taskId });
-    expect(settled(second)).toMatchObject({ state: 'TASK_FAILED', array: { unfinished: 100_000 } });
+    expect(settled(second)).toMatchObject({
+      state: 'TASK_FAILED',
+      array: { unsuccessful: 100_000 },
+    });
     expect(cluster.events.length).toBeLessThan(1000);
   });
 

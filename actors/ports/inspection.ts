@@ -23,6 +23,8 @@ export interface Inspection {
 export interface InspectedActor {
   readonly kind: string;
   readonly id: string;
+  /** The name that the inspector shows. Defaults to the id. */
+  readonly label?: string | undefined;
   /** The inspector draws this machine's definition. */
   readonly machine: AnyStateMachine;
   snapshot(): AnyMachineSnapshot;

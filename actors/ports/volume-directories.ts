@@ -27,8 +27,8 @@ export function wrapVolumeDirectories(
     getPath: (id) => directories.getPath(id),
     list: () => directories.list(),
     create: (ids, account, done) =>
-      directories.create(ids, account, (why) => input(() => done(why))),
+      directories.create(ids, account, (failure) => input(() => done(failure))),
     measure: (ids, done) => directories.measure(ids, (bytes) => input(() => done(bytes))),
-    remove: (id, done) => directories.remove(id, (why) => input(() => done(why))),
+    remove: (id, done) => directories.remove(id, (failure) => input(() => done(failure))),
   };
 }

@@ -33,7 +33,9 @@ test('tables and lines remove untrusted escape sequences, but keep their own col
   expect(formatEvent({ ...task, atMs: 0, message: evil }, false)).toBe(
     `00:00:00.000  t  n  failed  ${shown}`,
   );
-  expect(formatTaskExplanation(task, { ...task, why: evil }, false)).toBe(`t n failed\n${shown}\n`);
+  expect(formatTaskExplanation(task, { ...task, summary: evil }, false)).toBe(
+    `t n failed\n${shown}\n`,
+  );
 
   const lines: string[] = [];
   const same = (text: string) => text;

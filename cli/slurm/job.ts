@@ -124,8 +124,8 @@ export class Job {
 
   get agents(): readonly Pick<AttemptView, 'agentId' | 'hostname'>[] {
     const { attempt } = this;
-    const parts = attempt === undefined ? [] : (attempt.parts ?? [attempt]);
-    return [...new Map(parts.map((part) => [part.agentId, part])).values()];
+    const ranks = attempt === undefined ? [] : (attempt.ranks ?? [attempt]);
+    return [...new Map(ranks.map((rank) => [rank.agentId, rank])).values()];
   }
 
   get nodeList(): string {
@@ -133,14 +133,14 @@ export class Job {
   }
 
   get nodes(): number {
-    const { parts = 1, perAgent = 1 } = this.task.request.gang ?? {};
-    return this.agents.length || Math.ceil(parts / perAgent);
+    const { ranks = 1, perAgent = 1 } = this.task.request.gang ?? {};
+    return this.agents.length || Math.ceil(ranks / perAgent);
   }
 
   /** The sum over all nodes of the job. */
   total(name: 'cpus' | 'mem' | 'gpus'): number {
     const { gang } = this.task.request;
-    return Math.ceil(this.attempt?.resources[name] ?? this.perNode(name) * (gang?.parts ?? 1));
+    return Math.ceil(this.attempt?.resources[name] ?? this.perNode(name) * (gang?.ranks ?? 1));
   }
 
   /** Unspecified memory is 0 until the job is placed. */
@@ -220,10 +220,10 @@ const waitingReasons: Readonly<Partial<Record<NonNullable<Job['waitingFor']>, st
   begin: 'BeginTime',
   retry: 'BeginTime',
   resources: 'Resources',
-  turn: 'Priority',
+  queue: 'Priority',
   constraints: 'ReqNodeNotAvail',
   agents: 'ReqNodeNotAvail',
-  bound: 'AssociationResourceLimit',
+  quota: 'AssociationResourceLimit',
   end: 'JobArrayTaskLimit',
 };
 /** Limits the explain requests, each of which may make the master scan all agents. */
@@ -253,7 +253,7 @@ export async function explainWaiting(call: SlurmContext, jobs: readonly Job[]): 
 }
 
 function guessWaitReason({ state, request }: TaskView): Job['waitingFor'] {
-  if (state !== 'TASK_BLOCKED') return 'turn';
+  if (state !== 'TASK_BLOCKED') return 'queue';
   if ((request.beginAtMs ?? 0) > Date.now()) return 'begin';
   return request.dependsOn.length > 0 ? 'dependencies' : 'release';
 }

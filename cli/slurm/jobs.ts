@@ -113,9 +113,9 @@ function expandArray(
   isSelected: (index: number) => boolean,
   expandsArrays: boolean,
 ): Job[] {
-  const { elements, passed, unfinishedIndices = '' } = array.array!;
+  const { elements, expanded, unsuccessfulIndices = '' } = array.array!;
   const indices = parseIndices(array.request.array?.indices ?? `1-${elements}`)!;
-  const lost = parseIndices(unfinishedIndices.replace(',…', ''));
+  const lost = parseIndices(unsuccessfulIndices.replace(',…', ''));
   const byIndex = new Map(created.map((task) => [Number(task.taskId.split('_').at(-1)), task]));
   const lastCreated = [...byIndex.keys()].reduce((a, b) => Math.max(a, b), -1);
   const wasCutShort = isFinal(array.state) && array.state !== 'TASK_FINISHED';
@@ -133,7 +133,7 @@ function expandArray(
     else if (task !== undefined) jobs.push(new Job(task, String(index)));
     else if (lost?.positionOf(index) !== undefined || (wasCutShort && index > lastCreated))
       fold(index, 'CANCELLED');
-    else if (index > lastCreated && position >= passed) fold(index, 'PENDING');
+    else if (index > lastCreated && position >= expanded) fold(index, 'PENDING');
   }
   for (const state of ['CANCELLED', 'PENDING'] as const)
     if (folded[state].size > 0) jobs.push(new Job(array, folded[state].toString(), state));

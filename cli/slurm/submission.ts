@@ -50,8 +50,8 @@ export async function submitJob(
     // directory.
     const complete = submitEnvironment.apply({ ...submitEnvironment.apply({}), ...request });
     if (options.has('test-only')) {
-      const { runsNow, hostname, why } = await requestTask(call, 'plan', complete);
-      call.report(runsNow ? `Job would start now on ${hostname}` : `Job would wait: ${why}`);
+      const { runsNow, hostname, summary } = await requestTask(call, 'plan', complete);
+      call.report(runsNow ? `Job would start now on ${hostname}` : `Job would wait: ${summary}`);
       return undefined;
     }
     const { taskId } = await submitTask(await call.connect(), complete);
@@ -85,7 +85,7 @@ async function buildRequest(call: SlurmContext, submission: Submission): Promise
     }),
     sealedEnv,
     resources: { ...resources, ports: nodes > 1 ? STEP_PORTS : 0 },
-    ...(nodes > 1 && { gang: { parts: nodes, endsWithFirst: true } }),
+    ...(nodes > 1 && { gang: { ranks: nodes, endsWithFirst: true } }),
     constraints,
     queue: getPartition(options),
     priority: (options.read('priority', integer) ?? 0) - (nice ?? 0),

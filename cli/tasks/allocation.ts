@@ -7,7 +7,7 @@ import type { TaskView } from '../../protocol/tasks/task-views.ts';
  * unknown until the task is placed.
  */
 export function getAllocation({ request, attempt }: TaskView): { cpus: number; mem?: number } {
-  const allocated = (attempt?.parts?.[0] ?? attempt)?.resources;
+  const allocated = (attempt?.ranks?.[0] ?? attempt)?.resources;
   const { cpus = allocated?.cpus ?? DEFAULT_CPUS, mem = allocated?.mem } = request.resources;
   return { cpus, mem };
 }

@@ -27,7 +27,11 @@ function createCluster(): FakeCluster {
     ),
     more: false,
   });
-  cluster.replies['task.explain'] = ({ taskId }) => ({ taskId, state: 'TASK_RUNNING', why: 'so' });
+  cluster.replies['task.explain'] = ({ taskId }) => ({
+    taskId,
+    state: 'TASK_RUNNING',
+    summary: 'so',
+  });
   return cluster;
 }
 
@@ -77,13 +81,13 @@ describe('task lookup', () => {
 describe("ids in a master's messages", () => {
   test('become numbers and names in an explanation; --json keeps them', async () => {
     const cluster = createCluster();
-    const why = `${FETCH}_3 runs on agent-1-3e92f5d396224484-S7, key-ffffffffffffffff is unknown`;
-    cluster.replies['task.explain'] = ({ taskId }) => ({ taskId, state: 'TASK_BLOCKED', why });
+    const summary = `${FETCH}_3 runs on agent-1-3e92f5d396224484-S7, key-ffffffffffffffff is unknown`;
+    cluster.replies['task.explain'] = ({ taskId }) => ({ taskId, state: 'TASK_BLOCKED', summary });
     expect((await cluster.run('explain', '8')).stdout).toBe(
       '8 report blocked\n9_3 (fetch) runs on agent-1, key-ffffffffffffffff is unknown\n',
     );
     const { stdout } = await cluster.run('explain', '8', '--json');
-    expect(JSON.parse(stdout)).toMatchObject({ taskId: REPORT, why });
+    expect(JSON.parse(stdout)).toMatchObject({ taskId: REPORT, summary });
   });
 
   test('become numbers in an error', async () => {

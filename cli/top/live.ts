@@ -62,9 +62,8 @@ export async function runLive(context: Context, terminal: Terminal, first: View)
     wake();
   };
   const draw = () => {
-    const getModel = sampler.getModel(view);
-    if (getModel !== undefined)
-      screen.draw(renderFrame(getModel, terminal.size(), context.coloured));
+    const model = sampler.getModel(view);
+    if (model !== undefined) screen.draw(renderFrame(model, terminal.size(), context.coloured));
   };
   const keys = terminal.onKey((key) => {
     const after = applyKey(view, key);

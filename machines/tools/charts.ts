@@ -36,7 +36,7 @@ their side effects; the actors implement them.
   specification, and \`charts.test.ts\` compares the charts with them. Review any difference before you regenerate them
   with \`npm run charts -- --tables\`.
 - An event without a transition in the current state is *refused*: sending it is a bug and stops the process. An
-  *ignored* event is expected in that state and has no effect; callers use \`offer\` for it instead of \`send\`.
+  *ignored* event is expected in that state and has no effect; callers use \`trySend\` for it instead of \`send\`.
 
 In the diagrams, \`[guard]\` is a condition, \`/ action\` an action and \`after\` a delay. An arrow from a compound state
 applies to all its children, unless its label names one.

@@ -22,7 +22,7 @@ export interface Step {
   /**
    * The target leaf state, or two states if the first is transient. Otherwise `stays` (actions
    * only), `refused` (no transition) or `ignored` (an empty transition). For the last two, `send`
-   * throws and `offer` does nothing (actors/core/lifecycle.ts).
+   * throws and `trySend` does nothing (actors/core/lifecycle.ts).
    */
   readonly to: string;
   /** The transition re-enters its source state. */

@@ -91,7 +91,7 @@ interface InspectionEventBase {
   /** Milliseconds since 1970, in decimal digits. */
   readonly createdAt: string;
   /**
-   * `<run of the process>-<number>`: unique, and increasing within the run. See `parseEventRun`.
+   * `<runId>-<number>`: unique, and increasing within one run of the process. See `parseEventRun`.
    */
   readonly id: string;
   /** The version of `@statelyai/inspect`. */
@@ -104,6 +104,7 @@ interface InspectionEventBase {
 
 export interface ActorEvent extends InspectionEventBase {
   readonly type: '@xstate.actor';
+  /** For display: the id, or the number and name of a task. */
   readonly name: string;
   readonly snapshot: InspectedSnapshot;
   /** The statechart's configuration as JSON text. Only with the detail `full`. */

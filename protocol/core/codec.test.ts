@@ -15,13 +15,13 @@ const hex = (value: string) => new Uint8Array(Buffer.from(value.replaceAll(' ', 
 
 describe('decode', () => {
   test('distinguishes JSON and MessagePack by the first byte', () => {
-    expect(decode(text('{"a":1}'))).toEqual({ form: 'json', value: { a: 1 } });
-    expect(decode(text(' \n{"a":1}'))).toEqual({ form: 'json', value: { a: 1 } });
-    expect(decode(encode({ a: 1 }, 'msgpack'))).toEqual({ form: 'msgpack', value: { a: 1 } });
+    expect(decode(text('{"a":1}'))).toEqual({ format: 'json', value: { a: 1 } });
+    expect(decode(text(' \n{"a":1}'))).toEqual({ format: 'json', value: { a: 1 } });
+    expect(decode(encode({ a: 1 }, 'msgpack'))).toEqual({ format: 'msgpack', value: { a: 1 } });
   });
 
   test('treats an empty payload as an empty object', () => {
-    expect(decode(new Uint8Array())).toEqual({ form: 'json', value: {} });
+    expect(decode(new Uint8Array())).toEqual({ format: 'json', value: {} });
   });
 
   test.each([

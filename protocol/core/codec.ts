@@ -31,8 +31,8 @@ export function unpack(bytes: Uint8Array): unknown {
  * Encodes a value for clients in any language: undefined fields are omitted, and whole numbers are
  * encoded as integers.
  */
-export function encode(value: unknown, form: PayloadFormat): Uint8Array {
-  return form === 'json'
+export function encode(value: unknown, format: PayloadFormat): Uint8Array {
+  return format === 'json'
     ? textEncoder.encode(JSON.stringify(value))
     : packr.pack(toPortable(value));
 }
@@ -59,7 +59,7 @@ function toPortable(value: unknown): unknown {
 }
 
 export interface Decoded {
-  readonly form: PayloadFormat;
+  readonly format: PayloadFormat;
   readonly value: Record<string, unknown>;
 }
 
@@ -73,12 +73,12 @@ export function detectFormat([first = 0]: Uint8Array): PayloadFormat {
  * empty payload is `{}`.
  */
 export function decode(bytes: Uint8Array): Decoded {
-  if (bytes.length === 0) return { form: 'json', value: {} };
-  const form = detectFormat(bytes);
+  if (bytes.length === 0) return { format: 'json', value: {} };
+  const format = detectFormat(bytes);
   let value: unknown;
   try {
-    value = form === 'msgpack' ? packr.unpack(bytes) : JSON.parse(textDecoder.decode(bytes));
-    if (!areStringsValid(value, form, bytes))
+    value = format === 'msgpack' ? packr.unpack(bytes) : JSON.parse(textDecoder.decode(bytes));
+    if (!areStringsValid(value, format, bytes))
       throw new TypeError('a string is not valid UTF-8: send binary data as the type "bin"');
   } catch (cause) {
     throw new MesozooError(
@@ -98,15 +98,15 @@ export function decode(bytes: Uint8Array): Decoded {
       'the payload must be an object, for example {"path":"/"}',
     );
   }
-  return { form, value: value as Record<string, unknown> };
+  return { format, value: value as Record<string, unknown> };
 }
 
 /**
  * Detects invalid strings: msgpackr decodes invalid UTF-8 as U+FFFD, and JSON can contain unpaired
  * surrogates.
  */
-function areStringsValid(value: unknown, form: PayloadFormat, payload: Uint8Array): boolean {
-  if (form === 'json') return everyString(value, (text) => text.isWellFormed());
+function areStringsValid(value: unknown, format: PayloadFormat, payload: Uint8Array): boolean {
+  if (format === 'json') return everyString(value, (text) => text.isWellFormed());
   if (everyString(value, (text) => !text.includes('\ufffd'))) return true;
   return findStrings(payload).every((bytes) => decodeUtf8(bytes) !== undefined);
 }

@@ -285,7 +285,7 @@ export interface CallReplies {
     readonly framework_id: { readonly value: string };
     readonly stream_id: string;
   };
-  /** `why` is absent if there is nothing to add to the task's state. */
+  /** `summary` is absent if there is nothing to add to the task's state. */
   readonly EXPLAIN: Partial<Omit<ExplainReply, 'taskId' | 'state'>> & {
     /** Where a hypothetical request would be placed. */
     readonly would_run_on?: { readonly agentId: string; readonly hostname: string };

@@ -28,7 +28,7 @@ export interface AttemptView extends HealthView {
   readonly signal?: string;
   readonly used?: Used | undefined;
   /** For a gang, by rank. The fields above then cover all ranks, and name the agent of rank 0. */
-  readonly parts?: readonly RankView[];
+  readonly ranks?: readonly RankView[];
 }
 export interface RankView extends HealthView {
   readonly attemptId: string;
@@ -56,13 +56,13 @@ export interface ArrayView {
   readonly running: number;
   readonly finished: number;
   /** Failed or killed. */
-  readonly unfinished: number;
+  readonly unsuccessful: number;
   /**
    * The number of leading elements that have been created or skipped. The rest have no task record
    * yet.
    */
-  readonly passed: number;
-  readonly unfinishedIndices?: string;
+  readonly expanded: number;
+  readonly unsuccessfulIndices?: string;
   /** No further element starts until the array is released. */
   readonly held?: boolean;
   /** The total CPU time and the highest peak memory of the ended elements. */
@@ -125,7 +125,7 @@ export interface ExplainReply {
   readonly taskId: string;
   readonly state: TaskState;
   /** One human-readable sentence that explains the task's state. */
-  readonly why: string;
+  readonly summary: string;
   /** Set if the task is waiting for something. */
   readonly waitingFor?:
     | 'dependencies'
@@ -133,10 +133,10 @@ export interface ExplainReply {
     | 'release'
     | 'resources'
     | 'constraints'
-    | 'bound'
+    | 'quota'
     | 'agents'
     | 'retry'
-    | 'turn'
+    | 'queue'
     | 'agent'
     | 'end';
   readonly dependencies?: readonly {

@@ -112,10 +112,10 @@ describe('charts', () => {
 });
 
 describe('an event that is larger than a message', () => {
-  const form = new EventBuilder('master-1', 'r');
+  const builder = new EventBuilder('master-1', 'r');
 
   it('has its context and payload replaced by a marker', () => {
-    const event = form.snapshot(
+    const event = builder.snapshot(
       momentOf('x'.repeat(4000)),
       { type: 'GO', why: 'y' } as EventObject,
       'full',
@@ -137,7 +137,7 @@ describe('an event that is larger than a message', () => {
   });
 
   it('also loses its definition if that is too large', () => {
-    const bytes = encodeEvent(form.actor(momentOf('x'), 'full'), 350);
+    const bytes = encodeEvent(builder.actor(momentOf('x'), 'full'), 350);
     expect(bytes.length).toBeLessThanOrEqual(350);
     expect(read(bytes)).toMatchObject({ cut: true, sessionId: 'task.a' });
     expect(read(bytes)).not.toHaveProperty('definition');
@@ -148,7 +148,7 @@ describe('an event that is larger than a message', () => {
       context: { lists: Array(50).fill(Array(99).fill('x'.repeat(4000))) },
     });
     const moment = { ...momentOf(''), machine, snapshot: getInitialSnapshot(machine) };
-    const bytes = encodeEvent(form.actor(moment, 'full'), 64 * 1024 * 1024);
+    const bytes = encodeEvent(builder.actor(moment, 'full'), 64 * 1024 * 1024);
     expect(bytes.length).toBeLessThanOrEqual(limits.inspectEventBytes);
     expect(read(bytes)).toMatchObject({ cut: true });
   });

@@ -23,6 +23,7 @@ export const STATELY_INSPECT_VERSION = '0.7.2';
 export interface ActorCapture {
   readonly kind: string;
   readonly id: string;
+  readonly label?: string | undefined;
   readonly machine: AnyStateMachine;
   readonly snapshot: AnyMachineSnapshot;
   readonly sinceMs: number;
@@ -30,25 +31,25 @@ export interface ActorCapture {
 }
 
 export function captureActor(actor: InspectedActor, atMs: number): ActorCapture {
-  const { kind, id, machine } = actor;
-  return { kind, id, machine, snapshot: actor.snapshot(), sinceMs: actor.sinceMs(), atMs };
+  const { kind, id, label, machine } = actor;
+  return { kind, id, label, machine, snapshot: actor.snapshot(), sinceMs: actor.sinceMs(), atMs };
 }
 
 export class EventBuilder {
   private readonly process: string;
-  private readonly run: string;
+  private readonly runId: string;
   private sequence = 0;
 
-  /** `run` distinguishes this run of the process from earlier ones. */
-  constructor(process: string, run: string) {
+  /** `runId` distinguishes this run of the process from earlier ones. */
+  constructor(process: string, runId: string) {
     this.process = process;
-    this.run = run;
+    this.runId = runId;
   }
 
   actor(capture: ActorCapture, detail: InspectionDetail, dropped = 0): ActorEvent {
     return {
       type: '@xstate.actor',
-      name: capture.id,
+      name: capture.label ?? capture.id,
       ...this.base(capture),
       parentId: undefined,
       definition: detail === 'full' ? serializeDefinition(capture.machine) : undefined,
@@ -96,7 +97,7 @@ export class EventBuilder {
       sessionId,
       rootId: sessionId,
       createdAt: String(atMs),
-      id: `${this.run}-${this.sequence}`,
+      id: `${this.runId}-${this.sequence}`,
       _version: STATELY_INSPECT_VERSION,
       process: this.process,
     };

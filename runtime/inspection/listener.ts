@@ -44,7 +44,7 @@ export const PROCESS_SILENT = 'mesozoo.process.silent';
  */
 const replySchema = z.union([
   z.object({ error: z.object({ code: z.string(), message: z.string() }) }),
-  z.object({ process: z.string(), run: z.string().optional() }),
+  z.object({ process: z.string(), runId: z.string().optional() }),
 ]);
 
 export interface ListenerOptions {
@@ -62,7 +62,7 @@ export interface ListenerOptions {
 interface ProcessState {
   missed: number;
   /** Undefined until the first reply or event that carries it. */
-  run: string | undefined;
+  runId: string | undefined;
   /** The last state of each actor, for the snapshot that reports it as stopped. */
   readonly actors: Map<string, unknown>;
 }
@@ -160,7 +160,7 @@ export class InspectionListener {
     this.reportError(undefined);
     const name = value.process;
     this.getOrAddProcess(name).missed = 0;
-    this.trackRun(name, value.run);
+    this.trackRun(name, value.runId);
     // The process was only paused. It may still hold the old leases, and its events since then are
     // lost.
     if (this.deadProcesses.delete(name)) this.resync(this.targets);
@@ -199,11 +199,12 @@ export class InspectionListener {
   }
 
   /** Detects a restart of the process, and reports the actors of its previous run as stopped. */
-  private trackRun(name: string, run: string | undefined): void {
-    if (run === undefined) return;
+  private trackRun(name: string, runId: string | undefined): void {
+    if (runId === undefined) return;
     const process = this.getOrAddProcess(name);
-    if (process.run !== undefined && process.run !== run) this.reportActorsStopped(name, process);
-    process.run = run;
+    if (process.runId !== undefined && process.runId !== runId)
+      this.reportActorsStopped(name, process);
+    process.runId = runId;
   }
 
   private trackActor(sessionId: string, name: string, state: unknown): void {
@@ -222,7 +223,7 @@ export class InspectionListener {
   private getOrAddProcess(name: string): ProcessState {
     let process = this.processes.get(name);
     if (process === undefined) {
-      process = { missed: 0, run: undefined, actors: new Map() };
+      process = { missed: 0, runId: undefined, actors: new Map() };
       this.processes.set(name, process);
     }
     return process;
@@ -277,17 +278,17 @@ export class InspectionListener {
 
 /** Unknown fields are passed through, so the event must be JSON, which can be serialized again. */
 function parseEvent(payload: Uint8Array): InspectionEvent {
-  const { form, value } = decode(payload);
-  if (form !== 'json') throw new MesozooError('BAD_REQUEST', 'expected JSON');
+  const { format, value } = decode(payload);
+  if (format !== 'json') throw new MesozooError('BAD_REQUEST', 'expected JSON');
   validate(inspectionEventSchema, value);
   return value as unknown as InspectionEvent;
 }
 
-function validate<Form extends z.ZodType>(
-  form: Form,
+function validate<Schema extends z.ZodType>(
+  schema: Schema,
   value: Record<string, unknown>,
-): z.output<Form> {
-  const read = form.safeParse(value);
+): z.output<Schema> {
+  const read = schema.safeParse(value);
   if (!read.success) throw toValidationError(read.error, value);
   return read.data;
 }

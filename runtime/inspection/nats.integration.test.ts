@@ -127,13 +127,13 @@ describe('inspection over NATS', () => {
     const json = await bare.request('mz.inspect.start', '{"kind":"agent"}', patiently);
     expect(json.json()).toEqual({
       process: 'master-1',
-      run: expect.any(String),
+      runId: expect.any(String),
       leaseMs: 10_000,
       actors: 0,
     });
     const packed = await bare.request('mz.inspect.start', pack({ kind: 'agents' }), patiently);
     expect(decode(packed.data)).toMatchObject({
-      form: 'msgpack',
+      format: 'msgpack',
       value: { error: { code: 'BAD_REQUEST', definite: true } },
     });
     expect(packed.headers?.get('Nats-Service-Error')).toContain('the field "kind" is not valid');

@@ -9,7 +9,7 @@ describe('a lease', () => {
     const door = world.door('1');
     expect(world.requestLease({})).toEqual({
       process: 'master-1',
-      run: (1_000_000).toString(36),
+      runId: (1_000_000).toString(36),
       leaseMs: 10_000,
       actors: 1,
     });

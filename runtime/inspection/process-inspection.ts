@@ -54,20 +54,20 @@ export class ProcessInspection implements Inspection {
   private readonly groups = new Set<InspectedGroup>();
   private readonly requests: Subscription;
   /** Distinguishes this run of the process from earlier ones. */
-  private readonly run: string;
+  private readonly runId: string;
   private suspendedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: InspectionOptions) {
     const { transport, clock, defer } = options;
     this.options = options;
-    this.run = clock.wallMs().toString(36);
+    this.runId = clock.wallMs().toString(36);
     this.subjects = createSubjects(options.cluster);
     this.leases = new LeaseTable(clock, () => this.updateWatches());
     const onError = (error: unknown) => this.onError(error);
     this.outbox = new Outbox({
       transport,
       subjects: this.subjects,
-      builder: new EventBuilder(options.process, this.run),
+      builder: new EventBuilder(options.process, this.runId),
       defer,
       onOverflow: (dropped) => this.resync(dropped),
       onError,
@@ -138,7 +138,7 @@ export class ProcessInspection implements Inspection {
       if (!isSuspended && this.leases.acquire(request)) this.initialSnapshots.start(request);
       return {
         process: this.options.process,
-        run: this.run,
+        runId: this.runId,
         leaseMs: limits.inspectLeaseMs,
         actors: isSuspended ? 0 : this.count(request),
       };

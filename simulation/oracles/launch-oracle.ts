@@ -148,7 +148,7 @@ export class LaunchOracle {
 }
 
 export function hasEnded({ chart: { value, killRequested } }: LaunchNode): boolean {
-  return launchChart.restore({ value, context: { killRequested } }).region === 'ended';
+  return launchChart.restore({ value, context: { killRequested } }).outerState === 'ended';
 }
 
 function parseNode(data: Uint8Array | null): LaunchNode {

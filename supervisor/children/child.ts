@@ -80,7 +80,7 @@ export class Child {
 
   /** Starts the process now. Does nothing while a process exists. */
   start(): void {
-    this.lifecycle.offer({ type: 'START_REQUESTED' });
+    this.lifecycle.trySend({ type: 'START_REQUESTED' });
   }
 
   signal(signal: NodeJS.Signals): void {
@@ -92,7 +92,7 @@ export class Child {
    * restarted.
    */
   async stop(graceMs: number, signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
-    this.lifecycle.offer({ type: 'STOP_REQUESTED', signal, graceMs });
+    this.lifecycle.trySend({ type: 'STOP_REQUESTED', signal, graceMs });
     if (this.lifecycle.matches('stopping'))
       await new Promise<void>((resolve) => this.stopWaiters.push(resolve));
   }
@@ -105,7 +105,7 @@ export class Child {
   /** Stops the process permanently, which also removes it from the inspector. */
   async remove(graceMs: number): Promise<void> {
     await this.stop(graceMs);
-    this.lifecycle.offer({ type: 'REMOVED' });
+    this.lifecycle.trySend({ type: 'REMOVED' });
   }
 
   private spawn(): void {

@@ -56,7 +56,7 @@ export class HostStates {
    * local host.
    */
   applyLocalStatus(state: HostStatus['state']): void {
-    if (state === 'left') this.local.offer({ type: 'REMOVED' });
+    if (state === 'left') this.local.trySend({ type: 'REMOVED' });
     else applyMembership(this.local, state === 'leaving');
   }
 
@@ -78,7 +78,7 @@ export class HostStates {
   }
 
   applyReachability(hostId: string, isReachable: boolean): void {
-    this.find(hostId)?.offer({ type: isReachable ? 'AGENT_REACHABLE' : 'AGENTS_UNREACHABLE' });
+    this.find(hostId)?.trySend({ type: isReachable ? 'AGENT_REACHABLE' : 'AGENTS_UNREACHABLE' });
   }
 
   private find(hostId: string): HostLifecycle | undefined {
@@ -98,6 +98,6 @@ export class HostStates {
 }
 
 function applyMembership(lifecycle: HostLifecycle, isLeaving: boolean): void {
-  lifecycle.offer({ type: 'REGISTERED' });
-  if (isLeaving) lifecycle.offer({ type: 'LEAVE_REQUESTED' });
+  lifecycle.trySend({ type: 'REGISTERED' });
+  if (isLeaving) lifecycle.trySend({ type: 'LEAVE_REQUESTED' });
 }

@@ -88,7 +88,7 @@ it("shows every actor, a task's whole lifecycle, and a master failover", async (
   const isTaskRepublished = () =>
     events
       .slice(before)
-      .some((event) => event.type === '@xstate.actor' && event.name.startsWith('seen'));
+      .some((event) => event.type === '@xstate.actor' && /^\d+ seen/.test(event.name));
   while (!isTaskRepublished()) await pause(20);
   listener.end();
   await connected.close();

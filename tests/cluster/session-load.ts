@@ -82,16 +82,16 @@ export class SessionLoad {
 
   /** Returns the acknowledged paths that are missing on any member. */
   async findMissingPaths(): Promise<string[]> {
-    const findMissingPaths: string[] = [];
+    const missing: string[] = [];
     for (const [index] of this.addresses.entries()) {
       const client = await this.connectSynced(index + 1);
       const { body } = await client.request(getChildren(this.parent));
       const present = new Set(body.children?.map((name) => `${this.parent}/${name}`));
       client.disconnect();
       for (const path of this.acknowledged)
-        if (!present.has(path)) findMissingPaths.push(`${path} at member ${index + 1}`);
+        if (!present.has(path)) missing.push(`${path} at member ${index + 1}`);
     }
-    return findMissingPaths;
+    return missing;
   }
 
   /**

@@ -116,7 +116,7 @@ it('the examples of submit --help work verbatim', async () => {
     'hi\n',
     '1000\n',
     expect.stringMatching(/its constraints hold for no agent|asks for more/),
-    expect.stringMatching(/^part [01] of 2 on .*\npart [01] of 2 on .*\n$/),
+    expect.stringMatching(/^rank [01] of 2 on .*\nrank [01] of 2 on .*\n$/),
     expect.stringMatching(/^(element \d+\n){20}$/),
     expect.stringMatching(/^\d+ \/etc\/\w+\n\d+ \/etc\/\w+\n$/),
     'built --all for test\n',

@@ -140,7 +140,7 @@ const Row = memo(({ actor, step, leads, ended }: RowProps): VNode => {
       }}
     >
       <i class="dot"></i>
-      <span class="actors-row-name">${formatActorName(actor.kind, actor.id)}</span>
+      <span class="actors-row-name">${formatActorName(actor.kind, actor.name)}</span>
       <span class="actors-row-state">${formatShortState(step, leads)}</span>
       <${Since} step=${step} />
       <button

@@ -61,6 +61,14 @@ test('every filter term must match the kind, name or state', () => {
   expect(listActors(cluster, undefined, 'task')).toMatchObject({ shown: 3, total: 8 });
 });
 
+test('an actor is found by the name that it reports', () => {
+  const history = new History();
+  const event = { type: '@xstate.actor', sessionId: 'task.key-1', name: '12 report' } as const;
+  history.add([{ at: 1, event: { ...event, snapshot: { value: 'queued' } } }]);
+  expect(history.actors.get('task.key-1')?.name).toBe('12 report');
+  expect(shown(history, 'report')).toEqual(['# task 1/1', 'key-1 queued']);
+});
+
 test('lists only the actors that existed at a past moment', () => {
   expect(shown(cluster, '', 3)).toEqual([
     '# agent 1/1',

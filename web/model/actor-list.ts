@@ -103,7 +103,7 @@ export function listActors(
 }
 
 function matches(actor: Actor, step: Step, terms: readonly string[]): boolean {
-  const text = `${actor.kind} ${actor.id} ${step.toText}`.toLowerCase();
+  const text = `${actor.kind} ${actor.id} ${actor.name} ${step.toText}`.toLowerCase();
   return terms.every((term) => text.includes(term));
 }
 

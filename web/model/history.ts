@@ -36,6 +36,8 @@ export interface Actor {
   readonly sessionId: string;
   readonly kind: string;
   readonly id: string;
+  /** The display name: the id, unless the actor has reported another. */
+  name: string;
   /** The order in which actors were first seen. */
   readonly arrival: number;
   definition: string | undefined;
@@ -113,6 +115,7 @@ export class History {
     if (isReplayed && !this.actors.has(event.sessionId)) return;
     if (event.type === '@xstate.actor') {
       const actor = this.getOrCreateActor(event.sessionId);
+      actor.name = event.name ?? actor.name;
       if (event.definition !== undefined) {
         actor.definition = event.definition;
         this.definitions.set(actor.kind, event.definition);
@@ -206,6 +209,7 @@ export class History {
       actor = {
         sessionId,
         ...splitId(sessionId),
+        name: splitId(sessionId).id,
         arrival: this.nextArrival++,
         definition: undefined,
         steps: [],

@@ -124,7 +124,7 @@ export class FakeCluster {
       type: '@xstate.actor',
       id: this.nextId(),
       sessionId: actor.sessionId,
-      name: actor.sessionId,
+      name: actor.sessionId.slice(actor.sessionId.indexOf('.') + 1),
       definition: this.watched.has(actor.sessionId)
         ? serializeDefinition(actor.machine)
         : undefined,

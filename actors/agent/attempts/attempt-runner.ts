@@ -147,8 +147,9 @@ export class AttemptRunner implements AttemptControl {
   begin(attempt: Attempt): void {
     const executor = this.getExecutor(attempt);
     if (!executor.instant) {
+      // Entering `launching` (machines/agent/attempt.ts) calls `launch` below.
       if (!this.hooks.groups.defersLaunch(attempt))
-        attempt.lifecycle.offer({ type: 'CHECKPOINTED' });
+        attempt.lifecycle.trySend({ type: 'CHECKPOINTED' });
       return;
     }
     if (!attempt.lifecycle.matches('checkpointing')) return;
@@ -254,7 +255,7 @@ export class AttemptRunner implements AttemptControl {
       this.checkpointStopping(attempt, { cause, graceMs, ...(verdict && { verdict }) });
     // The chart ignores this if the attempt is already being killed with a grace period at least as
     // short.
-    attempt.lifecycle.offer({ type: 'KILL_REQUESTED', graceMs });
+    attempt.lifecycle.trySend({ type: 'KILL_REQUESTED', graceMs });
   }
 
   /** Kills the attempt and suppresses its terminal update, overriding any earlier stop cause. */

@@ -48,7 +48,7 @@ function recoverEnded(checkpoint: CheckpointedAttempt, deps: RecoveryDeps): void
   if (!hasEnded(checkpoint)) deps.report(attempt, lostBeforeReport);
   else if (checkpoint.updates.length === 0) attempt.lifecycle.send({ type: 'ACKNOWLEDGED' });
   if (stopping?.cause === 'abandoned')
-    attempt.lifecycle.offer({ type: 'ABANDONED', graceMs: stopping.graceMs });
+    attempt.lifecycle.trySend({ type: 'ABANDONED', graceMs: stopping.graceMs });
 }
 
 function recoverLive(

@@ -97,7 +97,7 @@ export class AttemptChecks {
   stop(): void {
     for (const prober of this.probers) prober.stop();
     this.reportTimer?.cancel();
-    this.health?.offer({ type: 'STOPPED' });
+    this.health?.trySend({ type: 'STOPPED' });
   }
 
   private createChart(check: HealthCheckInfo, failures: number | undefined) {
@@ -134,7 +134,7 @@ export class AttemptChecks {
 
   private onHealthResult({ status, description }: CheckResult): void {
     const { attempt, deps } = this;
-    this.health!.offer({ type: hasPassed(status) ? 'PASSED' : 'FAILED' });
+    this.health!.trySend({ type: hasPassed(status) ? 'PASSED' : 'FAILED' });
     const { failures } = this.results;
     const times = failures === 1 ? 'once' : `${failures} times in a row`;
     const message = `The health check has failed ${times}: ${description}`;

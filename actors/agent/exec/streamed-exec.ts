@@ -84,7 +84,7 @@ export class StreamedExec {
       const { attemptId } = this.options;
       this.deps.log.warn('ignoring invalid message from attached client', {
         attemptId,
-        why: error.message,
+        reason: error.message,
       });
       return;
     }

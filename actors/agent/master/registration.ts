@@ -136,7 +136,7 @@ export class Registration {
     if (leader === undefined) {
       if (this.leader !== undefined) this.deps.log.info('no leading master');
       this.leader = undefined;
-      this.lifecycle.offer({ type: 'LEADER_LOST' });
+      this.lifecycle.trySend({ type: 'LEADER_LOST' });
       this.deps.stateChanged();
       return;
     }
@@ -150,7 +150,7 @@ export class Registration {
     this.spreadMs = leader.spreadMs ?? 0;
     this.leader = leader;
     this.deps.log.info('leading master detected', { ...leader });
-    this.lifecycle.offer({ type: 'LEADER_DETECTED' });
+    this.lifecycle.trySend({ type: 'LEADER_DETECTED' });
     this.deps.stateChanged();
   }
 
@@ -225,7 +225,7 @@ export class Registration {
 
   registerAgain(): void {
     this.registeredEpoch = undefined;
-    this.lifecycle.offer({ type: 'REREGISTRATION_REQUESTED' });
+    this.lifecycle.trySend({ type: 'REREGISTRATION_REQUESTED' });
     this.deps.stateChanged();
   }
 
@@ -287,7 +287,7 @@ export class Registration {
     const first = this.registeredEpoch !== epoch || !this.lifecycle.matches('registered');
     this.registeredEpoch = epoch;
     this.deps.onRegistered(abandon, this.sentAllUpdates);
-    this.lifecycle.offer({ type: 'REGISTERED' });
+    this.lifecycle.trySend({ type: 'REGISTERED' });
     // Report these before the master offers the agent; the first ping comes later.
     const externallyUsed = this.deps.externallyUsed();
     if (externallyUsed !== undefined)
@@ -328,7 +328,7 @@ export class Registration {
   }
 
   private pingsMissed(): void {
-    if (!this.lifecycle.offer({ type: 'PINGS_MISSED' }) || this.isRejected) return;
+    if (!this.lifecycle.trySend({ type: 'PINGS_MISSED' }) || this.isRejected) return;
     this.deps.log.warn('ping timeout: registering with the master again', {
       ...this.leader,
       pingTimeoutMs: this.pingTimeoutMs,

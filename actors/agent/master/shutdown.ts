@@ -98,7 +98,7 @@ export class Shutdown {
     const { registration, log, updates } = this.deps;
     if (!registration.lifecycle.matches('leaving')) return;
     log.info('agent shutting down', {
-      why: reason,
+      reason,
       tasks: this.report,
       unacknowledged: updates.openCount,
     });

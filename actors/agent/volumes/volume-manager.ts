@@ -81,7 +81,7 @@ export class VolumeManager {
     directories?.remove(id, (failure) => {
       this.removing.delete(id);
       if (failure === undefined) removed?.();
-      else log.warn('volume could not be removed', { volumeId: id, why: failure });
+      else log.warn('volume could not be removed', { volumeId: id, reason: failure });
     });
   }
 

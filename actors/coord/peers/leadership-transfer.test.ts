@@ -64,7 +64,7 @@ function leaderships(cluster: Cluster, ms: number): Set<number> {
   return seen;
 }
 
-function prepared(seed: number, members = 3) {
+function setUp(seed: number, members = 3) {
   const cluster = new Cluster({ seed, members }).ready();
   const client = cluster.client();
   client.request(subjects.znode('create'), { path: '/a', data: '' });
@@ -85,7 +85,7 @@ describe.each([1, 2, 3])('seed %i', (seed) => {
     ['stalls for a third of a second', (c, leader) => stallPeriodically(c, leader, 10, 300)],
     ['is 50 ms away', (c, leader) => c.world.server.delay(leader.process.name, 50_000)],
   ])('a leader that %s transfers leadership, and write latency recovers', (_, slow) => {
-    const { cluster, client, leader, session, goodMs } = prepared(seed);
+    const { cluster, client, leader, session, goodMs } = setUp(seed);
     slow(cluster, leader);
     expect(writeMs(cluster, client, session)).toBeGreaterThan(5 * goodMs);
     const others = cluster.members.filter((member) => member !== leader);
@@ -100,7 +100,7 @@ describe.each([1, 2, 3])('seed %i', (seed) => {
   });
 
   it('a leader with a slow disk stays, because no write waits for its vote', () => {
-    const { cluster, client, leader, session, goodMs } = prepared(seed);
+    const { cluster, client, leader, session, goodMs } = setUp(seed);
     slowDisk(leader);
     expect(leaderships(cluster, 15_000).size).toBe(1);
     expect(cluster.leader()).toBe(leader);
@@ -108,7 +108,7 @@ describe.each([1, 2, 3])('seed %i', (seed) => {
   });
 
   it('two slow members out of five do not pass leadership between them', () => {
-    const { cluster, leader } = prepared(seed, 5);
+    const { cluster, leader } = setUp(seed, 5);
     const slow = [leader, cluster.follower()];
     for (const member of slow) stallPeriodically(cluster, member, 1, 99);
     cluster.run(60_000);
@@ -126,14 +126,14 @@ describe.each([1, 2, 3])('seed %i', (seed) => {
     ['are far away', (c, member) => c.world.server.delay(member.process.name, 50_000)],
     ['have slow disks', (_, member) => slowDisk(member)],
   ])('members that all %s keep their leader', (_, slow) => {
-    const { cluster } = prepared(seed);
+    const { cluster } = setUp(seed);
     for (const member of cluster.members) slow(cluster, member);
     cluster.run(2000);
     expect(leaderships(cluster, 60_000).size).toBe(1);
   });
 
   it('a leader stays if one of the other members is as slow', () => {
-    const { cluster, leader } = prepared(seed);
+    const { cluster, leader } = setUp(seed);
     stallPeriodically(cluster, leader, 1, 99);
     stallPeriodically(cluster, cluster.follower(), 1, 93);
     expect(leaderships(cluster, 30_000).size).toBe(1);
@@ -142,7 +142,7 @@ describe.each([1, 2, 3])('seed %i', (seed) => {
 
 describe('members that are slow in turn', () => {
   it('transfer leadership less and less often', () => {
-    const { cluster } = prepared(1);
+    const { cluster } = setUp(1);
     const { server } = cluster.world;
     let slow: Member | undefined;
     /** Each new leader becomes slow, and the previous one recovers. */

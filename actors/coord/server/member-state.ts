@@ -51,8 +51,8 @@ export function replyWithState(
 ): void {
   if (reply === undefined || !isInbox(reply)) return;
   try {
-    const { form } = decode(payload);
-    transport.publish(reply, encode(describe(), form));
+    const { format } = decode(payload);
+    transport.publish(reply, encode(describe(), format));
   } catch (error) {
     if (!(error instanceof MesozooError)) throw error;
     const body = error.toBody();

@@ -92,7 +92,7 @@ export class SessionExpiry {
     if (nowMs - this.checkedMs > this.pauseThresholdMs) this.reset(nowMs);
     this.checkedMs = nowMs;
     if (this.needsFullScan) this.trackAll(state, nowMs);
-    const collectExpired: SessionView[] = [];
+    const expired: SessionView[] = [];
     const currentBucket = toBucket(nowMs);
     while (this.nextBucket < currentBucket) {
       const bucket = this.nextBucket;
@@ -104,10 +104,10 @@ export class SessionExpiry {
         if (tracked?.bucket !== bucket) continue;
         const session = state.session(id);
         if (session === undefined || session.isMemberSession) this.tracked.delete(id);
-        else if (this.isDue(tracked, session, nowMs)) collectExpired.push(session);
+        else if (this.isDue(tracked, session, nowMs)) expired.push(session);
       }
     }
-    return collectExpired;
+    return expired;
   }
 
   /** Whether any session will expire by `atMs` unless it is touched. */

@@ -45,6 +45,6 @@ export class PendingPings {
   replyToAll(): void {
     const { waiting } = this;
     this.waiting = [];
-    for (const replyToAll of waiting) replyToAll();
+    for (const reply of waiting) reply();
   }
 }

@@ -212,20 +212,20 @@ export class Client {
   }
 
   /** Sends a request. `reply` is set when the reply arrives. */
-  send(subject: string, body: Body | Uint8Array, form: PayloadFormat = 'json'): Pending {
+  send(subject: string, body: Body | Uint8Array, format: PayloadFormat = 'json'): Pending {
     this.count += 1;
     const reply = `${this.inbox}.r${this.count}`;
     const pending: { reply: Body | undefined } = { reply: undefined };
     this.replies.set(reply, (value) => {
       pending.reply = value;
     });
-    const payload = body instanceof Uint8Array ? body : encode(body, form);
+    const payload = body instanceof Uint8Array ? body : encode(body, format);
     this.connection.publish(subject, payload, { reply });
     return pending;
   }
 
-  request(subject: string, body: Body | Uint8Array, form: PayloadFormat = 'json'): Body {
-    const pending = this.send(subject, body, form);
+  request(subject: string, body: Body | Uint8Array, format: PayloadFormat = 'json'): Body {
+    const pending = this.send(subject, body, format);
     this.cluster.until(`an answer on ${subject}`, () => pending.reply !== undefined);
     return pending.reply!;
   }

@@ -2,14 +2,14 @@ import { describe, expect, test } from 'vitest';
 import { znodeStates } from './state-machine.ts';
 import { create, Driver, remove, removeStale, START_MS, set } from './testing/driver.ts';
 
-function prepared() {
+function setUp() {
   const driver = new Driver();
   return { driver, session: driver.open() };
 }
 
 describe('a container', () => {
   test('is removed once its last child is deleted', () => {
-    const { driver, session } = prepared();
+    const { driver, session } = setUp();
     session.write(create('/c', { container: true }));
     expect(session.outcome(removeStale('/c'))).toBe('checked');
     session.write(create('/c/lock-', { ephemeral: true, sequential: true }));
@@ -27,7 +27,7 @@ describe('a container', () => {
   });
 
   test('that never had a child is removed after being unchanged for unusedMs', () => {
-    const { driver, session } = prepared();
+    const { driver, session } = setUp();
     session.write(create('/c', { container: true }));
     const changedMs = driver.wallMs + 1;
     session.write(set('/c', 'x'));
@@ -42,7 +42,7 @@ describe('a container', () => {
   });
 
   test('looks like a persistent node', () => {
-    const { driver, session } = prepared();
+    const { driver, session } = setUp();
     session.write(create('/c', { container: true }));
     expect(driver.state.exists('/c')?.ephemeralOwner).toBe('');
   });
@@ -50,7 +50,7 @@ describe('a container', () => {
 
 describe('a TTL node', () => {
   test('is removed after being unchanged for its TTL, if it has no children', () => {
-    const { driver, session } = prepared();
+    const { driver, session } = setUp();
     session.write(create('/t', { ttlMs: 4 }));
     const changedMs = driver.wallMs + 1;
     session.write(set('/t', 'x'));
@@ -66,7 +66,7 @@ describe('a TTL node', () => {
 });
 
 test('any other node stays', () => {
-  const { driver, session } = prepared();
+  const { driver, session } = setUp();
   session.write(create('/a'));
   session.write(create('/a/b'));
   session.write(remove('/a/b'));
@@ -82,11 +82,11 @@ test.each([
   { ttlMs: 0 },
   { ttlMs: 2 ** 40 },
 ])('a node cannot be %o', (options) => {
-  expect(prepared().session.outcome(create('/a', options))).toBe('BAD_REQUEST');
+  expect(setUp().session.outcome(create('/a', options))).toBe('BAD_REQUEST');
 });
 
 test('containers and TTL nodes survive a snapshot', () => {
-  const { driver, session } = prepared();
+  const { driver, session } = setUp();
   session.write(create('/c', { container: true }));
   session.write(create('/c/t', { ttlMs: 2 ** 40 - 1 }));
   const reader = driver.state.snapshot(1000);

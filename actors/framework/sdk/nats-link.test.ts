@@ -49,9 +49,9 @@ function once(
 }
 
 describe('subscribing', () => {
-  test.each(['json', 'msgpack'] as const)('with %s: SUBSCRIBED, then offers', (form) => {
+  test.each(['json', 'msgpack'] as const)('with %s: SUBSCRIBED, then offers', (format) => {
     master.lead();
-    const framework = subscribed('f1', {}, form);
+    const framework = subscribed('f1', {}, format);
     expect(framework.received).toEqual(['subscribed', 'offers']);
     expect(framework.link.state()).toBe('subscribed');
     expect(framework.offers[0]).toMatchObject({

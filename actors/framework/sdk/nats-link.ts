@@ -55,7 +55,7 @@ export interface NatsLinkOptions {
    */
   readonly offerConstraints?: OfferConstraints | undefined;
   /** The encoding of calls and events. Default: MessagePack. */
-  readonly form?: PayloadFormat;
+  readonly format?: PayloadFormat;
 }
 
 const CALL_DEADLINE_MS = 10_000;
@@ -83,7 +83,7 @@ export class NatsLink implements SchedulerLink {
   private info: FrameworkInfoInput;
   private readonly log: Logger;
   private readonly subject: string;
-  private readonly form: PayloadFormat;
+  private readonly format: PayloadFormat;
   private readonly lifecycle: Lifecycle<typeof subscriptionMachine>;
   private readonly requests: RequestMultiplexer;
   private readonly calls: PendingCalls;
@@ -112,7 +112,7 @@ export class NatsLink implements SchedulerLink {
     this.info = options.info;
     this.log = ports.log.child({ part: 'subscription' });
     this.subject = createSubjects(options.cluster, ports.transport.owner).frameworkCall();
-    this.form = options.form ?? 'msgpack';
+    this.format = options.format ?? 'msgpack';
     this.frameworkId = options.info.id?.value ?? generateFrameworkId(options.info.name, ports);
     this.requests = new RequestMultiplexer(ports);
     this.calls = new PendingCalls(this.requests);
@@ -121,14 +121,14 @@ export class NatsLink implements SchedulerLink {
       this.receive(delivery),
     );
     ports.transport.onConnection((connected) =>
-      this.lifecycle.offer({ type: connected ? 'CONNECTED' : 'DISCONNECTED' }),
+      this.lifecycle.trySend({ type: connected ? 'CONNECTED' : 'DISCONNECTED' }),
     );
     this.lifecycle = this.createLifecycle();
   }
 
   open(): void {
-    this.lifecycle.offer({ type: 'OPENED' });
-    if (this.ports.transport.isConnected()) this.lifecycle.offer({ type: 'CONNECTED' });
+    this.lifecycle.trySend({ type: 'OPENED' });
+    if (this.ports.transport.isConnected()) this.lifecycle.trySend({ type: 'CONNECTED' });
   }
 
   /**
@@ -136,7 +136,7 @@ export class NatsLink implements SchedulerLink {
    * expires.
    */
   close(): void {
-    this.lifecycle.offer({ type: 'CLOSED' });
+    this.lifecycle.trySend({ type: 'CLOSED' });
   }
 
   /** The current state of the subscription statechart, for example `subscribed`. */
@@ -174,7 +174,7 @@ export class NatsLink implements SchedulerLink {
     try {
       this.calls.send(
         this.subject,
-        encode(payload, this.form),
+        encode(payload, this.format),
         getDeadlineMs(call as CallBody),
         settle as never,
         (outcome) => {
@@ -252,7 +252,7 @@ export class NatsLink implements SchedulerLink {
       events: `${this.inbox}.${this.attempt}`,
     };
     this.subscribeCall = this.requests.open((outcome) => this.onSubscribeReply(outcome));
-    this.subscribeCall.send(this.subject, encode(call, this.form));
+    this.subscribeCall.send(this.subject, encode(call, this.format));
   }
 
   private onSubscribeReply(outcome: Outcome): void {
@@ -335,7 +335,7 @@ export class NatsLink implements SchedulerLink {
   }
 
   private onLost(reason: string): void {
-    if (this.lifecycle.offer({ type: 'LOST' }))
+    if (this.lifecycle.trySend({ type: 'LOST' }))
       this.log.info('subscription lost', { frameworkId: this.frameworkId, reason });
   }
 
@@ -361,11 +361,11 @@ export class NatsLink implements SchedulerLink {
     } else if (outcome.kind === 'error') {
       if (outcome.error.code === 'NO_FRAMEWORK') this.end('TORN_DOWN', outcome.error.message);
       else if (subscriptionLostErrors.has(outcome.error.code)) this.onLost(outcome.error.message);
-    } else if (type === 'TEARDOWN') this.lifecycle.offer({ type: 'TORN_DOWN' });
+    } else if (type === 'TEARDOWN') this.lifecycle.trySend({ type: 'TORN_DOWN' });
   }
 
   private end(type: End, message: string): void {
-    if (!this.lifecycle.offer({ type })) return;
+    if (!this.lifecycle.trySend({ type })) return;
     this.log.warn('subscription ended', { frameworkId: this.frameworkId, reason: message });
     this.handler({ type: 'ERROR', error: { message } });
   }

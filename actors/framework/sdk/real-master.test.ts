@@ -132,16 +132,16 @@ describe('a framework', () => {
     cluster.world.runUntil(() => framework.masters.length > 0);
     const { scheduler } = framework;
     const cpus = (value: number) => toMesos({ ...NOTHING, cpus: value });
-    let why: string | undefined;
+    let summary: string | undefined;
     scheduler.request([
       { id: 'fits', resources: cpus(2), port_count: 2 },
       { id: 'waits', resources: cpus(99) },
     ]);
     scheduler.explain({ requestId: 'waits' }, (result) => {
-      why = result.ok ? result.reply.why : result.error.code;
+      summary = result.ok ? result.reply.summary : result.error.code;
     });
     cluster.run(2000);
-    expect(why).toMatch(/more than any agent has/);
+    expect(summary).toMatch(/more than any agent has/);
     expect(framework.offers).toHaveLength(1);
     const [offer] = framework.take();
     expect(offer!.requests?.map(({ id }) => id)).toEqual(['fits']);
@@ -149,10 +149,10 @@ describe('a framework', () => {
     expect([offered, countPorts(ports)]).toEqual([2, 2]);
     scheduler.request([], ['waits']);
     scheduler.explain({ requestId: 'waits' }, (result) => {
-      why = result.ok ? result.reply.why : result.error.code;
+      summary = result.ok ? result.reply.summary : result.error.code;
     });
     cluster.run(100);
-    expect(why).toBe('NO_REQUEST');
+    expect(summary).toBe('NO_REQUEST');
   });
 
   test('reads what its tasks have written', () => {

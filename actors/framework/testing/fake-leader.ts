@@ -13,7 +13,7 @@ export interface OpenOffer {
 export interface Stream {
   readonly id: string;
   readonly inbox: string;
-  readonly form: PayloadFormat;
+  readonly format: PayloadFormat;
   readonly offers: Map<string, OpenOffer>;
   /** Decline filters: the time until which each agent is not offered. */
   readonly refusedUntilMs: Map<string, number>;

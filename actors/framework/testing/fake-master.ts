@@ -103,9 +103,10 @@ export class FakeMaster {
   // ── Calls ─────────────────────────────────────────────────────────────────────────────────────────────────
 
   private receive(leader: Leader, delivery: Delivery): void {
-    const { form, value } = decode(delivery.payload);
+    const { format, value } = decode(delivery.payload);
     const answer = (body: object) =>
-      delivery.reply !== undefined && leader.transport.publish(delivery.reply, encode(body, form));
+      delivery.reply !== undefined &&
+      leader.transport.publish(delivery.reply, encode(body, format));
     const parsed = frameworkCall.safeParse(value);
     const error = parsed.success
       ? this.refuse(parsed.data)
@@ -118,7 +119,7 @@ export class FakeMaster {
       const call = parsed.data;
       const reply =
         call.type === 'SUBSCRIBE'
-          ? this.subscribe(leader, call, form, answer)
+          ? this.subscribe(leader, call, format, answer)
           : this.handleCall(leader, call);
       this.calls.push(call.type);
       if (!this.isSilent(call) && call.type !== 'SUBSCRIBE') answer(reply);
@@ -130,7 +131,7 @@ export class FakeMaster {
   private subscribe(
     leader: Leader,
     call: Extract<FrameworkCall, { type: 'SUBSCRIBE' }>,
-    form: PayloadFormat,
+    format: PayloadFormat,
     answer: (body: object) => void,
   ): object {
     const { framework_info: info } = call.subscribe;
@@ -151,7 +152,7 @@ export class FakeMaster {
     const stream: Stream = {
       id: `stream-${++this.counter}`,
       inbox: call.events,
-      form,
+      format,
       sequence: 0,
       offers: new Map(),
       refusedUntilMs: new Map(),
@@ -215,7 +216,7 @@ export class FakeMaster {
         return { data, offset, size: offset + data.length };
       }
       case 'EXPLAIN':
-        return { why: 'it waits' };
+        return { summary: 'it waits' };
       case 'FOLLOW_OUTPUT':
         return { lease_ms: 10_000, stdout_offset: 0, stderr_offset: 0 };
       case 'ATTACH':
@@ -286,7 +287,7 @@ export class FakeMaster {
 
   private send(stream: Stream, event: FrameworkEvent, reply?: string): void {
     stream.sequence += 1;
-    const payload = encode({ ...event, sequence: stream.sequence }, stream.form);
+    const payload = encode({ ...event, sequence: stream.sequence }, stream.format);
     this.leader?.transport.publish(stream.inbox, payload, reply === undefined ? {} : { reply });
   }
 

@@ -25,7 +25,7 @@ export class TestFramework {
     world: VirtualWorld,
     name: string,
     info: Partial<NatsLinkOptions['info']> = {},
-    form: 'json' | 'msgpack' = 'msgpack',
+    format: 'json' | 'msgpack' = 'msgpack',
     suppressedRoles: readonly string[] = [],
   ) {
     const ports = world.ports(name);
@@ -33,7 +33,7 @@ export class TestFramework {
     this.link = new NatsLink(ports, {
       cluster: 'mz',
       info: { user: 'nobody', name: 'test', failover_timeout: 60, ...info },
-      form,
+      format,
       suppressedRoles: () => suppressedRoles,
     });
     this.scheduler = new Scheduler(this.link, {

@@ -174,7 +174,7 @@ export class RegistrationHandler {
 
   private reconcileMissing(agent: Agent, attempts: readonly AttemptReport[]): void {
     const reported = new Set(attempts.map((report) => report.attemptId));
-    const reconcileMissing = new Set<AttemptId>();
+    const missing = new Set<AttemptId>();
     const atMs = this.deps.clock.wallMs();
     for (const [attemptId, launch] of [...agent.attempts]) {
       if (reported.has(attemptId)) continue;
@@ -185,9 +185,9 @@ export class RegistrationHandler {
             reason: 'REASON_AGENT_REREGISTERED',
           });
       } else if (agent.missing.has(attemptId)) this.markLost(agent, launch, atMs);
-      else reconcileMissing.add(attemptId);
+      else missing.add(attemptId);
     }
-    agent.missing = reconcileMissing;
+    agent.missing = missing;
   }
 
   private markLost(agent: Agent, launch: Launch, atMs: number): void {

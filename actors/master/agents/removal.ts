@@ -33,7 +33,7 @@ export class RemovalLimiter {
 
   /** Returns the agents to remove now. Call on every tick. */
   findDue(nowMs: number): readonly Agent[] {
-    const findDue: Agent[] = [];
+    const due: Agent[] = [];
     const failed: Agent[] = [];
     let present = 0;
     for (const agent of this.deps.agents.all()) {
@@ -41,7 +41,7 @@ export class RemovalLimiter {
         present += 1;
         continue;
       }
-      if (nowMs >= agent.removeAtMs) findDue.push(agent);
+      if (nowMs >= agent.removeAtMs) due.push(agent);
       if (this.hasJustFailed(agent, nowMs) && !agent.chart.context.isRestarting) failed.push(agent);
     }
     if (
@@ -49,7 +49,7 @@ export class RemovalLimiter {
       failed.length > (failed.length + present) * MASS_FAILURE_SHARE
     )
       this.markMassFailure(failed, present);
-    return findDue.filter(
+    return due.filter(
       (agent) => !agent.chart.context.isInMassFailure || this.takeRemovalSlot(nowMs),
     );
   }

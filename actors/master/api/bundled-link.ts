@@ -44,7 +44,7 @@ export class BundledLink implements SchedulerLink, EventStream {
         this.framework,
         call as unknown as FrameworkCall,
         Object.assign((reply: unknown) => answer({ ok: true, reply: reply as never }), {
-          form: 'msgpack' as const,
+          format: 'msgpack' as const,
         }),
         refuse,
       );

@@ -242,7 +242,7 @@ export class FrameworkManager implements PermissionListener {
     const suppressed = new Set(roles);
     framework.suppressed = suppressed;
     const wantsNone = suppressed.size > 0 && framework.roles.every((role) => suppressed.has(role));
-    framework.lifecycle.offer({ type: wantsNone ? 'SUPPRESSED' : 'REVIVED' });
+    framework.lifecycle.trySend({ type: wantsNone ? 'SUPPRESSED' : 'REVIVED' });
     syncOfferQueues(this.deps, framework);
   }
 
@@ -250,7 +250,7 @@ export class FrameworkManager implements PermissionListener {
   disconnect(framework: Framework, reason?: string): void {
     this.deps.log.warn('framework is disconnected', { frameworkId: framework.id, reason });
     this.endStream(framework, reason);
-    framework.lifecycle.offer({ type: 'DISCONNECTED' });
+    framework.lifecycle.trySend({ type: 'DISCONNECTED' });
     this.deps.eventBus.onFrameworkUpdated(framework);
   }
 

@@ -128,12 +128,12 @@ describe('a framework that hoards', () => {
     expect(tasks).toEqual(['TASK_FINISHED']);
     expect(finished).toBeGreaterThan(30);
     cluster.world.runUntil(() => hoarder.offers.length === 0);
-    let why: unknown;
+    let summary: unknown;
     hoarder.scheduler.explain({ requestId: 'r0' }, (result) => {
-      why = result.ok && result.reply.why;
+      summary = result.ok && result.reply.summary;
     });
     cluster.run(100);
-    expect(why).toContain('left offers unanswered');
+    expect(summary).toContain('left offers unanswered');
   });
 
   test('and revives repeatedly ends its backoff only once', () => {

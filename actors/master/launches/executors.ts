@@ -93,7 +93,7 @@ export class ExecutorManager {
     const { launches } = this.deps;
     const isBroken = isCustom
       ? undeliveredReasons.includes(launch.pending.at(-1)?.reason)
-      : launch.chart.region === 'ended' && launch.chart.state !== 'TASK_FINISHED';
+      : launch.chart.outerState === 'ended' && launch.chart.state !== 'TASK_FINISHED';
     if (isBroken) for (const attemptId of group) this.kill(launches.get(attemptId));
     const own = launches.get(executor);
     if (own !== undefined) launches.unsettled.add(own);

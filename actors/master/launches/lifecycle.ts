@@ -95,7 +95,7 @@ export class LaunchLifecycle {
     for (const action of actions) this.runAction(action, launch);
     if (next.isFinal) return;
     this.deps.launches.markDirty(launch);
-    if (launch.executor !== undefined && next.region === 'ended')
+    if (launch.executor !== undefined && next.outerState === 'ended')
       this.deps.statuses.sendExecutorExit(launch, details);
     if (launch.framework.isTornDown || launch.executor !== undefined) this.onAcknowledged(launch);
     else if (next.state !== before.state) this.deps.statuses.add(launch, details);
@@ -122,7 +122,7 @@ export class LaunchLifecycle {
    */
   onAcknowledged(launch: Launch): void {
     this.deps.launches.markDirty(launch);
-    if (launch.chart.region === 'ended' && launch.pending.length === 0)
+    if (launch.chart.outerState === 'ended' && launch.pending.length === 0)
       this.send(launch, 'END_ACKNOWLEDGED', { atMs: this.deps.clock.wallMs() });
   }
 
@@ -142,7 +142,7 @@ export class LaunchLifecycle {
   }
 
   private forgetAtOnce(launch: Launch): void {
-    if (launch.chart.region === 'ended' && !launch.framework.isBundled)
+    if (launch.chart.outerState === 'ended' && !launch.framework.isBundled)
       this.send(launch, 'END_ACKNOWLEDGED', { atMs: this.deps.clock.wallMs() });
   }
 

@@ -6,7 +6,7 @@
 import { limits } from '../../../protocol/core/limits.ts';
 import type { FrameworkEvent, TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
 import { toWireStatus } from '../../../protocol/mesos/status-format.ts';
-import type { ChangingCall } from './calls.ts';
+import type { MutatingCall } from './calls.ts';
 import type { Framework } from './framework.ts';
 import type { Launch } from './launch.ts';
 import { snapshotCompletedTask, type TaskSnapshot } from './task-snapshot.ts';
@@ -42,7 +42,7 @@ export class Activity {
   readonly completed: (TaskSnapshot & { readonly characters: number })[] = [];
   private characters = 0;
 
-  recordCall(call: ChangingCall): void {
+  recordCall(call: MutatingCall): void {
     this.calls.add(call.type);
     if (call.type === 'DECLINE') this.offers.add('declined', call.decline.offer_ids.length);
     if (call.type !== 'ACCEPT') return;

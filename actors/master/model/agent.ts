@@ -71,5 +71,5 @@ export interface Agent {
 
 /** Whether the agent is registered, or completing its registration, and answers pings. */
 export function isConnected({ chart }: Agent): boolean {
-  return chart.region === 'connected';
+  return chart.outerState === 'connected';
 }

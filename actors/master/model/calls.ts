@@ -29,6 +29,6 @@ type CallWithoutReply = Exclude<FrameworkCall, { type: 'ACCEPT' | 'SIGNAL' | key
 type WithoutCaller<Call> = Call extends unknown ? Omit<Call, 'framework_id' | 'stream_id'> : never;
 
 /** A call that changes state. The framework learns the outcome from events, not from the reply. */
-export type ChangingCall =
+export type MutatingCall =
   | WithoutCaller<CallWithoutReply>
   | { readonly type: 'ACCEPT'; readonly accept: Acceptance };

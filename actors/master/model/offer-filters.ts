@@ -64,9 +64,9 @@ export class Filters {
     const filters = agents?.get(agentId);
     if (agents === undefined || filters === undefined) return [];
     const nowMs = this.clock.monotonicMs();
-    const getUnexpired = filters.filter(({ untilMs }) => untilMs > nowMs);
-    if (getUnexpired.length === 0) agents.delete(agentId);
-    else if (getUnexpired.length < filters.length) agents.set(agentId, getUnexpired);
-    return getUnexpired;
+    const unexpired = filters.filter(({ untilMs }) => untilMs > nowMs);
+    if (unexpired.length === 0) agents.delete(agentId);
+    else if (unexpired.length < filters.length) agents.set(agentId, unexpired);
+    return unexpired;
   }
 }

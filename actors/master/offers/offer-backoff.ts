@@ -75,12 +75,12 @@ export class OfferBackoff {
   }
 
   /** During a pause, this explanation overrides all others. */
-  explain({ id }: Framework): { readonly why?: string } {
+  explain({ id }: Framework): { readonly summary?: string } {
     const untilMs = this.byFramework.get(id)?.untilMs;
     if (untilMs === undefined) return {};
     const seconds = Math.ceil((untilMs - this.deps.clock.monotonicMs()) / 1000);
     return {
-      why: `the framework has left offers unanswered: it gets none for ${seconds} seconds, or until it answers one`,
+      summary: `the framework has left offers unanswered: it gets none for ${seconds} seconds, or until it answers one`,
     };
   }
 

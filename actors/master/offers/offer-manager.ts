@@ -143,8 +143,8 @@ export class OfferManager {
   /** Removes the offer and releases its remaining resources. */
   close(offer: Offer): void {
     this.offers.delete(offer.id);
-    const listByAgent = this.byAgent.get(offer.agentId);
-    if (listByAgent?.delete(offer) && listByAgent.size === 0) this.byAgent.delete(offer.agentId);
+    const agentOffers = this.byAgent.get(offer.agentId);
+    if (agentOffers?.delete(offer) && agentOffers.size === 0) this.byAgent.delete(offer.agentId);
     offer.framework.offers.delete(offer);
     offer.framework.optimisticOffers.delete(offer);
     for (const allocation of offer.allocations) this.deps.ledger.release(allocation);

@@ -97,18 +97,19 @@ export class OfferTimeouts {
   }
 
   /**
+   * Turns new offers to unproven frameworks into optimistic offers, if others wait for resources.
    * Call after each allocation. Returns true if resources were released, so that allocation should
    * run again.
    */
-  makeUnprovenOptimistic(made: readonly Offer[]): boolean {
+  releaseContendedOffers(newOffers: readonly Offer[]): boolean {
     const { allocator, optimisticOffers } = this.deps;
-    const unprovenOffers = made.filter(({ framework }) => this.unproven.has(framework));
-    const isWanted =
+    const unprovenOffers = newOffers.filter(({ framework }) => this.unproven.has(framework));
+    const isContended =
       unprovenOffers.length > 0 &&
       (allocator.isContended() ||
         this.consumers().some((consumer) => this.isWaitingForOffers(consumer)));
     return (
-      isWanted &&
+      isContended &&
       unprovenOffers.filter((offer) => optimisticOffers.makeOptimistic(offer)).length > 0
     );
   }

@@ -45,7 +45,7 @@ describe('a drained agent', () => {
     expect(cluster.get(task).state).toBe('TASK_RUNNING');
     expect(cluster.get(waits).state).toBe('TASK_QUEUED');
     expect(cluster.ask('task.explain', { taskId: waits })).toMatchObject({
-      why: 'all agents are drained or away',
+      summary: 'all agents are drained or away',
     });
     agent.finish(cluster.attempt(task));
     cluster.run(100);

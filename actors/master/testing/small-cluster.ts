@@ -152,8 +152,8 @@ export class SmallCluster {
   }
 
   /** Sends a request and runs the world until the reply arrives. */
-  ask(name: string, request: unknown, form: PayloadFormat = 'json'): Record<string, unknown> {
-    return this.askBytes(name, request instanceof Uint8Array ? request : encode(request, form));
+  ask(name: string, request: unknown, format: PayloadFormat = 'json'): Record<string, unknown> {
+    return this.askBytes(name, request instanceof Uint8Array ? request : encode(request, format));
   }
 
   private askBytes(name: string, payload: Uint8Array): Record<string, unknown> {
@@ -186,8 +186,8 @@ export class SmallCluster {
     return answer.taskId as string;
   }
 
-  refusal(name: string, request: unknown, form: PayloadFormat = 'json'): ErrorBody {
-    return this.ask(name, request, form).error as ErrorBody;
+  refusal(name: string, request: unknown, format: PayloadFormat = 'json'): ErrorBody {
+    return this.ask(name, request, format).error as ErrorBody;
   }
 
   get(taskId: string): TaskView {

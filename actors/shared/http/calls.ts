@@ -73,8 +73,8 @@ export function accepts(header: string | undefined, type: string): boolean {
 export const expecting = (field: string): string => `Expecting '${field}' to be present`;
 
 /** 400: `Failed to validate scheduler::Call: …`. */
-export function invalidCall(name: CallName, why: string): HttpResponse {
-  return textResponse(400, `Failed to validate ${name.replace('.', '::')}: ${why}`);
+export function invalidCall(name: CallName, reason: string): HttpResponse {
+  return textResponse(400, `Failed to validate ${name.replace('.', '::')}: ${reason}`);
 }
 
 /** 200 with one message. */

@@ -58,11 +58,11 @@ async function printOnce(context: Context): Promise<number> {
   });
   const columns =
     context.terminal?.size().columns ?? (Number(context.env.COLUMNS) || PRINTED_COLUMNS);
-  const getModel = sampler.getModel(defaultView)!;
+  const model = sampler.getModel(defaultView)!;
   if (context.json) context.printJson(sample);
   else
     context.print(
-      `${renderFrame(getModel, { columns, rows: Number.POSITIVE_INFINITY }, context.coloured).join('\n')}\n`,
+      `${renderFrame(model, { columns, rows: Number.POSITIVE_INFINITY }, context.coloured).join('\n')}\n`,
     );
   return sample.state === undefined ? exitCodes.failed : exitCodes.ok;
 }

@@ -58,15 +58,14 @@ export function addExplain(program: Command, deps: CommandDeps): void {
 }
 
 /** Replaces the task and agent ids in an explanation by numbers and names. */
-export async function abbreviateExplanation<Reply extends Explanation & { readonly why: string }>(
-  connection: Connection,
-  reply: Reply,
-): Promise<Reply> {
+export async function abbreviateExplanation<
+  Reply extends Explanation & { readonly summary: string },
+>(connection: Connection, reply: Reply): Promise<Reply> {
   const abbreviate = (text: string) => abbreviateIds(connection, text);
-  const { why, dependencies = [], before = [], directory } = reply;
+  const { summary, dependencies = [], before = [], directory } = reply;
   return {
     ...reply,
-    why: await abbreviate(why),
+    summary: await abbreviate(summary),
     dependencies: await Promise.all(
       dependencies.map(async (each) => ({ ...each, taskId: await abbreviate(each.taskId) })),
     ),
@@ -85,7 +84,7 @@ export function formatTaskExplanation(
   coloured: boolean,
 ): string {
   const parts = [
-    `${formatTaskNumber(task)} ${task.name} ${formatState(reply.state, coloured)}\n${sanitize(reply.why)}\n`,
+    `${formatTaskNumber(task)} ${task.name} ${formatState(reply.state, coloured)}\n${sanitize(reply.summary)}\n`,
   ];
   parts.push(...formatDetails(reply));
   return parts.join('\n');
@@ -103,7 +102,9 @@ async function formatNotification(
 
 /** Formats the result of `submit --dry-run`. */
 export function formatPlan(reply: PlanReply): string {
-  return [`${sanitize(reply.why)}\n`, ...(reply.runsNow ? [] : formatDetails(reply))].join('\n');
+  return [`${sanitize(reply.summary)}\n`, ...(reply.runsNow ? [] : formatDetails(reply))].join(
+    '\n',
+  );
 }
 
 function formatDetails(reply: Explanation): readonly string[] {

@@ -44,11 +44,11 @@ describe('kill', () => {
   test('accepts elements of an array', async () => {
     const array = {
       elements: 100,
-      passed: 100,
+      expanded: 100,
       waiting: 99,
       running: 1,
       finished: 0,
-      unfinished: 0,
+      unsuccessful: 0,
     };
     const cluster = createCluster([{ ...running(1)[0]!, array }]);
     await cluster.run('kill', 'sim_[51-100]');

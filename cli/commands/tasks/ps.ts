@@ -200,14 +200,14 @@ function formatDetails(task: TaskView): string | undefined {
 
 function formatArrayProgress({ array }: TaskView): string | undefined {
   if (array === undefined) return undefined;
-  const { elements, finished, unfinished, running } = array;
-  const unsuccessful = unfinished === 0 ? '' : `, ${unfinished} unsuccessful`;
-  return `${finished + unfinished}/${elements} ended, ${running} running${unsuccessful}${array.held ? ', held' : ''}`;
+  const { elements, finished, unsuccessful, running } = array;
+  const suffix = unsuccessful === 0 ? '' : `, ${unsuccessful} unsuccessful`;
+  return `${finished + unsuccessful}/${elements} ended, ${running} running${suffix}${array.held ? ', held' : ''}`;
 }
 
 /** For a gang, shows the first agent and the number of others. */
 function formatAgents({ attempt }: TaskView): string | undefined {
-  const agents = new Set(attempt?.parts?.map(({ agentId }) => agentId));
+  const agents = new Set(attempt?.ranks?.map(({ agentId }) => agentId));
   const first = attempt && getAgentName(attempt.agentId);
   return agents.size > 1 ? `${first} +${agents.size - 1}` : first;
 }

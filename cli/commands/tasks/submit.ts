@@ -187,7 +187,7 @@ Examples:
   mesozoo submit -- echo hi
   mesozoo submit --cpus 0.5 --mem 1g --name count -- 'seq 1000 | wc -l'
   mesozoo submit --dry-run --cpus 16 --where gpu=a100 -- python3 train.py
-  mesozoo submit --nodes 2 -- 'echo part $MESOZOO_RANK of $MESOZOO_PARTS on $MESOZOO_HOSTS'
+  mesozoo submit --nodes 2 -- 'echo rank $MESOZOO_RANK of $MESOZOO_RANKS on $MESOZOO_HOSTS'
   seq 9 | mesozoo submit -- sort -r
 
 Arrays, where {} is replaced by the value and $MESOZOO_INDEX is the index:
@@ -229,7 +229,7 @@ async function runSubmit(
     return runDryRun(context, request).finally(submitEnvironment.cleanUp);
   const submitted = await submitTask(connection, request).finally(submitEnvironment.cleanUp);
   const number = formatTaskNumber(submitted);
-  const { parts } = buildGang(options) ?? { parts: 1 };
+  const { ranks } = buildGang(options) ?? { ranks: 1 };
   if (options.detach === true) {
     if (context.json) context.printJson(submitted);
     else context.print(`${number}\n`);
@@ -240,12 +240,12 @@ async function runSubmit(
       `mesozoo: output goes to ${options.output}; to follow it, run: mesozoo logs -f ${number}`,
     );
   if (baseRequest.array !== undefined) return waitForArray(context, submitted);
-  if (parts > RANKS_SHOWN)
+  if (ranks > RANKS_SHOWN)
     context.report(
       `mesozoo: showing the output of the first ${RANKS_SHOWN} ranks; for another, run: mesozoo logs --rank N ${number}`,
     );
   const task = await runSession(context, submitted, {
-    ranks: Array.from({ length: Math.min(parts, RANKS_SHOWN) }, (_, rank) => rank),
+    ranks: Array.from({ length: Math.min(ranks, RANKS_SHOWN) }, (_, rank) => rank),
     input: request.stdin && context.piped,
     isTerminal: request.terminal !== undefined,
   });
@@ -318,5 +318,5 @@ export async function buildRequest(
 function buildGang({ nodes, tasksPerNode }: SubmitOptions): SubmitInput['gang'] {
   if (nodes === undefined && tasksPerNode === undefined) return undefined;
   const perAgent = tasksPerNode ?? 1;
-  return { parts: (nodes ?? 1) * perAgent, perAgent };
+  return { ranks: (nodes ?? 1) * perAgent, perAgent };
 }

@@ -107,8 +107,8 @@ async function runWait(
     context.report('mesozoo: timed out; the remaining tasks keep running');
     return TIMED_OUT;
   }
-  const unfinished = tasks.find(({ state }) => isFinal(state) && state !== 'TASK_FINISHED');
-  return unfinished === undefined ? exitCodes.ok : taskToExitCode(unfinished);
+  const unsuccessful = tasks.find(({ state }) => isFinal(state) && state !== 'TASK_FINISHED');
+  return unsuccessful === undefined ? exitCodes.ok : taskToExitCode(unsuccessful);
 }
 
 /** Throws NO_TASK or BAD_ARGUMENT. */

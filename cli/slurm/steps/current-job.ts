@@ -35,7 +35,7 @@ export function readCurrentJob(env: Environment): CurrentJob {
     number: Number(env.MESOZOO_TASK_NUMBER),
     index: env.MESOZOO_INDEX === undefined ? undefined : Number(env.MESOZOO_INDEX),
     hostnames: (env.MESOZOO_HOSTS ?? env.HOSTNAME ?? '').split(','),
-    directPorts: env.MESOZOO_PART_PORTS?.split(';'),
+    directPorts: env.MESOZOO_RANK_PORTS?.split(';'),
     node: Number(env.MESOZOO_RANK ?? 0),
   };
 }

@@ -80,7 +80,7 @@ export class RemoteNodes {
   private async forwardPorts(node: number, failed: (reason: string) => void): Promise<Route[]> {
     const { call, job } = this;
     this.task ??= requestTask(call, 'get', { taskId: job.taskId });
-    const ranges = (await this.task).attempt?.parts?.[node]?.resources.ports ?? [];
+    const ranges = (await this.task).attempt?.ranks?.[node]?.resources.ports ?? [];
     const forwarder = new PortForwarder(await call.connect(), job.taskId, node, failed);
     void forwarder.denied.then(({ message }) => failed(message));
     this.forwarders.push(forwarder);

@@ -232,7 +232,7 @@ class Session {
   private async explain(): Promise<void> {
     const { connection, report } = this.context;
     try {
-      const { why: reason, state } = await connection.request<ExplainReply>(
+      const { summary: reason, state } = await connection.request<ExplainReply>(
         connection.subjects.task('explain'),
         { taskId: this.taskId },
         { idempotent: true },

@@ -69,7 +69,7 @@ export class TaskInput {
 
   /** Call on each state change of the task. */
   changed({ state, attempt }: TaskView): void {
-    const current = (attempt?.parts?.[this.options.rank ?? 0] ?? attempt)?.attemptId;
+    const current = (attempt?.ranks?.[this.options.rank ?? 0] ?? attempt)?.attemptId;
     if (state === 'TASK_BLOCKED' || state === 'TASK_QUEUED' || current === undefined) return;
     this.wake?.();
     if (this.attachment?.attemptId !== current) void this.attach();

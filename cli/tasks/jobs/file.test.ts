@@ -15,7 +15,7 @@ async function submit(content: string | Buffer, ...options: string[]) {
   const path = join(directory, 'job.yaml');
   writeFileSync(path, content);
   const cluster = new FakeCluster();
-  cluster.replies['task.plan'] = () => ({ never: true, why: 'too few agents' });
+  cluster.replies['task.plan'] = () => ({ never: true, summary: 'too few agents' });
   cluster.replies['task.kill'] = () => ({});
   cluster.replies['task.submit'] = ({ name }) => {
     if (name === 'refused') throw new MesozooError('IDEMPOTENCY_CONFLICT');
@@ -54,7 +54,7 @@ test.each([
   ['{name: b, command: x, dependsOn: [{task: a, elements: same}]}', /"b" is not an array/],
   ['{name: b, command: x, dependsOn: [{task: a, elements: 2-3}]}', /"a" has no element 3/],
   ['{name: b, command: x, deadlineAtMs: 1}', /later time/],
-  ['{name: b, command: x, gang: {parts: 9}}', /"b": gang: too few agents; no task was submitted/],
+  ['{name: b, command: x, gang: {ranks: 9}}', /"b": gang: too few agents; no task was submitted/],
 ])('nothing is submitted if the file contains %j', async (task, message) => {
   const result = await submit(`tasks:\n- {name: a, command: x, array: {indices: 1-2}}\n- ${task}`);
   expect(result).toMatchObject({ stderr: expect.stringMatching(message), submitted: [] });

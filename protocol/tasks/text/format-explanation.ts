@@ -9,7 +9,7 @@ export type Explanation = Omit<ExplainReply, 'taskId' | 'state'>;
 const AGENTS_NAMED = 10;
 
 /**
- * Formats the details that follow `why`: queue position, remedy, drained agents and working
+ * Formats the details that follow `summary`: queue position, remedy, drained agents and working
  * directory.
  */
 export function formatExplanation(reply: Explanation): readonly string[] {

@@ -40,7 +40,7 @@ export class ShutdownTrigger {
     } catch (error) {
       if (!onlyCleansUp || !(error instanceof MesozooError)) throw error;
       log.warn('NATS is unavailable; status updates will be sent at the next start', {
-        why: error.message,
+        reason: error.message,
       });
       this.isOffline = true;
       return { transport: offline, drain: () => Promise.resolve() };

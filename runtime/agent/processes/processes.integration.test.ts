@@ -394,7 +394,7 @@ describe('after the agent was killed', () => {
     );
     const late = new Wrapper({});
     const said = new Promise((done) =>
-      late.run({ request: order, failed: done, started: done, ended: done }),
+      late.submit({ request: order, failed: done, started: done, ended: done }),
     );
     late.retire();
     expect(await said).toContain('File exists');

@@ -260,12 +260,12 @@ export class LinuxProcesses implements Processes {
     );
     if (spec.files !== undefined) writeFiles(context.work, spec.files, user);
     const { input } = spec;
-    if (input === undefined) this.wrappers.run(job);
-    else if (input === 'stream') new Wrapper({ shell: ['stream.sh', run] }).run(job);
+    if (input === undefined) this.wrappers.submit(job);
+    else if (input === 'stream') new Wrapper({ shell: ['stream.sh', run] }).submit(job);
     else {
       prepareTerminals();
       const terminal = [input.rows, input.columns, user?.uid ?? ''].map(String);
-      new Wrapper({ shell: ['terminal.sh', run, ...terminal] }).run(job);
+      new Wrapper({ shell: ['terminal.sh', run, ...terminal] }).submit(job);
     }
   }
 

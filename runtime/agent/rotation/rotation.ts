@@ -208,7 +208,7 @@ export class OutputRotator implements OutputRotation {
       .unref();
     (rotator.stdout as Socket).unref().on('data', (reason) =>
       log.warn('task output is not rotated: the file system cannot punch holes', {
-        why: `${reason}`,
+        reason: `${reason}`,
       }),
     );
     (rotator.stdin as Socket).unref().on('error', () => undefined); // 'exit' follows
@@ -218,7 +218,7 @@ export class OutputRotator implements OutputRotation {
 
   private onRotatorExit(reason: string): void {
     this.rotator = undefined;
-    if (!this.isClosed) this.options.log.warn('restarting the output rotator', { why: reason });
+    if (!this.isClosed) this.options.log.warn('restarting the output rotator', { reason });
     this.arm();
   }
 }

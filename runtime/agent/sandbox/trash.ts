@@ -48,7 +48,7 @@ export class Trash {
     this.isEmptying = names.length > 0;
     if (!this.isEmptying) return;
     void removeDirectories(names, this.root).then((reason) => {
-      if (reason !== undefined) this.log.warn('failed to remove a sandbox', { why: reason });
+      if (reason !== undefined) this.log.warn('failed to remove a sandbox', { reason });
       this.empty();
     });
   }

@@ -27,7 +27,7 @@ export class WrapperPool {
   private isClosed = false;
 
   /** Never calls the job's handlers synchronously. */
-  run(job: Job): void {
+  submit(job: Job): void {
     this.waiting.push(job);
     this.dispatch();
   }
@@ -40,7 +40,7 @@ export class WrapperPool {
 
   private dispatch(): void {
     while (this.waiting.length > 0 && this.idle.length > 0)
-      this.idle.pop()!.run(this.waiting.shift()!);
+      this.idle.pop()!.submit(this.waiting.shift()!);
     while (this.waiting.length > 0 && this.starting === undefined && this.timer === undefined) {
       const dueMs = Math.min(this.freedAtMs + REUSE_WAIT_MS, this.grownAtMs + GROWTH_MS);
       if (performance.now() >= dueMs) this.grow(this.waiting.shift()!);
@@ -59,11 +59,11 @@ export class WrapperPool {
       gone: (unread) => {
         this.idle = this.idle.filter((other) => other !== wrapper);
         this.finishStarting(wrapper);
-        if (unread !== undefined) this.run(unread);
+        if (unread !== undefined) this.submit(unread);
       },
     });
     this.starting = wrapper;
-    wrapper.run(job);
+    wrapper.submit(job);
   }
 
   private finishStarting(wrapper: Wrapper): void {

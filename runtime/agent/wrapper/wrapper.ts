@@ -20,7 +20,7 @@ export interface WrapperOptions {
    */
   readonly shell?: readonly [
     script: 'stream.sh' | 'terminal.sh',
-    run: string,
+    runDirectory: string,
     ...terminal: string[],
   ];
   /** Called when the process is ready for requests. */
@@ -52,7 +52,8 @@ export class Wrapper {
     );
   }
 
-  run(job: Job): void {
+  /** Sends the job to the wrapper process, which starts the command. */
+  submit(job: Job): void {
     this.jobs += 1;
     this.current = { job };
     this.send(job.request);

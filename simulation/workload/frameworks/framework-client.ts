@@ -137,7 +137,7 @@ export class FrameworkClient implements Actor {
         failover_timeout: FAILOVER_SECONDS,
         capabilities: capabilities.map((type) => ({ type })),
       },
-      form: random.pick(['json', 'msgpack']),
+      format: random.pick(['json', 'msgpack']),
     });
     this.link = link;
     this.scheduler = new Scheduler(link, {

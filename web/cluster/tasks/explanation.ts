@@ -16,9 +16,9 @@ export function toSentence(text: string): string {
 }
 
 export function SchedulingExplanation({ reply }: { reply: Explanation }): VNode {
-  const { why, ruledOut = [], agents = [], agentsSeen = 0 } = reply;
+  const { summary, ruledOut = [], agents = [], agentsSeen = 0 } = reply;
   return html`<div class="pad explanation">
-    <p class="cause">${toSentence(why)}</p>
+    <p class="cause">${toSentence(summary)}</p>
     ${formatExplanation(reply).map((sentence) => html`<p>${sentence}</p>`)}
     ${
       agents.length > 0 &&

@@ -48,7 +48,7 @@ export function TaskStatus({ row }: { row: TaskRow }): VNode {
 }
 
 export function ProgressBar({ array }: { array: ArrayView }): VNode {
-  const parts = (['finished', 'unfinished', 'running', 'waiting'] as const)
+  const parts = (['finished', 'unsuccessful', 'running', 'waiting'] as const)
     .filter((name) => array[name] > 0)
     .map((name) => html`<i class=${`is-${name}`} style=${{ flexGrow: array[name] }}></i>`);
   return html`<span class="progress" aria-hidden="true">${parts}</span>`;
@@ -56,9 +56,10 @@ export function ProgressBar({ array }: { array: ArrayView }): VNode {
 
 /** Waiting elements come last, so that the reason can follow them. */
 export function ProgressText({ array }: { array: ArrayView }): Content {
-  const { unfinished, running, finished, waiting } = array;
+  const { unsuccessful, running, finished, waiting } = array;
   const parts = [
-    unfinished > 0 && html`<span class="failed">${formatNumber(unfinished)} unsuccessful</span>`,
+    unsuccessful > 0 &&
+      html`<span class="failed">${formatNumber(unsuccessful)} unsuccessful</span>`,
     running > 0 && `${formatNumber(running)} running`,
     finished > 0 && `${formatNumber(finished)} finished`,
     waiting > 0 && `${formatNumber(waiting)} waiting`,

@@ -18,7 +18,7 @@ export function ChartPanel({ sessionId }: { sessionId: string }): VNode {
   const actor = store.history.actors.get(sessionId);
   const step = actor && store.history.stepAt(actor, store.moment.value);
   const stateText = step?.toText ?? '';
-  const title = actor === undefined ? sessionId : formatActorName(actor.kind, actor.id);
+  const title = actor === undefined ? sessionId : formatActorName(actor.kind, actor.name);
   const ended = step !== undefined && isEnded(step);
   return html`
     <section

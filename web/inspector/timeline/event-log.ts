@@ -97,5 +97,5 @@ const Row = memo(({ step, later, current, selected }: RowProps): VNode => {
 
 function getActorName({ actorId }: Step): string {
   const { kind, id } = splitId(actorId);
-  return formatActorName(kind, id);
+  return formatActorName(kind, store.history.actors.get(actorId)?.name ?? id);
 }

@@ -27,7 +27,7 @@ interface Entry {
   references: number;
 }
 interface Actor {
-  /** The last entry that carried a machine definition. */
+  /** The last entry that carried a machine definition, or else the first with the actor's name. */
   readonly definition?: Entry;
   readonly last: Entry;
 }
@@ -81,8 +81,10 @@ export class ReplayBuffer {
       return;
     }
     const actor = this.actors.get(sessionId);
-    const definition =
-      event.type === '@xstate.actor' && event.definition !== undefined ? entry : actor?.definition;
+    const isDefining =
+      event.type === '@xstate.actor' &&
+      (event.definition !== undefined || actor?.definition === undefined);
+    const definition = isDefining ? entry : actor?.definition;
     // Retain before releasing, since the entry may be the same.
     const next: Actor = {
       last: this.retain(entry),

@@ -9,7 +9,7 @@ import { type ContainerView, containersView } from '../views/containers.ts';
 import { fileRoutes } from './files.ts';
 import { stateView } from './state.ts';
 
-export function endpointRoutes(whole: ServerContext, getContext: ContextFactory): Route[] {
+export function endpointRoutes(server: ServerContext, getContext: ContextFactory): Route[] {
   const route = (
     path: string,
     view: (context: AgentContext, request: HttpRequest) => unknown,
@@ -21,9 +21,11 @@ export function endpointRoutes(whole: ServerContext, getContext: ContextFactory)
     route('/state', stateView),
     route('/flags', (context) => ({ flags: flagsView(context) })),
     route('/containers', containers),
-    route('/monitor/statistics', (context) => containersView(context, false).map(oldStatistics)),
+    route('/monitor/statistics', (context) =>
+      containersView(context, false).map(toStatisticsEntry),
+    ),
     ...fileRoutes(getContext),
-    ...processRoutes(whole.ports.ownProcess, () => metricsView(whole)).map((each) =>
+    ...processRoutes(server.ports.ownProcess, () => metricsView(server)).map((each) =>
       each.path === '/logging/toggle' ? forOperators(each, getContext) : each,
     ),
   ];
@@ -40,17 +42,18 @@ function forOperators(route: Route, getContext: ContextFactory): Route {
 }
 
 function containers(context: AgentContext, { query }: HttpRequest) {
-  const wanted = query.get('container_id');
+  const containerId = query.get('container_id');
   return containersView(context, query.get('show_nested') === 'true')
-    .filter(({ container_id }) => wanted === undefined || container_id.value === wanted)
+    .filter(({ container_id }) => containerId === undefined || container_id.value === containerId)
     .map((each) => ({
       container_id: each.container_id.value,
-      ...oldStatistics(each),
+      ...toStatisticsEntry(each),
       status: each.container_status,
     }));
 }
 
-function oldStatistics(container: ContainerView) {
+/** One entry of `/monitor/statistics`. */
+function toStatisticsEntry(container: ContainerView) {
   return {
     executor_id: container.executor_id?.value,
     executor_name: container.executor_name,

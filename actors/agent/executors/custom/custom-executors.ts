@@ -89,13 +89,13 @@ export class CustomExecutors implements ExecutorService {
   /** Called when the attempt's process has started or been recovered. */
   watched({ attemptId, lifecycle }: Attempt): void {
     const program = this.instances.get(attemptId);
-    program?.lifecycle.offer({ type: lifecycle.matches('running') ? 'ADOPTED' : 'STARTED' });
+    program?.lifecycle.trySend({ type: lifecycle.matches('running') ? 'ADOPTED' : 'STARTED' });
     program?.fitToTasks();
   }
 
   /** Sends SHUTDOWN and returns true if the attempt is an executor, which then needs no SIGTERM. */
   shutDown({ attemptId }: Attempt): boolean {
-    this.instances.get(attemptId)?.lifecycle.offer({ type: 'SHUTDOWN_REQUESTED' });
+    this.instances.get(attemptId)?.lifecycle.trySend({ type: 'SHUTDOWN_REQUESTED' });
     return this.instances.has(attemptId);
   }
 

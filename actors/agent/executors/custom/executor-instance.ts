@@ -116,7 +116,7 @@ export class ExecutorInstance {
       if (!hasReported && !known.has(getTaskId(task))) this.end(task, neverReceived);
       else if (stopping?.saved) this.kill(attemptId);
     }
-    this.lifecycle.offer({ type: 'SUBSCRIBED' });
+    this.lifecycle.trySend({ type: 'SUBSCRIBED' });
     for (const task of this.tasks.values()) this.deliver(task);
   }
 
@@ -203,7 +203,7 @@ export class ExecutorInstance {
     const stream = open(() => {
       if (this.stream !== stream) return;
       this.stream = undefined;
-      this.lifecycle.offer({ type: 'DISCONNECTED' });
+      this.lifecycle.trySend({ type: 'DISCONNECTED' });
     });
     this.stream = stream;
     const { task, attemptId } = this.attempt;

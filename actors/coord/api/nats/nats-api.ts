@@ -80,8 +80,8 @@ export class NatsApi implements ClientApi {
           this.handleZnodeRequest(name, request, value, undefined),
         ),
       onSessionRequest: (name, delivery) =>
-        this.receive(name, delivery, (request, value, form) =>
-          this.sessionRequests[name](request, value, form),
+        this.receive(name, delivery, (request, value, format) =>
+          this.sessionRequests[name](request, value, format),
         ),
     });
   }
@@ -164,20 +164,24 @@ export class NatsApi implements ClientApi {
   private receive(
     name: string,
     delivery: Delivery,
-    handle: (request: PendingRequest, value: Record<string, unknown>, form: PayloadFormat) => void,
+    handle: (
+      request: PendingRequest,
+      value: Record<string, unknown>,
+      format: PayloadFormat,
+    ) => void,
   ): void {
     const nowMs = this.ports.clock.monotonicMs();
     let request: PendingRequest | undefined;
     try {
-      const { form, value } = decode(delivery.payload);
-      request = this.pending.create(name, delivery, form, nowMs);
+      const { format, value } = decode(delivery.payload);
+      request = this.pending.create(name, delivery, format, nowMs);
       if (this.pending.size >= PENDING_MAX) {
         throw new MesozooError(
           'TOO_MANY_REQUESTS',
           `this coord already has ${PENDING_MAX} pending requests; retry later`,
         );
       }
-      handle(request, value, form);
+      handle(request, value, format);
       this.pending.track(request);
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
@@ -334,8 +338,8 @@ function replyToRead(request: PendingRequest, body: ReadBody): void {
     request.answerData(data, rest);
   } else if ('values' in body) {
     const { values, zxid } = body;
-    request.answerPerEncoding((form) => ({
-      found: values.map((data) => encodeData(form, data)),
+    request.answerPerEncoding((format) => ({
+      found: values.map((data) => encodeData(format, data)),
       zxid,
     }));
   } else {
@@ -343,9 +347,9 @@ function replyToRead(request: PendingRequest, body: ReadBody): void {
   }
 }
 
-function encodeData(form: PayloadFormat, data: Uint8Array | undefined) {
+function encodeData(format: PayloadFormat, data: Uint8Array | undefined) {
   if (data === undefined) return null;
-  if (form === 'msgpack') return data;
+  if (format === 'msgpack') return data;
   const written = toJsonData(data);
   return 'data' in written ? written.data : written;
 }

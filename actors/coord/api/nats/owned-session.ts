@@ -44,7 +44,7 @@ export interface OwnedSessionOptions {
   /** Number of the last applied write. */
   readonly number: number;
   readonly identities: readonly Identity[];
-  readonly events: { readonly subject: string; readonly form: PayloadFormat } | undefined;
+  readonly events: { readonly subject: string; readonly format: PayloadFormat } | undefined;
 }
 
 /** How long an out-of-order write waits for its predecessors. */

@@ -55,13 +55,13 @@ describe('a reply that does not fit into a message', () => {
     ['a write', true, 'msgpack', 'REPLY_EXPIRED', false],
     ['a read', false, 'json', 'PAYLOAD_TOO_LARGE', true],
     ['a read', false, 'msgpack', 'PAYLOAD_TOO_LARGE', true],
-  ])('to %s (submitted: %s) in %s becomes %s', (_, isSubmitted, form, code, definite) => {
+  ])('to %s (submitted: %s) in %s becomes %s', (_, isSubmitted, format, code, definite) => {
     published.length = 0;
-    const request = new PendingRequestTable(transport).create('multi', delivery, form, 0);
+    const request = new PendingRequestTable(transport).create('multi', delivery, format, 0);
     request.isSubmitted = isSubmitted;
     request.answer({ results: 'x'.repeat(8192) });
     const reply = decode(published[0]!.payload);
-    expect(reply.form).toBe(form);
+    expect(reply.format).toBe(format);
     expect(reply.value.error).toMatchObject({ code, definite });
   });
 });

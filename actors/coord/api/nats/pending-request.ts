@@ -28,7 +28,7 @@ export class PendingRequest {
   /** The counter of pending requests that includes this one. */
   counter: { open: number } | undefined;
   private readonly transport: Transport;
-  private readonly callers: { readonly reply: string; readonly form: PayloadFormat }[] = [];
+  private readonly callers: { readonly reply: string; readonly format: PayloadFormat }[] = [];
 
   constructor(transport: Transport, name: string, deadlineAtMs: number) {
     this.transport = transport;
@@ -37,8 +37,8 @@ export class PendingRequest {
   }
 
   /** Adds a recipient of the reply. Reply subjects other than inboxes are ignored. */
-  addCaller(reply: string | undefined, form: PayloadFormat): void {
-    if (reply !== undefined && isInbox(reply)) this.callers.push({ reply, form });
+  addCaller(reply: string | undefined, format: PayloadFormat): void {
+    if (reply !== undefined && isInbox(reply)) this.callers.push({ reply, format });
   }
 
   /** Hands this request's callers to `other`, of which it is a duplicate. */
@@ -52,18 +52,18 @@ export class PendingRequest {
   }
 
   /** Replies with a body that depends on the caller's encoding. */
-  answerPerEncoding(build: (form: PayloadFormat) => object): void {
-    this.settle((reply, form) =>
-      this.publish(reply, form, encode(this.withEvents(build(form)), form)),
+  answerPerEncoding(build: (format: PayloadFormat) => object): void {
+    this.settle((reply, format) =>
+      this.publish(reply, format, encode(this.withEvents(build(format)), format)),
     );
   }
 
   answerData(data: Uint8Array, body: object): void {
     const rest = this.withEvents(body);
-    this.settle((reply, form) => {
-      const isPacked = form === 'msgpack';
-      const payload = isPacked ? encode({ data, ...rest }, form) : this.jsonWithData(data, rest);
-      this.publish(reply, form, payload);
+    this.settle((reply, format) => {
+      const isPacked = format === 'msgpack';
+      const payload = isPacked ? encode({ data, ...rest }, format) : this.jsonWithData(data, rest);
+      this.publish(reply, format, payload);
     });
   }
 
@@ -73,7 +73,7 @@ export class PendingRequest {
 
   failWith(error: ErrorBody, extra: object = {}): void {
     const body = this.withEvents({ error, ...extra });
-    this.settle((reply, form) => this.transport.publish(reply, encode(body, form), { error }));
+    this.settle((reply, format) => this.transport.publish(reply, encode(body, format), { error }));
   }
 
   expire(): void {
@@ -91,10 +91,10 @@ export class PendingRequest {
     return this.events === undefined ? body : { ...body, events: this.events() };
   }
 
-  private settle(send: (reply: string, form: PayloadFormat) => void): void {
+  private settle(send: (reply: string, format: PayloadFormat) => void): void {
     if (this.isAnswered) return;
     this.end();
-    for (const { reply, form } of this.callers) send(reply, form);
+    for (const { reply, format } of this.callers) send(reply, format);
   }
 
   private end(): void {
@@ -103,7 +103,7 @@ export class PendingRequest {
     this.counter = undefined;
   }
 
-  private publish(reply: string, form: PayloadFormat, payload: Uint8Array): void {
+  private publish(reply: string, format: PayloadFormat, payload: Uint8Array): void {
     if (payload.length <= this.bytesMax) {
       this.transport.publish(reply, payload);
       return;
@@ -114,7 +114,7 @@ export class PendingRequest {
         ? new MesozooError('REPLY_EXPIRED', `the request was applied, but ${size}`)
         : new MesozooError('PAYLOAD_TOO_LARGE', `the request changed nothing, and ${size}`)
     ).toBody();
-    this.transport.publish(reply, encode(this.withEvents({ error }), form), { error });
+    this.transport.publish(reply, encode(this.withEvents({ error }), format), { error });
   }
 
   /**
@@ -156,9 +156,9 @@ export class PendingRequestTable {
     return this.count.open;
   }
 
-  create(name: string, delivery: Delivery, form: PayloadFormat, nowMs: number): PendingRequest {
+  create(name: string, delivery: Delivery, format: PayloadFormat, nowMs: number): PendingRequest {
     const request = new PendingRequest(this.transport, name, nowMs + limits.requestDeadlineMs);
-    request.addCaller(delivery.reply, form);
+    request.addCaller(delivery.reply, format);
     return request;
   }
 

@@ -40,7 +40,7 @@ export class SessionRequestHandler {
     this.sessions = sessions;
   }
 
-  open(request: PendingRequest, value: Record<string, unknown>, form: PayloadFormat): void {
+  open(request: PendingRequest, value: Record<string, unknown>, format: PayloadFormat): void {
     const body = parseSessionRequest('open', value);
     if (body.eventsTo !== undefined && !isInbox(body.eventsTo)) {
       throw new MesozooError(
@@ -76,7 +76,7 @@ export class SessionRequestHandler {
       }
       assert(result.kind === 'session', `opening a session returned ${result.kind}`);
       const token = this.randomHex(TOKEN_BYTES);
-      this.register(id, { password, token, identities }, body, form, result);
+      this.register(id, { password, token, identities }, body, format, result);
       request.answer({
         sessionId: id,
         password,
@@ -96,7 +96,7 @@ export class SessionRequestHandler {
     id: SessionId,
     secrets: Pick<OwnedSession['options'], 'password' | 'token' | 'identities'>,
     body: SessionBody<'open'>,
-    form: PayloadFormat,
+    format: PayloadFormat,
     result: Extract<OperationResult, { kind: 'session' }>,
   ): void {
     const view = this.quorum.state().session(id);
@@ -110,7 +110,7 @@ export class SessionRequestHandler {
         timeoutMs: result.timeoutMs,
         clientNumbered: view.clientNumbered,
         number: result.number,
-        events: body.eventsTo === undefined ? undefined : { subject: body.eventsTo, form },
+        events: body.eventsTo === undefined ? undefined : { subject: body.eventsTo, format },
       }),
     );
     this.quorum.touch(id);

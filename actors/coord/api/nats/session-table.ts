@@ -133,6 +133,6 @@ export class SessionTable {
 
   private publish({ options }: OwnedSession, event: SessionEvent): void {
     if (options.events === undefined) return;
-    this.transport.publish(options.events.subject, encode(event, options.events.form));
+    this.transport.publish(options.events.subject, encode(event, options.events.format));
   }
 }

@@ -38,8 +38,8 @@ export interface PromiseProgress {
 export interface Candidacy {
   readonly ballot: Ballot;
   readonly promises: Map<MemberId, PromiseProgress>;
-  /** Whether this member's own promise is saved. The prepare is not sent before that. */
-  prepared: boolean;
+  /** The prepare is not sent until this member's own promise is on disk. */
+  isOwnPromiseSaved: boolean;
   sentMs: number;
 }
 

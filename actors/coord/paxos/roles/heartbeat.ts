@@ -125,9 +125,9 @@ export function finishTurn(context: Context): void {
   const isWaiting = leadership.confirmations.some(
     ({ round, isUrgent }) => isUrgent && round === NO_ROUND,
   );
-  const isRoundOut = leadership.confirmations.some(
+  const isRoundInFlight = leadership.confirmations.some(
     ({ round, isUrgent }) => isUrgent && round !== NO_ROUND,
   );
-  if (isWaiting && !isRoundOut && isEstablished(context, leadership)) sendHeartbeat(context);
+  if (isWaiting && !isRoundInFlight && isEstablished(context, leadership)) sendHeartbeat(context);
   if (leadership.commitIndexSent < configurationSlot) sendCommitIndex(context);
 }

@@ -21,7 +21,7 @@ export function startPrepare(context: Context): void {
   const { state, me } = context;
   const ballot = makeBallot(ballotCounter(state.greatestBallot) + 1, me);
   raisePromise(context, ballot);
-  state.candidacy = { ballot, promises: new Map(), prepared: false, sentMs: state.nowMs };
+  state.candidacy = { ballot, promises: new Map(), isOwnPromiseSaved: false, sentMs: state.nowMs };
   armElection(context);
   sendAfterSave(context, 'all', {
     type: 'prepare',
@@ -36,7 +36,7 @@ export function startPrepare(context: Context): void {
 export function resendPrepare(context: Context): void {
   const { state, me, options } = context;
   const { candidacy } = state;
-  if (candidacy === undefined || !candidacy.prepared) return;
+  if (candidacy === undefined || !candidacy.isOwnPromiseSaved) return;
   if (state.nowMs - candidacy.sentMs < options.timing.resendMs) return;
   candidacy.sentMs = state.nowMs;
   for (const { id } of state.configuration.members)

@@ -31,7 +31,7 @@ const RESEND_BYTES_MAX = 4 * 1024 * 1024;
 export function onPromise(context: Context, message: Promised): void {
   const { state, me, lifecycle, options } = context;
   if (message.ballot !== state.candidacy?.ballot) return;
-  if (message.from === me) state.candidacy.prepared = true;
+  if (message.from === me) state.candidacy.isOwnPromiseSaved = true;
   addChunk(context, message);
   learnDecided(
     context,

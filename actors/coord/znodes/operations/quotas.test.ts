@@ -3,7 +3,7 @@ import { create, Driver, multi, remove, set, toText } from '../testing/driver.ts
 
 const quota = '/zookeeper/quota';
 
-function prepared(limits: string, path = '/q') {
+function setUp(limits: string, path = '/q') {
   const driver = new Driver();
   const session = driver.open();
   session.write(create('/q', { data: 'four' }));
@@ -18,7 +18,7 @@ const enforced = (path: string, data = '') => create(path, { data, enforceQuota:
 
 describe('the stats of a quota', () => {
   test('start from the current usage and follow every write, without a new version or an event', () => {
-    const { driver, session, stats } = prepared('count=-1,bytes=-1');
+    const { driver, session, stats } = setUp('count=-1,bytes=-1');
     expect(stats()).toBe('count=2,bytes=7');
     const { events } = session.write(create('/q/b', { data: '12345' }));
     expect(events.map(({ path }) => path)).toEqual(['/q/b', '/q']);
@@ -33,7 +33,7 @@ describe('the stats of a quota', () => {
   });
 
   test('follow the ephemerals of a session that ends', () => {
-    const { driver, session, stats } = prepared('count=-1,bytes=-1');
+    const { driver, session, stats } = setUp('count=-1,bytes=-1');
     const other = driver.open(2);
     other.write(create('/q/e', { ephemeral: true, data: 'x' }));
     expect(stats()).toBe('count=3,bytes=8');
@@ -43,20 +43,20 @@ describe('the stats of a quota', () => {
   });
 
   test('are unchanged after a failed multi', () => {
-    const { session, stats } = prepared('count=-1,bytes=-1');
+    const { session, stats } = setUp('count=-1,bytes=-1');
     session.write(multi(create('/q/b'), remove('/q/a'), set('/q', ''), remove('/none')));
     expect(stats()).toBe('count=2,bytes=7');
   });
 
   test('keep their other fields, in order', () => {
-    const { session, stats } = prepared('count=-1,bytes=-1');
+    const { session, stats } = setUp('count=-1,bytes=-1');
     session.write(set(`${quota}/q/zookeeper_stats`, 'count=2,bytes=7=;z=1;b=2;bad;c='));
     session.write(create('/q/b'));
     expect(stats()).toBe('count=3,bytes=7=;b=2;z=1');
   });
 
   test('are no longer updated without limits', () => {
-    const { session, stats } = prepared('count=-1,bytes=-1');
+    const { session, stats } = setUp('count=-1,bytes=-1');
     session.write(remove(`${quota}/q/zookeeper_limits`));
     session.write(create('/q/b'));
     expect(stats()).toBe('count=2,bytes=7');
@@ -76,11 +76,11 @@ describe('limits', () => {
     ['count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=2', create('/q/b'), 'created'],
     ['count=-1,bytes=-1=;byteHardLimit=1;countHardLimit=1', enforced('/other'), 'created'],
   ])('%s: %o gives %s', (limits, operation, expected) => {
-    expect(prepared(limits).session.outcome(operation)).toBe(expected);
+    expect(setUp(limits).session.outcome(operation)).toBe(expected);
   });
 
   test('on bytes also apply to changes of data', () => {
-    const { session } = prepared('count=-1,bytes=-1=;byteHardLimit=8');
+    const { session } = setUp('count=-1,bytes=-1=;byteHardLimit=8');
     const change = (data: string) => ({ ...set('/q/a', data), enforceQuota: true }) as const;
     expect(session.outcome(change('12345'))).toBe('QUOTA_EXCEEDED');
     expect(session.outcome(change('1234'))).toBe('stat');
@@ -88,7 +88,7 @@ describe('limits', () => {
   });
 
   test('take precedence over quotas higher up', () => {
-    const { session, stats } = prepared('count=-1,bytes=-1=;countHardLimit=2');
+    const { session, stats } = setUp('count=-1,bytes=-1=;countHardLimit=2');
     session.write(create(`${quota}/q/a`));
     session.write(create(`${quota}/q/a/zookeeper_limits`, { data: 'count=9,bytes=9' }));
     session.write(create(`${quota}/q/a/zookeeper_stats`));
@@ -97,7 +97,7 @@ describe('limits', () => {
   });
 
   test('directly below the quota root limit nothing', () => {
-    const { session } = prepared('count=-1,bytes=-1');
+    const { session } = setUp('count=-1,bytes=-1');
     session.write(
       create(`${quota}/zookeeper_limits`, { data: 'count=0,bytes=0=;countHardLimit=0' }),
     );

@@ -45,7 +45,7 @@ describe('children', () => {
   const sorted = [...names].sort((one, other) =>
     Buffer.compare(Buffer.from(one), Buffer.from(other)),
   );
-  const prepared = () => {
+  const setUp = () => {
     const driver = new Driver();
     const session = driver.open();
     session.write(create('/p'));
@@ -54,7 +54,7 @@ describe('children', () => {
   };
 
   test('are sorted in byte order', () => {
-    const { driver, session } = prepared();
+    const { driver, session } = setUp();
     expect(driver.state.children('/p', []).names).toEqual(sorted);
     session.write(create('/p/a1'));
     session.write(remove('/p/Z'));
@@ -73,7 +73,7 @@ describe('children', () => {
     ['a!', 2, ['a-', 'a0'], true],
     ['￰', 2, [], false],
   ])('after %s, at most %i', (after, limit, expected, more) => {
-    const { driver } = prepared();
+    const { driver } = setUp();
     const page = driver.state.children('/p', [], after, limit);
     expect(page).toMatchObject({ names: expected, more });
     expect(page.stat.numChildren).toBe(8);

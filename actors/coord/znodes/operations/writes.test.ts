@@ -24,7 +24,7 @@ import {
 import { sequenceName } from './writes.ts';
 
 /** /open and its children have the open ACL; /closed grants no permissions; /temp is ephemeral. */
-function prepared(): { driver: Driver; session: TestSession } {
+function setUp(): { driver: Driver; session: TestSession } {
   const driver = new Driver();
   const session = driver.open();
   const nobody = [{ permissions: permissions.all, scheme: 'digest', id: 'nobody:hash' }];
@@ -117,7 +117,7 @@ const outcomes: [string, ZnodeOperation, string][] = [
 
 describe('one write', () => {
   test.each(outcomes)('%s', (_, operation, expected) => {
-    const { driver, session } = prepared();
+    const { driver, session } = setUp();
     const before = wholeTree(driver);
     expect(session.outcome(operation)).toBe(expected);
     const isError = /^[A-Z]/.test(expected);
@@ -126,7 +126,7 @@ describe('one write', () => {
   });
 
   test('takes the next zxid, even if it fails', () => {
-    const { driver, session } = prepared();
+    const { driver, session } = setUp();
     const before = driver.state.zxid;
     expect(session.write(remove('/none')).zxid).toBe(before + 1);
     expect(session.write(create('/new')).zxid).toBe(before + 2);
@@ -151,7 +151,7 @@ function wholeTree(driver: Driver): unknown {
 
 describe('the Stat', () => {
   test('of a new node', () => {
-    const { driver, session } = prepared();
+    const { driver, session } = setUp();
     const { zxid, result } = session.write(create('/new', { data: 'four' }));
     const now = driver.wallMs;
     const stat: Stat = {
@@ -172,12 +172,12 @@ describe('the Stat', () => {
   });
 
   test('of an ephemeral names its session', () => {
-    const { driver, session } = prepared();
+    const { driver, session } = setUp();
     expect(driver.state.exists('/temp')?.ephemeralOwner).toBe(session.id);
   });
 
   test('after a change of the data has a new version, mzxid, mtime and length', () => {
-    const { driver, session } = prepared();
+    const { driver, session } = setUp();
     const before = driver.state.exists('/open')!;
     const { zxid } = session.write(set('/open', 'three'));
     expect(driver.state.exists('/open')).toEqual({
@@ -191,14 +191,14 @@ describe('the Stat', () => {
   });
 
   test('after a change of the ACL has a new aversion and nothing else', () => {
-    const { driver, session } = prepared();
+    const { driver, session } = setUp();
     const before = driver.state.exists('/open')!;
     session.write(setAcl('/open', someAcl));
     expect(driver.state.exists('/open')).toEqual({ ...before, aversion: before.aversion + 1 });
   });
 
   test('of a parent counts the creations and deletions of children', () => {
-    const { driver, session } = prepared();
+    const { driver, session } = setUp();
     const before = driver.state.exists('/open')!;
     session.write(create('/open/a'));
     const { zxid: deleted } = session.write(remove('/open/a'));
@@ -263,7 +263,7 @@ describe('events', () => {
     ['check', check('/open'), []],
     ['what fails', create('/open'), []],
   ])('of %s', (_, operation, expected) => {
-    const { session } = prepared();
+    const { session } = setUp();
     const { events } = session.write(operation);
     expect(events.map(({ type, path }) => `${type} ${path}`)).toEqual(expected);
   });

@@ -9,7 +9,7 @@ import { create, Driver, multi, remove, set, setAcl, type TestSession } from '..
 const readOnly = [{ permissions: 1, scheme: 'world', id: 'anyone' }];
 const configuration = { members: [{ id: 1 as MemberId, disk: 'disk-1' as DiskId }] };
 
-function prepared(): { driver: Driver; session: TestSession } {
+function setUp(): { driver: Driver; session: TestSession } {
   const driver = new Driver(znodeStates.empty(configuration));
   const session = driver.open(1, { clientNumbered: true });
   driver.open(2);
@@ -51,7 +51,7 @@ function visible(state: ZnodeState): unknown {
 
 describe('a snapshot', () => {
   test.each([1, 7, 100, 4096, 1_000_000])('in chunks of %i bytes gives an equal state', (size) => {
-    const { driver, session } = prepared();
+    const { driver, session } = setUp();
     const chunks = drain(driver.state.snapshot(size));
     for (const chunk of chunks) expect(chunk.length).toBeLessThanOrEqual(size);
     const restored = znodeStates.restore(chunks);
@@ -73,7 +73,7 @@ describe('a snapshot', () => {
   });
 
   test('shows the state at its start, whatever happens meanwhile', () => {
-    const { driver, session } = prepared();
+    const { driver, session } = setUp();
     const before = visible(driver.state);
     const { slot } = driver.state;
     const reader = driver.state.snapshot(50);
@@ -93,7 +93,7 @@ describe('a snapshot', () => {
       (_, session) => session.attach(9),
       (_, session) => session.close(),
     ];
-    const twin = prepared();
+    const twin = setUp();
     for (const change of changes) {
       chunks.push(reader.next()!);
       change(driver, session);
@@ -205,7 +205,7 @@ describe('a snapshot', () => {
   });
 
   test('can be followed by another, each showing the state at its own start', () => {
-    const { driver, session } = prepared();
+    const { driver, session } = setUp();
     for (let round = 0; round < 3; round++) {
       const before = visible(driver.state);
       const reader = driver.state.snapshot(200);
@@ -217,7 +217,7 @@ describe('a snapshot', () => {
   });
 
   test('that is cancelled returns no more chunks, and allows the next to start', () => {
-    const { driver, session } = prepared();
+    const { driver, session } = setUp();
     const reader = driver.state.snapshot(100);
     reader.next();
     expect(() => driver.state.snapshot(100)).toThrow(InvariantError);
@@ -231,7 +231,7 @@ describe('a snapshot', () => {
 });
 
 describe('a damaged snapshot is LOG_DAMAGED:', () => {
-  const whole = drain(prepared().driver.state.snapshot(1000));
+  const whole = drain(setUp().driver.state.snapshot(1000));
   const restoring = (chunks: readonly Uint8Array[]): string => {
     try {
       znodeStates.restore(chunks);

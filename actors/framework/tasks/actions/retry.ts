@@ -194,7 +194,8 @@ function resubmit(
     return { taskId: successor.id, state: successor.chart.state };
   const array = selectRetryElements(task, elements);
   const isWhole =
-    chart.isFinal && (elements === undefined || array!.indices === listUnfinished(task).toString());
+    chart.isFinal &&
+    (elements === undefined || array!.indices === listUnsuccessful(task).toString());
   return submit({
     owner: task.owner,
     request: {
@@ -236,7 +237,7 @@ function selectRetryElements(task: Task, elements: string | undefined): TaskRequ
     throw new MesozooError('BAD_REQUEST', `elements: task ${id} is not an array`);
   }
   const indices = new IndexSet();
-  for (const index of elements === undefined ? listUnfinished(task) : parseIndices(elements)!) {
+  for (const index of elements === undefined ? listUnsuccessful(task) : parseIndices(elements)!) {
     if (progress.elements.positionOf(index) === undefined) continue;
     if (progress.hasFinished(index) === undefined)
       throw new MesozooError('BAD_REQUEST', `element ${index} of task ${id} has not ended`);
@@ -259,9 +260,9 @@ function selectRetryElements(task: Task, elements: string | undefined): TaskRequ
   };
 }
 
-function listUnfinished({ array }: Task): IndexSet {
+function listUnsuccessful({ array }: Task): IndexSet {
   const indices = new IndexSet();
-  for (const position of array!.unfinished) indices.add(array!.elements.at(position));
+  for (const position of array!.unsuccessful) indices.add(array!.elements.at(position));
   return indices;
 }
 

@@ -24,7 +24,7 @@ export function signalTask(
     throw new MesozooError('TASK_ENDED', `task ${task.id} has ended as ${task.chart.state}`);
   const running = [...(task.array?.live.values() ?? [task])].flatMap(({ chart, attempt }) =>
     chart.isActive && attempt !== undefined
-      ? (attempt.parts?.filter(isLive) ?? [attempt]).map(({ attemptId }) => attemptId)
+      ? (attempt.ranks?.filter(isLive) ?? [attempt]).map(({ attemptId }) => attemptId)
       : [],
   );
   let pending = running.length;

@@ -64,7 +64,7 @@ export class TaskIo {
     const target = { ...locateRank(attempt, rank), stream, offset, length };
     this.scheduler.readOutput(target, (result) => {
       if (!result.ok) refuse(result.error);
-      else respond(encodeOutput(result.reply, respond.form));
+      else respond(encodeOutput(result.reply, respond.format));
     });
   }
 
@@ -169,16 +169,16 @@ export class TaskIo {
 }
 
 function validateRank({ id, request }: Task, rank: number): void {
-  const parts = request.gang?.parts ?? 1;
-  if (rank >= parts)
+  const ranks = request.gang?.ranks ?? 1;
+  if (rank >= ranks)
     throw new MesozooError(
       'BAD_REQUEST',
-      `rank: task ${id} has ${parts} part${parts === 1 ? '' : 's'}, counted from 0`,
+      `rank: task ${id} has ${ranks} rank${ranks === 1 ? '' : 's'}, counted from 0`,
     );
 }
 
 function locateRank(attempt: AttemptView, rank: number) {
-  const { attemptId, agentId } = attempt.parts?.[rank] ?? attempt;
+  const { attemptId, agentId } = attempt.ranks?.[rank] ?? attempt;
   return { taskId: { value: attemptId }, agentId: { value: agentId } };
 }
 
@@ -196,8 +196,11 @@ function createNoOutputError(task: Task): MesozooError {
 }
 
 /** Encodes the output for JSON clients: as text if it is valid UTF-8, otherwise as base64. */
-function encodeOutput(reply: TaskReplies['output'], form: Respond['form']): TaskReplies['output'] {
+function encodeOutput(
+  reply: TaskReplies['output'],
+  format: Respond['format'],
+): TaskReplies['output'] {
   const { data, offset, size } = reply;
-  if (form === 'msgpack' || !(data instanceof Uint8Array)) return reply;
+  if (format === 'msgpack' || !(data instanceof Uint8Array)) return reply;
   return { ...toJsonData(data), offset, size };
 }

@@ -144,9 +144,9 @@ export class WaitRegistry {
     const array = this.taskStore.findIfReadable(arrayId as TaskId);
     const position = array?.array?.elements.positionOf(Number(index));
     if (array?.array === undefined || position === undefined) return undefined;
-    const { next, unfinished } = array.array;
+    const { next, unsuccessful } = array.array;
     let state: TaskState = 'TASK_QUEUED';
-    if (unfinished.has(position)) state = 'TASK_KILLED';
+    if (unsuccessful.has(position)) state = 'TASK_KILLED';
     else if (position < next) state = 'TASK_FINISHED';
     return { taskId, number: array.order, name: array.request.name, state, attempts: 0 };
   }

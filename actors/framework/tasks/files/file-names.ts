@@ -40,7 +40,7 @@ export function expandFileName(
   pattern: string,
   { number, request, attempt, rank }: RankRun,
 ): string {
-  const hostnames = (attempt.parts ?? [attempt]).map(({ hostname }) => hostname);
+  const hostnames = (attempt.ranks ?? [attempt]).map(({ hostname }) => hostname);
   const { index, value } = readElement(request);
   // Truncate to just above the limit: the kernel still rejects the name, and the launch message
   // stays small.
@@ -69,7 +69,7 @@ function readElement({ env }: TaskRequest): { index?: number; value?: string | u
 function shouldAppend(pattern: string, { request, rank }: RankRun): boolean {
   const has = (letters: string) =>
     findPatternLetters(pattern).some((letter) => letters.includes(letter));
-  const isSharedByRanks = (request.gang?.parts ?? 1) > 1 && !has('t');
+  const isSharedByRanks = (request.gang?.ranks ?? 1) > 1 && !has('t');
   if (isSharedByRanks && rank > 0) return true;
   const { index, value } = readElement(request);
   const isPerElement =

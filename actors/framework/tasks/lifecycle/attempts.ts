@@ -124,8 +124,8 @@ export class AttemptController {
     const attemptId = status.task_id.value as AttemptId;
     const task = this.deps.taskStore.get(attemptId.slice(0, attemptId.indexOf('.')) as TaskId);
     const attempt = task?.chart.isActive ? task.attempt : undefined;
-    const part = attempt?.parts?.find((one) => one.attemptId === attemptId);
-    const checked = part ?? (attempt?.attemptId === attemptId ? attempt : undefined);
+    const rank = attempt?.ranks?.find((one) => one.attemptId === attemptId);
+    const checked = rank ?? (attempt?.attemptId === attemptId ? attempt : undefined);
     if (checked !== undefined && recordChecks(task!, checked, status))
       this.deps.lifecycle.onCheckChanged(task!, status.state, toDetails(status));
     // The agent's clock was adjusted during the run, so derive the start time from the end time and
@@ -133,7 +133,7 @@ export class AttemptController {
     const wallSeconds = status.used?.wallSeconds;
     if (wallSeconds !== undefined && checked !== undefined)
       attempt!.startedAtMs &&= Math.round((status.timestamp - wallSeconds) * 1000);
-    if (part !== undefined) this.gangs.applyStatus(task!, attempt as Gang, part, status);
+    if (rank !== undefined) this.gangs.applyStatus(task!, attempt as Gang, rank, status);
     else if (attempt?.attemptId === attemptId) this.applyStatus(task!, attempt, status);
     // Kill an attempt that is no longer current, for example because its task has already ended.
     else if (isLive(status)) this.deps.scheduler.kill(status.task_id, { graceSeconds: 0 });
@@ -158,8 +158,8 @@ export class AttemptController {
       const ids: { value: string }[] = [];
       for (const { chart, attempt } of tasks.slice(from, from + RECONCILE_BATCH_SIZE))
         if (chart.isActive && attempt !== undefined)
-          for (const part of attempt.parts?.filter(isLive) ?? [attempt])
-            ids.push({ value: part.attemptId });
+          for (const rank of attempt.ranks?.filter(isLive) ?? [attempt])
+            ids.push({ value: rank.attemptId });
       if (ids.length > 0) this.deps.scheduler.reconcile(ids);
       yield;
     }
@@ -184,7 +184,7 @@ export class AttemptController {
       stagedAtMs: atMs,
       ...(!isAlone && {
         resources: placements.reduce((sum, { resources }) => addResources(sum, resources), NOTHING),
-        parts: placements.map((placement, rank) => ({
+        ranks: placements.map((placement, rank) => ({
           attemptId: buildRankId(attemptId, rank),
           ...placement,
           state: 'TASK_STAGING' as const,
@@ -193,6 +193,7 @@ export class AttemptController {
     };
     metrics.onAllocated(task, task.attempt.resources);
     metrics.count('launches');
+    // The transition (machines/scheduling/task.ts) runs the action `launchAttempt`, defined above.
     lifecycle.send(task, 'LAUNCHED', { atMs });
     this.deps.taskStore.writeLast(task);
   }

@@ -18,7 +18,7 @@ export interface GangControllerDeps {
   readonly taskStore: TaskStore;
   readonly lifecycle: TaskLifecycle;
   readonly scheduler: Scheduler;
-  /** All parts have started. */
+  /** All ranks have started. */
   readonly started: (task: Task, attempt: Attempt, atMs: number) => void;
 }
 
@@ -40,7 +40,7 @@ export class GangController {
       this.recordStatus(gang, rank, status);
       const endsAll =
         rank.state !== 'TASK_FINISHED' ||
-        (task.request.gang?.endsWithFirst && rank === gang.parts[0]);
+        (task.request.gang?.endsWithFirst && rank === gang.ranks[0]);
       if (!isLive(rank) && endsAll && gang.firstFailure === undefined)
         this.recordFirstFailure(task, gang, rank, status);
     }
@@ -48,7 +48,7 @@ export class GangController {
   }
 
   killAll(task: Task, gang: Gang): void {
-    for (const rank of gang.parts) if (isLive(rank)) this.kill(task, rank);
+    for (const rank of gang.ranks) if (isLive(rank)) this.kill(task, rank);
   }
 
   private recordStatus(gang: Gang, rank: Rank, status: TaskStatus): void {
@@ -60,7 +60,7 @@ export class GangController {
     rank.endedAtMs = atMs;
     rank.exitCode = exitCode;
     rank.used = status.used;
-    gang.used = sumUsage(gang.parts);
+    gang.used = sumUsage(gang.ranks);
     rank.signal = signal;
     gang.endedAtMs = atMs;
   }
@@ -69,7 +69,7 @@ export class GangController {
     const details = toDetails(status);
     const { state, message } = status;
     const cause = message ?? state;
-    const description = `part ${gang.parts.indexOf(rank)} on ${rank.hostname}: ${cause}`;
+    const description = `rank ${gang.ranks.indexOf(rank)} on ${rank.hostname}: ${cause}`;
     gang.firstFailure = {
       event: toTaskEvent(task, status),
       details: state === 'TASK_FINISHED' ? details : { ...details, message: description },
@@ -82,10 +82,10 @@ export class GangController {
   /** Derives the task's state from the states of its ranks. */
   private updateTaskState(task: Task, gang: Gang, status: TaskStatus): void {
     const { lifecycle, taskStore, started } = this.deps;
-    const { parts, firstFailure } = gang;
+    const { ranks, firstFailure } = gang;
     const before = task.chart.state;
     const details = toDetails(status);
-    if (!parts.some(isLive)) {
+    if (!ranks.some(isLive)) {
       if (firstFailure === undefined) {
         gang.exitCode = 0;
         this.recordStart(task, gang, started);
@@ -103,7 +103,7 @@ export class GangController {
 
   private recordStart(task: Task, gang: Gang, started: GangControllerDeps['started']): void {
     if (gang.startedAtMs !== undefined || !hasStarted(gang)) return;
-    const atMs = Math.max(...gang.parts.map(({ startedAtMs }) => startedAtMs!));
+    const atMs = Math.max(...gang.ranks.map(({ startedAtMs }) => startedAtMs!));
     gang.startedAtMs = atMs;
     started(task, gang, atMs);
   }
@@ -115,17 +115,17 @@ export class GangController {
 }
 
 /** Sums the ranks' usage. Memory is an upper bound, because their peaks need not coincide. */
-function sumUsage(parts: readonly Rank[]): Used {
+function sumUsage(ranks: readonly Rank[]): Used {
   const sum = (select: (used: Used | undefined) => number | undefined) =>
-    parts.reduce((all, { used }) => all + (select(used) ?? 0), 0);
+    ranks.reduce((all, { used }) => all + (select(used) ?? 0), 0);
   return { cpuSeconds: sum((used) => used?.cpuSeconds), memMiB: sum((used) => used?.memMiB) };
 }
 
 function deriveGangEvent(gang: Gang): TaskEventType {
-  if (gang.parts.some(({ state }) => state === 'TASK_UNREACHABLE')) return 'AGENT_UNREACHABLE';
+  if (gang.ranks.some(({ state }) => state === 'TASK_UNREACHABLE')) return 'AGENT_UNREACHABLE';
   return hasStarted(gang) ? 'ATTEMPT_RUNNING' : 'ATTEMPT_STAGING';
 }
 
-function hasStarted({ parts }: Gang): boolean {
-  return parts.every(({ startedAtMs }) => startedAtMs !== undefined);
+function hasStarted({ ranks }: Gang): boolean {
+  return ranks.every(({ startedAtMs }) => startedAtMs !== undefined);
 }

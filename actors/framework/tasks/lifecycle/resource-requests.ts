@@ -25,7 +25,10 @@ export class ResourceRequests {
     return this.queued;
   }
 
-  /** Adds or replaces the task's request. `flush` sends it. */
+  /**
+   * Adds or replaces the task's request. `flush` sends it, the master's call-handler.ts passes it to
+   * the allocator, and the resulting offer arrives in attempts.ts.
+   */
   enqueue(task: Task): void {
     const { id, order, element } = task;
     this.queued.add(id);

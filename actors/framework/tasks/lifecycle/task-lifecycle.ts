@@ -6,6 +6,7 @@
 import { taskMachine } from '../../../../machines/scheduling/task.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
 import type { TaskState } from '../../../../protocol/tasks/task-states.ts';
+import { formatTaskNumber } from '../../../../protocol/tasks/text/task-label.ts';
 import { InspectedCollection } from '../../../core/inspected-collection.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { Inspection } from '../../../ports/inspection.ts';
@@ -75,8 +76,9 @@ export class TaskLifecycle {
       machine: taskMachine,
       store: taskStore,
       // Approximate: the history records Mesos states, in which retrying also counts as queued.
-      describe: ({ id, chart, history, submittedAtMs }) => ({
+      describe: ({ id, order, request, chart, history, submittedAtMs }) => ({
         id,
+        label: `${formatTaskNumber({ taskId: id, number: order })} ${request.name}`,
         snapshot: chart.snapshot,
         sinceMs: history.at(-1)?.atMs ?? submittedAtMs,
       }),
@@ -126,6 +128,7 @@ export class TaskLifecycle {
   unblock(task: Task, details: TransitionDetails): void {
     // Re-arm the begin timer: it may have fired before the clock was set back.
     this.armTimers(task);
+    // Entering `queued` (machines/scheduling/task.ts) runs the action `enqueue`: see `runAction`.
     this.send(task, isEarly(task, details) ? 'POSTPONED' : 'DEPENDENCIES_FINISHED', details);
   }
 

@@ -31,7 +31,7 @@ export class ArrayProgress {
    * Positions of the elements that failed or were killed, including those cancelled before they
    * were created.
    */
-  readonly unfinished: IndexSet;
+  readonly unsuccessful: IndexSet;
   /** The elements that have been created and have not ended, by position. */
   readonly live = new Map<number, Task>();
   /** The number of live elements that have been launched at least once. */
@@ -57,13 +57,13 @@ export class ArrayProgress {
     this.artifacts = stored?.artifacts;
     this.used = stored?.used;
     this.next = stored?.next ?? 0;
-    this.unfinished = IndexSet.parse(stored?.unfinished ?? '');
+    this.unsuccessful = IndexSet.parse(stored?.unsuccessful ?? '');
   }
 
   /** Whether the element with this index finished successfully; undefined until it has ended. */
   hasFinished(index: number): boolean | undefined {
     const position = this.elements.positionOf(index);
-    if (position === undefined || this.unfinished.has(position)) return false;
+    if (position === undefined || this.unsuccessful.has(position)) return false;
     return position >= this.next || this.live.has(position) ? undefined : true;
   }
 }
@@ -72,39 +72,39 @@ export class ArrayProgress {
 export interface ArrayNode {
   readonly held?: boolean | undefined;
   readonly next: number;
-  readonly unfinished: string;
+  readonly unsuccessful: string;
   readonly artifacts?: ArrayArtifacts | undefined;
   readonly used?: Used | undefined;
 }
 
 /** Counts the waiting elements that have not been created yet. */
-export function countUncreated({ elements, next, unfinished }: ArrayProgress): number {
-  return elements.count - next - (unfinished.size - unfinished.countBelow(next));
+export function countUncreated({ elements, next, unsuccessful }: ArrayProgress): number {
+  return elements.count - next - (unsuccessful.size - unsuccessful.countBelow(next));
 }
 
 export function toArrayView(progress: ArrayProgress): ArrayView {
-  const { next, live, started, unfinished, elements } = progress;
+  const { next, live, started, unsuccessful, elements } = progress;
   // Elements that were cancelled before creation also count as ended.
-  const ended = next - live.size + unfinished.size - unfinished.countBelow(next);
+  const ended = next - live.size + unsuccessful.size - unsuccessful.countBelow(next);
   return {
     elements: elements.count,
     waiting: elements.count - ended - started,
-    passed: next,
+    expanded: next,
     running: started,
-    finished: ended - unfinished.size,
-    unfinished: unfinished.size,
+    finished: ended - unsuccessful.size,
+    unsuccessful: unsuccessful.size,
     ...(progress.held && ended < elements.count && { held: true }),
     ...(progress.used && { used: progress.used }),
-    ...(unfinished.size > 0 && { unfinishedIndices: formatUnfinished(progress) }),
+    ...(unsuccessful.size > 0 && { unsuccessfulIndices: formatUnsuccessful(progress) }),
   };
 }
 
 const RANGES_SHOWN_MAX = 40;
 
 /** Formats the indices of the failed and killed elements, truncated if there are many. */
-export function formatUnfinished({ unfinished, elements }: ArrayProgress): string {
+export function formatUnsuccessful({ unsuccessful, elements }: ArrayProgress): string {
   const ranges: string[] = [];
-  for (const [first, last] of unfinished.ranges()) {
+  for (const [first, last] of unsuccessful.ranges()) {
     const [from, to] = [elements.at(first), elements.at(last)];
     if (to - from === last - first) ranges.push(first === last ? `${from}` : `${from}-${to}`);
     else

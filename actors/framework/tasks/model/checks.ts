@@ -23,16 +23,16 @@ export function recordChecks(
   target.ready = status.check_status && hasPassed(status.check_status);
   const isPassing = target.healthy !== false && target.ready !== false;
   target.checkMessage = isPassing ? undefined : (status.message ?? target.checkMessage);
-  if (attempt?.parts !== undefined) {
-    const { parts } = attempt;
+  if (attempt?.ranks !== undefined) {
+    const { ranks } = attempt;
     // A rank that has finished is no longer checked.
-    const checked = parts.filter(
-      (part) => (part === target ? status : part).state !== 'TASK_FINISHED',
+    const checked = ranks.filter(
+      (rank) => (rank === target ? status : rank).state !== 'TASK_FINISHED',
     );
     attempt.healthy = combineResults(checked.map(({ healthy }) => healthy));
     attempt.ready = combineResults(checked.map(({ ready }) => ready));
-    const rank = parts.findIndex(({ checkMessage }) => checkMessage !== undefined);
-    attempt.checkMessage = rank < 0 ? undefined : `part ${rank}: ${parts[rank]!.checkMessage}`;
+    const rank = ranks.findIndex(({ checkMessage }) => checkMessage !== undefined);
+    attempt.checkMessage = rank < 0 ? undefined : `rank ${rank}: ${ranks[rank]!.checkMessage}`;
   }
   return `${formatHealth(target)} ${target.checkMessage}` !== before;
 }

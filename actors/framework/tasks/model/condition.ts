@@ -10,7 +10,7 @@ export class Condition {
   private readonly elements: Indices | undefined;
   /** The number of elements known to have ended, so that each is examined only once. */
   private ended = 0;
-  private unfinishedIndex: number | undefined;
+  private unsuccessfulIndex: number | undefined;
 
   constructor(on: Task, dependency: Dependency) {
     this.on = on;
@@ -38,12 +38,12 @@ export class Condition {
   }
 
   describeFailure(): string {
-    const { on, unfinishedIndex } = this;
+    const { on, unsuccessfulIndex } = this;
     if (this.dependency.when === 'failed')
       return `the dependency ${this.name} ended as TASK_FINISHED, and this task was to run only if it did not finish`;
-    return unfinishedIndex === undefined
+    return unsuccessfulIndex === undefined
       ? `the dependency ${on.id} ended as ${on.chart.state}`
-      : `the dependency ${on.id}_${unfinishedIndex} did not finish`;
+      : `the dependency ${on.id}_${unsuccessfulIndex} did not finish`;
   }
 
   /** Undefined until the dependency has ended. */
@@ -56,8 +56,8 @@ export class Condition {
       const index = elements.at(this.ended);
       const hasFinished = array.hasFinished(index);
       if (hasFinished === undefined) return undefined;
-      if (!hasFinished) this.unfinishedIndex ??= index;
+      if (!hasFinished) this.unsuccessfulIndex ??= index;
     }
-    return this.unfinishedIndex === undefined;
+    return this.unsuccessfulIndex === undefined;
   }
 }

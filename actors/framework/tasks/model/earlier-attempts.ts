@@ -14,7 +14,7 @@ const EARLIER_ATTEMPTS_MAX = 100;
 export function recordEarlierAttempt(task: Task): void {
   const { attempt, earlier } = task;
   if (attempt === undefined) return;
-  const limit = Math.ceil(EARLIER_ATTEMPTS_MAX / (attempt.parts?.length ?? 1));
+  const limit = Math.ceil(EARLIER_ATTEMPTS_MAX / (attempt.ranks?.length ?? 1));
   const attempts = [...(earlier?.attempts ?? []), toAttemptView(attempt)].slice(-limit);
   task.earlier = { attempts, spent: sumSpent(task) };
 }

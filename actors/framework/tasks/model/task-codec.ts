@@ -106,7 +106,7 @@ export function toStateNode(task: Task): TaskStateNode {
       next: task.array.next,
       artifacts: task.array.artifacts,
       used: task.array.used,
-      unfinished: task.array.unfinished.pack(),
+      unsuccessful: task.array.unsuccessful.pack(),
     },
     // The values of an array may already fill a znode.
     task: task.chart.isFinal && task.array === undefined ? toTaskNode(task) : undefined,

@@ -29,7 +29,7 @@ export interface Attempt extends AttemptView {
   /** The grace period of a requested kill. */
   killGraceMs?: number;
   /** For a gang: its tasks, by rank. */
-  readonly parts?: readonly Rank[];
+  readonly ranks?: readonly Rank[];
   firstFailure?: FirstFailure;
 }
 
@@ -124,10 +124,10 @@ export interface FirstFailure {
   readonly details: TransitionDetails;
 }
 
-export type Gang = Attempt & { readonly parts: readonly Rank[] };
+export type Gang = Attempt & { readonly ranks: readonly Rank[] };
 
 export function isGang(attempt: Attempt): attempt is Gang {
-  return attempt.parts !== undefined;
+  return attempt.ranks !== undefined;
 }
 
 export interface ArrayElement {

@@ -58,7 +58,7 @@ export function explainTask(
         ...(directory &&
           result.ok &&
           excludesAllAgents(formatMissingDirectory(path), result.reply) && {
-            why: `no connected agent has the directory ${mayControl ? `${path}, ` : ''}in which it was submitted`,
+            summary: `no connected agent has the directory ${mayControl ? `${path}, ` : ''}in which it was submitted`,
           }),
         ...(result.ok && explainMissingRuntime(task, result.reply)),
       }),
@@ -71,20 +71,20 @@ function explainArray(
   array: Task,
   respond: (reply: ExplainReply) => void,
 ): void {
-  const { elements, running, finished, unfinished, waiting } = toArrayView(array.array!);
-  const counts = `${elements} elements: ${finished} finished, ${unfinished} failed or killed, ${running} running, ${waiting} waiting`;
+  const { elements, running, finished, unsuccessful, waiting } = toArrayView(array.array!);
+  const counts = `${elements} elements: ${finished} finished, ${unsuccessful} failed or killed, ${running} running, ${waiting} waiting`;
   const common = { taskId: array.id, state: array.chart.state };
   const next = [...array.array!.live.values()].find(({ attempts }) => attempts === 0);
   if (array.array!.held)
     respond({
       ...common,
-      why: `${counts}; it is held until it is released`,
+      summary: `${counts}; it is held until it is released`,
       waitingFor: 'release',
     });
-  else if (next === undefined) respond({ ...common, why: counts, waitingFor: 'end' });
+  else if (next === undefined) respond({ ...common, summary: counts, waitingFor: 'end' });
   else
-    explainTask(deps, next, ({ taskId, state, why, ...reply }) =>
-      respond({ ...reply, ...common, why: `${counts}; next element: ${why}` }),
+    explainTask(deps, next, ({ taskId, state, summary, ...reply }) =>
+      respond({ ...reply, ...common, summary: `${counts}; next element: ${summary}` }),
     );
 }
 
@@ -94,10 +94,10 @@ function explainArray(
 function redactPath(reply: Partial<ExplainReply>, path: string): Partial<ExplainReply> {
   const redact = (text: string) =>
     text.replaceAll(formatMissingDirectory(path), 'it does not have its directory');
-  const { why, ruledOut, agents } = reply;
+  const { summary, ruledOut, agents } = reply;
   return {
     ...reply,
-    ...(why !== undefined && { why: redact(why) }),
+    ...(summary !== undefined && { summary: redact(summary) }),
     ...(ruledOut && { ruledOut: ruledOut.map((one) => ({ ...one, reason: redact(one.reason) })) }),
     ...(agents && { agents: agents.map((one) => ({ ...one, lacks: one.lacks.map(redact) })) }),
   };
@@ -108,7 +108,7 @@ function explainMissingRuntime({ request }: Task, reply: Partial<ExplainReply>) 
   if (needed === undefined || !excludesAllAgents(needed.because!, reply)) return undefined;
   const runtime = request.image === undefined ? 'bubblewrap' : 'Docker engine';
   return {
-    why: `there is no ${runtime} on any agent`,
+    summary: `there is no ${runtime} on any agent`,
     remedy: `an agent that has it installed; each agent logs at startup why it lacks ${needed.attribute}`,
   };
 }
@@ -140,49 +140,52 @@ function explainState(deps: ExplainDeps, task: Task): Explanation {
           : seconds < 7200
             ? `${Math.round(seconds / 60)} minutes`
             : `${Math.round(seconds / 3600)} hours`;
-      return { why: `it is scheduled to begin in ${remaining}`, waitingFor: 'begin' };
+      return { summary: `it is scheduled to begin in ${remaining}`, waitingFor: 'begin' };
     }
     case 'requeueing':
-      return { why: `${where} is being killed, and the task will be requeued`, waitingFor: 'end' };
+      return {
+        summary: `${where} is being killed, and the task will be requeued`,
+        waitingFor: 'end',
+      };
     case 'held':
-      return { why: 'it is held until it is released', waitingFor: 'release' };
+      return { summary: 'it is held until it is released', waitingFor: 'release' };
     case 'queued':
-      return { why: 'it waits for its turn', waitingFor: 'turn' };
+      return { summary: 'it waits for its turn', waitingFor: 'queue' };
     case 'retrying': {
       const seconds = Math.max(0, Math.ceil(((task.retryAtMs ?? 0) - deps.clock.wallMs()) / 1000));
-      const why = `attempt ${task.attempts} of ${task.request.retry.attempts} did not finish; the next is due in ${seconds} s`;
-      return { why, waitingFor: 'retry' };
+      const summary = `attempt ${task.attempts} of ${task.request.retry.attempts} did not finish; the next is due in ${seconds} s`;
+      return { summary, waitingFor: 'retry' };
     }
     case 'staging':
       return {
-        why: `${where} was launched; the agent has not reported its start yet`,
+        summary: `${where} was launched; the agent has not reported its start yet`,
         waitingFor: 'agent',
       };
     case 'starting':
       return {
-        why: `${where} is starting; the artifacts of its dependencies are fetched first`,
+        summary: `${where} is starting; the artifacts of its dependencies are fetched first`,
         waitingFor: 'agent',
       };
     case 'running':
       return {
-        why: `${where} is running${mayControl ? formatChecks(task) : ''}`,
+        summary: `${where} is running${mayControl ? formatChecks(task) : ''}`,
         waitingFor: 'end',
       };
     case 'killing':
-      return { why: `${where} is being killed`, waitingFor: 'end' };
+      return { summary: `${where} is being killed`, waitingFor: 'end' };
     case 'unreachable':
       return {
-        why: `agent ${attempt?.agentId} is unreachable; the attempt is lost unless the agent reconnects`,
+        summary: `agent ${attempt?.agentId} is unreachable; the attempt is lost unless the agent reconnects`,
         waitingFor: 'agent',
       };
     default: {
       const reason = (mayControl ? task.message : undefined) ?? task.reason;
-      return { why: `it has ended${reason === undefined ? '' : `: ${reason}`}` };
+      return { summary: `it has ended${reason === undefined ? '' : `: ${reason}`}` };
     }
   }
 }
 
 function explainBlocked({ taskStore }: ExplainDeps, { request }: Task): Explanation {
-  const { why, dependencies } = summarizeDependencies(taskStore, request);
-  return { why, waitingFor: 'dependencies', dependencies };
+  const { summary, dependencies } = summarizeDependencies(taskStore, request);
+  return { summary, waitingFor: 'dependencies', dependencies };
 }

@@ -109,7 +109,7 @@ export function* retryMatches(
       isSelected(row) &&
       states?.has(row.state) !== false &&
       (matched === undefined ||
-        (matched.hasAllUnfinished && ended.every(({ state }) => state !== 'TASK_FINISHED')));
+        (matched.hasAllUnsuccessful && ended.every(({ state }) => state !== 'TASK_FINISHED')));
     if ((isWhole || ended.length > 0) && !forbidden.skips(row, ended.length || 1))
       selected.push(isWhole ? { row } : { row, ended });
   });
@@ -120,7 +120,7 @@ export function* retryMatches(
     if (task !== undefined && isRetryCandidate(taskStore, task, request))
       targets.push({
         task,
-        count: ended?.length ?? task.array?.unfinished.size ?? 1,
+        count: ended?.length ?? task.array?.unsuccessful.size ?? 1,
         elements: ended?.map(({ id }) => id.slice(row.id.length + 1)).join(','),
       });
     yield;

@@ -91,16 +91,17 @@ export class RowBuilder {
 
   /** The master runs in this process and replies synchronously. */
   private explain(task: Task): string {
-    let why = '';
+    let summary = '';
     explainTask(this.deps, task, (reply) => {
-      why = reply.why;
+      summary = reply.summary;
       // Replace task ids with names. An explanation mentions only a few tasks.
-      for (const { taskId } of reply.dependencies?.filter((one) => why.includes(one.taskId)) ?? [])
-        why = why.replace(
+      for (const { taskId } of reply.dependencies?.filter((one) => summary.includes(one.taskId)) ??
+        [])
+        summary = summary.replace(
           taskId,
           this.deps.taskStore.get(taskId as TaskId)?.request.name ?? taskId,
         );
     });
-    return why;
+    return summary;
   }
 }

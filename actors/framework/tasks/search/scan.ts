@@ -21,7 +21,7 @@ export interface MatchedElements {
   /** The state groups of the elements that match the query, ignoring `state:`. */
   readonly groups: Set<StateGroup>;
   /** The array itself matches, and `state:` excludes none of its failed or killed elements. */
-  hasAllUnfinished: boolean;
+  hasAllUnsuccessful: boolean;
 }
 
 export class ScanResult {
@@ -106,7 +106,7 @@ export class ScanResult {
         this.countAs(state, 1, array)
       )
         isFound = true;
-    } else matched.hasAllUnfinished = false;
+    } else matched.hasAllUnsuccessful = false;
     return isFound;
   }
 
@@ -118,7 +118,7 @@ export class ScanResult {
     if (kind.array === '') return isFound;
     const matched = this.getElements(kind.array);
     matched.groups.add(groupOfState[kind.state]);
-    if (!isFound && kind.state !== 'TASK_FINISHED') matched.hasAllUnfinished = false;
+    if (!isFound && kind.state !== 'TASK_FINISHED') matched.hasAllUnsuccessful = false;
     return isFound;
   }
 
@@ -137,7 +137,7 @@ export class ScanResult {
         elements: [],
         uncreated: 0,
         groups: new Set(),
-        hasAllUnfinished: true,
+        hasAllUnsuccessful: true,
       });
     return this.elements.get(arrayId)!;
   }

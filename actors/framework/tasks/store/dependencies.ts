@@ -97,7 +97,7 @@ export interface DependencySummary {
   readonly dependencies: NonNullable<ExplainReply['dependencies']>;
   readonly open: number;
   /** Describes the first unresolved dependency. */
-  readonly why: string;
+  readonly summary: string;
   /** Describes the first dependency that ended in the wrong state. */
   readonly impossibleReason: string | undefined;
 }
@@ -120,7 +120,7 @@ export function summarizeDependencies(
       .slice(0, LISTED_MAX)
       .map(({ dependency, on }) => ({ ...dependency, state: on.chart.state })),
     open: open.length,
-    why: `it depends on ${description ?? 'tasks that have ended'}`,
+    summary: `it depends on ${description ?? 'tasks that have ended'}`,
     impossibleReason: never[0]?.describeFailure(),
   };
 }

@@ -26,28 +26,35 @@ export function planTask(
     { request: toResourceRequest({ request, owner }, directoryAgents) },
     (result) => {
       if (!result.ok) throw result.error;
-      const { would_run_on: placement, why = 'it would wait for its turn', ...rest } = result.reply;
+      const {
+        would_run_on: placement,
+        summary = 'it would wait for its turn',
+        ...rest
+      } = result.reply;
       const blocked = { runsNow: false, waitingFor: 'dependencies', dependencies } as const;
       if (impossibleReason !== undefined)
         respond({
           ...blocked,
-          why: `it would never run: ${impossibleReason}`,
+          summary: `it would never run: ${impossibleReason}`,
         });
       else if (open > 0)
-        respond({ ...blocked, why: `it would wait for ${open} of its dependencies; then ${why}` });
+        respond({
+          ...blocked,
+          summary: `it would wait for ${open} of its dependencies; then ${summary}`,
+        });
       else if ((request.beginAtMs ?? 0) > clock.wallMs())
         respond({
           runsNow: false,
           waitingFor: 'begin',
-          why: `it would wait for its begin time; now ${why}`,
+          summary: `it would wait for its begin time; now ${summary}`,
         });
       else if (request.held === true)
         respond({
           runsNow: false,
           waitingFor: 'release',
-          why: `it would be held; once released, ${why}`,
+          summary: `it would be held; once released, ${summary}`,
         });
-      else respond({ runsNow: placement !== undefined, why, ...placement, ...rest });
+      else respond({ runsNow: placement !== undefined, summary, ...placement, ...rest });
     },
   );
 }

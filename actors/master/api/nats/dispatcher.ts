@@ -38,7 +38,7 @@ import type { UserStore } from '../../auth/user-store.ts';
 /** The destination and format of a reply. */
 interface Waiter {
   readonly reply: string;
-  readonly form: PayloadFormat;
+  readonly format: PayloadFormat;
 }
 
 /** An endpoint's declaration together with its handler. */
@@ -169,7 +169,7 @@ export class NatsDispatcher {
       });
       return;
     }
-    let form = detectFormat(delivery.payload);
+    let format = detectFormat(delivery.payload);
     let input: Record<string, unknown> = {};
     let request: unknown;
     let caller: Caller | undefined;
@@ -183,7 +183,7 @@ export class NatsDispatcher {
         throw new MesozooError('BAD_REQUEST', `no endpoint has the subject ${delivery.subject}`);
       enforceSizeLimit(route.maxBytes ?? limits.taskRequestBytes, delivery);
       route.admitCaller?.(reply);
-      ({ form, value: input } = decode(delivery.payload));
+      ({ format, value: input } = decode(delivery.payload));
       if (route.maxBytesFor !== undefined) enforceSizeLimit(route.maxBytesFor(input), delivery);
       route.admit?.(input, reply);
       request = validateRequest(route, input);
@@ -192,12 +192,12 @@ export class NatsDispatcher {
     } catch (error) {
       // These errors do not depend on uncommitted state, so the reply need not wait for the writes.
       if (!(error instanceof MesozooError)) throw error;
-      if (reply !== undefined) this.publishError({ reply, form }, error.toBody());
+      if (reply !== undefined) this.publishError({ reply, format }, error.toBody());
       else if (caller !== undefined && route !== undefined)
         this.reportRefusal(route, input, error, caller);
       return;
     }
-    this.handle(route, caller, input, request, reply === undefined ? undefined : { reply, form });
+    this.handle(route, caller, input, request, reply === undefined ? undefined : { reply, format });
   }
 
   private handle(
@@ -216,7 +216,7 @@ export class NatsDispatcher {
       if (details !== undefined) audit.record(caller, { action: route.name, ...details });
       this.respond(waiter, reply);
     };
-    const respond = Object.assign(answer, { form: waiter?.form ?? 'json' });
+    const respond = Object.assign(answer, { format: waiter?.format ?? 'json' });
     const refuse = (error: MesozooError) => {
       if (error.code === 'NOT_ALLOWED') {
         // Denied reads are audited too; most of them name a task.
@@ -240,7 +240,7 @@ export class NatsDispatcher {
   private respond(waiter: Waiter | undefined, value: unknown): void {
     if (waiter === undefined) return;
     // Encode now, so that the reply shows the state at this moment and not at the time of sending.
-    const bytes = encode(value, waiter.form);
+    const bytes = encode(value, waiter.format);
     if (bytes.length > this.deps.transport.maxPayloadBytes) {
       this.publishError(
         waiter,
@@ -272,8 +272,8 @@ export class NatsDispatcher {
       });
   }
 
-  private publishError({ reply, form }: Waiter, error: ErrorBody): void {
-    this.deps.transport.publish(reply, encode({ error }, form), { error });
+  private publishError({ reply, format }: Waiter, error: ErrorBody): void {
+    this.deps.transport.publish(reply, encode({ error }, format), { error });
   }
 }
 

@@ -20,7 +20,7 @@ export interface NatsEventStreamDeps {
   readonly inbox: string;
   /** The reply subject of heartbeats. Default: an inbox of the master. */
   readonly heartbeatSubject?: string | undefined;
-  readonly form: PayloadFormat;
+  readonly format: PayloadFormat;
   /**
    * False while the master is cut off from the quorum; missed heartbeats then do not count against
    * the framework.
@@ -95,8 +95,8 @@ export class NatsEventStream implements EventStream {
 
   private publish(event: FrameworkEvent, reply?: string): void {
     if (this.ended) return;
-    const { transport, inbox, form, log } = this.deps;
-    const bytes = encode({ ...event, sequence: this.sequence + 1 }, form);
+    const { transport, inbox, format, log } = this.deps;
+    const bytes = encode({ ...event, sequence: this.sequence + 1 }, format);
     if (bytes.length > transport.maxPayloadBytes) {
       log.error('framework event exceeds the maximum message size', {
         type: event.type,

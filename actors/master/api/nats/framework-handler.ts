@@ -97,7 +97,7 @@ function subscribe(
         heartbeatSubject: isUser
           ? createSubjects(kernel.cluster, caller.name).frameworkAlive(streamId)
           : undefined,
-        form: respond.form,
+        format: respond.format,
       });
       subscriptions.add(call.events, { framework, stream });
       return stream;

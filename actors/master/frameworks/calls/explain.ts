@@ -68,19 +68,20 @@ export class Explainer {
     const { allocator } = this.deps;
     allocator.enqueue(request);
     const { requestId } = request;
-    const { explanation, room } = allocator.withBackfillBefore(requestId, () => ({
+    const { explanation, placement } = allocator.withBackfillBefore(requestId, () => ({
       explanation: this.explainRequest(requestId, request),
-      room: allocator.findPlacement(requestId),
+      placement: allocator.findPlacement(requestId),
     }));
     allocator.dequeue(requestId);
     const mayPass = !allocator.isStrict || explanation.ahead === 0;
-    if (explanation.waitingFor !== 'turn' || room === undefined || !mayPass) return explanation;
-    const { agentId, hostname } = room[0]!.agent!;
-    const hosts = [...new Set(room.map(({ agent }) => agent!.hostname))];
+    if (explanation.waitingFor !== 'queue' || placement === undefined || !mayPass)
+      return explanation;
+    const { agentId, hostname } = placement[0]!.agent!;
+    const hosts = [...new Set(placement.map(({ agent }) => agent!.hostname))];
     const others = hosts.length > HOSTS_LISTED ? ` and ${hosts.length - HOSTS_LISTED} more` : '';
-    const agent = room.length === 1 ? ` (agent ${agentId})` : '';
+    const agent = placement.length === 1 ? ` (agent ${agentId})` : '';
     return {
-      why: `it would run now, on ${hosts.slice(0, HOSTS_LISTED).join(', ')}${others}${agent}`,
+      summary: `it would run now, on ${hosts.slice(0, HOSTS_LISTED).join(', ')}${others}${agent}`,
       would_run_on: { agentId, hostname },
     };
   }
@@ -89,9 +90,9 @@ export class Explainer {
     const launch = framework.launches.get(taskId);
     if (launch === undefined) throw new MesozooError('NO_TASK', `there is no task ${taskId}`);
     const { agentId, chart } = launch;
-    if (chart.region === 'active' && this.deps.agents.get(agentId)?.chart.state === 'awaited')
+    if (chart.outerState === 'active' && this.deps.agents.get(agentId)?.chart.state === 'awaited')
       return {
-        why: `the leader has changed, and agent ${agentId} has not registered again yet`,
+        summary: `the leader has changed, and agent ${agentId} has not registered again yet`,
         waitingFor: 'agent',
       };
     return {};
@@ -107,15 +108,17 @@ export class Explainer {
   }
 
   private explainCause(id: RequestId, request: PendingRequest, ahead?: number): Explanation {
-    const bound = this.deps.allocator.explainQuota(id);
-    return bound === undefined ? this.explainCapacity(id, request, ahead) : explainQuota(bound);
+    const violation = this.deps.allocator.explainQuota(id);
+    return violation === undefined
+      ? this.explainCapacity(id, request, ahead)
+      : explainQuota(violation);
   }
 
   /** Returns the request's shortfalls on each open agent. */
   private evaluateAgents(id: RequestId, request: PendingRequest): readonly EvaluatedAgent[] {
     const { allocator, ledger } = this.deps;
     const { backfillRequestId, backfillAgents } = allocator;
-    const kept: Shortfall = {
+    const heldForBackfill: Shortfall = {
       reason: HELD_FOR_BACKFILL,
       description: `held for ${backfillRequestId}`,
       missing: 0,
@@ -123,8 +126,8 @@ export class Explainer {
     const findShortfalls = createShortfallFinder(request, ledger);
     return Array.from(ledger.openAgents(), (pool) => {
       const lacks = findShortfalls(pool);
-      const isKept = lacks.length === 0 && backfillRequestId !== id && backfillAgents.has(pool);
-      return { pool, lacks: isKept ? [kept] : lacks };
+      const isHeld = lacks.length === 0 && backfillRequestId !== id && backfillAgents.has(pool);
+      return { pool, lacks: isHeld ? [heldForBackfill] : lacks };
     });
   }
 
@@ -135,13 +138,13 @@ export class Explainer {
     const agentsDrained = agents.countDrained();
     if (evaluated.length === 0)
       return {
-        why: agentsDrained > 0 ? 'all agents are drained or away' : 'no agent is registered',
+        summary: agentsDrained > 0 ? 'all agents are drained or away' : 'no agent is registered',
         waitingFor: 'agents',
         remedy: agentsDrained > 0 ? 'undrain an agent, or start one' : 'start an agent',
       };
-    const { parts } = request.gang ?? SINGLE_RANK;
-    const possible = request.gang === undefined ? parts : allocator.countPossible(id);
-    const never = possible < parts && this.deps.leader.isSettled() && agents.areAllActive();
+    const { ranks } = request.gang ?? SINGLE_RANK;
+    const possible = request.gang === undefined ? ranks : allocator.countPossible(id);
+    const never = possible < ranks && this.deps.leader.isSettled() && agents.areAllActive();
     const common = {
       ...summarize(evaluated),
       ...(agentsDrained > 0 && { agentsDrained }),
@@ -151,51 +154,52 @@ export class Explainer {
       evaluated.every((one) => one.lacks.some(test));
     if (isShort(({ reason }) => reason.startsWith(OTHER_ACCOUNT)))
       return {
-        why: `no agent can run tasks as the account ${request.account}`,
+        summary: `no agent can run tasks as the account ${request.account}`,
         waitingFor: 'agents',
         remedy: `start an agent that runs as ${request.account} or as root`,
         ...common,
       };
     if (isShort(({ reason }) => reason.startsWith('not allowed')))
       return {
-        why: `its constraints hold for no agent${evaluated.some(lacksOnlyDirectory) ? DIRECTORY_HINT : ''}`,
+        summary: `its constraints hold for no agent${evaluated.some(lacksOnlyDirectory) ? DIRECTORY_HINT : ''}`,
         waitingFor: 'constraints',
         remedy: 'change the constraints, or add an agent that satisfies them',
         ...common,
       };
     if (isShort(({ reason }) => reason.startsWith('not allowed') || reason.startsWith(TOO_NEAR)))
       return {
-        why: 'its spread constraint rules out every allowed agent, because of other tasks with its name',
+        summary:
+          'its spread constraint rules out every allowed agent, because of other tasks with its name',
         remedy: 'wait for one of those tasks to end, or add an agent elsewhere',
         waitingFor: 'constraints',
         ...common,
       };
     if (isShort(({ reason }) => /^not allowed| in total$/.test(reason)))
       return {
-        why: 'it asks for more than any agent has: it waits for a large enough agent',
+        summary: 'it asks for more than any agent has: it waits for a large enough agent',
         remedy: 'ask for less, or start a larger agent',
         waitingFor: 'resources',
         ...common,
       };
     const fitting = evaluated.filter((one) => one.lacks.length === 0).length;
     if (request.gang !== undefined && allocator.findPlacement(id) === undefined) {
-      const why = never
-        ? `the current agents could run ${possible} parts of this size at the same time, not ${parts}`
-        : `its ${parts} parts must start at the same time, and ${fitting} of ${evaluated.length} agents have room for one${place(';')}`;
+      const summary = never
+        ? `the current agents could run ${possible} ranks of this size at the same time, not ${ranks}`
+        : `its ${ranks} ranks must start at the same time, and ${fitting} of ${evaluated.length} agents have enough free resources for one${place(';')}`;
       const remedy =
-        possible < parts ? 'use fewer or smaller parts, or add agents' : CAPACITY_REMEDY;
-      return { why, remedy, waitingFor: 'resources', ...common };
+        possible < ranks ? 'use fewer or smaller ranks, or add agents' : CAPACITY_REMEDY;
+      return { summary, remedy, waitingFor: 'resources', ...common };
     }
     if (fitting > 0 || evaluated.some(({ lacks }) => lacks[0]?.reason === HELD_FOR_BACKFILL))
       return {
-        why: `others go first${place(':')}`,
-        waitingFor: 'turn',
+        summary: `others go first${place(':')}`,
+        waitingFor: 'queue',
         remedy: `wait for the earlier tasks to start, or ${allocator.isStrict ? 'use a policy that is not strict' : 'add an agent'}`,
         ...common,
       };
     const nearest = common.agents[0];
     return {
-      why: `no agent has enough free resources${place(';')}; the nearest is ${nearest?.hostname} (${nearest?.lacks.join(', ')})`,
+      summary: `no agent has enough free resources${place(';')}; the nearest is ${nearest?.hostname} (${nearest?.lacks.join(', ')})`,
       remedy: CAPACITY_REMEDY,
       waitingFor: 'resources',
       ...common,
@@ -206,8 +210,8 @@ export class Explainer {
 function explainQuota({ role, description, setting, isTooLarge }: QuotaViolation): Explanation {
   const otherwise = isTooLarge ? 'another role: waiting does not help' : 'the end of its tasks';
   return {
-    why: `role ${role} has ${description}`,
-    waitingFor: 'bound',
+    summary: `role ${role} has ${description}`,
+    waitingFor: 'quota',
     remedy:
       setting === 'guarantee'
         ? `a smaller "guarantee" of role ${role}, more agents, or the policy "capacity", which lends unused guarantees`

@@ -29,10 +29,10 @@ export class Reconciler {
 
   /** An empty list means all active tasks (implicit reconciliation). */
   reconcileTasks(framework: Framework, requested: readonly Named<'task_id'>[]): void {
-    for (const reconcileTask of requested) this.reconcileTask(framework, reconcileTask);
+    for (const task of requested) this.reconcileTask(framework, task);
     if (requested.length > 0) return;
     for (const launch of framework.launches.values())
-      if (launch.chart.region === 'active') this.reconcileTask(framework, launch.info);
+      if (launch.chart.outerState === 'active') this.reconcileTask(framework, launch.info);
   }
 
   reconcileTask(framework: Framework, { task_id, agent_id }: Named<'task_id'>): void {

@@ -90,7 +90,7 @@ export class BackfillReservation {
     const found: ResourcePool[] = [];
     for (const pool of this.candidates) {
       if (!tried.has(pool) && requestClass.fitsWhenFree(pool)) found.push(pool);
-      if (found.length === COMPARED_MAX + requestClass.gang.parts) break;
+      if (found.length === COMPARED_MAX + requestClass.gang.ranks) break;
     }
     const freeFractions = new Map(found.map((pool) => [pool, getFreeFraction(pool)]));
     found.sort((a, b) => freeFractions.get(b)! - freeFractions.get(a)!);

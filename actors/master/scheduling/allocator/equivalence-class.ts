@@ -67,7 +67,7 @@ export class EquivalenceClass implements PlacementPredicate {
   private readonly candidates: Candidates;
   private readonly requested: Quantities;
   private largest: { readonly version: number; readonly quantities: Quantities } | undefined;
-  private readonly part: RankResources;
+  private readonly rankResources: RankResources;
   /**
    * For requests with default amounts, which depend on the agent: by the agent's memory, then by
    * its cpus.
@@ -96,9 +96,9 @@ export class EquivalenceClass implements PlacementPredicate {
     this.ledger = ledger;
     this.demands = demands;
     this.gang = demands.gang ?? SINGLE_RANK;
-    this.part = toRankResources(demands.resources);
+    this.rankResources = toRankResources(demands.resources);
     this.isExclusive = demands.exclusive === true;
-    this.requested = times(this.part.quantities, this.gang.parts);
+    this.requested = times(this.rankResources.quantities, this.gang.ranks);
     this.constraints = new Constraints(demands.constraints);
     // A request for no resources, such as a notification task, cannot delay the holder of the
     // backfill reservation.
@@ -128,7 +128,7 @@ export class EquivalenceClass implements PlacementPredicate {
         most.mem = Math.max(most.mem, got.mem);
         ranksPerAgent = Math.min(ranksPerAgent, this.countIfEmpty(pool));
       }
-      const agents = Math.ceil(this.gang.parts / (this.kind === undefined ? ranksPerAgent : 1));
+      const agents = Math.ceil(this.gang.ranks / (this.kind === undefined ? ranksPerAgent : 1));
       const { cpus = 0, mem = 0 } = times(toQuantities(most), agents);
       this.largest = { version, quantities: { ...this.requested, cpus, mem } };
     }
@@ -149,7 +149,7 @@ export class EquivalenceClass implements PlacementPredicate {
   get isPossible(): boolean {
     if (this.possibleVersion !== this.candidates.version) {
       this.possibleVersion = this.candidates.version;
-      this.possible = this.placeIfEmpty(this.gang.parts).length === this.gang.parts;
+      this.possible = this.placeIfEmpty(this.gang.ranks).length === this.gang.ranks;
     }
     return this.possible;
   }
@@ -203,9 +203,9 @@ export class EquivalenceClass implements PlacementPredicate {
     return this.placeIfEmpty(Number.POSITIVE_INFINITY).length;
   }
 
-  private placeIfEmpty(parts: number): RankPlacement {
+  private placeIfEmpty(ranks: number): RankPlacement {
     const capacity = (pool: ResourcePool) => this.countIfEmpty(pool);
-    return this.placeRanks(this.candidates, { ...this.gang, parts }, capacity, undefined);
+    return this.placeRanks(this.candidates, { ...this.gang, ranks }, capacity, undefined);
   }
 
   private placeNow(agents: Iterable<ResourcePool>): RankPlacement | undefined {
@@ -223,26 +223,26 @@ export class EquivalenceClass implements PlacementPredicate {
     return placeGang({ gang, agents, countFitting: capacity, near, constraints: this.constraints });
   }
 
-  private ifComplete(placeRanks: RankPlacement): RankPlacement | undefined {
-    return placeRanks.length === this.gang.parts ? placeRanks : undefined;
+  private ifComplete(placement: RankPlacement): RankPlacement | undefined {
+    return placement.length === this.gang.ranks ? placement : undefined;
   }
 
   getRankResources({ agent }: ResourcePool): RankResources {
-    if (this.demands.unnamed === undefined || agent === undefined) return this.part;
+    if (this.demands.unnamed === undefined || agent === undefined) return this.rankResources;
     const { cpus, mem } = agent.total;
     const byCpus = this.rankResourcesBySize.get(mem) ?? new Map<number, RankResources>();
     const known = byCpus.get(cpus);
     if (known !== undefined) return known;
-    const part = toRankResources(resolveDefaults(agent.total, this.demands));
-    this.rankResourcesBySize.set(mem, byCpus.set(cpus, part));
-    return part;
+    const rank = toRankResources(resolveDefaults(agent.total, this.demands));
+    this.rankResourcesBySize.set(mem, byCpus.set(cpus, rank));
+    return rank;
   }
 
   /** Returns the concrete resources of one rank in a pool where it fits. */
   pickResources(pool: ResourcePool): Resources {
-    const part = this.getRankResources(pool);
-    const taken = part.taken ?? takeRequested(pool.free, part.resources)!;
-    if (part.resources.ports === 0) part.taken = taken;
+    const rank = this.getRankResources(pool);
+    const taken = rank.taken ?? takeRequested(pool.free, rank.resources)!;
+    if (rank.resources.ports === 0) rank.taken = taken;
     return taken;
   }
 
@@ -253,7 +253,7 @@ export class EquivalenceClass implements PlacementPredicate {
   pickAllResources(pool: ResourcePool, further: number): Resources {
     const taken = this.pickResources(pool);
     let left = pool.free;
-    for (let part = 0; part < further; part++)
+    for (let rank = 0; rank < further; rank++)
       left = subtractResources(left, { ...taken, ports: [] });
     return { ...taken, cpus: left.cpus, mem: left.mem };
   }

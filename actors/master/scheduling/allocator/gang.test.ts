@@ -7,7 +7,7 @@ import { createAgent, createRequest, getPlacedAgent, SmallMaster } from './testi
 
 const createGang = (id: string, gang: Gang, resources = {}, more = {}) =>
   createRequest(id, { cpus: 4, ...resources }, { gang, ...more });
-const four = { parts: 4, perAgent: 1 };
+const four = { ranks: 4, perAgent: 1 };
 const listAgents = (master: SmallMaster) =>
   master
     .allocate()
@@ -64,7 +64,7 @@ describe.each(policyNames)('a gang under %s', (policy) => {
 
 it('has as many ranks on one agent as it allows', () => {
   const master = masterWith(2);
-  master.enqueue(createGang('gang', { parts: 4, perAgent: 3 }, { cpus: 1 }));
+  master.enqueue(createGang('gang', { ranks: 4, perAgent: 3 }, { cpus: 1 }));
   expect(listAgents(master)).toEqual(['gang 0 a0', 'gang 1 a0', 'gang 2 a0', 'gang 3 a1']);
 });
 
@@ -73,18 +73,18 @@ it('counts its own ranks in spread constraints', () => {
   for (const [index, rack] of ['r1', 'r1', 'r2', 'r3'].entries())
     master.addAgent(createAgent(`a${index}`, {}, { rack }));
   const apart = { constraints: [{ attribute: 'rack', unique: true }], kind: 'db' };
-  master.enqueue(createGang('gang', { parts: 3, perAgent: 1 }, {}, apart));
+  master.enqueue(createGang('gang', { ranks: 3, perAgent: 1 }, {}, apart));
   expect(listAgents(master)).toEqual(['gang 0 a0', 'gang 1 a2', 'gang 2 a3']);
-  master.enqueue(createGang('more', { parts: 4, perAgent: 1 }, {}, apart));
+  master.enqueue(createGang('more', { ranks: 4, perAgent: 1 }, {}, apart));
   expect(master.allocator.countPossible('more' as RequestId)).toBe(3);
 });
 
 it('counts with all its ranks against the quota of its role', () => {
   const master = masterWith(4);
   master.roles.set('default', { weight: 1, priority: 0, tasksMax: 3 });
-  master.enqueue(createGang('gang', four), createGang('small', { parts: 3, perAgent: 1 }));
+  master.enqueue(createGang('gang', four), createGang('small', { ranks: 3, perAgent: 1 }));
   expect(new Set(master.placed())).toEqual(new Set(['small']));
   expect(master.allocator.explainQuota('gang' as RequestId)?.description).toMatch(
-    /may run 3, and this one has 4 parts/,
+    /may run 3, and this one has 4 ranks/,
   );
 });

@@ -19,7 +19,7 @@ test('under drf an unused guarantee is kept free, and under capacity it is lent'
   };
   for (let count = 0; count < 4; count++) submit('greedy');
   expect(running()).toEqual([0, 1]);
-  expect(cluster.ask('task.explain', { taskId: ids[2] }).why).toMatch(
+  expect(cluster.ask('task.explain', { taskId: ids[2] }).summary).toMatch(
     /owed has an unused guarantee of cpus/,
   );
   submit('owed/below');

@@ -121,7 +121,7 @@ class World {
         kind: `kind${(a + b) % kinds.length}`,
         user: b % 2 === 0 ? 'u' : 'v',
         priority: a % 2,
-        ...(constraints.length === 0 && a > 3 && { gang: { parts: a - 2, perAgent: 1 + (b % 2) } }),
+        ...(constraints.length === 0 && a > 3 && { gang: { ranks: a - 2, perAgent: 1 + (b % 2) } }),
       },
     );
     this.waiting.set(request.requestId, request);
@@ -143,7 +143,7 @@ class World {
       if (request === undefined || rank > 0) continue;
       expect(this.waiting.delete(request.requestId)).toBe(true);
       const ofIt = placements.filter((other) => other.request === request);
-      expect(ofIt).toHaveLength(request.gang?.parts ?? 1);
+      expect(ofIt).toHaveLength(request.gang?.ranks ?? 1);
     }
     master.allocator.invariants();
     expect(master.ledger.takeUnbalanced()).toEqual([]);
@@ -171,27 +171,27 @@ class World {
     agents: readonly OpenAgent[],
     getFree: (agent: OpenAgent) => Resources,
   ): boolean {
-    const { parts, perAgent } = request.gang ?? SINGLE_RANK;
+    const { ranks, perAgent } = request.gang ?? SINGLE_RANK;
     const { cpus, mem } = request.resources;
-    let ranks = 0;
+    let fitting = 0;
     for (const agent of agents) {
       const available = getFree(agent);
       if (!fits(available, request.resources) || !this.allows(request, agent)) continue;
-      ranks += Math.min(
+      fitting += Math.min(
         perAgent,
         Math.floor(available.cpus / cpus),
         Math.floor(available.mem / mem),
       );
     }
     return (
-      ranks >= parts &&
-      this.findQuota(request, parts) === undefined &&
-      !this.needsHeadroom(request, parts)
+      fitting >= ranks &&
+      this.findQuota(request, ranks) === undefined &&
+      !this.needsHeadroom(request, ranks)
     );
   }
 
   /** Under `drf`, the unused guarantee of the other top-level role stays free. */
-  private needsHeadroom({ role, resources }: PendingRequest, parts: number): boolean {
+  private needsHeadroom({ role, resources }: PendingRequest, ranks: number): boolean {
     const other = role === 'w' ? 'x' : 'w';
     const guarantee = this.settings.get(other)?.guarantee;
     if (this.master.allocator.policyName !== 'drf' || guarantee === undefined) return false;
@@ -202,7 +202,7 @@ class World {
         if (allocation.account.role.name.startsWith(other)) lack -= allocation.resources[name];
         if (this.agents.has(allocation.pool.agentId)) free -= allocation.resources[name];
       }
-      return lack > 0 && parts * resources[name] > free - lack;
+      return lack > 0 && ranks * resources[name] > free - lack;
     });
   }
 

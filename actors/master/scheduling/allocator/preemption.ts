@@ -123,16 +123,16 @@ class PreemptionPlan {
    * fit.
    */
   serve(demand: BlockedDemand): readonly Allocation[] | undefined {
-    const { parts, perAgent } = demand.request?.gang ?? SINGLE_RANK;
-    if (parts === 1) return this.serveRank(demand)?.victims;
+    const { ranks, perAgent } = demand.request?.gang ?? SINGLE_RANK;
+    if (ranks === 1) return this.serveRank(demand)?.victims;
     const served: PlannedRank[] = [];
     const countOn = (pool: ResourcePool) => served.filter((one) => one.pool === pool).length;
-    const ofPart: BlockedDemand = {
+    const rankDemand: BlockedDemand = {
       ...demand,
       isFeasible: (pool) => countOn(pool) < perAgent && demand.isFeasible(pool),
     };
-    while (served.length < parts) {
-      const one = this.serveRank(ofPart);
+    while (served.length < ranks) {
+      const one = this.serveRank(rankDemand);
       if (one === undefined) {
         // Roll back: nothing is preempted for a gang that cannot start.
         for (const { victims, pool, need } of served) {

@@ -40,10 +40,10 @@ export class QuotaEnforcer {
     const { gang } = requestClass;
     for (const role of group.queue.account.role.path) {
       const { tasksMax, tasksPerUserMax, userLimit } = role.settings;
-      if (tasksMax !== undefined && role.tasks + gang.parts > tasksMax) return role;
+      if (tasksMax !== undefined && role.tasks + gang.ranks > tasksMax) return role;
       if (
         tasksPerUserMax !== undefined &&
-        countUserTasks(role, request.user) + gang.parts > tasksPerUserMax
+        countUserTasks(role, request.user) + gang.ranks > tasksPerUserMax
       )
         return role;
       const maximum = roles.getMaximum(role);
@@ -79,8 +79,8 @@ export class QuotaEnforcer {
     }
     const { tasksMax, tasksPerUserMax } = role.settings;
     const { user } = entry.request;
-    const { parts } = entry.group.requestClass.gang;
-    const gangSuffix = parts === 1 ? '' : `, and this one has ${parts} parts`;
+    const { ranks } = entry.group.requestClass.gang;
+    const gangSuffix = ranks === 1 ? '' : `, and this one has ${ranks} ranks`;
     const describe = (
       setting: QuotaViolation['setting'],
       isTooLarge: boolean,
@@ -91,17 +91,17 @@ export class QuotaEnforcer {
       setting,
       isTooLarge,
     });
-    if (tasksMax !== undefined && role.tasks + parts > tasksMax)
+    if (tasksMax !== undefined && role.tasks + ranks > tasksMax)
       return describe(
         'tasksMax',
-        parts > tasksMax,
+        ranks > tasksMax,
         `${formatTaskCount(role.tasks)}, and may run ${tasksMax}${gangSuffix}`,
       );
     const ofUser = countUserTasks(role, user);
-    if (tasksPerUserMax !== undefined && ofUser + parts > tasksPerUserMax)
+    if (tasksPerUserMax !== undefined && ofUser + ranks > tasksPerUserMax)
       return describe(
         'tasksPerUserMax',
-        parts > tasksPerUserMax,
+        ranks > tasksPerUserMax,
         `${formatTaskCount(ofUser)} of ${user}, who may run ${tasksPerUserMax} there${gangSuffix}`,
       );
     const maximum = this.ledger.roles.getMaximum(role) ?? {};

@@ -82,12 +82,12 @@ export class AllocationTotals {
     if (change === 0 || user === '') return;
     for (const role of account.role.path) role.countTasks(change, user);
     if (kind === undefined) return;
-    const getSpread = this.kinds.get(kind) ?? new MutableSpread();
-    this.kinds.set(kind, getSpread);
-    getSpread.changes += 1;
-    const count = (getSpread.get(pool) ?? 0) + change;
-    if (count > 0) getSpread.set(pool, count);
-    else if (getSpread.delete(pool) && getSpread.size === 0) this.kinds.delete(kind);
+    const spread = this.kinds.get(kind) ?? new MutableSpread();
+    this.kinds.set(kind, spread);
+    spread.changes += 1;
+    const count = (spread.get(pool) ?? 0) + change;
+    if (count > 0) spread.set(pool, count);
+    else if (spread.delete(pool) && spread.size === 0) this.kinds.delete(kind);
   }
 
   /** Accounts for the merge of `other` into `into`, whose user and kind it takes. */

@@ -4,7 +4,7 @@ import type { Gang } from '../../../../protocol/tasks/task-request.ts';
 import type { ResourcePool } from '../ledger/ledger.ts';
 import { type Constraints, countNear } from './constraints.ts';
 
-export const SINGLE_RANK: Gang = { parts: 1, perAgent: 1 };
+export const SINGLE_RANK: Gang = { ranks: 1, perAgent: 1 };
 
 export interface GangPlacementInput {
   readonly gang: Gang;
@@ -31,18 +31,18 @@ export function placeGang({
   const ranks: ResourcePool[] = [];
   const own = new Map<ResourcePool, number>();
   for (const pool of agents) {
-    let count = Math.min(gang.perAgent, gang.parts - ranks.length, countFitting(pool));
+    let count = Math.min(gang.perAgent, gang.ranks - ranks.length, countFitting(pool));
     for (const rule of constraints.spread) {
       const others = near === undefined ? 0 : countNear(pool.agent!, near, rule);
       // For a singleton task, all ranks together count as the one instance.
       const ours = rule.attribute === EVERYWHERE ? 0 : countNear(pool.agent!, own, rule);
-      const most = rule.attribute === EVERYWHERE && others === 0 ? gang.parts : rule.atMost;
+      const most = rule.attribute === EVERYWHERE && others === 0 ? gang.ranks : rule.atMost;
       count = Math.min(count, most - others - ours);
     }
     if (count <= 0) continue;
     own.set(pool, count);
     for (; count > 0; count--) ranks.push(pool);
-    if (ranks.length === gang.parts) break;
+    if (ranks.length === gang.ranks) break;
   }
   return ranks;
 }

@@ -105,7 +105,7 @@ export class Container {
         if (this.hasRelay)
           this.deps.log.warn('failed to update the CPU shares of a container', {
             id: this.id,
-            why: reason,
+            reason,
           });
       });
     this.weightUpdate = weightUpdate;
@@ -139,7 +139,7 @@ export class Container {
     if (reason)
       this.deps.log.warn('failed to unmount the staged mounts of a container', {
         directory,
-        why: reason,
+        reason,
       });
   }
 
@@ -197,7 +197,7 @@ export class Container {
       this.checkpoint.write('end', end);
     } catch (error) {
       this.deps.log.warn('failed to checkpoint the exit status of a container', {
-        why: String(error),
+        reason: String(error),
       });
     }
     await this.deps.inventory.remove(this.id);
@@ -217,7 +217,7 @@ export class Container {
       if (reason !== logged && !this.deps.closed.aborted)
         this.deps.log.warn('the exit status of a container is not known yet', {
           id: this.id,
-          why: reason,
+          reason,
         });
       logged = reason;
     };

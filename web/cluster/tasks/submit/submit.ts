@@ -146,7 +146,7 @@ function Plan(props: {
       `${error.isTransient ? 'Dry run unavailable' : 'The request would be rejected'}: ${error.message}.`,
     );
   if (value === undefined) return renderNote('Loading …');
-  return html`<${SchedulingExplanation} reply=${value.runsNow ? { why: value.why } : value} />`;
+  return html`<${SchedulingExplanation} reply=${value.runsNow ? { summary: value.summary } : value} />`;
 }
 
 /** Returns the text as of the last pause in typing. */

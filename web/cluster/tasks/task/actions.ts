@@ -40,7 +40,7 @@ export function TaskActions({ task, isHeld, denied }: TaskActionsProps): VNode {
     const affected =
       array &&
       (action === 'retry'
-        ? array.unfinished
+        ? array.unsuccessful
         : array.waiting + (action === 'kill' ? array.running : 0));
     // Hold and Release share one button, so that it keeps the focus.
     return html`<span key=${action === 'release' ? 'hold' : action} onPointerEnter=${onHover} onFocusIn=${onHover}><${Action}
@@ -67,7 +67,7 @@ export function TaskActions({ task, isHeld, denied }: TaskActionsProps): VNode {
 }
 
 function getActions({ state, array }: TaskView, isHeld: boolean): readonly TaskAction[] {
-  if (isFinal(state)) return array?.unfinished === 0 ? [] : ['retry'];
+  if (isFinal(state)) return array?.unsuccessful === 0 ? [] : ['retry'];
   const waits = array === undefined ? groupOfState[state] === 'waiting' : array.waiting > 0;
   return waits ? [isHeld ? 'release' : 'hold', 'kill'] : ['kill'];
 }

@@ -76,7 +76,7 @@ export function Output({ task, rank }: { task: TaskView; rank: number }): VNode 
     Array.from({ length }, (_, index) => title(index)).map(
       ([value, label]) => html`<option value=${value}>${label}</option>`,
     );
-  const parts = task.request.gang?.parts ?? 1;
+  const ranks = task.request.gang?.ranks ?? 1;
   const side = html`
     ${
       attempts > 1 &&
@@ -85,9 +85,9 @@ export function Output({ task, rank }: { task: TaskView; rank: number }): VNode 
       </select>`
     }
     ${
-      parts > 1 &&
+      ranks > 1 &&
       html`<select class="field" aria-label="Rank" value=${rank} onChange=${onValue('rank')}>
-        ${options(parts, (index) => [index, `Rank ${index}`])}
+        ${options(ranks, (index) => [index, `Rank ${index}`])}
       </select>`
     }
     <${ButtonGroup} label="Stream" value=${stream} choose=${set('stream')}

@@ -134,7 +134,7 @@ export function ResourceUsage({ task }: Props): VNode {
         }</dd>`
       }
       ${rest.length > 0 && html`<dt>Other</dt><dd>${rest.map(([name, number]) => formatAmount(name, number)).join(', ')}</dd>`}
-      ${request.gang && html`<dt>Ranks</dt><dd>${request.gang.parts}, started together</dd>`}
+      ${request.gang && html`<dt>Ranks</dt><dd>${request.gang.ranks}, started together</dd>`}
       ${rules.length > 0 && html`<dt>Constraints</dt><dd><code>${rules.join('  ')}</code></dd>`}
     </dl>
   <//>`;

@@ -60,7 +60,7 @@ function MissingTask({ id, error }: { id: string; error: ApiError | undefined })
 function LoadedTask({ task, explanation }: TaskDetails): VNode {
   const { array, attempt, request, owner } = task;
   const { query } = route.value;
-  const rank = parseInteger(query.rank, 0, (request.gang?.parts ?? 1) - 1) ?? 0;
+  const rank = parseInteger(query.rank, 0, (request.gang?.ranks ?? 1) - 1) ?? 0;
   const directory = useDirectory(task, rank);
   const denied =
     task.redacted && `Only its owner ${owner}, managers of ${request.queue} and operators`;

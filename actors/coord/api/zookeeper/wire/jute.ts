@@ -231,10 +231,10 @@ export class JuteWriter {
     this.setHex(this.reserve(8), digits);
   }
 
-  string(requiredString: string): void {
+  string(text: string): void {
     // At most three bytes for each UTF-16 unit.
-    const at = this.reserve(4 + requiredString.length * 3);
-    const size = this.bytes.write(requiredString, at + 4);
+    const at = this.reserve(4 + text.length * 3);
+    const size = this.bytes.write(text, at + 4);
     this.dataView.setInt32(at, size);
     this.length = at + 4 + size;
   }
@@ -256,7 +256,7 @@ export class JuteWriter {
 
   strings(texts: readonly string[]): void {
     this.int(texts.length);
-    for (const requiredString of texts) this.string(requiredString);
+    for (const text of texts) this.string(text);
   }
 
   acl(entries: readonly AclEntry[]): void {

@@ -6,7 +6,7 @@ import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import { normalizeRole } from '../../../../../protocol/resources/role-names.ts';
 import { expecting } from '../../../../shared/http/calls.ts';
 import type { Kernel } from '../../../kernel/kernel.ts';
-import type { ChangingCall } from '../../../model/calls.ts';
+import type { MutatingCall } from '../../../model/calls.ts';
 import type { Framework } from '../../../model/framework.ts';
 import { formatPrincipalMismatch, readUpdate } from './framework-info.ts';
 import { translateAccept } from './operations.ts';
@@ -61,7 +61,7 @@ export function translateCall(
   framework: Framework,
   call: Call,
   principal: string | undefined,
-): ChangingCall | undefined {
+): MutatingCall | undefined {
   const { type } = call;
   switch (type) {
     case 'TEARDOWN':
