@@ -13,6 +13,20 @@ export interface Figure {
   readonly peers?: Readonly<Record<string, readonly number[]>>;
 }
 
+/** Runs `measure` once per round, and joins the values of the figures that it returns. */
+export async function measureRounds(
+  rounds: number,
+  measure: () => Promise<readonly Figure[]>,
+): Promise<Figure[]> {
+  const joined = new Map<string, Figure>();
+  for (let round = 0; round < rounds; round++)
+    for (const figure of await measure()) {
+      const earlier = joined.get(figure.what)?.values ?? [];
+      joined.set(figure.what, { ...figure, values: [...earlier, ...figure.values] });
+    }
+  return [...joined.values()];
+}
+
 export function printFigures(figures: readonly Figure[], json: boolean): void {
   if (json) {
     console.log(

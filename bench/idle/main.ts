@@ -1,7 +1,7 @@
 /**
- * `npm run bench:idle -- [--against REVISION] [--settle-seconds 30] [--seconds 30] [--port-offset
- * 10000]`: measures the resource use of an idle `npm start` cluster after its example has run.
- * Versions run one at a time.
+ * `npm run bench:idle -- [--against REVISION] [--rounds 3] [--settle-seconds 30] [--seconds 30]
+ * [--port-offset 10000]`: measures the resource use of an idle `npm start` cluster after its example
+ * has run. Versions run one at a time.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -20,6 +20,7 @@ const STARTED = /Ctrl-C/;
 
 const options = readOptions({
   against: { type: 'string' },
+  rounds: { type: 'string', default: '3' },
   'settle-seconds': { type: 'string', default: '30' },
   seconds: { type: 'string', default: '30' },
   'port-offset': { type: 'string', default: '10000' },
@@ -42,8 +43,8 @@ try {
   const figure = (what: string, unit: string, of: (rows: readonly Row[]) => number) => ({
     what,
     unit,
-    values: [of(ours)],
-    ...(theirs && { peers: { [against!]: [of(theirs)] } }),
+    values: ours.map(of),
+    ...(theirs && { peers: { [against!]: theirs.map(of) } }),
   });
   const total = (field: Exclude<keyof Row, 'name'>) => (rows: readonly Row[]) =>
     rows.reduce((sum, row) => sum + row[field], 0);
@@ -65,22 +66,26 @@ try {
   rmSync(directory, { recursive: true, force: true });
 }
 
-async function measureVersion(revision?: string): Promise<Row[]> {
+/** Returns the processes' usage in each round. */
+async function measureVersion(revision?: string): Promise<Row[][]> {
   const checkout = await checkOut(
     join(directory, revision === undefined ? 'ours' : 'theirs'),
     revision,
   );
-  const rows = await withRunningCluster(checkout, async (pid) => {
+  const rounds = await withRunningCluster(checkout, async (pid) => {
     await pause(Number(options['settle-seconds']) * 1000);
-    return measure(withDescendants([pid]), Number(options.seconds));
+    const measured: Row[][] = [];
+    while (measured.length < Number(options.rounds))
+      measured.push(await measure(withDescendants([pid]), Number(options.seconds)));
+    return measured;
   });
   console.log(`\n${revision ?? 'this version'}, at a load average of ${loadavg()[0]!.toFixed(1)}`);
   const rounded = ({ name, ...figures }: Row) => ({
     name,
     ...Object.fromEntries(Object.entries(figures).map(([key, value]) => [key, +value.toFixed(2)])),
   });
-  console.table(rows.map(rounded));
-  return rows;
+  for (const rows of rounds) console.table(rows.map(rounded));
+  return rounds;
 }
 
 async function withRunningCluster<Result>(

@@ -12,7 +12,6 @@ import { InspectionListener } from '../../runtime/inspection/listener.ts';
 import { connectTransport } from '../../runtime/nats/nats.ts';
 import { startCluster } from '../../tests/cluster/harness.ts';
 import { cpuTimeMs } from '../load/cpu-time.ts';
-import { median } from '../load/histogram.ts';
 import { runTaskLoad } from '../load/task-load.ts';
 import type { Figure } from '../report.ts';
 
@@ -62,13 +61,11 @@ export async function measureInspection(options: {
   }
   const rates = (rounds: readonly Round[]) => rounds.map((round) => round.tasksPerSecond);
   const cpuTimes = (rounds: readonly Round[]) => rounds.map((round) => round.cpuMsPerTask);
-  // Compare medians, so that one round disturbed by other load does not skew the result.
-  const loss = (rounds: readonly Round[]) => [
-    (1 - median(rates(rounds)) / median(rates(baseline))) * 100,
-  ];
-  const extraCpu = (rounds: readonly Round[]) => [
-    (median(cpuTimes(rounds)) / median(cpuTimes(baseline)) - 1) * 100,
-  ];
+  // Each round is compared with the baseline that was measured just before it.
+  const loss = (rounds: readonly Round[]) =>
+    rates(rounds).map((rate, round) => (1 - rate / baseline[round]!.tasksPerSecond) * 100);
+  const extraCpu = (rounds: readonly Round[]) =>
+    cpuTimes(rounds).map((cpuMs, round) => (cpuMs / baseline[round]!.cpuMsPerTask - 1) * 100);
   return [
     { what: 'tasks, no inspection', values: rates(baseline), unit: '/s' },
     { what: 'tasks, one actor inspected in full', values: rates(one), unit: '/s' },

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { startCluster } from '../../tests/cluster/harness.ts';
 import { readOptions } from '../options.ts';
-import { type Figure, printFigures } from '../report.ts';
+import { type Figure, measureRounds, printFigures } from '../report.ts';
 import { measureBusySubmissions } from './busy-submissions.ts';
 import type { Contender, StartContender } from './contenders/contender.ts';
 import { startHyperQueue } from './contenders/hyperqueue.ts';
@@ -38,8 +38,9 @@ const tasks = Number(values.tasks);
 const submissions = Number(values.submissions);
 /** Measurements without peers. Each gets its own cluster, because it leaves its tasks behind. */
 const measuresWithoutPeers = {
-  file: (url: string) => measureSweep(url, rounds),
-  busy: (url: string) => measureBusySubmissions(url, submissions),
+  file: () => withCluster((url) => measureSweep(url, rounds)),
+  busy: () =>
+    measureRounds(rounds, () => withCluster((url) => measureBusySubmissions(url, submissions))),
 };
 const names = Object.keys({ ...measures, ...measuresWithoutPeers });
 const peerNames = values.peers === 'none' ? [] : values.peers.split(',');
@@ -66,12 +67,14 @@ for (const name of peerNames) {
     return same ? { ...figure, peers: { ...figure.peers, [name]: same.values } } : figure;
   });
 }
-for (const measure of selectMeasures(measuresWithoutPeers)) {
-  const cluster = await startCluster();
-  figures.push(...(await measure(cluster.natsUrl).finally(() => cluster.stop())));
-}
+for (const measure of selectMeasures(measuresWithoutPeers)) figures.push(...(await measure()));
 printFigures(figures, values.json);
 process.exit(0);
+
+async function withCluster(measure: (natsUrl: string) => Promise<Figure[]>): Promise<Figure[]> {
+  const cluster = await startCluster();
+  return measure(cluster.natsUrl).finally(() => cluster.stop());
+}
 
 function selectMeasures<Measure>(all: Readonly<Record<string, Measure>>): Measure[] {
   return Object.entries(all)
