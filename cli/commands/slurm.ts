@@ -7,6 +7,7 @@ import { addClusterOptions, getOption, resolveClusterOptions } from '../core/opt
 import type { CommandDeps } from '../core/run-command.ts';
 import {
   commandsDirectory,
+  failUsage,
   SLURM_VERSION,
   type SlurmCommand,
   type SlurmContext,
@@ -74,7 +75,10 @@ async function runSlurmCommand(
     const { options, operands } = readOptions(words, slurmCommand);
     if (options.has('help') || options.has('usage')) call.print(formatHelp(slurmCommand));
     else if (options.has('version')) call.print([`slurm ${SLURM_VERSION} (mesozoo ${version})`]);
-    else return (await slurmCommand.run(call, options, operands)) ?? exitCodes.ok;
+    else {
+      await requireOwnCluster(call, options.list('clusters', 'cluster'));
+      return (await slurmCommand.run(call, options, operands)) ?? exitCodes.ok;
+    }
     return exitCodes.ok;
   } catch (error) {
     report(`error: ${formatError(error)}`);
@@ -83,6 +87,14 @@ async function runSlurmCommand(
     // A failed connection has already been reported above.
     await (await connecting?.catch(() => undefined))?.close();
   }
+}
+
+/** Throws BAD_ARGUMENT if `--clusters` names only others, which would be mistaken for this one. */
+async function requireOwnCluster(call: SlurmContext, names: string[] | undefined): Promise<void> {
+  if (names === undefined || names.length === 0 || names.includes('all')) return;
+  const { cluster } = await call.connect();
+  if (!names.includes(cluster))
+    failUsage(`No cluster '${names.join()}' known: this is ${cluster}; see mesozoo context`);
 }
 
 function getClusterVariables(

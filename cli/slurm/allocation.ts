@@ -7,6 +7,8 @@ import { limits } from '../../protocol/core/limits.ts';
 import type { Constraint } from '../../protocol/resources/constraints.ts';
 import { failUsage } from './command.ts';
 import type { Options, Reader } from './getopt.ts';
+import { readOptionFile } from './job-options.ts';
+import { featureExpression, hasFeature, toConstraint } from './request/features.ts';
 import { count, countRange, hostList, mebibytes } from './values.ts';
 
 export interface Allocation {
@@ -27,39 +29,101 @@ export function computeAllocation(
   agents: readonly AgentEntry[],
   warn: (text: string) => void,
 ): Allocation {
-  const included = resolveAgents(options, 'nodelist', agents);
-  const excluded = resolveAgents(options, 'exclude', agents) ?? [];
-  const constraints: Constraint[] = [
-    ...(options.read('constraint', features) ?? []),
-    ...(included ? [{ attribute: 'agentId', in: included }] : []),
-    ...excluded.map((agentId) => ({ attribute: 'agentId', not: agentId })),
-  ];
-  const totals = agents
-    .filter(
-      ({ agentId, state }) =>
-        state !== 'gone' && included?.includes(agentId) !== false && !excluded.includes(agentId),
-    )
-    .map(({ total }) => total as Amounts | undefined);
-  for (const { name, value } of options.all)
-    if (/^(gpus[\w-]*=|gres=(.*,)?gpu:)[^:,]*[a-z]/i.test(`${name}=${value}`))
-      warn(
-        `the type in --${name}=${value} is ignored: --constraint=gpu=TYPE chooses by an attribute of the agents`,
-      );
+  const { constraints, matching, eligible } = selectNodes(options, agents, warn);
+  const totals = eligible.map(({ total }) => total as Amounts | undefined);
   const allocateOn = (nodes: number): Allocation => {
-    const tasks = options.read('ntasks', count) ?? nodes * (getTasksPerNode(options) ?? 1);
+    const perGpu = options.read('ntasks-per-gpu', count);
+    const perNode = perGpu && perGpu * computeNodeResources(options, nodes, nodes).gpus;
+    if (perNode === 0) failUsage('--ntasks-per-gpu needs gpus: add --gpus');
+    const tasks =
+      options.read('ntasks', count) ?? nodes * (getTasksPerNode(options) ?? perNode ?? 1);
     return { nodes, tasks, constraints, resources: computeNodeResources(options, nodes, tasks) };
   };
   const { min, max } = getNodeRange(options);
   for (let nodes = min; nodes <= Math.min(max, totals.length, limits.ranksPerTask); nodes++) {
     const allocation = allocateOn(nodes);
-    const fitting = totals.filter((total): total is Amounts => fits(total, allocation.resources));
-    if (fitting.length >= nodes) return withWholeNodes(allocation, options, fitting);
+    const fitting = eligible.filter(({ total }) => fits(total as Amounts, allocation.resources));
+    // The master cannot require equal features, so one of `[a|b]` is chosen here.
+    for (const feature of nodes > 1 && matching.length > 0 ? matching : [undefined]) {
+      const chosen = fitting.filter(
+        ({ attributes }) => !feature || hasFeature(attributes, feature),
+      );
+      if (chosen.length < nodes) continue;
+      if (feature !== undefined) constraints.push(toConstraint([feature]));
+      return withWholeNodes(
+        allocation,
+        options,
+        chosen.map(({ total }) => total as Amounts),
+      );
+    }
   }
   if (agents.length === 0 || totals.includes(undefined)) return allocateOn(min);
   const needs = Object.entries(allocateOn(min).resources).filter(([, amount]) => amount > 0);
   return failUsage(
     `Requested node configuration is not available: ${min} node(s) with ${needs.map((need) => need.join('=')).join(', ')}; sinfo -Nl shows what there is`,
   );
+}
+
+/**
+ * Applies `--nodelist`, `--exclude`, `--constraint` and the type of GPU. Throws BAD_ARGUMENT for a
+ * node or a feature that does not exist.
+ */
+export function selectNodes(
+  options: Options,
+  agents: readonly AgentEntry[],
+  warn: (text: string) => void,
+): { constraints: Constraint[]; matching: readonly string[]; eligible: AgentEntry[] } {
+  const included = resolveAgents(readHosts(options, 'nodelist', 'nodefile'), agents);
+  const excluded = resolveAgents(readHosts(options, 'exclude'), agents) ?? [];
+  const present = agents.filter(({ state }) => state !== 'gone');
+  const features = options.read('constraint', featureExpression);
+  const clauses = [...(features?.clauses ?? []), ...selectGpuTypes(options, present, warn)];
+  // The attributes of an agent without a total are not known yet.
+  const mayHave = ({ attributes, total }: AgentEntry, feature: string) =>
+    total === undefined || hasFeature(attributes, feature);
+  const unknown = clauses.flat().find((each) => !present.some((agent) => mayHave(agent, each)));
+  if (unknown !== undefined && present.length > 0)
+    failUsage(`Invalid feature specification: no node has ${unknown}; sinfo -o %f lists them`);
+  return {
+    constraints: [
+      ...clauses.map(toConstraint),
+      ...(included ? [{ attribute: 'agentId', in: included }] : []),
+      ...excluded.map((agentId) => ({ attribute: 'agentId', not: agentId })),
+    ],
+    matching: features?.matching ?? [],
+    eligible: present.filter(
+      (agent) =>
+        included?.includes(agent.agentId) !== false &&
+        !excluded.includes(agent.agentId) &&
+        clauses.every((clause) => clause.some((feature) => mayHave(agent, feature))),
+    ),
+  };
+}
+
+/** The type in `gpu:a100:2` is the agents' attribute `gpu`, if the cluster uses that attribute. */
+function selectGpuTypes(
+  options: Options,
+  agents: readonly AgentEntry[],
+  warn: (text: string) => void,
+): string[][] {
+  return ['gres', 'gpus', 'gpus-per-node', 'gpus-per-task'].flatMap((name) => {
+    const pattern = name === 'gres' ? /(?:^|,)gpu:([^:,]*[a-z][^:,]*)/i : /^([^:,]+):/;
+    const type = pattern.exec(options.get(name) ?? '')?.[1];
+    if (type === undefined) return [];
+    if (agents.some(({ attributes }) => hasFeature(attributes, 'gpu'))) return [[`gpu=${type}`]];
+    warn(`the type in --${name}=${options.get(name)} is ignored: no agent has the attribute gpu`);
+    return [];
+  });
+}
+
+/** Reads the last of the options: a host list, or the path of a file with host lists. */
+function readHosts(options: Options, ...names: string[]): string[] | undefined {
+  const option = options.last(...names);
+  if (!option?.value) return undefined;
+  if (option.name !== 'nodefile' && !option.value.includes('/'))
+    return options.read(option.name, hostList);
+  const hosts = hostList.read(readOptionFile(option).replace(/#.*/g, ''));
+  return [...new Set(hosts?.length ? hosts : failUsage(`${option.value} lists no nodes`))];
 }
 
 export function getTasksPerNode(options: Options): number | undefined {
@@ -82,7 +146,7 @@ function getNodeRange(options: Options): { min: number; max: number } {
   const tasks = options.read('ntasks', count);
   const perNode = getTasksPerNode(options);
   const nodes = options.read('nodes', countRange);
-  const min = nodes?.min ?? (options.read('nodelist', hostList)?.length || 1);
+  const min = nodes?.min ?? (readHosts(options, 'nodelist', 'nodefile')?.length || 1);
   if (tasks === undefined) return { min, max: min };
   const needed = Math.ceil(tasks / (perNode ?? tasks));
   const max = Math.min(nodes?.max ?? tasks, tasks);
@@ -99,6 +163,9 @@ function computeNodeResources(options: Options, nodes: number, tasks: number): A
     options.read('gpus-per-node', gpuCount) ?? 0,
     (options.read('gpus-per-task', gpuCount) ?? 0) * perNode,
     Math.ceil((options.read('gpus', gpuCount) ?? 0) / nodes),
+    options.has('ntasks')
+      ? Math.ceil(perNode / (options.read('ntasks-per-gpu', count) ?? Infinity))
+      : 0,
   );
   const cpus = Math.max(
     (options.read('cpus-per-task', count) ?? 1) * (options.has('overcommit') ? 1 : perNode),
@@ -146,28 +213,15 @@ function withWholeNodes(
 }
 
 function resolveAgents(
-  options: Options,
-  option: string,
+  names: readonly string[] | undefined,
   agents: readonly AgentEntry[],
 ): string[] | undefined {
-  if (!options.get(option)) return undefined;
-  return options.read(option, hostList)?.flatMap((name) => {
+  return names?.flatMap((name) => {
     const found = agents.filter((agent) => matchesNodeName(agent, name));
     if (found.length === 0) failUsage(`Invalid node name specified: ${name}; sinfo -N lists them`);
     return found.map(({ agentId }) => agentId);
   });
 }
-
-const features: Reader<Constraint[]> = {
-  expected: 'agent attributes that must all match: ssd, or ssd&gpu=a100',
-  read(text) {
-    if (/[|[\]()*]/.test(text)) return undefined;
-    return (text.match(/[^&,]+/g) ?? []).map((feature) => {
-      const [attribute = '', equals] = feature.split('=');
-      return equals === undefined ? { attribute, exists: true } : { attribute, equals };
-    });
-  },
-};
 
 const gpuCount: Reader<number> = {
   expected: 'a number',

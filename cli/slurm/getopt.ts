@@ -12,8 +12,10 @@ export interface Syntax {
    * `nice?` takes an optional attached value.
    */
   readonly options: string;
-  /** Slurm options that are accepted but have no effect, in the same syntax. */
+  /** Slurm options that cannot change a result, and are accepted without effect. */
   readonly ignored?: string;
+  /** Slurm options that cannot be honoured: the cause and the remedy, by definitions. */
+  readonly refused?: Readonly<Record<string, string>>;
   /** Stop parsing at the first operand; the rest belongs to the script or program. */
   readonly endsAtOperand?: boolean;
 }
@@ -71,27 +73,25 @@ export interface Reader<Value> {
   read(text: string): Value | undefined;
 }
 
-/** Throws BAD_ARGUMENT. With `lenient`, unknown options are marked as ignored instead. */
+/** Throws BAD_ARGUMENT for an unknown, malformed or refused option. */
 export function readOptions(
   words: readonly string[],
   syntax: Syntax,
-  lenient = false,
 ): { options: Options; operands: string[] } {
   const known = [
     ...parseDefinitions(`${syntax.options} h|help usage V|version`, false),
     ...parseDefinitions(syntax.ignored ?? '', true),
+    ...Object.entries(syntax.refused ?? {}).flatMap(([text, refusal]) =>
+      parseDefinitions(text, false, refusal),
+    ),
   ];
   const all: Option[] = [];
   const operands: string[] = [];
   const remaining = [...words];
   const addOption = (word: string, found: Definition | undefined, attached: string | undefined) => {
-    if (found === undefined) {
-      if (!lenient) failUsage(`unrecognized option '${word}'; --help lists the supported options`);
-      if (attached === undefined && remaining[0]?.startsWith('-') === false) remaining.shift();
-      all.push({ name: word.replace(/^-+|=.*/gs, ''), value: '', isIgnored: true });
-      return;
-    }
-    const { name, takes, isIgnored } = found;
+    const { name, takes, isIgnored, refusal } =
+      found ?? failUsage(`unrecognized option '${word}'; --help lists the supported options`);
+    if (refusal !== undefined) failUsage(`option '--${name}' is not supported: ${refusal}`);
     if (takes === '' && attached !== undefined) failUsage(`option '--${name}' takes no value`);
     const value = attached ?? (takes === '=' ? remaining.shift() : '');
     all.push({
@@ -136,9 +136,9 @@ export function formatHelp({ usage, options }: Syntax): string[] {
 
 type Definition = ReturnType<typeof parseDefinitions>[number];
 
-function parseDefinitions(text: string, isIgnored: boolean) {
+function parseDefinitions(text: string, isIgnored: boolean, refusal?: string) {
   return [...text.matchAll(/(?:(\w)\|)?([\w-]+)([=?]?)/g)].map(
-    ([, letter, name = '', takes = '']) => ({ letter, name, takes, isIgnored }),
+    ([, letter, name = '', takes = '']) => ({ letter, name, takes, isIgnored, refusal }),
   );
 }
 

@@ -2,68 +2,121 @@
  * Job options, which come from the command line of sbatch or srun, from SBATCH_* variables and from
  * #SBATCH lines.
  */
+import { readFileSync } from 'node:fs';
 import { failUsage, type SlurmContext } from './command.ts';
 import { type Option, type Options, readOptions, type Syntax } from './getopt.ts';
 
 export const JOB_OPTIONS = `A|account= b|begin= D|chdir= comment= C|constraint= c|cpus-per-task= cpus-per-gpu= deadline=
   d|dependency= e|error= x|exclude= exclusive? export= G|gpus= gpus-per-node= gpus-per-task= gres= H|hold i|input=
   J|job-name= mem= mem-per-cpu= mem-per-gpu= mincpus= nice? w|nodelist= N|nodes= n|ntasks= ntasks-per-node=
-  tasks-per-node= open-mode= o|output= O|overcommit p|partition= priority= Q|quiet signal= test-only t|time= tmp= wckey=`;
+  tasks-per-node= open-mode= o|output= O|overcommit p|partition= priority= Q|quiet signal= test-only t|time= tmp= wckey=
+  M|clusters= cluster= F|nodefile= ntasks-per-gpu= use-min-nodes`;
 
-export const IGNORED_JOB_OPTIONS = `acctg-freq= bb= bbf= cluster-constraint= M|clusters= container= contiguous
-  S|core-spec= cores-per-socket= cpu-freq= delay-boot= m|distribution= B|extra-node-info= gid= gpu-bind= gpu-freq=
-  gpus-per-socket= gres-flags= hint= L|licenses= mail-type= mail-user= mcs-label= mem-bind= network= k|no-kill?
-  F|nodefile= ntasks-per-core= ntasks-per-gpu= ntasks-per-socket= s|oversubscribe power= prefer= profile= propagate?
-  q|qos= reboot reservation= sockets-per-node= spread-job switches= thread-spec= threads-per-core= time-min= uid=
-  use-min-nodes v|verbose`;
+/** Notifications, tuning and preferences: a job computes the same without them. */
+export const IGNORED_JOB_OPTIONS = `acctg-freq= contiguous cpu-freq= delay-boot= m|distribution= gpu-bind= gpu-freq=
+  gres-flags= hint= mail-type= mail-user= mem-bind= network= k|no-kill? ntasks-per-core= ntasks-per-socket=
+  s|oversubscribe power= prefer= profile= q|qos= spread-job switches= threads-per-core= time-min= v|verbose
+  propagate?`;
+
+export const REFUSED_JOB_OPTIONS: Syntax['refused'] = {
+  'bb= bbf=': 'there are no burst buffers; copy the files in the script',
+  'cluster-constraint=': 'there is no federation; choose a cluster with mesozoo context',
+  'container=': 'run an image with mesozoo submit --image',
+  'S|core-spec= thread-spec=': "no cores are set aside per job; lower the agent's --cpus",
+  'cores-per-socket= B|extra-node-info= gpus-per-socket= sockets-per-node=':
+    'agents report no sockets; use --ntasks-per-node, --cpus-per-task and --gpus-per-node',
+  'gid= uid=': "a job runs under its owner's account; submit it as that user",
+  'L|licenses=': 'there are no licenses; give the agents a custom resource, and use --gres',
+  'mcs-label=': 'there are no security labels; use --exclusive',
+  reboot: 'agents do not reboot their hosts',
+  'reservation=': 'there are no advance reservations; use a --partition that has a guarantee',
+};
 
 /** Ignored options that request the default behaviour, and so need no warning. */
 const DEFAULT_BEHAVIOUR =
   /^(cpu.bind=(q|quiet|no|none)|mpi=none|kill-on-invalid-dep=yes|mail-type=none)$/i;
 
-/** Keyed by the variable's name without the `SBATCH_` prefix. */
-const optionsByVariable = {
-  ACCOUNT: 'account',
-  ARRAY_INX: 'array',
-  CONSTRAINT: 'constraint',
-  ERROR: 'error',
-  EXPORT: 'export',
-  GPUS: 'gpus',
-  GRES: 'gres',
-  JOB_NAME: 'job-name',
-  OUTPUT: 'output',
-  MEM_PER_CPU: 'mem-per-cpu',
-  MEM_PER_NODE: 'mem',
-  OPEN_MODE: 'open-mode',
-  PARTITION: 'partition',
-  SIGNAL: 'signal',
-  TIMELIMIT: 'time',
-  WCKEY: 'wckey',
+/** The words of which the values of these options consist. */
+const keywordsByOption: Readonly<Record<string, string>> = {
+  exclusive: 'user mcs',
+  'gres-flags': 'disable-binding enforce-binding',
+  hint: 'compute_bound memory_bound multithread nomultithread',
+  'kill-on-invalid-dep': 'yes no',
+  'mail-type': `none begin end fail requeue all invalid_depend stage_out time_limit time_limit_90 time_limit_80
+    time_limit_50 array_tasks`,
+  'wait-all-nodes': '0 1',
 };
 
-export function readOptionVariables(env: SlurmContext['platform']['env']): Option[] {
-  return Object.entries(optionsByVariable).flatMap(([variable, name]) => {
-    const value = env[`SBATCH_${variable}`];
-    return value ? [{ name, value }] : [];
-  });
+/** The options whose variable is their name in capitals: SBATCH_JOB_NAME for --job-name. */
+const NAMED_VARIABLES = `account acctg-freq batch clusters constraint container core-spec cpus-per-gpu delay-boot
+  distribution error export gpus gpus-per-node gpus-per-task gpu-bind gpu-freq gres gres-flags hint input job-name
+  mem-bind mem-per-cpu mem-per-gpu network open-mode output partition power profile qos reservation signal
+  threads-per-core thread-spec wait-all-nodes wckey`;
+/** Likewise, for options without a value. */
+const FLAG_VARIABLES = `exclusive get-user-env ignore-pbs no-kill no-requeue overcommit requeue spread-job
+  use-min-nodes wait`;
+const optionsByVariable = {
+  ARRAY_INX: 'array',
+  BURST_BUFFER: 'bb',
+  MEM_PER_NODE: 'mem',
+  REQ_SWITCH: 'switches',
+  TIMELIMIT: 'time',
+};
+
+/** Reads the SBATCH_* variables. Throws BAD_ARGUMENT. */
+export function readOptionVariables(
+  env: SlurmContext['platform']['env'],
+  syntax: Syntax,
+): readonly Option[] {
+  const toEntries = (names: string) =>
+    names.split(/\s+/).map((name) => [name.toUpperCase().replaceAll('-', '_'), name] as const);
+  const valued = [...toEntries(NAMED_VARIABLES), ...Object.entries(optionsByVariable)].flatMap(
+    ([variable, name]) =>
+      env[`SBATCH_${variable}`] ? `--${name}=${env[`SBATCH_${variable}`]}` : [],
+  );
+  const flags = toEntries(FLAG_VARIABLES).flatMap(([variable, name]) =>
+    /^(0|no|off)$/i.test(env[`SBATCH_${variable}`] ?? 'no') ? [] : `--${name}`,
+  );
+  return readOptions([...valued, ...flags], syntax).options.all;
 }
 
 /** Parses the #SBATCH lines before the script's first command. Throws BAD_ARGUMENT. */
 export function parseDirectives(script: string, syntax: Syntax): readonly Option[] {
-  const found: Option[] = [];
-  for (const line of script.split('\n')) {
-    if (!/^\s*(#|$)/.test(line)) break;
-    if (!/^#SBATCH\s/.test(line)) continue;
-    const { options, operands } = readOptions(
-      splitWords(line.slice('#SBATCH'.length)),
-      syntax,
-      true,
+  // As in Slurm, the lines form one command line, so a value may be on the line after its option.
+  const words = listDirectives(script, '#SBATCH').flatMap(splitWords);
+  const { options, operands } = readOptions(words, syntax);
+  refuseHeterogeneousJob(operands);
+  if (operands.length > 0) failUsage(`Invalid directive found in batch script: ${operands[0]}`);
+  return options.all;
+}
+
+/** Returns what follows `prefix` in the comments before the script's first command. */
+export function listDirectives(script: string, prefix: string): string[] {
+  const lines = script.split('\n');
+  const end = lines.findIndex((line) => !/^\s*(#|$)/.test(line));
+  return lines
+    .slice(0, end < 0 ? undefined : end)
+    .flatMap((line) => (line.startsWith(prefix) ? line.slice(prefix.length) : []));
+}
+
+/** Throws BAD_ARGUMENT if the first operand starts a further component of the job. */
+export function refuseHeterogeneousJob([operand = '']: readonly string[]): void {
+  if (/^(hetjob|packjob|:)$/i.test(operand))
+    failUsage(
+      `heterogeneous jobs ("${operand}") are not supported: all nodes of a job get the same resources; request those of the largest component, or submit one job for each`,
     );
-    if (operands.length > 0)
-      failUsage(`Invalid directive found in batch script: ${operands[0]} (in "${line}")`);
-    found.push(...options.all);
+}
+
+/** Reads the file that an option names. Throws BAD_ARGUMENT. */
+export function readOptionFile({ name, value }: Option): string {
+  try {
+    return readFileSync(
+      name === 'export-file' && /^\d+$/.test(value) ? Number(value) : value,
+      'utf8',
+    );
+  } catch (error) {
+    return failUsage(`Invalid --${name} specification: ${(error as Error).message}`);
   }
-  return found;
 }
 
 /** Splits words with shell quoting but without expansion. `#` starts a comment. */
@@ -77,7 +130,14 @@ function splitWords(text: string): string[] {
   return words;
 }
 
+/** Throws BAD_ARGUMENT for a misspelt keyword, even in an option that has no effect. */
 export function warnAboutIgnored(call: SlurmContext, options: Options): void {
+  for (const [name, text] of Object.entries(keywordsByOption)) {
+    const keywords = text.split(/\s+/);
+    const unknown = options.list(name)?.find((word) => !keywords.includes(word.toLowerCase()));
+    if (unknown !== undefined)
+      failUsage(`Invalid --${name} specification "${unknown}": expected ${keywords.join(', ')}`);
+  }
   const names = options.all
     .filter(
       ({ name, value, isIgnored }) => isIgnored && !DEFAULT_BEHAVIOUR.test(`${name}=${value}`),

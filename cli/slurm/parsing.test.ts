@@ -44,8 +44,8 @@ describe('options', () => {
   });
 
   test('are read from a script up to its first command', () => {
-    const script = `#!/bin/sh\n\n#SBATCH -J "a # b" # it's\n##SBATCH -H\n#SBATCH --new 3 -n2\ntrue\n#SBATCH -c2`;
-    expect(formatOptions(parseDirectives(script, sbatch))).toBe('job-name=a # b new= ntasks=2');
+    const script = `#!/bin/sh\n\n#SBATCH -J "a # b" # it's\n##SBATCH -H\n#SBATCH --mem 3 -n2\ntrue\n#SBATCH -c2`;
+    expect(formatOptions(parseDirectives(script, sbatch))).toBe('job-name=a # b mem=3 ntasks=2');
     expect(() => parseDirectives('#SBATCH -J a b', sbatch)).toThrow('Invalid directive');
     expect(() => parseDirectives('#SBATCH -J "a', sbatch)).toThrow('Unmatched');
   });

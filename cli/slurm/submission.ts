@@ -8,9 +8,10 @@ import { createSubmitEnvironment, selectExported } from '../tasks/options/submit
 import { computeAllocation } from './allocation.ts';
 import { failUsage, requestTask, type SlurmContext } from './command.ts';
 import type { Options, Reader } from './getopt.ts';
+import { readOptionFile } from './job-options.ts';
 import { findTasksByNumber, parseJobId, toTaskName } from './jobs.ts';
 import { buildLaunchFields, getPartition, type JobStart } from './prologue.ts';
-import { createTimeReader, integer, limitSeconds, signalName } from './values.ts';
+import { createTimeReader, integer, limitSeconds, priority, signalName } from './values.ts';
 
 /** Slurm's default KillWait. Job scripts rely on this time to clean up. */
 export const KILL_WAIT_SECONDS = 30;
@@ -69,6 +70,8 @@ async function buildRequest(call: SlurmContext, submission: Submission): Promise
     call.report(`warning: ${text}`),
   );
   const { nodes, resources, constraints, tasks } = allocation;
+  if (nodes > 1 && (options.get('no-kill') ?? 'off') !== 'off')
+    failUsage("option '--no-kill' is not supported: a job ends when one of its nodes fails");
   const sealedEnv = buildEnvironment(call, options);
   const nice = options.get('nice') === '' ? DEFAULT_NICE : options.read('nice', integer);
   const notes = ['account', 'comment', 'wckey', 'dependency'].flatMap((option) =>
@@ -88,7 +91,7 @@ async function buildRequest(call: SlurmContext, submission: Submission): Promise
     ...(nodes > 1 && { gang: { ranks: nodes, endsWithFirst: true } }),
     constraints,
     queue: getPartition(options),
-    priority: (options.read('priority', integer) ?? 0) - (nice ?? 0),
+    priority: (options.read('priority', priority) ?? 0) - (nice ?? 0),
     ...(options.has('exclusive') && { exclusive: true }),
     ...(options.has('hold') && { held: true }),
     ...times,
@@ -108,7 +111,13 @@ function buildEnvironment(
   { platform: { env }, clusterVariables }: SlurmContext,
   options: Options,
 ): Record<string, string> {
-  const chosen = Object.entries(selectExported(env, options.get('export')));
+  const file = options.last('export-file');
+  const chosen = [
+    ...Object.entries(selectExported(env, options.get('export') ?? (file && 'NONE'))),
+    ...[...(file ? readOptionFile(file) : '').matchAll(/([^=\0]+)=([^\0]*)/g)].map(
+      ([, name, value]) => [name!, value!] as const,
+    ),
+  ];
   return {
     ...selectExported(env, 'HOME,USER,LOGNAME,SHELL'),
     ...Object.fromEntries(chosen.filter(([name]) => !PARENT_JOB_VARIABLES.test(name))),

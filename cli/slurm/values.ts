@@ -2,12 +2,13 @@
 import { constants } from 'node:os';
 import { InvalidArgumentError } from 'commander';
 import { limits } from '../../protocol/core/limits.ts';
-import { parseIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
+import { IndexSet, parseIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
 import { type TaskSignal, taskSignals } from '../../protocol/tasks/spec/signals.ts';
-import { createTimeParser, formatLocalTime } from '../format/times.ts';
+import { createTimeParser, formatLocalDate, formatLocalTime } from '../format/times.ts';
 import type { Reader } from './getopt.ts';
 
 const HOSTS_MAX = 65_536;
+const PRIORITY_MAX = 1_000_000;
 
 export const count: Reader<number> = {
   expected: 'a whole number from 1',
@@ -17,6 +18,11 @@ export const count: Reader<number> = {
 export const integer: Reader<number> = {
   expected: 'a whole number',
   read: (text) => (/^[+-]?\d{1,9}$/.test(text) ? Number(text) : undefined),
+};
+
+export const priority: Reader<number> = {
+  expected: 'a whole number, or TOP',
+  read: (text) => (/^top$/i.test(text) ? PRIORITY_MAX : integer.read(text)),
 };
 
 export const countRange: Reader<{ min: number; max: number }> = {
@@ -57,13 +63,32 @@ export const createTimeReader = (towards: 'future' | 'past'): Reader<number> => 
   expected: '16:00, 2027-01-31, 2027-01-31T16:00, now+1hour or now-2days',
   read(text) {
     try {
-      return createTimeParser(towards)(text);
+      return createTimeParser(towards)(normalizeTime(text, towards));
     } catch (error) {
       if (error instanceof InvalidArgumentError) return undefined;
       throw error;
     }
   },
 });
+
+const NAMED_TIMES = { elevenses: '11:00', fika: '15:00', teatime: '16:00' };
+
+/** Rewrites Slurm's `12/31/27-16:00`, `123127`, `12.31`, `4pm` and `teatime` in ISO's forms. */
+function normalizeTime(text: string, towards: 'future' | 'past'): string {
+  const toDate = (_: string, month: string, day: string, year?: string) => {
+    const [today, date] = [formatLocalDate(Date.now()), `${month}-${day}`];
+    const isNextYear = towards === 'future' && date < today.slice(5);
+    return `${year ? `20${year}` : Number(today.slice(0, 4)) + Number(isNextYear)}-${date}t`;
+  };
+  return text
+    .toLowerCase()
+    .replace(/elevenses|fika|teatime/, (name) => NAMED_TIMES[name as keyof typeof NAMED_TIMES])
+    .replace(
+      /(\d\d?)((?::\d\d){0,2}) ?([ap])m$/,
+      (_, hours, rest, half) => `${(hours % 12) + (half === 'p' ? 12 : 0)}${rest || ':00'}`,
+    )
+    .replace(/^(\d\d)[/.]?(\d\d)(?:[/.]?(\d\d))?(?:$|[-t ](?=\d\d?:))/, toDate);
+}
 
 export const signalName: Reader<TaskSignal> = {
   expected: `one of ${taskSignals.map((name) => name.slice(3)).join(' ')}, or its number`,
@@ -74,14 +99,27 @@ export const signalName: Reader<TaskSignal> = {
 };
 
 export const arrayIndices: Reader<{ indices: string; atOnce?: number }> = {
-  expected: `indices such as 0-15, 1,3,5-9, 0-15:4 or 0-15%4, each once, ${limits.arrayElements} at the most`,
+  expected: `indices such as 0-15, 1,3,5-9, 0-15:4 or 0-15%4, ${limits.arrayElements} at the most`,
   read(text) {
-    const [, indices = '', atOnce] = /^\[?([^%\]]+)\]?(?:%(\d+))?\]?$/.exec(text) ?? [];
+    const [, list = '', atOnce] = /^\[?([^%\]]+?),?\]?(?:%(\d+))?\]?$/.exec(text) ?? [];
+    const indices = parseIndices(list) ? list : mergeRanges(list);
     const size = parseIndices(indices)?.count;
     if (size === undefined || size > limits.arrayElements) return undefined;
     return { indices, ...(Number(atOnce) > 0 && { atOnce: Number(atOnce) }) };
   },
 };
+
+/** Returns the union of ranges that overlap; an empty text if one is malformed or too large. */
+function mergeRanges(list: string): string {
+  const union = new IndexSet();
+  for (const part of list.split(',')) {
+    const indices = parseIndices(part);
+    if (indices === undefined || Math.max(indices.count, union.size) > limits.arrayElements)
+      return '';
+    for (const index of indices) union.add(index);
+  }
+  return union.toString();
+}
 
 export const hostList: Reader<string[]> = {
   expected: 'hosts such as a,b or node[01-04,7]',

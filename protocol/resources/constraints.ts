@@ -27,6 +27,11 @@ export const constraint = z.strictObject({
     .max(1_000_000)
     .optional()
     .describe('At most this many tasks with this name per attribute value'),
+  or: z
+    .array(z.strictObject({ attribute: z.string().min(1).max(128), equals: value.optional() }))
+    .max(32)
+    .optional()
+    .describe('Alternatives: an agent with one of these attributes (and values) also matches'),
   because: value
     .optional()
     .describe('The reason that is shown for an agent that fails this constraint'),

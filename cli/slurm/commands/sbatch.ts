@@ -11,8 +11,11 @@ import { Options } from '../getopt.ts';
 import {
   IGNORED_JOB_OPTIONS,
   JOB_OPTIONS,
+  listDirectives,
   parseDirectives,
+  REFUSED_JOB_OPTIONS,
   readOptionVariables,
+  refuseHeterogeneousJob,
   warnAboutIgnored,
 } from '../job-options.ts';
 import { findJobs } from '../jobs.ts';
@@ -21,16 +24,21 @@ import { arrayIndices } from '../values.ts';
 
 export const sbatch: SlurmCommand = {
   usage: 'sbatch [OPTIONS] [SCRIPT [ARGUMENTS]]',
-  options: `${JOB_OPTIONS} a|array= no-requeue requeue parsable W|wait wrap=`,
-  ignored: `${IGNORED_JOB_OPTIONS} batch= export-file= get-user-env? ignore-pbs kill-on-invalid-dep= wait-all-nodes=`,
+  options: `${JOB_OPTIONS} a|array= no-requeue requeue parsable W|wait wrap= export-file= ignore-pbs
+    wait-all-nodes=`,
+  ignored: `${IGNORED_JOB_OPTIONS} get-user-env? kill-on-invalid-dep=`,
+  refused: { ...REFUSED_JOB_OPTIONS, 'batch=': 'use --constraint, which applies to all nodes' },
   endsAtOperand: true,
   async run(call, commandLine, [path, ...words]) {
+    refuseHeterogeneousJob([path ?? '']);
     const script = await readScript(call, commandLine.get('wrap'), path);
-    const options = new Options([
-      ...parseDirectives(script.toString(), sbatch),
-      ...readOptionVariables(call.platform.env),
-      ...commandLine.all,
-    ]);
+    const directives = commandLine.has('wrap') ? [] : parseDirectives(script.toString(), sbatch);
+    const variables = readOptionVariables(call.platform.env, sbatch);
+    const options = new Options([...directives, ...variables, ...commandLine.all]);
+    const given = new Options([...directives, ...commandLine.all]);
+    if (['mem', 'mem-per-cpu', 'mem-per-gpu'].filter((each) => given.has(each)).length > 1)
+      failUsage('--mem, --mem-per-cpu, and --mem-per-gpu are mutually exclusive.');
+    if (!options.has('ignore-pbs')) checkForeignDirectives(call, script.toString());
     warnAboutIgnored(call, options);
     const name =
       options.get('job-name') || basename(path ?? (commandLine.has('wrap') ? 'wrap' : 'sbatch'));
@@ -77,6 +85,15 @@ async function readScript(
       'Batch script contains DOS line breaks (\\r\\n) instead of expected UNIX line breaks (\\n).',
     );
   return script;
+}
+
+/** Slurm would translate these. A script that also has #SBATCH lines is written for both systems. */
+function checkForeignDirectives(call: SlurmContext, script: string): void {
+  const prefix = ['#PBS ', '#BSUB '].find((each) => listDirectives(script, each).length > 0);
+  if (prefix === undefined) return;
+  const text = `${prefix}lines are not translated: write #SBATCH lines, or add --ignore-pbs`;
+  if (listDirectives(script, '#SBATCH').length === 0) failUsage(text);
+  call.report(`warning: ${text}`);
 }
 
 function buildFields(options: Options, name: string): Partial<SubmitInput> {

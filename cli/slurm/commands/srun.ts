@@ -12,7 +12,12 @@ import { taskToExitCode } from '../../tasks/task-end.ts';
 import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
 import type { Options } from '../getopt.ts';
 import { toJobState } from '../job.ts';
-import { IGNORED_JOB_OPTIONS, JOB_OPTIONS, warnAboutIgnored } from '../job-options.ts';
+import {
+  IGNORED_JOB_OPTIONS,
+  JOB_OPTIONS,
+  REFUSED_JOB_OPTIONS,
+  warnAboutIgnored,
+} from '../job-options.ts';
 import { JOB_DIRECTORY_VARIABLE } from '../prologue.ts';
 import { buildStepVariables } from '../steps/layout.ts';
 import { submitJob } from '../submission.ts';
@@ -28,6 +33,7 @@ export const srun: SlurmCommand = {
   ignored: `${IGNORED_JOB_OPTIONS} accel-bind= bcast? compress? cpu-bind= cpu_bind= X|disable-status epilog= I|immediate?
     mpi= msg-timeout= E|preserve-env prolog= quit-on-interrupt resv-ports? slurmd-debug= task-epilog= task-prolog=
     T|threads= W|wait= x11? serve-steps`,
+  refused: REFUSED_JOB_OPTIONS,
   endsAtOperand: true,
   async run(call, options, words) {
     const { env } = call.platform;

@@ -175,7 +175,8 @@ const USER_VARIABLES =
   /^(HOME|USER|LOGNAME|USERNAME|MAIL|SHELL|XDG_.*|DBUS_SESSION_BUS_ADDRESS|SSH_AUTH_SOCK|SUDO_.*)$/;
 
 export function selectExported(env: Environment, selection = 'ALL'): Record<string, string> {
-  const words = selection.split(',').map((word) => word.trim());
+  // As in Slurm, a comma between quotes is part of the value, and so are the quotes.
+  const words = (selection.match(/(?:"[^"]*"|'[^']*'|[^,])+/g) ?? []).map((word) => word.trim());
   const isNamed = (word: string) => words.some((each) => each.toUpperCase() === word);
   if (isNamed('NONE') || isNamed('NIL')) return {};
   const isViaNpm = env.npm_command !== undefined || env.npm_lifecycle_event !== undefined;

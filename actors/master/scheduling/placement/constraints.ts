@@ -14,7 +14,7 @@ export interface SpreadRule {
 
 interface Rule {
   readonly constraint: Constraint;
-  readonly holds: (value: string | undefined) => boolean;
+  readonly holds: (agent: OpenAgent) => boolean;
 }
 
 export class Constraints {
@@ -34,8 +34,7 @@ export class Constraints {
   }
 
   allow(agent: OpenAgent): boolean {
-    for (const { constraint, holds } of this.rules)
-      if (!holds(getAttribute(agent, constraint.attribute))) return false;
+    for (const { holds } of this.rules) if (!holds(agent)) return false;
     return true;
   }
 
@@ -53,9 +52,7 @@ export class Constraints {
 
   /** Returns the first constraint that the agent violates. */
   findViolated(agent: OpenAgent): Constraint | undefined {
-    return this.rules.find(
-      ({ constraint, holds }) => !holds(getAttribute(agent, constraint.attribute)),
-    )?.constraint;
+    return this.rules.find(({ holds }) => !holds(agent))?.constraint;
   }
 }
 
@@ -83,19 +80,28 @@ function compileConstraint(constraint: Constraint): Rule['holds'] {
   const isLike = like === undefined ? undefined : compileMatcher(like);
   const values = among && new Set(among);
   const needsValue = unique === true || atMost !== undefined;
-  return (value) =>
+  const accepts = (value: string | undefined) =>
     (exists === undefined || (value !== undefined) === exists) &&
     (equals === undefined || value === equals) &&
     (not === undefined || value !== not) &&
     (values === undefined || (value !== undefined && values.has(value))) &&
     (isLike === undefined || (value !== undefined && isLike(value))) &&
     (!needsValue || value !== undefined);
+  const { attribute, or = [] } = constraint;
+  if (or.length === 0) return (agent) => accepts(getAttribute(agent, attribute));
+  const alternatives = or.map((one) => compileConstraint({ ...one, exists: true }));
+  return (agent) =>
+    accepts(getAttribute(agent, attribute)) || alternatives.some((holds) => holds(agent));
 }
 
 /** Explains why the agent violates the constraint. */
 export function explainViolation(constraint: Constraint, agent: OpenAgent): string {
-  const { attribute, because } = constraint;
+  const { attribute, because, or } = constraint;
   if (because !== undefined) return because;
+  if (or !== undefined) {
+    const others = or.map((one) => formatConstraint({ ...one, exists: !one.equals || undefined }));
+    return `the task requires that ${[formatConstraint(constraint), ...others].join(' or ')}`;
+  }
   if (getAttribute(agent, attribute) === undefined) return `it has no attribute ${attribute}`;
   return `the task requires that ${formatConstraint(constraint)}`;
 }
