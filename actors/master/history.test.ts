@@ -207,3 +207,18 @@ test('at whatever step of a batch the leader dies, each task is kept and counted
     [leader, standby] = [standby, master(`n${delayMs}`)];
   }
 }, 60_000);
+
+test("the last attempt's report reaches the history, and the next leader", () => {
+  const first = started();
+  const second = master('m2');
+  let launches = 0;
+  agent.onLaunch = ({ attemptId }) =>
+    agent.status(attemptId, 'TASK_FAILED', { exitCode: 1, report: `attempt ${++launches}` });
+  const taskId = past({ keepsReport: true, retry: { attempts: 2 } });
+  failOver(first, second);
+  const { attempt, earlierAttempts } = cluster.get(taskId);
+  expect([attempt, ...earlierAttempts!].map((one) => one?.report)).toEqual([
+    'attempt 2',
+    undefined,
+  ]);
+});

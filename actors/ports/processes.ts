@@ -4,7 +4,7 @@
  */
 
 import type { TerminalSize } from '../../protocol/agents/attachment.ts';
-import type { ProcessSettings } from '../../protocol/tasks/spec/process-settings.ts';
+import type { OutputName, ProcessSettings } from '../../protocol/tasks/spec/process-settings.ts';
 import type { SignalTarget, TaskSignal } from '../../protocol/tasks/spec/signals.ts';
 import type { Rlimits } from '../../protocol/tasks/spec/task-limits.ts';
 import type { TaskReason } from '../../protocol/tasks/task-states.ts';
@@ -180,7 +180,7 @@ export interface Processes {
    */
   readOutput(
     sandbox: string,
-    stream: 'stdout' | 'stderr',
+    stream: OutputName,
     offset: number,
     length: number,
   ): { readonly bytes: Uint8Array; readonly size: number; readonly from?: number } | undefined;

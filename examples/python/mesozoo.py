@@ -75,6 +75,7 @@ class Request(TypedDict, total=False):
     secrets: Mapping[str, str]
     cwd: str
     umask: str
+    keepsReport: bool
     files: Sequence[Mapping[str, str | bool]]
     output: Output
     artifacts: Sequence[str]

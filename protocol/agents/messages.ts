@@ -31,7 +31,8 @@ import { limits } from '../core/limits.ts';
 import type { ExecutorInfo, ExecutorProgram, StatusDetails } from '../frameworks/executor-api.ts';
 import type { FrameworkInfo } from '../frameworks/framework-info.ts';
 import { checkResults } from '../tasks/check-results.ts';
-import { signalTargets, taskSignals } from '../tasks/spec/signals.ts';
+import { outputNames } from '../tasks/spec/process-settings.ts';
+import { type SignalTarget, signalTargets, taskSignals } from '../tasks/spec/signals.ts';
 import type { TaskInfo } from '../tasks/spec/task-info.ts';
 import { type TaskState, taskReasons } from '../tasks/task-states.ts';
 import { terminalSize } from './attachment.ts';
@@ -101,6 +102,9 @@ const userFields = { hasUsers: optional(flag) };
 /** The user who was authorized to attach or exec. Absent for `local`. */
 const user = optional(record({ name: longText, credentialVersion: optional(longText) }));
 
+const [isNamedTarget, isStepNumber] = [oneOf(signalTargets), integer()];
+const signalTarget = check<SignalTarget>((value) => isNamedTarget(value) || isStepNumber(value));
+
 const fromMaster = { masterId, epoch };
 
 const masterMessages = {
@@ -157,7 +161,7 @@ const masterMessages = {
   readOutput: {
     requestId,
     attemptId,
-    stream: oneOf(['stdout', 'stderr']),
+    stream: oneOf(outputNames),
     offset: integer(),
     length: integer(1),
   },
@@ -188,7 +192,7 @@ const masterMessages = {
     buffered: optional(record({ stdin: requestText, timeoutMs: milliseconds })),
   },
   /** Delivered at most once, even if the message is repeated. */
-  signal: { requestId, attemptId, signal: oneOf([...taskSignals]), to: oneOf([...signalTargets]) },
+  signal: { requestId, attemptId, signal: oneOf([...taskSignals]), to: signalTarget },
   /**
    * Checks that `account` (default: the agent's) can see the directory, and `markerFile`
    * if one is named.
@@ -265,6 +269,8 @@ const statusUpdate = record({
   pid: optional(integer()),
   /** Set for a task with an image. `address` is set unless it uses the host's network. */
   container: optional(record({ id: text(128), network: text(128), address: optional(text(64)) })),
+  /** The report file of an ended attempt. */
+  report: optional(text(limits.reportBytes)),
   /** The total usage of an ended attempt. `memMiB` is the observed peak. */
   used: optional(
     record({

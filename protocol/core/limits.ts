@@ -294,6 +294,8 @@ export const limits = {
   numbersPerList: 5000,
   /** History entries kept in a task's znode. */
   taskHistory: 32,
+  /** The report of a task, which is stored in its znode and in the history. */
+  reportBytes: 32 * 1024,
   outputChunkBytes: 64 * 1024,
   /**
    * Each output stream in the reply to `mz.task.exec`. Both fit into a message even after JSON

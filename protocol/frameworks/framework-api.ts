@@ -26,6 +26,7 @@ import { constraints } from '../resources/constraints.ts';
 import { mesosResources, roleName } from '../resources/mesos-resources.ts';
 import { volumeName } from '../resources/volumes.ts';
 import { type ExecReply, execFields, validateExecRequest } from '../tasks/exec-api.ts';
+import { outputNames } from '../tasks/spec/process-settings.ts';
 import { id, idValue, nanoseconds, signalFields } from '../tasks/spec/task-info.ts';
 import type { TaskReplies } from '../tasks/task-api.ts';
 import { gang } from '../tasks/task-request.ts';
@@ -231,7 +232,7 @@ export const frameworkCall = z.discriminatedUnion('type', [
        * while.
        */
       agent_id: id.optional(),
-      stream: z.enum(['stdout', 'stderr']).default('stdout'),
+      stream: z.enum(outputNames).default('stdout'),
       offset: z.int().min(0).default(0),
       length: z.int().min(1).max(limits.outputChunkBytes).default(limits.outputChunkBytes),
     }),

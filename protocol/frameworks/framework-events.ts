@@ -84,6 +84,8 @@ export interface TaskStatus extends Readonly<StatusDetails> {
    */
   readonly not_executed?: boolean;
   readonly used?: Used | undefined;
+  /** Mesozoo extension: the report of an ended task that has `keepsReport`. */
+  readonly report?: string | undefined;
 }
 
 export interface MasterInfo {

@@ -3,7 +3,7 @@ import type { TaskStatus } from '../frameworks/framework-events.ts';
 import type { TaskReason } from '../tasks/task-states.ts';
 
 export interface WireStatus
-  extends Omit<TaskStatus, 'state' | 'reason' | 'exit_code' | 'signal' | 'used'> {
+  extends Omit<TaskStatus, 'state' | 'reason' | 'exit_code' | 'signal' | 'used' | 'report'> {
   readonly state: string;
   readonly reason?: string | undefined;
   readonly unreachable_time?: { readonly nanoseconds: number };
@@ -74,6 +74,7 @@ export function toWireStatus(status: TaskStatus, isPartitionAware = false): Wire
     not_executed,
     signal,
     used: _,
+    report: __,
     reason: internalReason,
     ...fields
   } = status;

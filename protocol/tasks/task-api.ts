@@ -20,6 +20,7 @@ import {
   validateExecRequest,
 } from './exec-api.ts';
 import type { HistoryView, UsageRow } from './history-api.ts';
+import { outputNames } from './spec/process-settings.ts';
 import type { FileAccess, InputSource } from './spec/task-files.ts';
 import { signalFields } from './spec/task-info.ts';
 import type { WaitReply } from './task-completion.ts';
@@ -344,10 +345,10 @@ export const taskEndpoints = {
     webUi: true,
   }),
   'task.output': defineEndpoint({
-    description: "Reads a range of a task's stdout or stderr.",
+    description: "Reads a range of a task's stdout, stderr or report.",
     request: z.strictObject({
       taskId,
-      stream: z.enum(['stdout', 'stderr']).default('stdout'),
+      stream: z.enum(outputNames).default('stdout'),
       offset: z.int().min(0).default(0),
       length: z.int().min(1).max(limits.outputChunkBytes).default(limits.outputChunkBytes),
       rank: rank.describe('For a gang: the rank'),

@@ -27,6 +27,8 @@ export interface AttemptView extends HealthView {
   readonly exitCode?: number;
   readonly signal?: string;
   readonly used?: Used | undefined;
+  /** With `keepsReport`: the report of the last attempt, once it has ended. Of a gang, rank 0's. */
+  readonly report?: string | undefined;
   /** For a gang, by rank. The fields above then cover all ranks, and name the agent of rank 0. */
   readonly ranks?: readonly RankView[];
 }

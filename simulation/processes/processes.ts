@@ -115,7 +115,7 @@ export class HostProcesses {
       },
       usage: (identity) => this.usage(identity),
       readOutput: (sandbox, stream, offset, length) => {
-        const bytes = this.sandboxes.get(sandbox)?.output[stream];
+        const bytes = stream === 'report' ? undefined : this.sandboxes.get(sandbox)?.output[stream];
         if (bytes === undefined) return undefined;
         return { bytes: bytes.slice(offset, offset + length), size: bytes.length };
       },

@@ -238,6 +238,10 @@ export class AttemptRunner implements AttemptControl {
     storeResults(this.deps.files, attempt, statusNow, (status) => {
       const counted = status.used ? { ...status, used: { ...status.used, ...written } } : status;
       attempt.end = withTimes(counted, end, attempt.started!, this.now());
+      const report =
+        attempt.task!.info.command!.keepsReport &&
+        this.getProcessExecutor(attempt).readReport?.(attempt.attemptId);
+      if (report) attempt.end = { ...attempt.end, report };
       attempt.lifecycle.send({ type: 'EXITED' });
     });
   }

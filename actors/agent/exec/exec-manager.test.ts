@@ -85,3 +85,10 @@ it('a command beyond the limit is rejected until others have ended', () => {
   exec({ requestId: 'later' });
   expect(answer().token).toBeDefined();
 });
+
+it("a streamed command gets SIGINT once for each of its client's interrupts", () => {
+  const { exec, sendFromClient, execs } = running();
+  exec();
+  for (const interrupts of [0, 1, 1, 0, 1, 2]) sendFromClient({ ...heartbeat, interrupts });
+  expect(execs[0]!.signals).toEqual(['SIGINT', 'SIGINT']);
+});

@@ -8,6 +8,7 @@ import { countCompleteUtf8Bytes, encode, toJsonData } from '../../../protocol/co
 import type { AttemptId, TaskId } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { createSubjects, type Subjects } from '../../../protocol/nats/subjects.ts';
+import type { OutputName } from '../../../protocol/tasks/spec/process-settings.ts';
 import type { OutputChunk } from '../../../protocol/tasks/task-views.ts';
 import type { Clock, Timer, Transport } from '../../ports/actor.ts';
 import type { Processes } from '../../ports/processes.ts';
@@ -60,7 +61,7 @@ export class OutputStreamer {
 
   read(
     requested: AttemptId,
-    stream: Stream,
+    stream: OutputName,
     offset: number,
     length: number,
   ): { found: boolean; data: Uint8Array; offset: number; size: number } {
@@ -68,7 +69,7 @@ export class OutputStreamer {
     const bounded = Math.min(length, limits.outputChunkBytes);
     const piece = this.options.processes.readOutput(attemptId, stream, offset, bounded);
     const from = piece?.from ?? offset;
-    this.options.rotation?.read(attemptId, stream, from);
+    if (stream !== 'report') this.options.rotation?.read(attemptId, stream, from);
     this.options.onRead(attemptId);
     return {
       found: piece !== undefined || this.options.knows(attemptId),

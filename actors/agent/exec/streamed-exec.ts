@@ -50,6 +50,7 @@ export class StreamedExec {
   private inbox: string | undefined;
   private size: ExecSpec['terminal'];
   private silentMs = 0;
+  private interrupts = 0;
   private timer: Timer;
 
   constructor(deps: StreamedExecDeps, options: Options) {
@@ -94,11 +95,18 @@ export class StreamedExec {
     else if (message.type !== 'connect') this.channels.get(message.channel)?.receive(message);
   }
 
-  private onHeartbeat({ inbox, input, size }: AttachedClientMessages['clientHeartbeat']): void {
+  private onHeartbeat({
+    inbox,
+    input,
+    size,
+    interrupts,
+  }: AttachedClientMessages['clientHeartbeat']): void {
     if (!isInbox(inbox)) return;
     const isNew = this.inbox === undefined;
     this.inbox = inbox;
     if (isNew) this.start(input);
+    if (interrupts > this.interrupts) this.command?.signal('SIGINT');
+    this.interrupts = Math.max(this.interrupts, interrupts);
     if (size && this.size && (size.columns !== this.size.columns || size.rows !== this.size.rows)) {
       this.size = size;
       this.command?.resize(size);

@@ -51,6 +51,8 @@ export interface ProcessBackedExecutor<Own extends Handle = Handle> {
   resize(handle: Own, size: TerminalSize): void;
   /** Returns undefined if no process of the attempt is running. */
   usage(handle: Own): ProcessUsage | undefined;
+  /** Returns the report of an attempt that has exited, if it wrote one. */
+  readReport?(attemptId: AttemptId): string | undefined;
   /** Runs a command inside the attempt, for checks and `mesozoo exec`. */
   execInTask?(task: AssignedTask, handle: Own, spec: ExecSpec, handlers: ExecHandlers): ExecProcess;
   /**

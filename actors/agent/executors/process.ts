@@ -1,5 +1,6 @@
 /** Runs an attempt as a process in its own session. Its sandbox is named after the attempt id. */
 
+import { limits } from '../../../protocol/core/limits.ts';
 import { toExecLaunchSpec } from '../../ports/exec.ts';
 import {
   NOT_EXECUTED,
@@ -50,6 +51,11 @@ export function processExecutor(
     setCpuWeight: (identity, cpus) => processes.setCpuWeight?.(identity, cpus),
     resize: (identity, size) => processes.resize(identity, size),
     usage: (identity) => processes.usage(identity),
+    readReport: (attemptId) => {
+      const bytes = processes.readOutput(attemptId, 'report', 0, limits.reportBytes)?.bytes;
+      // Control characters would take six times the space in JSON.
+      return bytes && new TextDecoder().decode(bytes).replace(/[^\P{Cc}\t\n]/gu, ' ');
+    },
   };
 }
 

@@ -1,6 +1,7 @@
 /** A fake Processes port whose processes the test controls. */
 
 import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
+import type { OutputName } from '../../../protocol/tasks/spec/process-settings.ts';
 import type { TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
 import type { ExecHandlers, ProbeResult, ProbeTarget } from '../../ports/exec.ts';
 import type {
@@ -141,7 +142,7 @@ export class FakeProcesses implements Processes {
     return undefined;
   }
 
-  readOutput(sandbox: string, stream: 'stdout' | 'stderr', offset: number, length: number) {
+  readOutput(sandbox: string, stream: OutputName, offset: number, length: number) {
     const content = this.outputs.get(`${sandbox}/${stream}`);
     if (content === undefined) return undefined;
     return { bytes: content.slice(offset, offset + length), size: content.length };
@@ -194,7 +195,7 @@ export class FakeProcesses implements Processes {
     if (watcher !== undefined) this.clock.soon(() => watcher(end));
   }
 
-  write(sandbox: string, stream: 'stdout' | 'stderr', text: string | Uint8Array): void {
+  write(sandbox: string, stream: OutputName, text: string | Uint8Array): void {
     const name = `${sandbox}/${stream}`;
     this.outputs.set(
       name,

@@ -22,6 +22,7 @@ import type {
 import type { OperationStatus } from '../../../protocol/frameworks/operation-api.ts';
 import type { MesosResource } from '../../../protocol/resources/mesos-resources.ts';
 import type { ExecInput } from '../../../protocol/tasks/exec-api.ts';
+import type { OutputName } from '../../../protocol/tasks/spec/process-settings.ts';
 import type { SignalTarget, TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
 import type {
   CallBody,
@@ -248,7 +249,7 @@ export class Scheduler {
     target: {
       taskId: Id;
       agentId?: Id;
-      stream?: 'stdout' | 'stderr';
+      stream?: OutputName;
       offset?: number;
       length?: number;
     },

@@ -11,7 +11,7 @@ import { statusDetails } from '../../../protocol/frameworks/executor-api.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 
 /**
- * Limit on an update, not counting its message, which is truncated, and an executor's data and
+ * Limit on an update, not counting its message, which is truncated, its report, and an executor's data and
  * labels.
  */
 const UPDATE_BYTES = 4096;
@@ -59,7 +59,8 @@ function exceedsLimits(message: AgentMessage): boolean {
   }
 }
 
-function isInvalidUpdate({ message, ...update }: StatusUpdate): boolean {
+function isInvalidUpdate({ message, report, ...update }: StatusUpdate): boolean {
+  if (report !== undefined && /[^\P{Cc}\t\n]/u.test(report)) return true;
   if ((update.used?.cpuSeconds ?? 0) > CPU_SECONDS_MAX) return true;
   if (jsonLength(update) > limits.statusDetailsBytes + UPDATE_BYTES) return true;
   return update.details !== undefined && !statusDetails.strict().safeParse(update.details).success;

@@ -34,6 +34,7 @@ export interface TransitionDetails {
   readonly notExecuted?: boolean;
   readonly details?: StatusUpdate['details'];
   readonly used?: StatusUpdate['used'];
+  readonly report?: string | undefined;
   readonly signal?: string;
 }
 

@@ -7,7 +7,7 @@ import { limits } from '../../../protocol/core/limits.ts';
 import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
 import { toWaitStatus } from '../../../protocol/mesos/wait-status.ts';
 import { type CheckResults, HEALTH_REASON } from '../../../protocol/tasks/check-results.ts';
-import type { TaskState } from '../../../protocol/tasks/task-states.ts';
+import { isFinal, type TaskState } from '../../../protocol/tasks/task-states.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Clock } from '../../ports/actor.ts';
 import { buildContainerStatus } from '../../shared/scheduler/container-status.ts';
@@ -159,6 +159,7 @@ export function buildStatus(
     ...(transition.notExecuted && { not_executed: true }),
     ...(transition.signal !== undefined && { signal: transition.signal }),
     ...(transition.used !== undefined && { used: transition.used }),
+    ...(transition.report !== undefined && isFinal(state) && { report: transition.report }),
     ...(state === 'TASK_RUNNING' && launch.checks && toMesosCheckFields(launch.checks)),
     ...(state === 'TASK_KILLED' && transition.reason === HEALTH_REASON && { healthy: false }),
   };

@@ -6,7 +6,7 @@ import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { type ExecTarget, runExecSession } from '../../tasks/attached/exec.ts';
+import { requestExec, runExecSession } from '../../tasks/attached/exec.ts';
 import { findLiveTask } from '../../tasks/lookup.ts';
 
 interface ExecOptions {
@@ -17,9 +17,6 @@ interface ExecOptions {
 }
 
 const DEFAULT_TERMINAL_SIZE = { columns: 80, rows: 24 };
-/** How long to wait for the task to start, so that `exec` can directly follow `submit --detach`. */
-const START_TIMEOUT_MS = 5000;
-const RETRY_MS = 100;
 
 export function addExec(program: Command, deps: CommandDeps): void {
   const command = program
@@ -76,21 +73,4 @@ async function runExec(
     throw new MesozooError('LAUNCH_FAILED', `exec in task ${taskId} failed: ${failure}`);
   if (context.json) context.printJson({ taskId, attemptId: target.attemptId, exitCode });
   return exitCode;
-}
-
-async function requestExec({ connection }: Context, request: object): Promise<ExecTarget> {
-  const { clock } = connection.ports;
-  const untilMs = clock.monotonicMs() + START_TIMEOUT_MS;
-  for (;;) {
-    try {
-      // Safe to resend: the command starts only after this client has attached.
-      return await connection.request(connection.subjects.task('exec'), request, {
-        idempotent: true,
-      });
-    } catch (error) {
-      const isEarly = error instanceof MesozooError && error.code === 'NOT_RUNNING';
-      if (!isEarly || clock.monotonicMs() > untilMs) throw error;
-    }
-    await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
-  }
 }

@@ -11,24 +11,34 @@ import {
   OUTPUT_CHANNELS,
   type TerminalSize,
 } from '../../../protocol/agents/attachment.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Context, InputSource, Output } from '../../core/context.ts';
 import { signalToExitCode } from '../../core/exit-codes.ts';
 import { Attachment } from './attachment.ts';
 import { withEscape } from './escape.ts';
+
+/** How long to wait for the task to start, so that `exec` can directly follow `submit --detach`. */
+const START_TIMEOUT_MS = 5000;
+const RETRY_MS = 100;
 
 export interface ExecTarget {
   readonly attemptId: string;
   readonly subject: string;
 }
 
-/**
- * Resolves when the command exits. `size` is set if it runs in a terminal. Disconnecting early
- * kills the command.
- */
+interface ExecSessionOptions {
+  readonly interactive: boolean;
+  /** Set if the command runs in a terminal. */
+  readonly size: TerminalSize | undefined;
+  /** The first Ctrl-C or SIGTERM sends SIGINT to the command, instead of disconnecting. */
+  readonly forwardsInterrupt?: boolean;
+}
+
+/** Resolves when the command exits. Disconnecting early kills the command. */
 export async function runExecSession(
   context: Context,
   target: ExecTarget,
-  { interactive, size }: { readonly interactive: boolean; readonly size: TerminalSize | undefined },
+  { interactive, size, forwardsInterrupt = false }: ExecSessionOptions,
 ): Promise<ExecEnd> {
   const { promise: ended, resolve: end } = Promise.withResolvers<ExecEnd>();
   const disconnect = (signal = 'SIGINT') => end({ exitCode: signalToExitCode(signal) });
@@ -47,9 +57,12 @@ export async function runExecSession(
   forwardOutput(attachment, OUTPUT_CHANNELS.stdout, context.json ? context.stderr : context.stdout);
   forwardOutput(attachment, OUTPUT_CHANNELS.stderr, context.stderr);
   if (source !== undefined) forwardInput(attachment, source);
+  let interrupts = 0;
   const listeners = [
     source,
-    context.onInterrupt(disconnect),
+    context.onInterrupt((signal) =>
+      forwardsInterrupt && ++interrupts === 1 ? attachment.interrupt() : disconnect(signal),
+    ),
     context.onOutputClosed(() => attachment.close()),
     terminal?.onResize(() => attachment.resize(terminal.size())),
   ];
@@ -87,4 +100,22 @@ function forwardOutput(attachment: Attachment, number: number, output: Output): 
   };
   attachment.setChannel(number, channel);
   channel.sendAck();
+}
+
+/** Requests a streamed exec command. Rejects with MesozooError. */
+export async function requestExec({ connection }: Context, request: object): Promise<ExecTarget> {
+  const { clock } = connection.ports;
+  const untilMs = clock.monotonicMs() + START_TIMEOUT_MS;
+  for (;;) {
+    try {
+      // Safe to resend: the command starts only after this client has attached.
+      return await connection.request(connection.subjects.task('exec'), request, {
+        idempotent: true,
+      });
+    } catch (error) {
+      const isEarly = error instanceof MesozooError && error.code === 'NOT_RUNNING';
+      if (!isEarly || clock.monotonicMs() > untilMs) throw error;
+    }
+    await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
+  }
 }

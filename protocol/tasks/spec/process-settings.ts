@@ -12,7 +12,17 @@ export const processSettingFields = {
     .regex(/^0?[0-7]{3}$/, 'three octal digits, for example 022')
     .optional()
     .describe('The file mode creation mask, in octal: `022`'),
+  keepsReport: z
+    .boolean()
+    .optional()
+    .describe(
+      'Keeps the first 32 KiB of the text file `report` in the sandbox as `attempt.report` when the attempt ends',
+    ),
 };
+
+/** The files in a sandbox that the agent serves as output. */
+export const outputNames = ['stdout', 'stderr', 'report'] as const;
+export type OutputName = (typeof outputNames)[number];
 
 export type ProcessSettings = Readonly<z.output<z.ZodObject<typeof processSettingFields>>>;
 

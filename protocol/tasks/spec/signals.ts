@@ -11,10 +11,15 @@ export type TaskSignal = (typeof taskSignals)[number];
 
 /**
  * `all`: every process of the task. `command`: its main process. `steps`: the processes that have
- * STEP_VARIABLE.
+ * STEP_VARIABLE. A number: the processes whose STEP_VARIABLE has that value.
  */
 export const signalTargets = ['all', 'command', 'steps'] as const;
-export type SignalTarget = (typeof signalTargets)[number];
+export type SignalTarget = (typeof signalTargets)[number] | number;
 
 /** Set by `srun` in the environment of job steps, to distinguish them from the batch script. */
 export const STEP_VARIABLE = 'MESOZOO_STEP';
+
+/** Whether a process with this /proc/PID/environ belongs to the step `to`, or to any step. */
+export function isInStep(environment: string | undefined, to: 'steps' | number): boolean {
+  return `\0${environment}`.includes(`\0${STEP_VARIABLE}=${to === 'steps' ? '' : `${to}\0`}`);
+}

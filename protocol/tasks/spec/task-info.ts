@@ -103,10 +103,10 @@ export const windowSize = z.object({ columns: cells, rows: cells });
 export const signalFields = {
   signal: z.enum(taskSignals),
   to: z
-    .enum(signalTargets)
+    .union([z.enum(signalTargets), z.int().min(0)], 'all, command, steps, or the number of a step')
     .default('all')
     .describe(
-      'All processes of the task, only its main process, or the `srun` steps (those with MESOZOO_STEP)',
+      'All processes of the task, only its main process, the `srun` steps (those with MESOZOO_STEP), or the step with this number',
     ),
 };
 

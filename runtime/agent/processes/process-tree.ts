@@ -6,8 +6,8 @@
 import { dirname } from 'node:path';
 import type { ProcessUsage } from '../../../actors/ports/processes.ts';
 import {
+  isInStep,
   type SignalTarget,
-  STEP_VARIABLE,
   type TaskSignal,
 } from '../../../protocol/tasks/spec/signals.ts';
 import type { Cgroup } from '../cgroups/cgroup.ts';
@@ -97,12 +97,10 @@ export class ProcessTree {
     if (to === undefined && (signal === 'SIGTERM' || signal === 'SIGKILL'))
       setGrace(this.started.runDirectory, signal === 'SIGTERM');
     this.hostContext.table.invalidate();
-    const members = this.members();
-    const isStep = ({ pid }: ProcessStat) => readEnvironment(pid)?.includes(`${STEP_VARIABLE}=`);
     const targets =
-      (to ?? 'all') === 'all'
-        ? selectSignalTargets(members, this.started.identity.pid)
-        : members.filter(isStep).map(({ pid }) => pid);
+      to === undefined || to === 'all'
+        ? selectSignalTargets(this.members(), this.started.identity.pid)
+        : this.findStepProcesses(to);
     for (const target of targets) sendSignal(target, signal);
     if (signal === 'SIGKILL') this.wakeWrapper();
   }
@@ -143,6 +141,17 @@ export class ProcessTree {
   /** Call after the last `usage`. */
   close(): void {
     this.found?.group?.close();
+  }
+
+  /** Without a cgroup, a step that an exec command started is not among the members. */
+  private findStepProcesses(to: 'steps' | number): Set<number> {
+    const { runDirectory, startTime } = this.started;
+    const others =
+      this.group === undefined && this.leader() !== undefined
+        ? this.hostContext.table.listBySandbox(getWorkDirectory(dirname(runDirectory)), startTime)
+        : [];
+    const pids = [...this.members(), ...others].map(({ pid }) => pid);
+    return new Set(pids.filter((pid) => isInStep(readEnvironment(pid), to)));
   }
 
   /** A stopped wrapper would never report the exit. */

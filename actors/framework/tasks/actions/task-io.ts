@@ -8,6 +8,7 @@ import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { outputTopic } from '../../../../protocol/nats/subjects.ts';
 import type { ExecFields } from '../../../../protocol/tasks/exec-api.ts';
+import type { OutputName } from '../../../../protocol/tasks/spec/process-settings.ts';
 import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
 import type { AttemptView } from '../../../../protocol/tasks/task-views.ts';
 import type { Clock } from '../../../ports/actor.ts';
@@ -48,7 +49,7 @@ export class TaskIo {
   read(
     task: Task,
     range: {
-      stream: 'stdout' | 'stderr';
+      stream: OutputName;
       offset: number;
       length: number;
       rank: number;

@@ -224,6 +224,7 @@ export class AttemptController {
       attempt.endedAtMs = atMs;
       attempt.exitCode = exitCode;
       attempt.used = status.used;
+      if (status.report !== undefined) attempt.report = status.report;
       attempt.signal = signal;
     }
     const event = toTaskEvent(task, status);

@@ -61,6 +61,7 @@ export class GangController {
     rank.exitCode = exitCode;
     rank.used = status.used;
     gang.used = sumUsage(gang.ranks);
+    if (rank === gang.ranks[0]) gang.report = status.report;
     rank.signal = signal;
     gang.endedAtMs = atMs;
   }

@@ -15,7 +15,8 @@ export function recordEarlierAttempt(task: Task): void {
   const { attempt, earlier } = task;
   if (attempt === undefined) return;
   const limit = Math.ceil(EARLIER_ATTEMPTS_MAX / (attempt.ranks?.length ?? 1));
-  const attempts = [...(earlier?.attempts ?? []), toAttemptView(attempt)].slice(-limit);
+  const { report: _, ...view } = toAttemptView(attempt);
+  const attempts = [...(earlier?.attempts ?? []), view].slice(-limit);
   task.earlier = { attempts, spent: sumSpent(task) };
 }
 

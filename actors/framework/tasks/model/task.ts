@@ -26,6 +26,7 @@ export interface Attempt extends AttemptView {
   exitCode?: number;
   signal?: string;
   used?: Used | undefined;
+  report?: string | undefined;
   /** The grace period of a requested kill. */
   killGraceMs?: number;
   /** For a gang: its tasks, by rank. */

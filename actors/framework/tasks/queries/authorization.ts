@@ -150,6 +150,6 @@ export function redactRequest(request: TaskRequest): TaskRequest {
   };
 }
 
-function withoutMessages({ checkMessage, ranks, ...attempt }: AttemptView): AttemptView {
+function withoutMessages({ checkMessage, report, ranks, ...attempt }: AttemptView): AttemptView {
   return { ...attempt, ranks: ranks?.map(({ checkMessage: _, ...rank }) => rank) };
 }

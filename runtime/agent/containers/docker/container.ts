@@ -9,8 +9,8 @@ import type { Logger } from '../../../../actors/ports/actor.ts';
 import type { ProcessEnd, ProcessUsage } from '../../../../actors/ports/processes.ts';
 import type { TerminalSize } from '../../../../protocol/agents/attachment.ts';
 import {
+  isInStep,
   type SignalTarget,
-  STEP_VARIABLE,
   type TaskSignal,
 } from '../../../../protocol/tasks/spec/signals.ts';
 import { toCpuShares } from '../../cgroups/settings.ts';
@@ -307,7 +307,7 @@ function selectTargets(
 ): readonly ProcessStat[] {
   if (to === 'all') return processes;
   if (to === 'command') return processes.slice(0, 1);
-  return processes.filter(({ pid }) => readEnvironment(pid)?.includes(`${STEP_VARIABLE}=`));
+  return processes.filter(({ pid }) => isInStep(readEnvironment(pid), to));
 }
 
 function maySignal({ pid }: ProcessStat): boolean {
