@@ -3,6 +3,7 @@
 import { connectCluster } from '../runtime/nats/client-connection.ts';
 import type { Interrupt, Platform } from './core/context.ts';
 import { openPipedInput } from './core/input-source.ts';
+import { exitOnOutputError } from './core/output-errors.ts';
 import { createTerminal } from './core/terminal.ts';
 import { type CommandTable, runCommandLine } from './program.ts';
 import { getWorkingDirectory } from './tasks/options/submit-environment.ts';
@@ -48,15 +49,11 @@ const platform: Platform = {
   },
 };
 
-// EPIPE means that the reader has closed the pipe, as in `mesozoo ps | head`.
-for (const stream of [process.stdout, process.stderr])
-  stream.on('error', (error: NodeJS.ErrnoException) => {
-    if (error.code !== 'EPIPE') throw error;
-    for (const handler of outputClosed) handler();
-    outputClosed.clear();
-    // Let requests that the handlers have just sent leave the process first.
-    setImmediate(() => process.exit(process.exitCode ?? 0));
-  });
+const [commandName, slurmCommandName = 'mesozoo'] = process.argv.slice(2);
+exitOnOutputError(commandName === 'slurm' ? slurmCommandName : 'mesozoo', () => {
+  for (const handler of outputClosed) handler();
+  outputClosed.clear();
+});
 
 const clusterCommands: CommandTable = {
   up: async () => (await import('./up/commands.ts')).addUp,

@@ -1,5 +1,6 @@
 /** Array tasks, on one master with fake agents. */
 import { describe, expect, test } from 'vitest';
+import type { TaskId } from '../../protocol/core/ids.ts';
 import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
 import type { TaskView } from '../../protocol/tasks/task-views.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
@@ -218,4 +219,50 @@ test.each([
   expect(
     cluster.refusal('task.kill', { taskId: cluster.submit({ name: 'n' }), elements: '1' }).message,
   ).toMatch(/is not an array/);
+});
+
+describe('maxFails', () => {
+  const fail = ({ agent, cluster }: World, id: string) => {
+    cluster.run(50);
+    agent.run(cluster.attempt(id));
+    agent.status(cluster.attempt(id), 'TASK_FAILED', { exitCode: 1 });
+    cluster.run(50);
+  };
+
+  test('one failure more kills the running and waiting elements, also across a failover', () => {
+    const world = started({ cpus: 2, ends: false });
+    const { cluster, agent, submit } = world;
+    const id = submit({ indices: '1-1000', maxFails: 2 });
+    cluster.ask('task.kill', { taskId: id, elements: '10-20' });
+    fail(world, `${id}_1`);
+    const path = treePaths.taskState(id as TaskId);
+    const { data } = cluster.coord.nodes.get(path)!;
+    fail(world, `${id}_2`);
+    // The leader dies after it has written the element, but not the array.
+    cluster.coord.write('set', { path, data });
+    cluster.failOver(world.master);
+    expect(cluster.get(id).array).toMatchObject({ running: 2, unsuccessful: 13 });
+    fail(world, `${id}_3`);
+    cluster.run(100);
+    expect(cluster.get(`${id}_4`).state).toBe('TASK_KILLED');
+    expect(cluster.get(id)).toMatchObject({
+      state: 'TASK_FAILED',
+      array: { waiting: 0, running: 0, unsuccessful: 1000 },
+      message: expect.stringContaining('stopped because more than 2 failed'),
+    });
+    expect(agent.started).toHaveLength(4);
+    expect(cluster.crashes).toEqual([]);
+  });
+
+  test('can be removed, and takes effect at once when it is lowered', () => {
+    const world = started({ cpus: 1, ends: false });
+    const { cluster, submit } = world;
+    const taskId = submit({ indices: '1-5', maxFails: 0 });
+    cluster.ask('task.change', { taskId, changes: { maxFails: null } });
+    fail(world, `${taskId}_1`);
+    expect(cluster.get(taskId).array).toMatchObject({ waiting: 3 });
+    cluster.ask('task.change', { taskId, changes: { maxFails: 0 } });
+    expect(cluster.get(taskId).array).toMatchObject({ waiting: 0 });
+    expect(cluster.crashes).toEqual([]);
+  });
 });

@@ -93,3 +93,36 @@ test('a failed chain is retried once, in dependency order', () => {
     ['second', true],
   ]);
 });
+
+test('a retry applies changes to the new task, singly and in bulk, and rejects unsuitable ones', () => {
+  const { cluster } = started();
+  const resources = { cpus: 0.5, mem: 50 };
+  const hog = cluster.submit({ name: 'hog', resources, limits: { mem: 600 }, timeoutSeconds: 9 });
+  const sweep = cluster.submit({
+    name: 'sweep',
+    resources,
+    array: { indices: '1-4', maxFails: 7 },
+  });
+  cluster.run(1000);
+  const refusal = (changes: object) =>
+    cluster.refusal('task.retry', { taskId: hog, changes }).message;
+  expect(refusal({ resources: { mem: 700 } })).toContain('the limit of mem (600)');
+  expect(refusal({ atOnce: 1 })).toContain('is not an array');
+  expect(refusal({ deadlineAtMs: 1 })).toContain('has passed');
+  expect(cluster.ask('task.list', {}).tasks).toHaveLength(2);
+
+  const changes = { resources: { mem: 500 }, timeoutSeconds: null };
+  const { request } = cluster.get(
+    cluster.ask('task.retry', { taskId: hog, changes }).taskId as string,
+  );
+  expect(request.resources).toMatchObject({ cpus: 0.5, mem: 500 });
+  expect(request.timeoutSeconds).toBeUndefined();
+  expect(cluster.get(hog).request.resources.mem).toBe(50);
+  for (const filter of [{ name: 'sweep' }, { array: sweep }]) {
+    const bulk = { do: 'retry', ...filter, changes: { ...changes, atOnce: 1 } };
+    const [again] = cluster.ask('task.bulk', bulk).taskIds as [string];
+    cluster.run(1000);
+    expect(cluster.get(again).request.array).toEqual({ indices: '1,3', atOnce: 1, maxFails: 7 });
+    expect(cluster.get(`${again}_3`).attempt?.resources.mem).toBe(500);
+  }
+});

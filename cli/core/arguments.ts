@@ -56,7 +56,8 @@ export function createEnvParser(
     if (name === '')
       throw new InvalidArgumentError('Expected NAME=VALUE, for example GREETING=hello.');
     const value = equals < 0 ? env[name] : text.slice(equals + 1);
-    if (value === undefined)
+    // A name such as `constructor` finds an inherited property.
+    if (typeof value !== 'string')
       throw new InvalidArgumentError(
         `${name} is not set in your environment: write ${name}=VALUE.`,
       );

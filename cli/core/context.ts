@@ -33,8 +33,8 @@ export interface Platform {
   /** Undefined unless both stdin and stdout are a terminal. */
   readonly terminal?: Terminal | undefined;
   /**
-   * Calls the handler when the reader closes stdout or stderr (`| head`), just before this process
-   * exits.
+   * Calls the handler when stdout or stderr can no longer be written (`| head`, a full disk), just
+   * before this process exits.
    */
   onOutputClosed(handler: () => void): { stop(): void };
 }

@@ -45,6 +45,7 @@ class Array(TypedDict, total=False):
     indices: str
     values: Sequence[str]
     atOnce: int
+    maxFails: int
 
 
 class Dependency(TypedDict, total=False):
@@ -243,9 +244,15 @@ class Cluster:
         """Lets a held task start."""
         await self.request("task.release", {"taskId": task_id})
 
-    async def retry(self, task_id: str) -> str:
-        """Reruns an ended task, or an array's unsuccessful elements. Returns the new task's id."""
-        request = {"taskId": task_id, "idempotencyKey": f"mesozoo-auto/{secrets.token_hex(16)}"}
+    async def retry(self, task_id: str, **changes: object) -> str:
+        """Reruns an ended task, or an array's unsuccessful elements. Returns the new task's id.
+
+        `changes` are those of `mz.task.change`, for example `resources={"mem": 500}`.
+        """
+        key = f"mesozoo-auto/{secrets.token_hex(16)}"
+        request: dict[str, object] = {"taskId": task_id, "idempotencyKey": key}
+        if changes:
+            request["changes"] = changes
         return str((await self.request("task.retry", request, idempotent=True))["taskId"])
 
     async def schedule(

@@ -31,18 +31,25 @@ export type Resources = StandardResources & {
   readonly [custom: string]: number | readonly PortRange[];
 };
 
+/** Scalars have three decimals. A smaller amount must not become 0, which always fits. */
+export function roundUpTinyAmount(amount: number): number {
+  return amount > 0 ? Math.max(amount, 0.001) : amount;
+}
+
+const requestedAmount = (max: number) => z.number().min(0).max(max).overwrite(roundUpTinyAmount);
+
 /**
  * The resources that a task requests. `ports` is a count; the port numbers are chosen at launch.
  */
 export const resourceRequest = z
   .object({
-    cpus: z.number().min(0).max(limits.cpusMax).optional(),
-    mem: z.number().min(0).max(limits.memMiBMax).optional(),
-    disk: z.number().min(0).max(limits.memMiBMax).default(0),
+    cpus: requestedAmount(limits.cpusMax).optional(),
+    mem: requestedAmount(limits.memMiBMax).optional(),
+    disk: requestedAmount(limits.memMiBMax).default(0),
     gpus: z.int().min(0).max(1024).default(0),
     ports: z.int().min(0).max(1000).default(0),
   })
-  .catchall(z.number().min(0).max(limits.memMiBMax))
+  .catchall(requestedAmount(limits.memMiBMax))
   .superRefine((request, context) => {
     for (const name of listCustomNames({ cpus: 0, mem: 0, ...request }))
       if (!isCustomName(name))

@@ -9,6 +9,7 @@ test.each([
   ['gpus=0,ports=10', { amounts: { gpus: 0, ports: 10_000 } }, 'gpus=0,ports=10'],
   ['licence=3', { amounts: { licence: 3_000 } }, 'licence=3'],
   [{ cpus: 4, mem: 8192 }, { amounts: { cpus: 4_000, mem: 8_192_000 } }, 'cpus=4,mem=8G'],
+  ['cpus=0.0004', { amounts: { cpus: 1 } }, 'cpus=0.001'],
   ['25%', { fraction: 0.25 }, '25%'],
   ['7 %', { fraction: 0.07 }, '7%'],
   ['33.3%', { fraction: 33.3 / 100 }, '33.3%'],

@@ -4,7 +4,7 @@
  */
 import { limits } from '../core/limits.ts';
 import { fromAmounts, inUnits, type Quantities } from './quantities.ts';
-import { validateResourceName } from './resources.ts';
+import { roundUpTinyAmount, validateResourceName } from './resources.ts';
 
 /**
  * Absolute amounts, or a fraction (0 to 1) of the parent's resources. A resource that is not named
@@ -67,7 +67,7 @@ function toQuota(entries: readonly (readonly [name: string, amount: number])[]):
     const max = name === 'cpus' ? limits.cpusMax : limits.memMiBMax;
     if (!(amount >= 0 && amount <= max))
       throw new SyntaxError(`"${name}" is a number from 0 to ${max}`);
-    amounts.set(name, amount);
+    amounts.set(name, roundUpTinyAmount(amount));
   }
   return { amounts: fromAmounts(Object.fromEntries(amounts)) };
 }

@@ -156,14 +156,15 @@ export const taskEndpoints = {
           .describe('A search query instead of the filter; array elements then count individually'),
         dryRun: z.boolean().optional().describe('Only counts the matching tasks'),
         graceSeconds: z.number().min(0).max(3600).optional().describe('Of `kill`'),
-        changes: changes.optional().describe('Of `change`'),
+        changes: changes.optional().describe('Of `change`; optional for `retry`'),
         idempotencyKey: submitRequest.shape.idempotencyKey.describe(
           'For `retry`: repeating the request with the same key returns the same tasks',
         ),
       })
       .refine(
-        (request) => (request.do === 'change') === (request.changes !== undefined),
-        'changes: required for "change", and not allowed otherwise',
+        (request) =>
+          request.do === 'retry' || (request.do === 'change') === (request.changes !== undefined),
+        'changes: required for "change", optional for "retry", and not allowed otherwise',
       )
       .refine(
         (request) =>
@@ -195,6 +196,7 @@ export const taskEndpoints = {
       elements: indices
         .optional()
         .describe('For an array: these elements, whatever their final state'),
+      changes: changes.optional().describe('As for `task.change`; they apply to the new task'),
       idempotencyKey: submitRequest.shape.idempotencyKey,
     }),
     /** Describes the new task. */

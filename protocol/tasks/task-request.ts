@@ -92,6 +92,7 @@ export const array = z
     indices: indices.optional(),
     values: z.array(text).min(1).max(limits.arrayElements).optional(),
     atOnce: z.int().min(1).max(limits.arrayElements).optional(),
+    maxFails: z.int().min(0).max(limits.arrayElements).optional(),
   })
   .refine(
     ({ indices, values }) =>
@@ -221,7 +222,7 @@ export const submitRequest = z
     array: array
       .optional()
       .describe(
-        'Runs the task once per index ("1-500") or value, at most `atOnce` at a time; `{}` in the command is replaced by the value',
+        'Runs the task once per index ("1-500") or value, at most `atOnce` at a time; `{}` in the command is replaced by the value. When more than `maxFails` elements have failed, the others are killed',
       ),
     gang: gang
       .extend({ endsWithFirst: z.boolean().optional() })
@@ -322,10 +323,13 @@ export const changes = z
     beginAtMs: wallMs.nullable(),
     deadlineAtMs: wallMs.nullable(),
     atOnce: array.shape.atOnce,
+    maxFails: array.shape.maxFails.nullable(),
   })
   .partial()
   .refine((fields) => Object.keys(fields).length > 0, 'give at least one field to change')
-  .describe('Fields of the request, and `atOnce` of an array; null clears a time');
+  .describe(
+    'Fields of the request, and `atOnce` and `maxFails` of an array; null clears a time or `maxFails`',
+  );
 export type TaskChanges = z.output<typeof changes>;
 export type ProcessLimits = NonNullable<TaskRequest['limits']>;
 export type SubmitInput = z.input<typeof submitRequest>;

@@ -124,6 +124,8 @@ export interface BundledDeps {
   readonly directories: DirectorySearch;
   /** Throws NO_VOLUME, or BAD_REQUEST if the volumes are not all on one agent. */
   readonly checkVolumes: (named: NamedVolumes, owner: string) => void;
+  /** Returns undefined if the owner has no volume of this name. */
+  readonly getVolumeId: (name: string, owner: string) => string | undefined;
   readonly injectedBugs: InjectedBugs;
 }
 

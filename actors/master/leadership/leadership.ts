@@ -108,6 +108,7 @@ export class Leadership implements ServingLeadership {
         seal,
         secrets: this.kernel.secrets,
         checkVolumes: (named, owner) => volumes.check(named, owner),
+        getVolumeId: (name, owner) => volumes.findNamed(name, owner)?.id,
         directories,
         injectedBugs,
       });

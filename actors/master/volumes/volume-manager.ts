@@ -105,7 +105,7 @@ export class VolumeManager {
   /** Throws NO_VOLUME, or BAD_REQUEST if the volumes are not all on one agent. */
   check(named: NamedVolumes, owner: string): void {
     const found = named.map(({ name }) => {
-      const volume = this.deps.ledger.reservations.getNamedVolume(qualifyName(name, owner));
+      const volume = this.findNamed(name, owner);
       if (volume === undefined) throw new MesozooError('NO_VOLUME', `there is no volume "${name}"`);
       return volume;
     });
@@ -117,15 +117,17 @@ export class VolumeManager {
       );
   }
 
+  findNamed(name: string, owner: string): Volume | undefined {
+    return this.deps.ledger.reservations.getNamedVolume(qualifyName(name, owner));
+  }
+
   /**
    * Pins a task to the agents of its volumes. A missing volume adds no constraint, so the launch
    * fails at once with the reason.
    */
   buildConstraints(names: readonly string[], owner: string): Constraint[] {
     return names.flatMap((name) => {
-      const equals = this.deps.ledger.reservations.getNamedVolume(
-        qualifyName(name, owner),
-      )?.agentId;
+      const equals = this.findNamed(name, owner)?.agentId;
       const because = `it does not have the volume ${name}`;
       return equals === undefined ? [] : [{ attribute: 'agentId', equals, because }];
     });

@@ -36,7 +36,10 @@ export function addCp(program: Command, deps: CommandDeps): void {
     .command('cp')
     .description('copy files and directories from a task to this host')
     .usage('[options] TASK:PATH... TARGET')
-    .argument('<task>', "TASK:PATH, relative to the task's working directory or sandbox")
+    .argument(
+      '<task>',
+      "TASK:PATH, relative to the task's working directory or sandbox, or in one of its volumes",
+    )
     .argument('<file...>', 'more sources, then the local target; - for stdout')
     .option(
       '-r, --recursive',
@@ -51,6 +54,7 @@ Repeat the command to resume an interrupted copy.
 Examples:
   mesozoo cp train:result.txt .
   mesozoo cp train:checkpoints models/
+  mesozoo cp train:cache/model.pt .     from the task's volume "cache"
   mesozoo cp sweep:score.txt scores     from each array element: scores/1/score.txt, …`,
     );
   addClusterOptions(command).action(async (first: string, rest: string[], options: FileOptions) => {

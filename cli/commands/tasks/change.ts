@@ -21,7 +21,7 @@ import {
   type HostOptions,
 } from '../../tasks/options/start-options.ts';
 
-interface Options extends HostOptions {
+export interface ChangeOptions extends HostOptions {
   readonly toQueue?: string;
   readonly priority?: number;
   readonly cpus?: number;
@@ -29,6 +29,7 @@ interface Options extends HostOptions {
   readonly disk?: number;
   readonly gpus?: number;
   readonly atOnce?: number;
+  readonly maxFails?: number | 'none';
   readonly anywhere?: boolean;
   readonly timeout?: number | 'none';
   readonly begin?: number | 'none';
@@ -36,13 +37,35 @@ interface Options extends HostOptions {
 }
 
 export function addChange(program: Command, deps: CommandDeps): void {
-  const orNone = (read: (text: string) => number) => (text: string) =>
-    text === 'none' ? text : read(text);
   const command = addTaskAction(program, deps, {
     name: 'change',
     description: 'change the queue, priority, resources or times of waiting tasks',
-    fields: buildChanges,
-  })
+    fields: async (options: ChangeOptions, connection) => {
+      const changes = await buildChanges(options, connection);
+      if (changes !== undefined) return { changes };
+      throw new MesozooError(
+        'BAD_ARGUMENT',
+        'specify a change, for example --priority 10 or --to-queue day (--queue only selects tasks)',
+      );
+    },
+  });
+  addChangeOptions(command).addHelpText(
+    'after',
+    `
+Placement options replace all previous constraints. For an array, only elements that have not started are changed.
+
+Examples:
+  mesozoo change report --priority 10 --begin now
+  mesozoo change sweep --at-once 50
+  mesozoo change --queue night --to-queue day`,
+  );
+}
+
+/** Adds the options that `change` and `retry` share. */
+export function addChangeOptions(command: Command): Command {
+  const orNone = (read: (text: string) => number) => (text: string) =>
+    text === 'none' ? text : read(text);
+  command
     .optionsGroup('Changes:')
     .option('--to-queue <queue>', 'move to this queue')
     .option('--priority <number>', 'priority within the queue; higher goes first', parseInteger)
@@ -51,6 +74,11 @@ export function addChange(program: Command, deps: CommandDeps): void {
     .option('--disk <size>', 'disk in MiB, or with a unit', parseSizeOption)
     .option('--gpus <count>', 'number of GPUs', parseInteger)
     .option('--at-once <count>', 'maximum number of array elements that run at once', parseCount)
+    .option(
+      '--max-fails <count>',
+      'kill the other elements when more than this many have failed; or none',
+      orNone(parseInteger),
+    )
     .option('--timeout <time>', 'time limit per attempt: 90s, 5m, none', orNone(parseSecondsOption))
     .option('--begin <time>', 'earliest start: 22:00, 2h, now', orNone(createTimeParser('future')))
     .option(
@@ -58,39 +86,27 @@ export function addChange(program: Command, deps: CommandDeps): void {
       'kill time, also for a running task: 6:00, none',
       orNone(createTimeParser('future')),
     );
-  addHostOptions(command)
-    .option('--anywhere', 'remove all placement constraints')
-    .addHelpText(
-      'after',
-      `
-Placement options replace all previous constraints. For an array, only elements that have not started are changed.
-
-Examples:
-  mesozoo change report --priority 10 --begin now
-  mesozoo change sweep --at-once 50
-  mesozoo change --queue night --to-queue day`,
-    );
+  return addHostOptions(command).option('--anywhere', 'remove all placement constraints');
 }
 
-async function buildChanges(options: Options, connection: Connection): Promise<object> {
+/** Resolves with undefined if the options ask for no change. */
+export async function buildChanges(
+  options: ChangeOptions,
+  connection: Connection,
+): Promise<object | undefined> {
   const { toQueue, priority, cpus, mem, disk, gpus, atOnce } = options;
-  const time = (value: number | 'none' | undefined) => (value === 'none' ? null : value);
-  const changes = omitUndefined({
+  const orNull = (value: number | 'none' | undefined) => (value === 'none' ? null : value);
+  return omitUndefined({
     queue: toQueue,
     priority,
     atOnce,
+    maxFails: orNull(options.maxFails),
     resources: omitUndefined({ cpus, mem, disk, gpus }),
     constraints: options.anywhere ? [] : await buildConstraints(connection, options),
-    timeoutSeconds: time(options.timeout),
-    beginAtMs: time(options.begin),
-    deadlineAtMs: time(options.deadline),
+    timeoutSeconds: orNull(options.timeout),
+    beginAtMs: orNull(options.begin),
+    deadlineAtMs: orNull(options.deadline),
   });
-  if (changes === undefined)
-    throw new MesozooError(
-      'BAD_ARGUMENT',
-      'specify a change, for example --priority 10 or --to-queue day (--queue only selects tasks)',
-    );
-  return { changes };
 }
 
 /** Drops undefined fields. Returns undefined if none remain. */

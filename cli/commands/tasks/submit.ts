@@ -145,6 +145,11 @@ export function addSubmit(program: Command, deps: CommandDeps): void {
     )
     .option('--each <file>', 'run once per line of a file', readLines)
     .option('--at-once <count>', 'maximum number of array elements that run at once', parseCount)
+    .option(
+      '--max-fails <count>',
+      'kill the other elements when more than this many have failed',
+      parseInteger,
+    )
     .optionsGroup('Environment and directory:')
     .option(
       '--env <NAME=VALUE>',

@@ -15,6 +15,7 @@ export interface ArrayOptions {
   readonly array?: ArrayInput;
   readonly each?: readonly string[];
   readonly atOnce?: number;
+  readonly maxFails?: number;
 }
 
 /**
@@ -55,7 +56,7 @@ export function readLines(file: string): readonly string[] {
  */
 export function extractArray(
   words: readonly string[],
-  { array, each, atOnce }: ArrayOptions,
+  { array, each, atOnce, maxFails }: ArrayOptions,
 ): { readonly words: readonly string[]; readonly array?: ArrayInput } {
   const at = words.indexOf(':::');
   const values = at < 0 ? each : words.slice(at + 1);
@@ -66,9 +67,14 @@ export function extractArray(
     throw new InvalidArgumentError(
       'only one ::: is allowed; for all pairs, let the shell expand ::: {a,b}/{1,2} and use {//} and {/} in the command',
     );
-  if (atOnce !== undefined && sources.length === 0)
-    throw new InvalidArgumentError('--at-once requires --array, --each or :::');
-  const limit = atOnce !== undefined && { atOnce };
+  if ((atOnce ?? maxFails) !== undefined && sources.length === 0)
+    throw new InvalidArgumentError(
+      `${atOnce === undefined ? '--max-fails' : '--at-once'} requires --array, --each or :::`,
+    );
+  const limit = {
+    ...(atOnce !== undefined && { atOnce }),
+    ...(maxFails !== undefined && { maxFails }),
+  };
   if (values === undefined) return { words, ...(array && { array: { ...array, ...limit } }) };
   if (values.length === 0)
     throw new InvalidArgumentError('::: must be followed by one value or more');

@@ -47,7 +47,8 @@ export function findExposedSecret(
 
 function readVariable(name: string, env: Environment): string {
   const value = env[name];
-  if (value !== undefined) return value;
+  // A name such as `constructor` finds an inherited property.
+  if (typeof value === 'string') return value;
   throw invalidSecret(
     name,
     `no such variable in your environment; export it, or read it from a file: ${name}=@FILE`,

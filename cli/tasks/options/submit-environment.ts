@@ -183,18 +183,18 @@ export function selectExported(env: Environment, selection = 'ALL'): Record<stri
   const isOurs = (name: string, value: string) =>
     (name === 'NODE_COMPILE_CACHE' && value.includes('.cache/mesozoo')) ||
     (isViaNpm && NPM_VARIABLES.test(name));
-  const selected: Record<string, string> = {};
+  const selected = new Map<string, string>();
   for (const [name, value] of Object.entries(env))
     if (value !== undefined && !isOurs(name, value) && (isNamed('ALL') || words.includes(name)))
-      selected[name] = value;
+      selected.set(name, value);
   // Always exported, because it lists which variables are secrets.
   const secretNames = env[SECRET_NAMES_VARIABLE];
-  if (secretNames !== undefined) selected[SECRET_NAMES_VARIABLE] = secretNames;
+  if (secretNames !== undefined) selected.set(SECRET_NAMES_VARIABLE, secretNames);
   for (const word of words) {
     const equals = word.indexOf('=');
-    if (equals > 0) selected[word.slice(0, equals)] = word.slice(equals + 1);
+    if (equals > 0) selected.set(word.slice(0, equals), word.slice(equals + 1));
   }
-  return selected;
+  return Object.fromEntries(selected);
 }
 
 /**

@@ -82,6 +82,8 @@ export interface AttemptLocation {
   readonly user?: string | undefined;
   readonly directory?: string | undefined;
   readonly output?: OutputFiles | undefined;
+  /** The attempt's volumes: each id, and the path at which the task sees the volume. */
+  readonly volumes?: readonly { readonly id: string; readonly path: string }[] | undefined;
 }
 
 // ── The agent's file API ─ ───────────────────────────────────────────────────────────────────────────────────

@@ -28,6 +28,12 @@ import { listSandbox, readSandbox } from './sandbox-operations.ts';
 
 /** The search path for a relative name: the task's directory, if it has one, then its sandbox. */
 type Roots = readonly string[];
+/** A volume: its directory on this host, and its path in the task, absolute or in the sandbox. */
+interface VolumeMount {
+  readonly directory: string;
+  readonly path: string;
+}
+type Mounts = readonly VolumeMount[];
 
 /** File systems reject writes before the last block is used. */
 const LOW_SPACE_BYTES = 64 * 1024 * 1024;
@@ -38,18 +44,31 @@ export const operations = {
   fingerprintDirectory,
   removeMarker,
 
-  async list(roots: Roots, path: string, after = ''): Promise<FileReplies['list']> {
-    const found = await find(roots, path);
+  async list(
+    roots: Roots,
+    path: string,
+    after = '',
+    mounts: Mounts = [],
+  ): Promise<FileReplies['list']> {
+    const found = await find(roots, path, mounts);
     const entry = toFileEntry(basename(path), await stat(found));
     if (entry.kind !== 'directory') return { entry, entries: [], more: false };
     const names = (await readdir(found)).filter((name) => name > after).sort();
     const page = names.slice(0, limits.listPage);
-    const entries = await Promise.all(page.map((name) => statEntry(roots, found, name)));
+    const entries = await Promise.all(
+      page.map((name) => statEntry(withVolumes(roots, mounts), found, name)),
+    );
     return { entry, entries, more: page.length < names.length };
   },
 
-  async read(roots: Roots, path: string, offset: number, length: number): Promise<FileChunk> {
-    const found = await find(roots, path);
+  async read(
+    roots: Roots,
+    path: string,
+    offset: number,
+    length: number,
+    mounts: Mounts = [],
+  ): Promise<FileChunk> {
+    const found = await find(roots, path, mounts);
     const piece = await readChunk(found, offset, length);
     const dropped = /\/work\/std(out|err)$/.test(found) ? getDroppedBytes(found, piece.data) : 0;
     if (dropped <= offset) return piece;
@@ -112,20 +131,40 @@ export async function readChunk(path: string, offset: number, length: number): P
   }
 }
 
-async function find(roots: Roots, path: string): Promise<string> {
-  for (const root of roots) {
-    const real = await realpath(resolve(root, path)).catch((error: NodeJS.ErrnoException) => {
+async function find(roots: Roots, path: string, mounts: Mounts = []): Promise<string> {
+  for (const candidate of listCandidates(roots, path, mounts)) {
+    const real = await realpath(candidate).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== 'ENOENT') throw error;
     });
     if (real === undefined) continue;
-    if (await isInside(roots, real)) return real;
-    throw new MesozooError('NO_FILE', "it is outside the task's directory and sandbox");
+    if (await isInside(withVolumes(roots, mounts), real)) return real;
+    throw new MesozooError('NO_FILE', "it is outside the task's directory, sandbox and volumes");
   }
   const rootExists = await stat(roots[0]!).catch(() => false);
   throw new MesozooError(
     'NO_FILE',
     rootExists ? 'there is no such file' : `${roots[0]} does not exist`,
   );
+}
+
+/**
+ * Returns the host paths that `path` may mean. A volume replaces whatever is at its path in the
+ * sandbox: an empty mount point for a container, and nothing once the sandbox has been removed.
+ */
+function listCandidates(roots: Roots, path: string, mounts: Mounts): string[] {
+  const sandbox = roots.at(-1)!;
+  return roots.map((root) => {
+    const full = resolve(root, path);
+    for (const mount of mounts) {
+      const target = resolve(sandbox, mount.path);
+      if (`${full}/`.startsWith(`${target}/`)) return mount.directory + full.slice(target.length);
+    }
+    return full;
+  });
+}
+
+function withVolumes(roots: Roots, mounts: Mounts): Roots {
+  return [...roots, ...mounts.map(({ directory }) => directory)];
 }
 
 async function isInside(roots: Roots, real: string): Promise<boolean> {

@@ -2,7 +2,7 @@
  * Serves `fileRequest` over NATS and HTTP. The request's signed grant specifies what may be read,
  * and as which account.
  */
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import type { z } from 'zod';
 import type { Seal } from '../../../actors/shared/auth/seal.ts';
 import { decode, detectFormat, encode, toJsonData } from '../../../protocol/core/codec.ts';
@@ -30,6 +30,8 @@ export interface ServerDeps {
   readonly readers: ReaderPool;
   readonly revocations: RevocationChecker;
   readonly url: string | undefined;
+  /** The absolute path of the directory of all volumes. */
+  readonly volumes: string;
   readonly getRoots: (location: AttemptLocation) => readonly string[];
   /** Substitutes the account name into a file pattern. */
   readonly expandPattern: (location: AttemptLocation, pattern: string) => string;
@@ -108,9 +110,13 @@ export class FileServer {
     if (grant.to === 'attempt') {
       const read = readers.forAccount(grant.user);
       const roots = getRoots(grant);
-      if (request.do === 'list') return read('list', roots, request.path, request.after);
+      const mounts = grant.volumes?.map(({ id, path }) => ({
+        directory: join(this.deps.volumes, id),
+        path,
+      }));
+      if (request.do === 'list') return read('list', roots, request.path, request.after, mounts);
       if (request.do === 'read')
-        return read('read', roots, request.path, request.offset, request.length);
+        return read('read', roots, request.path, request.offset, request.length, mounts);
       const file = request.do === 'readOutput' && grant.output?.[request.stream];
       if (request.do === 'readOutput' && file)
         return read(

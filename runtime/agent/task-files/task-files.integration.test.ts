@@ -50,6 +50,7 @@ beforeEach(() => {
     readers,
     revocations: new RevocationChecker(async () => ({}), console),
     url: undefined,
+    volumes: root,
     getRoots: () => [work],
     expandPattern: (_, name) => name,
   });
@@ -94,6 +95,26 @@ it("serves nothing that the account cannot read, or that is outside the task's d
   for (const path of ['link', '../outside', join(root, 'outside')])
     await expect(read(path)).rejects.toThrow('is outside');
   await expect(keep(['link'])).rejects.toThrow('is outside');
+});
+
+it('serves a volume at its path in the task, but no volume that the grant does not name', async () => {
+  for (const id of ['one', 'other']) {
+    mkdirSync(join(root, id));
+    chmodSync(join(root, id), 0o755);
+    write(`../${id}/f`, id);
+  }
+  symlinkSync('../other/f', join(root, 'one/link'));
+  // The mount point that a container leaves behind.
+  mkdirSync(join(work, 'v'));
+  const read = (at: string, path: string) => {
+    const grant = grantOf({ ...attempt, volumes: [{ id: 'one', path: at }] });
+    return server.handle({ do: 'read', grant, path }, 'nats');
+  };
+  for (const at of ['v', 'not/linked', '/data'])
+    await expect(read(at, `${at}/f`)).resolves.toMatchObject({ size: 'one'.length });
+  await expect(read('v', 'vf')).rejects.toThrow('no such file');
+  for (const path of ['v/link', '../other/f'])
+    await expect(read('v', path)).rejects.toThrow('is outside');
 });
 
 it.each([

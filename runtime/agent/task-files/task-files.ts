@@ -136,6 +136,7 @@ export class LocalTaskFiles implements TaskFiles {
       readers,
       revocations,
       url,
+      volumes: resolve(this.options.data, 'volumes'),
       getRoots,
       expandPattern,
     });

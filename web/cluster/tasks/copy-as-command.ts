@@ -112,6 +112,7 @@ export function formatSubmitCommand(request: SubmitInput): {
     ...Object.entries(env).map((pair) => ['env', pair.join('=')] as const),
     ['array', array?.values === undefined ? array && formatArray(array) : undefined],
     ['at-once', array?.values && array.atOnce],
+    ['max-fails', array?.maxFails],
     ...dependsOn.map((one) => ['depends-on', formatDependency(one)] as const),
     ...constraints.flatMap(formatRules).map((rule) => ['where', rule] as const),
     ...artifacts.map((path) => ['artifact', path] as const),

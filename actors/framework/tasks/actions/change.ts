@@ -1,11 +1,10 @@
 /** Changes the queue, priority, resources, constraints or times of a waiting task. */
 
 import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { validateLimits } from '../../../../protocol/tasks/spec/task-limits.ts';
 import type { TaskChanges } from '../../../../protocol/tasks/task-request.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
-import { applyChanges, validateTimes } from '../model/request.ts';
+import { applyChanges, validateChanges, validateTimes } from '../model/request.ts';
 import type { Task } from '../model/task.ts';
 
 export interface ChangeDeps {
@@ -23,19 +22,16 @@ export function changeTask(
   changes: TaskChanges,
 ): Task {
   const { id, chart, array } = task;
-  const { atOnce, ...elementChanges } = changes;
+  const { atOnce, maxFails, ...elementChanges } = changes;
   const { deadlineAtMs, ...waitingChanges } = elementChanges;
   if (chart.isFinal) throw new MesozooError('TASK_ENDED', `task ${id} has ended as ${chart.state}`);
-  if (array === undefined && atOnce !== undefined)
-    throw new MesozooError('BAD_REQUEST', `atOnce: task ${id} is not an array`);
+  validateChanges(id, task.request, changes);
   if (array === undefined && chart.isActive && Object.keys(waitingChanges).length > 0)
     throw new MesozooError(
       'BAD_REQUEST',
       `task ${id} is already running: only its deadline can be changed`,
     );
   validateTimes(applyChanges(task.request, changes), clock.wallMs());
-  const error = validateLimits(changes.resources ?? {}, task.request.limits);
-  if (error !== undefined) throw new MesozooError('BAD_REQUEST', `resources: ${error}`);
   const elements = [...(array?.live.values() ?? [])];
   apply(lifecycle, task, changes);
   for (const element of elements)

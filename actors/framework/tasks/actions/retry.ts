@@ -1,6 +1,6 @@
 /**
  * Retries an ended task by submitting a new one with the same owner, request, directory and
- * payload. For an array, only the elements that did not finish are retried.
+ * payload, except for the given changes. For an array, only the elements that did not finish are retried.
  *
  * The first retry of a task is its successor, whose id is derived from the task's id. Therefore the
  * ended task needs no update, a bulk retry can skip tasks that were already retried, and dependents
@@ -15,6 +15,7 @@ import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
 import {
   type Dependency,
   SAME_ELEMENT,
+  type TaskChanges,
   type TaskRequest,
 } from '../../../../protocol/tasks/task-request.ts';
 import { finalTaskStates, isFinal } from '../../../../protocol/tasks/task-states.ts';
@@ -24,6 +25,7 @@ import type { Caller } from '../../../shared/auth/caller.ts';
 import { findProducers, inheritArtifacts } from '../files/files.ts';
 import { Condition } from '../model/condition.ts';
 import { deriveTaskId } from '../model/identity.ts';
+import { applyChanges, validateChanges } from '../model/request.ts';
 import { lacksContent, type SealedPayload, type Submission } from '../model/submission.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import { decodeTaskNode } from '../model/task-codec.ts';
@@ -44,6 +46,7 @@ export interface RetryDeps {
 
 interface RetryOptions {
   readonly elements?: string | undefined;
+  readonly changes?: TaskChanges | undefined;
   readonly idempotencyKey?: string | undefined;
   /** The idempotency key of the new task, if it differs from the key of the retry request. */
   readonly ownKey?: string | undefined;
@@ -75,7 +78,7 @@ export function retryBulk(
   respond: (reply: TaskReplies['bulk']) => void,
 ): void {
   const { taskStore, caller } = deps;
-  const { array, dryRun, idempotencyKey } = request;
+  const { array, dryRun, idempotencyKey, changes } = request;
   if (array !== undefined) requireControl(caller, findTask(taskStore, array));
   const states =
     request.states?.filter(isFinal) ?? finalTaskStates.filter((state) => state !== 'TASK_FINISHED');
@@ -95,8 +98,11 @@ export function retryBulk(
   } else if (dryRun || offered === 0) respond({ count: offered, taskIds: [] });
   else {
     const elements = first.map(({ id }) => id.slice(array.length + 1)).join(',');
-    retryTask(deps, findTask(taskStore, array), { elements, idempotencyKey }, ({ taskId }) =>
-      respond({ count: offered, taskIds: [taskId] }),
+    retryTask(
+      deps,
+      findTask(taskStore, array),
+      { elements, idempotencyKey, changes },
+      ({ taskId }) => respond({ count: offered, taskIds: [taskId] }),
     );
   }
 }
@@ -131,13 +137,14 @@ export function retryEach(
     respond(actOnEach(targets, ({ task }) => requireControl(deps.caller, task).id));
     return;
   }
-  const { idempotencyKey: key } = request;
+  const { idempotencyKey: key, changes } = request;
   const retry = ({ task, elements }: RetryTarget, payloads: Payloads) => {
     requireControl(deps.caller, task);
     // Partial retries of several arrays create several tasks, which cannot share one idempotency
     // key.
     const ownKey = key && elements !== undefined ? `${key}/${task.order}` : key;
-    return resubmit(deps, task, { elements, idempotencyKey: key, ownKey }, payloads).taskId;
+    return resubmit(deps, task, { elements, idempotencyKey: key, ownKey, changes }, payloads)
+      .taskId;
   };
   loadPayloads(
     deps,
@@ -186,28 +193,32 @@ function resubmit(
   payloads: Payloads,
 ): TaskReplies['retry'] {
   const { id, chart, request } = task;
-  const { elements, idempotencyKey, ownKey = idempotencyKey } = options;
+  const { elements, idempotencyKey, ownKey = idempotencyKey, changes = {} } = options;
   if (!chart.isFinal && elements === undefined)
     throw new MesozooError('BAD_REQUEST', `task ${id} has not ended: it is ${chart.state}`);
   const successor = findSuccessor(taskStore, task);
   if (successor && isCreatedBy(successor, options))
     return { taskId: successor.id, state: successor.chart.state };
+  validateChanges(id, request, changes);
   const array = selectRetryElements(task, elements);
   const isWhole =
     chart.isFinal &&
     (elements === undefined || array!.indices === listUnsuccessful(task).toString());
   return submit({
     owner: task.owner,
-    request: {
-      ...request,
-      held: undefined,
-      beginAtMs: undefined,
-      deadlineAtMs: undefined,
-      array,
-      dependsOn: remapDependencies(taskStore, task, array),
-      labels: { ...request.labels, retryOf: id, retryKey: idempotencyKey ?? '' },
-      idempotencyKey: isWhole && successor === undefined ? buildSuccessorKey(task) : ownKey,
-    },
+    request: applyChanges(
+      {
+        ...request,
+        held: undefined,
+        beginAtMs: undefined,
+        deadlineAtMs: undefined,
+        array,
+        dependsOn: remapDependencies(taskStore, task, array),
+        labels: { ...request.labels, retryOf: id, retryKey: idempotencyKey ?? '' },
+        idempotencyKey: isWhole && successor === undefined ? buildSuccessorKey(task) : ownKey,
+      },
+      changes,
+    ),
     artifacts: inheritArtifacts(task),
     payload: payloads.get(task),
     directoryAgents: getSubmittedTask(task).directoryAgents,
@@ -250,13 +261,13 @@ function selectRetryElements(task: Task, elements: string | undefined): TaskRequ
         ? `all elements of task ${id} have finished`
         : `task ${id} has no such elements`,
     );
-  const { values, atOnce } = request.array!;
+  const { values } = request.array!;
   return {
+    ...request.array,
     indices: indices.toString(),
     ...(values && {
       values: [...indices].map((index) => values[progress.elements.positionOf(index)!]!),
     }),
-    ...(atOnce !== undefined && { atOnce }),
   };
 }
 

@@ -108,6 +108,7 @@ export function createTaskHandlers(
     subjects,
     getAccount: deps.getAccount,
     getCredentialVersion: deps.getCredentialVersion,
+    getVolumeId: deps.getVolumeId,
   };
   const rejectIfOverloaded = () => {
     if (deps.backlog() >= limits.operationsWaiting)
@@ -177,6 +178,7 @@ export function createTaskHandlers(
     },
     'task.retry': {
       handle: (request, { caller, respond, refuse }) => {
+        authorizeMove(caller, request.changes);
         rejectIfOverloaded();
         retryTask(
           createRetryDeps(caller, refuse),

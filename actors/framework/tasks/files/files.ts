@@ -36,11 +36,12 @@ export interface GrantDeps {
   readonly subjects: Subjects;
   readonly getAccount: BundledDeps['getAccount'];
   readonly getCredentialVersion: BundledDeps['getCredentialVersion'];
+  readonly getVolumeId: BundledDeps['getVolumeId'];
 }
 
 const PAGE_BYTES = 256 * 1024;
 
-/** Grants the user `name` access to the task's directory. Throws NO_OUTPUT or BAD_REQUEST. */
+/** Grants the user `name` access to the task's directory and volumes. Throws NO_OUTPUT or BAD_REQUEST. */
 export function grantTaskFiles(
   deps: GrantDeps,
   task: Task,
@@ -69,6 +70,10 @@ export function grantTaskFiles(
     attemptId: rankAttempt.attemptId,
     user,
     directory: request.cwd,
+    volumes: request.volumes?.flatMap(({ name: volume, path = volume }) => {
+      const volumeId = deps.getVolumeId(volume, task.owner);
+      return volumeId === undefined ? [] : [{ id: volumeId, path }];
+    }),
     output: resolveOutputFiles({ number, request, attempt, rank }),
     ...(name !== LOCAL_USER && { grantee }),
   });

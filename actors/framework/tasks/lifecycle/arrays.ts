@@ -31,6 +31,8 @@ export interface ArrayControllerDeps {
 
 export class ArrayController {
   private readonly deps: ArrayControllerDeps;
+  /** The arrays whose elements are being killed because of `maxFails`. */
+  private readonly aborting = new WeakSet<Task>();
 
   constructor(deps: ArrayControllerDeps) {
     this.deps = deps;
@@ -41,6 +43,11 @@ export class ArrayController {
    * must be in the store first.
    */
   advance(array: Task): void {
+    if (exceedsMaxFails(array) && !this.aborting.has(array)) {
+      this.aborting.add(array);
+      this.stop(array, (element) => this.deps.lifecycle.kill(element, undefined));
+      return;
+    }
     this.createElements(array);
     this.deps.lifecycle.onElementsEnded(array);
     this.endIfDone(array);
@@ -55,7 +62,7 @@ export class ArrayController {
     if (!task.chart.isFinal) {
       progress.live.set(position, task);
       if (task.attempts > 0) progress.started += 1;
-    } else if (task.chart.state !== 'TASK_FINISHED') progress.unsuccessful.add(position);
+    } else recordResult(task);
   }
 
   /** Called after every launch of a task. */
@@ -68,13 +75,13 @@ export class ArrayController {
   }
 
   onElementEnded(task: Task): void {
-    const { element, chart, attempts } = task;
+    const { element, attempts } = task;
     const { array, position } = element!;
     const progress = array.array!;
     progress.live.delete(position);
     recordArtifactLocation(task);
     if (attempts > 0) progress.started -= 1;
-    if (chart.state !== 'TASK_FINISHED') progress.unsuccessful.add(position);
+    recordResult(task);
     if (task.attempt?.used !== undefined)
       progress.used = {
         cpuSeconds: (progress.used?.cpuSeconds ?? 0) + sumSpent(task).cpuSeconds,
@@ -185,6 +192,9 @@ export class ArrayController {
     // The array is still queued if all its elements were killed before any started.
     this.markRunning(array);
     const details: TransitionDetails = { atMs: clock.wallMs() };
+    const stopped = exceedsMaxFails(array)
+      ? `; the array was stopped because more than ${array.request.array!.maxFails} failed`
+      : '';
     if (unsuccessful.size === 0)
       lifecycle.send(array, 'ATTEMPT_FINISHED', { ...details, exitCode: 0 });
     else
@@ -193,7 +203,7 @@ export class ArrayController {
         array.chart.context.killRequested ? 'ATTEMPT_KILLED' : 'ATTEMPT_FAILED',
         {
           ...details,
-          message: `${unsuccessful.size} of ${count} elements did not finish: ${formatUnsuccessful(array.array!)}`,
+          message: `${unsuccessful.size} of ${count} elements did not finish: ${formatUnsuccessful(array.array!)}${stopped}`,
         },
       );
   }
@@ -202,6 +212,25 @@ export class ArrayController {
 /** Whether the array is queued or running: not blocked, scheduled for later, or ended. */
 function isQueuedOrActive({ chart }: Task): boolean {
   return chart.value === 'queued' || chart.isActive;
+}
+
+function exceedsMaxFails({ request, array }: Task): boolean {
+  return array!.failures > (request.array!.maxFails ?? Number.POSITIVE_INFINITY);
+}
+
+/** Whether an ended element failed by itself: it was not killed on request, and it has run. */
+function hasFailed({ chart, attempts, reason }: Task): boolean {
+  const wasKilled = chart.context.killRequested || reason === 'REASON_TASK_KILLED';
+  return chart.state !== 'TASK_FINISHED' && attempts > 0 && !wasKilled;
+}
+
+/** Counts an ended element once, although a new leader may see it again. */
+function recordResult(task: Task): void {
+  const { array, position } = task.element!;
+  const progress = array.array!;
+  if (task.chart.state === 'TASK_FINISHED' || progress.unsuccessful.has(position)) return;
+  progress.unsuccessful.add(position);
+  if (hasFailed(task)) progress.failures += 1;
 }
 
 /** Records the agent of a finished element. */

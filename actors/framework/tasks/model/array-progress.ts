@@ -36,6 +36,8 @@ export class ArrayProgress {
   readonly live = new Map<number, Task>();
   /** The number of live elements that have been launched at least once. */
   started = 0;
+  /** The number of unsuccessful elements that failed by themselves, for `maxFails`. */
+  failures: number;
   /** The grace period of a requested kill. */
   killGraceSeconds: number | undefined;
   /** While true, no element starts. */
@@ -57,6 +59,7 @@ export class ArrayProgress {
     this.artifacts = stored?.artifacts;
     this.used = stored?.used;
     this.next = stored?.next ?? 0;
+    this.failures = stored?.failures ?? 0;
     this.unsuccessful = IndexSet.parse(stored?.unsuccessful ?? '');
   }
 
@@ -73,6 +76,7 @@ export interface ArrayNode {
   readonly held?: boolean | undefined;
   readonly next: number;
   readonly unsuccessful: string;
+  readonly failures?: number | undefined;
   readonly artifacts?: ArrayArtifacts | undefined;
   readonly used?: Used | undefined;
 }

@@ -5,6 +5,7 @@ import {
   substituteInShellCommand,
   substituteValue,
 } from '../../../../protocol/tasks/arrays/array-values.ts';
+import { validateLimits } from '../../../../protocol/tasks/spec/task-limits.ts';
 import {
   type Dependency,
   SAME_ELEMENT,
@@ -14,15 +15,30 @@ import {
 import type { Task } from './task.ts';
 
 export function applyChanges(request: TaskRequest, changes: TaskChanges): TaskRequest {
-  const { resources, atOnce, ...fields } = changes;
+  const { resources, atOnce, maxFails, ...fields } = changes;
   return {
     ...request,
     ...Object.fromEntries(
       Object.entries(fields).map(([name, value]) => [name, value ?? undefined]),
     ),
     resources: { ...request.resources, ...resources },
-    ...(atOnce !== undefined && { array: { ...request.array, atOnce } }),
+    ...(request.array && {
+      array: {
+        ...request.array,
+        ...(atOnce !== undefined && { atOnce }),
+        ...(maxFails !== undefined && { maxFails: maxFails ?? undefined }),
+      },
+    }),
   };
+}
+
+/** Throws BAD_REQUEST if the changes do not suit the request of the task `id`. */
+export function validateChanges(id: string, request: TaskRequest, changes: TaskChanges): void {
+  for (const field of ['atOnce', 'maxFails'] as const)
+    if (request.array === undefined && changes[field] !== undefined)
+      throw new MesozooError('BAD_REQUEST', `${field}: task ${id} is not an array`);
+  const error = validateLimits(changes.resources ?? {}, request.limits);
+  if (error !== undefined) throw new MesozooError('BAD_REQUEST', `resources: ${error}`);
 }
 
 /**

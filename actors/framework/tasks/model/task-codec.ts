@@ -104,6 +104,7 @@ export function toStateNode(task: Task): TaskStateNode {
     array: task.array && {
       ...(task.array.held && { held: true }),
       next: task.array.next,
+      failures: task.array.failures,
       artifacts: task.array.artifacts,
       used: task.array.used,
       unsuccessful: task.array.unsuccessful.pack(),

@@ -145,7 +145,11 @@ export function redactRequest(request: TaskRequest): TaskRequest {
     timeoutSeconds,
     killGraceSeconds,
     volumes: volumes?.map((volume) => ({ name: volume.name })),
-    array: array && { indices: array.indices ?? `1-${array.values!.length}`, atOnce: array.atOnce },
+    array: array && {
+      indices: array.indices ?? `1-${array.values!.length}`,
+      atOnce: array.atOnce,
+      maxFails: array.maxFails,
+    },
     env: {},
   };
 }

@@ -16,6 +16,7 @@ import { auditFrequent } from '../../../../protocol/core/endpoint.ts';
 import { type ErrorBody, MesozooError } from '../../../../protocol/core/errors.ts';
 import type { Epoch } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
+import { rejectReservedKeys } from '../../../../protocol/core/reserved-keys.ts';
 import { toValidationError } from '../../../../protocol/core/validation.ts';
 import { type MasterEndpoint, masterEndpointList } from '../../../../protocol/nats/endpoints.ts';
 import {
@@ -183,9 +184,11 @@ export class NatsDispatcher {
         throw new MesozooError('BAD_REQUEST', `no endpoint has the subject ${delivery.subject}`);
       enforceSizeLimit(route.maxBytes ?? limits.taskRequestBytes, delivery);
       route.admitCaller?.(reply);
-      ({ format, value: input } = decode(delivery.payload));
+      const decoded = decode(delivery.payload);
+      ({ format, value: input } = decoded);
       if (route.maxBytesFor !== undefined) enforceSizeLimit(route.maxBytesFor(input), delivery);
       route.admit?.(input, reply);
+      rejectReservedKeys(decoded, delivery.payload);
       request = validateRequest(route, input);
       if (this.pending.size >= limits.operationsWaiting)
         throw new MesozooError('TOO_MANY_REQUESTS');

@@ -16,6 +16,7 @@ const filled = {
   'resources.disk': '100',
   timeoutSeconds: '2h',
   array: '1-9%2',
+  'array.maxFails': '2',
   'retry.attempts': '3',
   priority: '-4',
   dependsOn: 'a b',

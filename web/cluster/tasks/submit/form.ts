@@ -79,6 +79,12 @@ export const advancedFields: readonly Field[] = [
     write: (array: NonNullable<SubmitInput['array']>) =>
       array.values ? undefined : formatArray(array),
   },
+  {
+    path: 'array.maxFails',
+    label: 'Maximum failures',
+    hint: 'One more stops the array; default: no limit',
+    ...asNumber,
+  },
   { path: 'retry.attempts', label: 'Attempts', hint: 'Maximum; default: 1', ...asNumber },
   { path: 'priority', label: 'Priority', hint: 'Higher runs first within the role', ...asNumber },
   {
@@ -160,6 +166,8 @@ export function toTexts({ argv, umask, ...rest }: SubmitInput): {
       ? Object.entries(value as object).map(([inner, one]) => [`${name}.${inner}`, one] as const)
       : [[name, value] as const],
   );
+  if (rest.array?.indices !== undefined && rest.array.maxFails !== undefined)
+    values.push(['array.maxFails', rest.array.maxFails]);
   const texts: Record<string, string> = {};
   const omitted: string[] = [];
   for (const [path, value] of values) {
@@ -186,6 +194,6 @@ export function toFieldError({
   const [, named, detail = message] =
     /^the (?:field|key) "([^"]+)" is not valid: (.*)$/s.exec(message) ?? [];
   const path = named ?? pathsByCode[code];
-  const field = fields.find((one) => `${path}.`.startsWith(`${one.path}.`));
+  const field = fields.findLast((one) => `${path}.`.startsWith(`${one.path}.`));
   return field && { [field.path]: detail };
 }

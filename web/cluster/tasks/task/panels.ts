@@ -190,6 +190,7 @@ export function Dependencies({ task }: Props): VNode {
 export function Elements({ task }: Props): VNode {
   const { taskId, array, request } = task;
   const atOnce = array!.waiting > 0 ? request.array!.atOnce : undefined;
+  const maxFails = array!.waiting + array!.running > 0 ? request.array!.maxFails : undefined;
   const search = `id:${taskId}`;
   const result = useRequest<SearchReply>(
     'task.search',
@@ -204,6 +205,7 @@ export function Elements({ task }: Props): VNode {
       <${ProgressBar} array=${array} />
       <p class="cause"><${ProgressText} array=${array} />.</p>
       ${atOnce !== undefined && html`<p>At most ${formatNumber(atOnce)} run at a time.</p>`}
+      ${maxFails !== undefined && html`<p>The array stops when more than ${formatNumber(maxFails)} have failed.</p>`}
       <p class="by-state">${stateGroups
         .filter((group) => counts?.[group])
         .map(

@@ -1,0 +1,70 @@
+/** What users do after a failure, through the command line: stop, fetch files, and run again. */
+import { execFile } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { startCluster, type TestCluster } from './harness.ts';
+
+const cli = resolve(import.meta.dirname, '../../cli');
+const directory = mkdtempSync(join(tmpdir(), 'mesozoo-reruns-'));
+let cluster: TestCluster;
+
+beforeAll(async () => {
+  cluster = await startCluster({ coords: 1, masters: 1, agents: 1 });
+}, 120_000);
+afterAll(async () => {
+  await cluster.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+/** Resolves with the script's stdout and stderr, in the order written. */
+function runScript(script: string): Promise<string> {
+  const PATH = `${cli}:${cli}/slurm/bin:${process.env.PATH}`;
+  const env = { ...process.env, PATH, MESOZOO_NATS: cluster.natsUrl };
+  return new Promise((done) => {
+    execFile(
+      'sh',
+      ['-c', `exec 2>&1 </dev/null\n${script}`],
+      { cwd: directory, env },
+      (_, stdout) => done(stdout),
+    );
+  });
+}
+
+describe.concurrent('the command line', { timeout: 240_000 }, () => {
+  it('reports output that cannot be written in one line, and exits with 1', async () => {
+    const output = await runScript(`
+      mesozoo status >/dev/full; echo $?
+      sinfo >/dev/full; echo $?
+      mesozoo --version 2>/dev/full >&2; echo $?
+      (ulimit -f 1; mesozoo submit --help >help); echo $?`);
+    expect(output.split('\n')).toEqual([
+      ...['mesozoo: standard output: no space left on device', '1'],
+      ...['sinfo: standard output: no space left on device', '1', '1'],
+      ...['mesozoo: standard output: file too large', '1', ''],
+    ]);
+  });
+
+  it('does not drop an exported variable __proto__', async () => {
+    expect(await runScript('env __proto__=x mesozoo submit -- true')).toContain(
+      '"sealedEnv.__proto__" is not valid',
+    );
+  });
+
+  it('stops an array after failures, and retries it with more memory', async () => {
+    const output = await runScript(`
+      mesozoo submit -n sweep -c 0.1 -m 50 --array 1-20%1 --max-fails 2 -- 'echo $MESOZOO_INDEX; false'
+      mesozoo retry 'sweep_[20]' --mem 500 >/dev/null
+      mesozoo ps --all --json | grep -q '"mem": 500' && echo changed`);
+    expect(output).toMatch(/^1\n2\n3\nmesozoo: .*more than 2 failed.*\nchanged\n$/s);
+  });
+
+  it("copies a file from a task's volume", async () => {
+    const output = await runScript(`
+      mesozoo volume create v --size 1 >/dev/null
+      mesozoo submit -n writer -c 0.1 --volume v -- 'echo saved >$MESOZOO_VOLUME_V/f'
+      mesozoo cp writer:v copy && cat copy/f`);
+    expect(output).toBe('saved\n');
+  });
+});
