@@ -1,8 +1,14 @@
 import { defineConfig } from 'vitest/config';
+import { LongestFirstSequencer } from './tests/support/sequencer.ts';
 
 const exclude = ['**/node_modules/**', '.mesozoo/**'];
 const slow = '**/*.slow.test.ts';
 const integration = '**/*.integration.test.ts';
+/**
+ * Node imports the files itself, which takes a fifth less cpu time than Vite's module runner. A
+ * module's exports can then be replaced only with `vi.mock`, which needs `nodeLoader`.
+ */
+const nativeImports = { viteModuleRunner: false };
 
 /** A test file's name selects its tier. CONTRIBUTING.md says which tests belong in each. */
 export default defineConfig({
@@ -15,6 +21,7 @@ export default defineConfig({
     expect: { poll: { timeout: 30_000 } },
     testTimeout: 60_000,
     hookTimeout: 60_000,
+    sequence: { sequencer: LongestFirstSequencer },
     projects: [
       {
         extends: true,
@@ -24,9 +31,20 @@ export default defineConfig({
           exclude: [...exclude, slow, integration],
           // Sharing a process, and the code that V8 has compiled, more than halves the run time.
           isolate: false,
+          experimental: { ...nativeImports, nodeLoader: false },
         },
       },
-      { extends: true, test: { name: 'slow', include: [slow], exclude, testTimeout: 1_200_000 } },
+      {
+        extends: true,
+        test: {
+          name: 'slow',
+          include: [slow],
+          exclude,
+          // `npm test` gives this tier only idle cpu time, so a test may wait for all other tiers.
+          testTimeout: 3_600_000,
+          experimental: nativeImports,
+        },
+      },
       { extends: true, test: { name: 'integration', include: [integration], exclude } },
     ],
   },

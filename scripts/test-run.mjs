@@ -1,11 +1,12 @@
 /** Runs the steps of scripts/test.mjs as child processes and adds up their results. */
 import { spawn } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { constants, cpus, setPriority, tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { compileCache, root } from '../cli/launcher/install.mjs';
 
 const SLOWEST_FILES_SHOWN = 10;
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
 const environment = {
   ...process.env,
@@ -21,18 +22,19 @@ export class TestRun {
   /** Repeated at the end, because the output before it has thousands of lines. */
   #failures = [];
   #files = [];
+  #stages = [];
 
   /** Runs a command that counts as one test. */
   async step(title, ...command) {
     this.#totals[(await this.#spawn(title, command)) ? 'passed' : 'failed'] += 1;
   }
 
-  /** Runs Vitest and counts its tests. With `niceness` 19 it gets only otherwise idle cpu time. */
-  async vitest(title, args, niceness = 0) {
+  /** Runs Vitest and counts its tests. With `isBackground` it gets only otherwise idle cpu time. */
+  async vitest(title, args, { isBackground = false } = {}) {
     const path = join(this.#reports, `${title.replace(/\W+/g, '-')}.json`);
     const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${path}`];
-    const command = ['nice', '-n', String(niceness), 'vitest', 'run', ...args, ...reporters];
-    const succeeded = await this.#spawn(title, command);
+    const command = ['vitest', 'run', ...args, ...reporters];
+    const succeeded = await this.#spawn(title, command, isBackground);
     const report = existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : {};
     this.#totals.passed += report.numPassedTests ?? 0;
     this.#totals.skipped += report.numPendingTests ?? 0;
@@ -61,6 +63,7 @@ export class TestRun {
     const slowest = this.#files.sort((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_FILES_SHOWN);
     for (const { file, seconds } of slowest)
       console.log(`${seconds.toFixed(1).padStart(7)} s  ${file}`);
+    this.#printStages();
     for (const failure of this.#failures) console.log(failure);
     console.log(
       `\nAll steps took ${((Date.now() - this.#startedMs) / 60_000).toFixed(1)} minutes.`,
@@ -70,10 +73,22 @@ export class TestRun {
     return totals.failed === 0 && totals.passed > 0 ? 0 : 1;
   }
 
-  async #spawn(title, [program, ...args]) {
+  #printStages() {
+    console.log('\nStages:\n  start  wall time  host busy');
+    for (const { title, startedMs, seconds, busyPercent } of this.#stages) {
+      const start = ((startedMs - this.#startedMs) / 1000).toFixed(0).padStart(5);
+      console.log(`${start} s${seconds.padStart(9)} s${busyPercent.padStart(9)} %  ${title}`);
+    }
+  }
+
+  async #spawn(title, [program, ...args], isBackground = false) {
     console.log(`\n── ${title}`);
-    const startedMs = Date.now();
-    const child = spawn(program, args, { cwd: root, stdio: 'inherit', env: environment });
+    const stage = { title, startedMs: Date.now() };
+    this.#stages.push(stage);
+    const cpuBefore = readCpuTimes();
+    const options = { cwd: root, stdio: 'inherit', env: environment, detached: isBackground };
+    const child = spawn(program, args, options);
+    if (isBackground) child.once('spawn', () => moveToBackground(child));
     const status = await new Promise((resolve) => {
       child.on('error', (error) => {
         console.log(error.message);
@@ -81,9 +96,46 @@ export class TestRun {
       });
       child.on('close', resolve);
     });
-    const seconds = ((Date.now() - startedMs) / 1000).toFixed(1);
-    console.log(`${status === 0 ? 'ok' : 'FAILED'}: ${title} (${seconds} s)`);
+    const cpu = readCpuTimes();
+    const idleShare = (cpu.idleMs - cpuBefore.idleMs) / (cpu.totalMs - cpuBefore.totalMs || 1);
+    stage.busyPercent = (100 * (1 - idleShare)).toFixed(0);
+    stage.seconds = ((Date.now() - stage.startedMs) / 1000).toFixed(1);
+    console.log(`${status === 0 ? 'ok' : 'FAILED'}: ${title} (${stage.seconds} s)`);
     if (status !== 0) this.#failures.push(`FAILED: ${title}`);
     return status === 0;
   }
+}
+
+/**
+ * Gives the lowest cpu priority to a child that leads its own session. Linux divides cpu time among
+ * sessions first ("autogroup" in sched(7)), and each server of a test cluster has its own session.
+ * The child's nice value alone would therefore not make it yield to them.
+ */
+function moveToBackground(child) {
+  const lowest = constants.priority.PRIORITY_LOW;
+  setPriority(child.pid, lowest);
+  try {
+    writeFileSync(`/proc/${child.pid}/autogroup`, String(lowest));
+  } catch {
+    // The kernel has no autogroups, so the nice value is enough.
+  }
+  // The terminal's signals do not reach another session.
+  const stop = (signal) => {
+    process.kill(-child.pid, signal);
+    process.exit(128 + constants.signals[signal]);
+  };
+  for (const signal of STOP_SIGNALS) process.on(signal, stop);
+  child.once('exit', () => {
+    for (const signal of STOP_SIGNALS) process.off(signal, stop);
+  });
+}
+
+/** Returns the host's times since boot, summed over its cores. */
+function readCpuTimes() {
+  const sum = (values) => values.reduce((total, value) => total + value, 0);
+  const times = cpus().map((cpu) => cpu.times);
+  return {
+    idleMs: sum(times.map(({ idle }) => idle)),
+    totalMs: sum(times.flatMap(Object.values)),
+  };
 }

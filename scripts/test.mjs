@@ -3,29 +3,34 @@
  * ends with the line "N passed, N failed". Plain JavaScript, because it starts on the host's Node.
  */
 import { readdirSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { ensureInstalled, root } from '../cli/launcher/install.mjs';
 import { TestRun } from './test-run.mjs';
 
 const tiers = {
   quick: runQuick,
-  slow: () => run.vitest('simulation and Paxos', ['--project=slow', ALL_CORES]),
+  slow: runSlow,
   integration: async () => {
     await installTestPrograms();
     await runIntegration();
   },
   all: async () => {
-    // Downloads leave the cpus idle, and so do tests that wait for processes.
-    await Promise.all([installTestPrograms(), runQuick()]);
-    const slow = run.vitest('simulation and Paxos', ['--project=slow', SERIAL], 19);
-    await runIntegration(slow);
+    // The slow tier only computes, so it takes the cpu time that the other steps leave idle.
+    const quick = runQuick();
+    await Promise.all([
+      quick.then(() => runSlow({ isBackground: true })),
+      Promise.all([quick, installTestPrograms()]).then(runIntegration),
+    ]);
   },
 };
 /** By default Vitest leaves one core free, which is half of a small host. */
 const ALL_CORES = '--maxWorkers=100%';
+/** Tests of real processes wait much of the time, so more files run at once than there are cores. */
+const ALL_CORES_AND_ONE = `--maxWorkers=${availableParallelism() + 1}`;
 const SERIAL = '--no-file-parallelism';
 /** Suites that `runIntegration` schedules by name. */
-const SUITE_PATH = /^tests\/(limits|executors|cluster|mesos|zookeeper|chaos|hosts)\//;
+const SUITE_PATH = /^tests\/(chaos|limits)\//;
 
 const [tier = 'all', ...extra] = process.argv.slice(2);
 if (!Object.hasOwn(tiers, tier) || extra.length > 0) {
@@ -49,41 +54,49 @@ async function runQuick() {
   await run.vitest('quick tests', ['--project=quick', ALL_CORES]);
 }
 
-/** In sequence, because several steps use apt-get, which runs only once at a time. */
+function runSlow(options) {
+  return run.vitest('simulation and Paxos', ['--project=slow', ALL_CORES], options);
+}
+
+/** Ends before the integration tests start, because its disk writes would stall their clusters. */
 async function installTestPrograms() {
   const install = (title, ...script) => run.step(`set-up: ${title}`, 'node', ...script);
-  await install('nats-server', 'supervisor/nats/ensure-nats-server.ts');
-  // Also a check: a program that cannot be bundled would silently run from its sources.
-  await install('bundles', 'scripts/bundle-main.mjs', 'node_modules/.cache/mesozoo');
-  await install('browser', 'tests/support/ensure-browser.ts');
-  await install('ZooKeeper clients', 'tests/zookeeper/support/ensure-third-party-clients.ts');
-  await install('archivers', 'tests/support/ensure-archivers.ts');
-  await install('a kernel with cgroups v2', 'tests/limits/kernel.ts');
-  await install('Slurm clients', 'tests/cluster/slurm/ensure-python-tools.ts');
-  await install('Mesos clients', 'tests/mesos/clients/ensure-clients.ts');
-  await install('network tools and the latest nats-server', 'tests/hosts/programs.ts');
+  // apt-get runs only once at a time.
+  const installDebianPackages = async () => {
+    await install('nats-server', 'supervisor/nats/ensure-nats-server.ts');
+    await install('browser', 'tests/support/ensure-browser.ts');
+    await install('ZooKeeper clients', 'tests/zookeeper/support/ensure-third-party-clients.ts');
+    await install('archivers', 'tests/support/ensure-archivers.ts');
+    await install('a kernel with cgroups v2', 'tests/limits/kernel.ts');
+    await install('network tools', 'tests/hosts/programs.ts');
+    await install('container images', 'tests/chaos/compose/ensure-images.ts');
+  };
+  // The second build reuses the standard library that the first has compiled.
+  const buildGoPrograms = async () => {
+    await install('the latest nats-server', 'tests/hosts/latest-nats.ts');
+    await install('Mesos clients', 'tests/mesos/clients/ensure-clients.ts');
+  };
+  const installOthers = async () => {
+    // Also a check: a program that cannot be bundled would silently run from its sources.
+    await install('bundles', 'scripts/bundle-main.mjs', 'node_modules/.cache/mesozoo');
+    await install('Slurm clients', 'tests/cluster/slurm/ensure-python-tools.ts');
+  };
+  await Promise.all([installDebianPackages(), buildGoPrograms(), installOthers()]);
+  // Last, because `npm pack` has a time limit.
   await install('npm pack', 'tests/support/ensure-package.ts');
 }
 
-/** `background` is other work that must have ended before the containers start. */
-async function runIntegration(background) {
+async function runIntegration() {
   const project = '--project=integration';
   const runSuite = (name) => run.vitest(`tests/${name}`, [project, `tests/${name}/`, SERIAL]);
+  // The kernel gives all containers together the cpu share of one server process, so another test's
+  // cluster would starve them.
+  await runSuite('chaos');
   // Vitest's --exclude does not apply to projects, so the remaining files are listed.
-  const components = listIntegrationTests().filter((path) => !SUITE_PATH.test(path));
-  await run.vitest('components', [project, ALL_CORES, ...components]);
+  const others = listIntegrationTests().filter((path) => !SUITE_PATH.test(path));
+  await run.vitest('clusters, clients and components', [project, ALL_CORES_AND_ONE, ...others]);
   // These measure cpu limits, so nothing of equal priority runs beside them.
   await runSuite('limits');
-  // Tests of real processes wait half of the time, so two suites run side by side.
-  await Promise.all([
-    runSuite('cluster'),
-    runSuite('executors')
-      .then(() => runSuite('mesos'))
-      .then(() => runSuite('zookeeper')),
-  ]);
-  await runSuite('hosts');
-  await background;
-  await runSuite('chaos');
 }
 
 function listIntegrationTests() {

@@ -17,7 +17,11 @@ import { SimulatedProcess } from './world/process.ts';
 
 const SEEDS = Array.from({ length: Number(process.env.IDLE_SEEDS ?? 12) }, (_, index) => index + 1);
 
-afterEach(() => vi.restoreAllMocks());
+vi.mock(import('./nodes/node.ts'), { spy: true });
+afterEach(() => {
+  vi.restoreAllMocks();
+  vi.mocked(nodes.drawClockError).mockReset();
+});
 
 /** Runs the cluster up to a random moment of quiescence. */
 function comeToRest(cluster: Cluster): void {
@@ -26,7 +30,7 @@ function comeToRest(cluster: Cluster): void {
 
 /** Starts a cluster as `npm start` does: on one host, and so with one wall clock. */
 function startAll(seed: number) {
-  vi.spyOn(nodes, 'drawClockError').mockReturnValue({ rate: 1, wallOffsetMs: 0 });
+  vi.mocked(nodes.drawClockError).mockReturnValue({ rate: 1, wallOffsetMs: 0 });
   const cluster = new Cluster({ seed, systemDigest: nodes.SYSTEM_DIGEST }).ready();
   const masters = [1, 2].map((number) => makeMasterNode(cluster.world, number, new Set()).process);
   const agent = makeAgentNode({

@@ -8,101 +8,195 @@ import type { InjectedBug } from '../actors/core/injected-bugs.ts';
 import { campaign } from './campaign.ts';
 import type { CheckerName } from './core/violations.ts';
 import type { ProfileName } from './faults/profile.ts';
+import { type RunResult, run } from './run.ts';
 
 interface Row {
   readonly bug: InjectedBug;
   readonly profile: ProfileName;
   /** Maximum number of seeds. */
   readonly seeds: number;
+  /**
+   * One of those seeds, which found the bug when this row was written, and is tried first. A change
+   * to the actors can make it miss. The test then searches all seeds, and prints the one to put here.
+   */
+  readonly knownSeed: number;
   readonly checker: CheckerName;
 }
 
 const rows: readonly Row[] = [
-  { bug: 'promise-before-sync', profile: 'power', seeds: 40, checker: 'one-value-per-slot' },
+  {
+    bug: 'promise-before-sync',
+    profile: 'power',
+    seeds: 40,
+    knownSeed: 2,
+    checker: 'one-value-per-slot',
+  },
   {
     bug: 'majority-counted-wrong',
     profile: 'partitions',
     seeds: 40,
+    knownSeed: 3,
     checker: 'one-value-per-slot',
   },
-  { bug: 'ballots-not-compared', profile: 'duel', seeds: 250, checker: 'actor-crash' },
+  {
+    bug: 'ballots-not-compared',
+    profile: 'duel',
+    seeds: 250,
+    knownSeed: 3,
+    checker: 'actor-crash',
+  },
   {
     bug: 'commit-index-under-another-ballot',
     profile: 'duel',
     seeds: 60,
+    knownSeed: 6,
     checker: 'one-value-per-slot',
   },
   {
     bug: 'promise-leaves-out-accepted-slot',
     profile: 'disks',
     seeds: 40,
+    knownSeed: 1,
     checker: 'one-value-per-slot',
   },
-  { bug: 'sequence-gap-skipped', profile: 'duel', seeds: 60, checker: 'session-order' },
-  { bug: 'repeat-applied', profile: 'sessions', seeds: 20, checker: 'session-order' },
-  { bug: 'wiped-disk-votes', profile: 'wipes', seeds: 100, checker: 'one-value-per-slot' },
-  { bug: 'observer-votes', profile: 'observers', seeds: 150, checker: 'one-value-per-slot' },
+  {
+    bug: 'sequence-gap-skipped',
+    profile: 'duel',
+    seeds: 60,
+    knownSeed: 2,
+    checker: 'session-order',
+  },
+  { bug: 'repeat-applied', profile: 'sessions', seeds: 20, knownSeed: 1, checker: 'session-order' },
+  {
+    bug: 'wiped-disk-votes',
+    profile: 'wipes',
+    seeds: 100,
+    knownSeed: 13,
+    checker: 'one-value-per-slot',
+  },
+  {
+    bug: 'observer-votes',
+    profile: 'observers',
+    seeds: 150,
+    knownSeed: 3,
+    checker: 'one-value-per-slot',
+  },
   {
     bug: 'stale-epoch-accepted',
     profile: 'late',
     seeds: 100,
+    knownSeed: 60,
     checker: 'epoch-fencing',
   },
   {
     bug: 'update-forgotten-before-acknowledgement',
     profile: 'failover',
     seeds: 40,
+    knownSeed: 4,
     checker: 'one-final-state',
   },
-  { bug: 'resource-freed-twice', profile: 'cluster', seeds: 10, checker: 'no-overcommit' },
+  {
+    bug: 'resource-freed-twice',
+    profile: 'cluster',
+    seeds: 10,
+    knownSeed: 1,
+    checker: 'no-overcommit',
+  },
   {
     bug: 'launch-forgotten-before-acknowledgement',
     profile: 'frameworks',
     seeds: 10,
+    knownSeed: 1,
     checker: 'launch-retained',
   },
-  { bug: 'status-skipped', profile: 'frameworks', seeds: 20, checker: 'statuses-in-order' },
-  { bug: 'read-overtakes-write', profile: 'zookeeper', seeds: 10, checker: 'reply-order' },
-  { bug: 'event-after-answer', profile: 'zookeeper', seeds: 10, checker: 'watch-before-reply' },
+  {
+    bug: 'status-skipped',
+    profile: 'frameworks',
+    seeds: 20,
+    knownSeed: 1,
+    checker: 'statuses-in-order',
+  },
+  {
+    bug: 'read-overtakes-write',
+    profile: 'zookeeper',
+    seeds: 10,
+    knownSeed: 2,
+    checker: 'reply-order',
+  },
+  {
+    bug: 'event-after-answer',
+    profile: 'zookeeper',
+    seeds: 10,
+    knownSeed: 1,
+    checker: 'watch-before-reply',
+  },
   {
     bug: 'session-confirmed-without-majority',
     profile: 'locks',
     seeds: 20,
+    knownSeed: 4,
     checker: 'mutual-exclusion',
   },
-  { bug: 'operators-not-recovered', profile: 'day', seeds: 12, checker: 'drained-agent-idle' },
-  { bug: 'operators-not-recovered', profile: 'day', seeds: 12, checker: 'role-within-quota' },
+  {
+    bug: 'operators-not-recovered',
+    profile: 'day',
+    seeds: 12,
+    knownSeed: 2,
+    checker: 'drained-agent-idle',
+  },
+  {
+    bug: 'operators-not-recovered',
+    profile: 'day',
+    seeds: 12,
+    knownSeed: 5,
+    checker: 'role-within-quota',
+  },
   {
     bug: 'answered-before-written',
     profile: 'day',
     seeds: 12,
+    knownSeed: 1,
     checker: 'operator-commands-durable',
   },
-  { bug: 'class-not-notified', profile: 'day', seeds: 12, checker: 'anti-affinity' },
-  { bug: 'capacity-not-notified', profile: 'day', seeds: 12, checker: 'work-conserving' },
-  { bug: 'offer-not-returned', profile: 'frameworks', seeds: 20, checker: 'liveness' },
+  { bug: 'class-not-notified', profile: 'day', seeds: 12, knownSeed: 2, checker: 'anti-affinity' },
+  {
+    bug: 'capacity-not-notified',
+    profile: 'day',
+    seeds: 12,
+    knownSeed: 3,
+    checker: 'work-conserving',
+  },
+  {
+    bug: 'offer-not-returned',
+    profile: 'frameworks',
+    seeds: 20,
+    knownSeed: 1,
+    checker: 'liveness',
+  },
 ];
 
+async function findBug(row: Row): Promise<RunResult | undefined> {
+  const { bug, profile, seeds, knownSeed, checker } = row;
+  const isFound = ({ violations }: RunResult) =>
+    violations.some((violation) => violation.checker === checker);
+  const known = run({ seed: knownSeed, profile, injectedBugs: bug });
+  if (isFound(known)) return known;
+  const { results } = await campaign({
+    from: 1,
+    seeds,
+    profile,
+    injectedBugs: bug,
+    onResult: isFound,
+  });
+  const found = results.find(isFound);
+  if (found !== undefined) console.log(`${bug}, ${checker}: set knownSeed to ${found.seed}`);
+  return found;
+}
+
 describe('the simulation finds', () => {
-  test.each(rows)(
-    '$bug with $checker within $seeds seeds of profile $profile',
-    { timeout: 1_200_000 },
-    async (row) => {
-      const { bug, profile, seeds, checker } = row;
-      const sees = (result: { violations: readonly { checker: CheckerName }[] }) =>
-        result.violations.some((violation) => violation.checker === checker);
-      const { results } = await campaign({
-        from: 1,
-        seeds,
-        profile,
-        injectedBugs: bug,
-        onResult: sees,
-      });
-      const found = results.find(sees);
-      console.log(
-        `${bug}: ${found === undefined ? 'NOT FOUND' : `seed ${found.seed}`} of ${results.length} run`,
-      );
-      expect(found?.violations[0]?.text).toBeDefined();
-    },
-  );
+  test.each(rows)('$bug with $checker within $seeds seeds of profile $profile', async (row) => {
+    const found = await findBug(row);
+    expect(found?.violations[0]?.text).toBeDefined();
+    expect(found?.seed).toBeLessThanOrEqual(row.seeds);
+  });
 });

@@ -8,7 +8,7 @@ import { run } from './run.ts';
 
 const SEEDS = 80;
 
-test(`${SEEDS} seeds find nothing`, { timeout: 1_200_000 }, async () => {
+test(`${SEEDS} seeds find nothing`, async () => {
   const { results, failed } = await campaign({ from: 1, seeds: SEEDS });
   const sum = (of: (result: (typeof results)[number]) => number) =>
     results.reduce((total, result) => total + of(result), 0);
@@ -33,7 +33,7 @@ test.each([
   { profile: 'long-sessions', seeds: 12 },
   { profile: 'day', seeds: 6 },
   { profile: 'restarts', seeds: 5 },
-] as const)('$seeds seeds of $profile find nothing', { timeout: 1_200_000 }, async (options) => {
+] as const)('$seeds seeds of $profile find nothing', async (options) => {
   const { failed } = await campaign({ from: 1, ...options });
   expect(failed.map(({ seed, violations: [first] }) => `${seed}: ${first?.text}`)).toEqual([]);
 });
@@ -46,17 +46,12 @@ test.each([
   // A crash left zeros after a record's marker in the agent's journal, and they were read as an
   // empty record.
   { seed: 6116, profile: 'cluster' },
-] as const)(
-  'regression: seed $seed of $profile has no violation',
-  { timeout: 600_000 },
-  (options) => {
-    expect(run(options).violations).toEqual([]);
-  },
-);
+] as const)('regression: seed $seed of $profile has no violation', (options) => {
+  expect(run(options).violations).toEqual([]);
+});
 
 test.each(['quorum', 'cluster', 'late', 'frameworks', 'zookeeper'] as const)(
   'a seed has the same trace whether or not it is printed: %s',
-  { timeout: 600_000 },
   (profile) => {
     let lines = 0;
     const read = run({ seed: 11, profile, print: () => lines++ });

@@ -57,7 +57,7 @@ beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'mesozoo-logins-'));
   chmodSync(directory, 0o777);
   mkdirSync(join(directory, 'clone'));
-  offset = await reservePortOffset(1, [4222, 5050, 5051, 5150]);
+  offset = await reservePortOffset(1, [4222, 5050, 5051, 5150, 5151, 5251]);
   natsUrl = `nats://127.0.0.1:${4222 + offset}`;
   const up = await mesozoo(
     ...['up', '--detach', '--no-example', '--coords', '1', '--anonymous', 'off'],

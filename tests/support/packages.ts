@@ -11,8 +11,9 @@ export async function installPackages(
   const asRoot = apt === undefined ? undefined : getRootRunner();
   if (apt === undefined || asRoot === undefined) return false;
   progress(`Installing ${packages.join(', ')} (apt-get install)`);
-  const install = () =>
-    succeeds(...asRoot(apt, ['install', '-y', '--no-install-recommends', ...packages]));
+  // Another set-up step may be installing, so wait for its lock.
+  const options = ['-y', '--no-install-recommends', '-o', 'DPkg::Lock::Timeout=600'];
+  const install = () => succeeds(...asRoot(apt, ['install', ...options, ...packages]));
   const installed =
     (await install()) || ((await succeeds(...asRoot(apt, ['update']))) && (await install()));
   return installed && areInstalled();

@@ -17,8 +17,6 @@ const small: World = {
   savesTakeTime: false,
   statesMax: 5_000_000,
 };
-/** Generous enough for a slow, busy host: the limit on states ends these searches. */
-const timeoutMs = 600_000;
 
 const worlds: readonly (readonly [string, Partial<World>])[] = [
   ['two slots, two candidates', {}],
@@ -56,19 +54,14 @@ describe('every order of messages, losses and crashes decides one value per slot
       expect(result.isComplete).toBe(true);
       expect(result.decidedWorlds).toBeGreaterThan(0);
     },
-    timeoutMs,
   );
 
-  test(
-    'three slots, within the first 40,000 states',
-    () => {
-      const result = explore({ ...small, proposalsMax: 3, statesMax: 40_000 });
-      console.log(`three slots, bounded: ${result.states} states, ${result.steps} steps`);
-      expect(result.violation).toBeUndefined();
-      expect(result.decidedWorlds).toBeGreaterThan(0);
-    },
-    timeoutMs,
-  );
+  test('three slots, within the first 40,000 states', () => {
+    const result = explore({ ...small, proposalsMax: 3, statesMax: 40_000 });
+    console.log(`three slots, bounded: ${result.states} states, ${result.steps} steps`);
+    expect(result.violation).toBeUndefined();
+    expect(result.decidedWorlds).toBeGreaterThan(0);
+  });
 });
 
 describe('an injected bug is found', () => {
@@ -80,13 +73,9 @@ describe('an injected bug is found', () => {
     ['commit-index-under-another-ballot', { beatsMax: 1 }],
     ['promise-leaves-out-accepted-slot', {}],
     ['observer-votes', { observers: 1 }],
-  ])(
-    '%s',
-    (bug, world) => {
-      const result = explore({ ...small, ...world, injectedBugs: new Set([bug]) });
-      console.log(`${bug}: found after ${result.states} states: ${result.violation?.message}`);
-      expect(result.violation?.trace.length).toBeGreaterThan(0);
-    },
-    timeoutMs,
-  );
+  ])('%s', (bug, world) => {
+    const result = explore({ ...small, ...world, injectedBugs: new Set([bug]) });
+    console.log(`${bug}: found after ${result.states} states: ${result.violation?.message}`);
+    expect(result.violation?.trace.length).toBeGreaterThan(0);
+  });
 });

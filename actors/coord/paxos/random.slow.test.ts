@@ -289,53 +289,49 @@ describe.each([
       { length: Number(process.env.PAXOS_SEEDS ?? 10) },
       (_, index) => count * 1000 + spare * 100 + index,
     ),
-  )(
-    'agree under faults and make progress afterwards, seed %i',
-    (seed) => {
-      const cluster = new Cluster(count, spare, seed);
-      const { loss, repeat } = [
-        { loss: 0.02, repeat: 0.02 },
-        { loss: 0.15, repeat: 0.1 },
-        { loss: 0.4, repeat: 0.3 },
-      ][seed % 3]!;
-      const wipe = seed % 2 === 1;
-      cluster.run(8_000, {
-        loss,
-        repeat,
-        crash: 0.004,
-        partition: 0.005,
-        delayMs: 400,
-        save: 0.6,
-        wipe,
-        snapshots: true,
-        reconfigure: spare === 0 ? 0 : 0.1,
-        transferLeadership: 0.02,
-      });
-      cluster.startAll();
-      cluster.run(6_000, NO_FAULTS);
+  )('agree under faults and make progress afterwards, seed %i', (seed) => {
+    const cluster = new Cluster(count, spare, seed);
+    const { loss, repeat } = [
+      { loss: 0.02, repeat: 0.02 },
+      { loss: 0.15, repeat: 0.1 },
+      { loss: 0.4, repeat: 0.3 },
+    ][seed % 3]!;
+    const wipe = seed % 2 === 1;
+    cluster.run(8_000, {
+      loss,
+      repeat,
+      crash: 0.004,
+      partition: 0.005,
+      delayMs: 400,
+      save: 0.6,
+      wipe,
+      snapshots: true,
+      reconfigure: spare === 0 ? 0 : 0.1,
+      transferLeadership: 0.02,
+    });
+    cluster.startAll();
+    cluster.run(6_000, NO_FAULTS);
 
-      const leader = cluster.leader();
-      expect(leader).toBeDefined();
-      expect(cluster.proposed).toBeGreaterThan(50);
-      expect(cluster.confirmed).toBeGreaterThan(0);
-      const before = leader!.core.status().decidedUpTo;
-      cluster.transferLeadership(leader!);
-      // A sole voter must wait out its election backoff.
-      cluster.run(3_000, NO_FAULTS);
-      for (const member of cluster.members) {
-        const { decidedUpTo, role } = member.core.status();
-        expect(decidedUpTo, `member ${member.id}`).toBeGreaterThanOrEqual(before);
-        const counts = isMember(leader!.core.status().configuration, member.id);
-        const isKnown = member.core.status().configuration.members.length > 0;
-        expect(
-          counts ? ['following', 'leading'] : [isKnown ? 'observing' : 'catchingUp'],
-        ).toContain(role);
-      }
-      if (spare > 0) expect(cluster.reconfigured).toBeGreaterThan(0);
-      expect(leader!.core.status().decidedUpTo).toBeGreaterThan(before);
-    },
-    600_000,
-  );
+    const leader = cluster.leader();
+    expect(leader).toBeDefined();
+    expect(cluster.proposed).toBeGreaterThan(50);
+    expect(cluster.confirmed).toBeGreaterThan(0);
+    const before = leader!.core.status().decidedUpTo;
+    cluster.transferLeadership(leader!);
+    // A sole voter must wait out its election backoff.
+    cluster.run(3_000, NO_FAULTS);
+    for (const member of cluster.members) {
+      const { decidedUpTo, role } = member.core.status();
+      expect(decidedUpTo, `member ${member.id}`).toBeGreaterThanOrEqual(before);
+      const counts = isMember(leader!.core.status().configuration, member.id);
+      const isKnown = member.core.status().configuration.members.length > 0;
+      expect(counts ? ['following', 'leading'] : [isKnown ? 'observing' : 'catchingUp']).toContain(
+        role,
+      );
+    }
+    if (spare > 0) expect(cluster.reconfigured).toBeGreaterThan(0);
+    expect(leader!.core.status().decidedUpTo).toBeGreaterThan(before);
+  });
 });
 
 /**
@@ -370,13 +366,9 @@ function firstSeedThatFails(injectedBugs?: InjectedBugs, observers = 0): number 
 }
 
 describe('an injected bug appears under random faults', () => {
-  test.each([0, 1])(
-    'and nothing fails without one, with %i observers',
-    (observers) => {
-      expect(firstSeedThatFails(undefined, observers)).toBeUndefined();
-    },
-    600_000,
-  );
+  test.each([0, 1])('and nothing fails without one, with %i observers', (observers) => {
+    expect(firstSeedThatFails(undefined, observers)).toBeUndefined();
+  });
 
   test.each<[InjectedBug, observers: number]>([
     ['majority-counted-wrong', 0],
@@ -385,15 +377,11 @@ describe('an injected bug appears under random faults', () => {
     ['promise-leaves-out-accepted-slot', 0],
     ['wiped-disk-votes', 1],
     ['observer-votes', 1],
-  ])(
-    '%s',
-    (bug, observers) => {
-      const seed = firstSeedThatFails(new Set([bug]), observers);
-      console.log(`${bug}: found with seed ${seed}`);
-      expect(seed).toBeDefined();
-    },
-    600_000,
-  );
+  ])('%s', (bug, observers) => {
+    const seed = firstSeedThatFails(new Set([bug]), observers);
+    console.log(`${bug}: found with seed ${seed}`);
+    expect(seed).toBeDefined();
+  });
 });
 
 function formatValue(value: Value): string {

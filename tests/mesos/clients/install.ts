@@ -7,6 +7,7 @@ import { cpSync, existsSync, globSync, readFileSync, writeFileSync } from 'node:
 import { userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
+import { FAST_GO_BUILD_FLAGS } from '../../support/go.ts';
 import { ensureVirtualenv } from '../../support/python.ts';
 
 type Progress = (message: string) => void;
@@ -43,11 +44,10 @@ export function ensureNpmClients(progress: Progress): Promise<string> {
 
 /** Resolves with the directory of `msh`, `example-scheduler` and `example-executor`. */
 export function ensureMesosGo(progress: Progress): Promise<string> {
-  const fastBuildFlags = ['-buildvcs=false', '-gcflags=all=-N -l -dwarf=false', '-ldflags=-s -w'];
   return ensureBuilt(
     'go',
     'go.mod',
-    [go!, 'build', ...fastBuildFlags, '-o', './', 'tool'],
+    [go!, 'build', ...FAST_GO_BUILD_FLAGS, '-o', './', 'tool'],
     progress,
   );
 }

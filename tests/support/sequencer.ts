@@ -1,0 +1,33 @@
+/**
+ * Starts the longest test files first, so that no worker is left alone with one at the end. Vitest
+ * does the same from the times of its previous run, but a fresh clone has none.
+ */
+import { BaseSequencer, type TestSpecification } from 'vitest/node';
+
+/** Path prefixes of files that take more than about half a minute. The list affects only speed. */
+const LONG_FILES = [
+  'simulation/seeds.',
+  'simulation/injected-bugs.',
+  'actors/coord/paxos/explore.',
+  'tests/hosts/hosts.',
+  'tests/executors/conformance.',
+  'tests/cluster/web-ui.',
+  'tests/cluster/up.',
+  'tests/cluster/faults.',
+  'tests/cluster/join-leave.',
+  'tests/cluster/slurm/tools.',
+  'tests/cluster/frameworks.',
+  'tests/cluster/linearizability.',
+  'tests/zookeeper/ours.',
+  'tests/zookeeper/recorded.',
+  'tests/zookeeper/observers.',
+];
+
+export class LongestFirstSequencer extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const isLong = ({ moduleId }: TestSpecification) =>
+      LONG_FILES.some((prefix) => moduleId.includes(`/${prefix}`));
+    const sorted = await super.sort(files);
+    return [...sorted.filter(isLong), ...sorted.filter((file) => !isLong(file))];
+  }
+}
