@@ -65,6 +65,7 @@ async function runSlurmCommand(
   let connecting: Promise<Connection> | undefined;
   const call: SlurmContext = {
     platform,
+    commandLine: [name, ...words],
     clusterVariables: getClusterVariables(command, platform.env),
     connect: () => (connecting ??= connect()),
     print: (lines) => platform.stdout.write(lines.map((line) => `${line}\n`).join('')),
@@ -73,6 +74,9 @@ async function runSlurmCommand(
   try {
     const slurmCommand = await commands[name]!();
     const { options, operands } = readOptions(words, slurmCommand);
+    const timeFormat = platform.env.SLURM_TIME_FORMAT;
+    if (timeFormat && !/^(standard|relative)$|%/.test(timeFormat))
+      report(`error: invalid SLURM_TIME_FORMAT = '${timeFormat}'`);
     if (options.has('help') || options.has('usage')) call.print(formatHelp(slurmCommand));
     else if (options.has('version')) call.print([`slurm ${SLURM_VERSION} (mesozoo ${version})`]);
     else {

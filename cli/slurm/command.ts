@@ -22,6 +22,8 @@ export interface SlurmCommand extends Syntax {
 
 export interface SlurmContext {
   readonly platform: Platform;
+  /** The command's name and its arguments. */
+  readonly commandLine: readonly string[];
   /** Environment variables that point commands inside a job at this command's cluster. */
   readonly clusterVariables: Readonly<Record<string, string>>;
   /**

@@ -5,10 +5,56 @@
 import { failUsage } from './command.ts';
 import type { Options } from './getopt.ts';
 
+/** In the order of `%all`. */
+const LETTERS = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ';
+
 type Value<Row> = (row: Row) => string | number | undefined;
 
-/** `letter` selects the field in `--format` (empty if it has none), and `name` in `--Format`. */
-export type Field<Row> = readonly [letter: string, name: string, header: string, value: Value<Row>];
+/**
+ * `letter` selects the field in `--format`, and `name` in `--Format`; either may be empty. Rows
+ * are sorted by `order`, or else by `value`.
+ */
+export type Field<Row> = readonly [
+  letter: string,
+  name: string,
+  header: string,
+  value: Value<Row>,
+  order?: Value<Row>,
+];
+
+/** Parses groups of four words: letter, name, header and value. `-` is an empty word. */
+export function parseConstantFields<Row>(table: string): Field<Row>[] {
+  return [...table.matchAll(/(\S+) (\S+) (\S+) (\S+)/g)].map((match) => {
+    const [, letter, name, header, value] = match.map((word) => (word === '-' ? '' : word));
+    return [letter!, name!, header!, () => value];
+  });
+}
+
+/** Each key is a field's letter, after an optional `+` or `-`. Throws BAD_ARGUMENT. */
+export function createComparator<Row>(
+  fields: readonly Field<Row>[],
+  keys: readonly string[],
+): (a: Row, b: Row) => number {
+  const orders = keys.map((key) => {
+    const name = key.replace(/^[+-]/, '');
+    const field =
+      fields.find(([letter]) => letter && letter === name) ??
+      findField(fields, name) ??
+      failUsage(`Invalid sort specification: ${key}`);
+    return { value: field[4] ?? field[3], sign: key.startsWith('-') ? -1 : 1 };
+  });
+  return (a, b) => {
+    for (const { value, sign } of orders) {
+      const [first, second] = [value(a) ?? '', value(b) ?? ''];
+      if (first !== second) return first < second ? -sign : sign;
+    }
+    return 0;
+  };
+}
+
+function findField<Row>(fields: readonly Field<Row>[], key: string): Field<Row> | undefined {
+  return fields.find(([, name]) => name && name.toLowerCase() === key.trim().toLowerCase());
+}
 
 export interface Column<Row> {
   readonly field: Field<Row>;
@@ -24,7 +70,8 @@ export function parseFormat<Row>(
   options: Options,
   defaultFormat: string,
 ): Format<Row> {
-  if (options.has('Format'))
+  const isAll = /^all:?$/i.test(options.get('Format') ?? '');
+  if (options.has('Format') && !isAll)
     return options
       .get('Format')!
       .split(',')
@@ -32,14 +79,17 @@ export function parseFormat<Row>(
         const [, key = '', dot, width = 20, suffix = ''] =
           /^([^:]*)(?::(\.?)(\d{0,4})(.*))?$/s.exec(word)!;
         const field =
-          fields.find(([, name]) => name.toLowerCase() === key.trim().toLowerCase()) ??
+          findField(fields, key) ??
           failUsage(
-            `Invalid format specification: ${key}; supported: ${fields.map(([, name]) => name).join()}`,
+            `Invalid format specification: ${key}; supported: ${fields.flatMap(([, name]) => name || []).join()}`,
           );
         return [{ field, width: Number(width), alignsRight: dot === '.' }, suffix];
       });
-  const letters = fields.flatMap(([letter]) => (letter ? [`%${letter}`] : []));
-  const text = (options.get('format') ?? defaultFormat).replace(/^%all$/, letters.join('|'));
+  const letters = [...LETTERS].flatMap((letter) =>
+    fields.some((field) => field[0] === letter) ? `%${letter}` : [],
+  );
+  const chosen = isAll ? '%all' : (options.get('format') ?? defaultFormat);
+  const text = chosen.replace(/^%all$/, letters.join('|'));
   return [...text.matchAll(/%-?(\.?)(#|\d{0,4})(.?)|[^%]+/gs)].map(([whole, dot, width, key]) => {
     if (key === undefined || key === '%') return key ?? whole;
     const field =

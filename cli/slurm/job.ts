@@ -10,7 +10,7 @@ import { getAllocation } from '../tasks/allocation.ts';
 import { matchesNodeName } from './allocation.ts';
 import { failUsage, requestTask, type SlurmContext } from './command.ts';
 import type { Options } from './getopt.ts';
-import { hostList } from './values.ts';
+import { formatHostList, hostList } from './values.ts';
 
 /**
  * Never report "UNKNOWN" or "CANCELLED by 0": Snakemake treats the first as finished and the second
@@ -37,6 +37,11 @@ export const stateCodes = {
   RESIZING: 'RS',
   REVOKED: 'RV',
   SPECIAL_EXIT: 'SE',
+  RESV_DEL_HOLD: 'RD',
+  REQUEUE_FED: 'RF',
+  REQUEUE_HOLD: 'RH',
+  SIGNALING: 'SI',
+  STAGE_OUT: 'SO',
 };
 export type JobState = keyof typeof stateCodes;
 
@@ -62,6 +67,30 @@ export function toJobState({ state, reason }: TaskView): JobState {
   if (reason === 'REASON_DEADLINE_REACHED') return 'DEADLINE';
   return reason === 'REASON_DEPENDENCY_FAILED' ? 'CANCELLED' : jobStates[state];
 }
+
+/** The options that a job keeps as labels, for display. */
+export const DISPLAYED_OPTIONS = [
+  ...([
+    'account',
+    'comment',
+    'wckey',
+    'dependency',
+    'qos',
+    'constraint',
+    'nodelist',
+    'exclude',
+  ] as const),
+  ...([
+    'cpus-per-task',
+    'ntasks-per-node',
+    'mem-per-cpu',
+    'gres',
+    'gpus',
+    'gpus-per-task',
+  ] as const),
+  ...(['nice', 'time-min', 'input'] as const),
+];
+type LabelName = (typeof DISPLAYED_OPTIONS)[number] | 'name' | 'command' | 'ntasks' | 'submit-line';
 
 let account: string | undefined;
 export const getOwnUser = () => (account ??= getCurrentAccount());
@@ -92,9 +121,7 @@ export class Job {
     return `${task.number}_[${elements}${atOnce === undefined ? '' : `%${atOnce}`}]`;
   }
 
-  label(
-    name: 'name' | 'command' | 'ntasks' | 'account' | 'comment' | 'wckey' | 'dependency',
-  ): string | undefined {
+  label(name: LabelName): string | undefined {
     // Replace control characters, because labels are untrusted and end up on a terminal.
     return this.task.request.labels?.[`slurm.${name}`]?.replace(/\p{Cc}/gu, ' ');
   }
@@ -129,7 +156,7 @@ export class Job {
   }
 
   get nodeList(): string {
-    return this.agents.map(({ hostname }) => hostname).join();
+    return formatHostList(this.agents.map(({ hostname }) => hostname));
   }
 
   get nodes(): number {
@@ -271,6 +298,7 @@ export function createJobFilter(options: Options): (job: Job, me: string) => boo
         ?.map((user) => (user === String(process.getuid?.()) ? getOwnUser() : user));
   const partitions = options.list('partition');
   const accounts = options.list('account', 'accounts');
+  const qos = options.list('qos');
   const hosts = options.read('nodelist', hostList);
   return (job, me) =>
     ![
@@ -278,11 +306,13 @@ export function createJobFilter(options: Options): (job: Job, me: string) => boo
       users?.some((user) => job.task.owner === (user === getOwnUser() ? me : user)),
       partitions?.includes(job.partition),
       accounts?.includes(job.label('account') ?? ''),
+      qos?.includes(job.label('qos') ?? 'normal'),
       hosts?.some((host) => job.agents.some((position) => matchesNodeName(position, host))),
     ].includes(false);
 }
 
-function parseStates(word: string): string[] {
+/** Throws BAD_ARGUMENT. */
+export function parseStates(word: string): string[] {
   const found = Object.entries(stateCodes).filter((names) =>
     [...names, 'ALL'].includes(word.toUpperCase()),
   );

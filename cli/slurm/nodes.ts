@@ -33,18 +33,24 @@ export function sumNodes(nodes: readonly Node[], amount: (node: Node) => number)
 }
 
 function toNode(agent: AgentEntry) {
-  const { agentId, hostname, total, available, attributes } = agent;
+  const { agentId, hostname, total, available, attributes, drain } = agent;
+  const [state, gpus] = [toNodeState(agent), total?.gpus ?? 0];
   return {
     agentId,
     hostname,
-    state: toNodeState(agent),
+    state,
     acceptsJobs: agent.state === 'active',
     cpus: Math.floor(total?.cpus ?? 0),
     idleCpus: Math.floor(available?.cpus ?? 0),
     memMiB: total?.mem ?? 0,
     freeMemMiB: available?.mem ?? 0,
     diskMiB: total?.disk ?? 0,
-    gres: total?.gpus ? `gpu:${total.gpus}` : undefined,
+    gpus,
+    gres: gpus > 0 ? `gpu:${gpus}` : undefined,
+    usedGres: gpus > 0 ? `gpu:${gpus - (available?.gpus ?? 0)}` : undefined,
+    /** Why the node accepts no jobs. */
+    reason: state === 'down' ? 'Not responding' : drain && 'Drained',
+    drainedAtMs: drain?.sinceMs,
     features:
       Object.entries(attributes)
         .map((attribute) => attribute.join('='))

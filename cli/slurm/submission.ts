@@ -8,6 +8,7 @@ import { createSubmitEnvironment, selectExported } from '../tasks/options/submit
 import { computeAllocation } from './allocation.ts';
 import { failUsage, requestTask, type SlurmContext } from './command.ts';
 import type { Options, Reader } from './getopt.ts';
+import { DISPLAYED_OPTIONS } from './job.ts';
 import { readOptionFile } from './job-options.ts';
 import { findTasksByNumber, parseJobId, toTaskName } from './jobs.ts';
 import { buildLaunchFields, getPartition, type JobStart } from './prologue.ts';
@@ -21,6 +22,9 @@ export const KILL_WAIT_SECONDS = 30;
  */
 const STEP_PORTS = 4;
 const DEFAULT_NICE = 100;
+const LABEL_LENGTH_MAX = 4096;
+/** Every listing carries the labels, and `--wrap` can hold a whole script. */
+const SUBMIT_LINE_LENGTH_MAX = 512;
 /** Variables that describe the submitting job, which a nested job must not inherit. */
 const PARENT_JOB_VARIABLES =
   /^SLURM_(JOB|ARRAY_|STEP|NTASKS|NPROCS|CPUS_|MEM_PER_|GPUS|RESTART_COUNT|LAUNCH_NODE)/;
@@ -74,8 +78,10 @@ async function buildRequest(call: SlurmContext, submission: Submission): Promise
     failUsage("option '--no-kill' is not supported: a job ends when one of its nodes fails");
   const sealedEnv = buildEnvironment(call, options);
   const nice = options.get('nice') === '' ? DEFAULT_NICE : options.read('nice', integer);
-  const notes = ['account', 'comment', 'wckey', 'dependency'].flatMap((option) =>
-    options.has(option) ? [[`slurm.${option}`, options.get(option)!]] : [],
+  const notes = DISPLAYED_OPTIONS.flatMap((option) =>
+    options.has(option)
+      ? [[`slurm.${option}`, options.get(option)!.slice(0, LABEL_LENGTH_MAX)]]
+      : [],
   );
   return {
     name: toTaskName(name),
@@ -99,11 +105,25 @@ async function buildRequest(call: SlurmContext, submission: Submission): Promise
     labels: {
       'slurm.name': name,
       'slurm.command': command,
+      'slurm.submit-line': formatSubmitLine(call.commandLine),
       'slurm.ntasks': String(tasks),
       ...Object.fromEntries(notes),
     },
     ...fields,
   };
+}
+
+/** Leaves out the values of `--export`, because variables are stored only encrypted. */
+function formatSubmitLine(words: readonly string[]): string {
+  const hideValues = (text: string) => text.replace(/=[^,]*/g, '=...');
+  return words
+    .map((word, position) =>
+      /^--exp[a-z]*$/.test(words[position - 1] ?? '')
+        ? hideValues(word)
+        : word.replace(/(?<=^--exp[a-z]*=).*/s, hideValues),
+    )
+    .join(' ')
+    .slice(0, SUBMIT_LINE_LENGTH_MAX);
 }
 
 /** Even with `--export=NONE`, Slurm sets the variables of a login. */

@@ -4,7 +4,8 @@ import { InvalidArgumentError } from 'commander';
 import { limits } from '../../protocol/core/limits.ts';
 import { IndexSet, parseIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
 import { type TaskSignal, taskSignals } from '../../protocol/tasks/spec/signals.ts';
-import { createTimeParser, formatLocalDate, formatLocalTime } from '../format/times.ts';
+import { formatStrftime, getDayNumber } from '../format/strftime.ts';
+import { createTimeParser, formatLocalDate } from '../format/times.ts';
 import type { Reader } from './getopt.ts';
 
 const HOSTS_MAX = 65_536;
@@ -154,12 +155,47 @@ export function formatShortDuration(seconds: number): string {
   return formatSlurmDuration(seconds).replace(/^(00:)?0?/, '');
 }
 
+/** Follows SLURM_TIME_FORMAT: `standard`, `relative`, or a format of strftime(3). */
 export function formatSlurmTime(atMs: number | undefined, fallback = 'Unknown'): string {
-  return atMs === undefined ? fallback : formatLocalTime(atMs).replace(' ', 'T');
+  if (atMs === undefined) return fallback;
+  const format = process.env.SLURM_TIME_FORMAT ?? '';
+  if (format === 'relative') return formatStrftime(getRelativeFormat(atMs), atMs);
+  return formatStrftime(format.includes('%') ? format : '%FT%T', atMs);
+}
+
+function getRelativeFormat(atMs: number): string {
+  const days = getDayNumber(new Date(atMs)) - getDayNumber(new Date());
+  if (Math.abs(days) <= 1) return ['Ystday %R', '%T', 'Tomorr %R'][days + 1]!;
+  if (Math.abs(days) > 365) return '%-d %b %Y';
+  return days > 0 && days < 7 ? '%a %R' : '%-d %b %R';
+}
+
+/** The inverse of `hostList`: `n[1-3,7],gpu01`. Keeps the order, and repeated names. */
+export function formatHostList(hosts: readonly string[]): string {
+  const groups: { prefix: string; ranges: [first: string, last: string][] }[] = [];
+  for (const host of hosts) {
+    const [, prefix = host, digits = ''] = /^(.*?)(\d{1,9})$/.exec(host) ?? [];
+    const group = groups.at(-1);
+    const range = group?.ranges.at(-1);
+    if (!digits || !range?.[0] || group?.prefix !== prefix)
+      groups.push({ prefix, ranges: [[digits, digits]] });
+    else if (String(Number(range[1]) + 1).padStart(range[0].length, '0') === digits)
+      range[1] = digits;
+    else group.ranges.push([digits, digits]);
+  }
+  return groups
+    .map(({ prefix, ranges }) => {
+      const text = ranges.map((range) => [...new Set(range)].join('-')).join();
+      return /\D/.test(text) ? `${prefix}[${text}]` : prefix + text;
+    })
+    .join();
 }
 
 export function formatSlurmMemory(memMiB: number): string {
-  return memMiB > 0 && memMiB % 1024 === 0 ? `${memMiB / 1024}G` : `${memMiB}M`;
+  if (memMiB === 0) return '0';
+  if (memMiB % 1024 ** 2 === 0) return `${memMiB / 1024 ** 2}T`;
+  if (memMiB < 1024 || memMiB % 512 !== 0) return `${memMiB}M`;
+  return `${(memMiB / 1024).toFixed(memMiB % 1024 === 0 ? 0 : 2)}G`;
 }
 
 /** `2(x3),1` */

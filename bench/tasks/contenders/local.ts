@@ -1,8 +1,8 @@
 /** xargs and GNU parallel, which run commands concurrently on one host and persist nothing. */
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
+import { unpack } from '../../../tests/support/debian.ts';
 import type { StartContender } from './contender.ts';
-import { unpack } from './debian.ts';
 import { runProgram } from './run-command.ts';
 
 const pipeSequenceTo = (tasks: number, ...argv: string[]) => [

@@ -2,120 +2,116 @@
  * sinfo(1): lists partitions and nodes. Nodes that are equal in all displayed fields share a row.
  */
 import { matchesNodeName } from '../allocation.ts';
-import { DEFAULT_PARTITION, type SlurmCommand } from '../command.ts';
-import { type Field, formatRows, listFields, parseFormat } from '../formats.ts';
+import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
+import {
+  DOCUMENT_OPTIONS,
+  describeNode,
+  formatDocument,
+  wantsDocument,
+} from '../fields/documents.ts';
+import {
+  listStateFlags,
+  type NodeGroup,
+  nodeFields,
+  sizeFields,
+  summaryFields,
+} from '../fields/node-fields.ts';
+import { createComparator, formatRows, listFields, parseFormat } from '../formats.ts';
 import type { Options } from '../getopt.ts';
-import { listNodes, listPartitions, type Node, shortNodeStates, sumNodes } from '../nodes.ts';
+import { listNodes, listPartitions, type Node, shortNodeStates } from '../nodes.ts';
 import { hostList } from '../values.ts';
+import { addVariables, printListing } from './listing.ts';
 
-interface Row {
-  readonly partition: string;
-  readonly nodes: readonly Node[];
-}
-
-const perNode =
-  (value: (node: Node) => string | number | undefined) =>
-  ({ nodes: [node] }: Row) =>
-    node === undefined ? 'n/a' : value(node);
-
-const sums: readonly Field<Row>[] = [
-  ['D', 'Nodes', 'NODES', ({ nodes }) => nodes.length],
-  ['N', 'NodeList', 'NODELIST', ({ nodes }) => nodes.map(({ hostname }) => hostname).join()],
-  [
-    'F',
-    'NodeAIOT',
-    'NODES(A/I/O/T)',
-    (row) =>
-      formatUsageCounts(
-        row,
-        () => 1,
-        ({ state }) => Number(state === 'idle'),
-      ),
-  ],
-  [
-    'C',
-    'CPUsState',
-    'CPUS(A/I/O/T)',
-    (row) =>
-      formatUsageCounts(
-        row,
-        ({ cpus }) => cpus,
-        ({ idleCpus }) => idleCpus,
-      ),
-  ],
-];
-const fields: readonly Field<Row>[] = [
-  [
-    'P',
-    'Partition',
-    'PARTITION',
-    ({ partition }) => (partition === DEFAULT_PARTITION ? `${partition}*` : partition),
-  ],
-  ['R', 'PartitionName', 'PARTITION', ({ partition }) => partition],
-  ['a', 'Available', 'AVAIL', () => 'up'],
-  ['l', 'Time', 'TIMELIMIT', () => 'infinite'],
-  ['t', 'StateCompact', 'STATE', perNode(({ state }) => shortNodeStates[state])],
-  ['T', 'StateLong', 'STATE', perNode(({ state }) => state)],
-  ['n', 'NodeHost', 'HOSTNAMES', perNode(({ hostname }) => hostname)],
-  ['c', 'CPUs', 'CPUS', perNode(({ cpus }) => cpus)],
-  ['m', 'Memory', 'MEMORY', perNode(({ memMiB }) => memMiB)],
-  ['e', 'FreeMem', 'FREE_MEM', perNode(({ freeMemMiB }) => freeMemMiB)],
-  ['d', 'Disk', 'TMP_DISK', perNode(({ diskMiB }) => diskMiB)],
-  ['G', 'Gres', 'GRES', perNode(({ gres }) => gres)],
-  ['f', 'Features', 'AVAIL_FEATURES', perNode(({ features }) => features)],
-  ...sums,
-];
+/** The states that `--states` accepts. No node is ever in those after `no_respond`. */
+const STATES =
+  `idle mixed allocated down drain drained draining no_respond cloud completing fail future maint npc
+  perfctrs planned power_down powered_down powering_down powering_up reboot_issued reboot_requested reserved resv futr
+  unknown`.split(/\s+/);
 
 export const sinfo: SlurmCommand = {
   usage: 'sinfo [OPTIONS]',
-  options:
-    'e|exact o|format= O|Format= l|long N|Node n|nodes= h|noheader p|partition= t|states= s|summarize',
-  ignored: 'a|all M|clusters= hide local noconvert v|verbose',
-  async run(call, options) {
-    const format = parseFormat(fields, options, getDefaultFormat(options));
-    const hosts = options.read('nodes', hostList);
-    const states = options.list('states')?.map((state) => state.toLowerCase());
-    const nodes = (await listNodes(call))
-      .filter((node) => hosts?.some((host) => matchesNodeName(node, host)) ?? true)
-      .filter(
-        ({ state }) =>
-          states?.some((each) => state.startsWith(each) || shortNodeStates[state] === each) ?? true,
-      );
-    const single = (options.list('partition') ?? (await listPartitions(call))).flatMap(
-      (partition): Row[] =>
-        nodes.length === 0 && !options.has('Node')
-          ? [{ partition, nodes }]
-          : nodes.map((node) => ({ partition, nodes: [node] })),
-    );
-    const compared = listFields(format).filter((field) => !sums.includes(field));
-    const groups = Map.groupBy(single, (row) =>
-      JSON.stringify([
-        options.has('Node') && row.nodes[0]!.agentId,
-        compared.map((field) => field[3](row)),
-      ]),
-    );
-    const rows = [...groups.values()].map((group) => ({
-      partition: group[0]!.partition,
-      nodes: [...new Set(group.flatMap((row) => row.nodes))],
-    }));
-    call.print(formatRows(format, rows, options));
+  options: `d|dead e|exact o|format= O|Format= i|iterate= R|list-reasons l|long N|Node n|nodes= h|noheader p|partition=
+    T|reservation r|responding S|sort= t|states= s|summarize ${DOCUMENT_OPTIONS}`,
+  ignored: 'a|all M|clusters= federation hide local noconvert v|verbose',
+  run(call, commandLine) {
+    const options = addVariables(call, commandLine, {
+      SINFO_FORMAT: 'format',
+      SINFO_PARTITION: 'partition',
+      SINFO_SORT: 'sort',
+    });
+    return printListing(call, options, () => list(call, options));
   },
 };
 
-function getDefaultFormat(options: Options): string {
-  if (options.has('summarize')) return '%#P %.5a %.10l %.16F  %N';
-  if (options.has('Node'))
-    return options.has('long') ? '%#N %.6D %#P %.11T %.4c %.8m %.8d %#G %f' : '%#N %.6D %#P %6t';
-  return `%#P %.5a %.10l %.6D ${options.has('long') ? '%.11T' : '%.6t'} %N`;
+async function list(call: SlurmContext, options: Options): Promise<string[]> {
+  if (options.has('reservation')) return ['No reservations in the system'];
+  const format = parseFormat(nodeFields, options, getDefaultFormat(options));
+  const isByNode = options.has('Node');
+  // `#P` is the order in which the partitions are listed.
+  const keys = options.list('sort') ?? (isByNode ? [] : ['#P', '-t']);
+  const nodes = (await listNodes(call))
+    .filter(createNodeFilter(options))
+    .sort((a, b) => a.hostname.localeCompare(b.hostname, 'en', { numeric: true }));
+  const partitions = options.list('partition') ?? (await listPartitions(call));
+  if (wantsDocument(options))
+    return formatDocument(options, 'controller', {
+      nodes: nodes.map((node) => describeNode(node, partitions)),
+    });
+  const order = createComparator<NodeGroup>(
+    [['#P', '', '', ({ partition }) => partitions.indexOf(partition)], ...nodeFields],
+    keys,
+  );
+  const single =
+    nodes.length === 0 && !isByNode && !options.has('list-reasons')
+      ? partitions.map((partition) => ({ partition, nodes }))
+      : nodes.flatMap((node) => partitions.map((partition) => ({ partition, nodes: [node] })));
+  const compared = listFields(format).filter(
+    (field) =>
+      !summaryFields.includes(field) && (options.has('exact') || !sizeFields.includes(field)),
+  );
+  const groups = Map.groupBy(single, (row) =>
+    JSON.stringify([isByNode && row.nodes[0]!.agentId, compared.map((field) => field[3](row))]),
+  );
+  const rows = [...groups.values()].map((group) => ({
+    partition: group[0]!.partition,
+    nodes: [...new Set(group.flatMap((row) => row.nodes))],
+  }));
+  return formatRows(format, rows.sort(order), options);
 }
 
-/** Formats counts as allocated/idle/other/total. */
-function formatUsageCounts(
-  { nodes }: Row,
-  all: (node: Node) => number,
-  idle: (node: Node) => number,
-): string {
-  const usable = nodes.filter(({ acceptsJobs }) => acceptsJobs);
-  const [total, up, free] = [sumNodes(nodes, all), sumNodes(usable, all), sumNodes(usable, idle)];
-  return [up - free, free, total - up, total].join('/');
+/** Throws BAD_ARGUMENT. */
+function createNodeFilter(options: Options): (node: Node) => boolean {
+  const hosts = options.read('nodes', hostList);
+  const alternatives = options.list('states')?.map((word) => word.split('&').map(parseState));
+  const hasState = (node: Node, state: string) =>
+    [node.state, ...listStateFlags(node)].includes(state.replace('no_respond', 'not_responding'));
+  return (node) =>
+    ![
+      hosts?.some((host) => matchesNodeName(node, host)),
+      alternatives?.some((states) =>
+        states.every((state) => state === 'all' || hasState(node, state)),
+      ),
+      !options.has('dead') || node.state === 'down',
+      !options.has('responding') || node.state !== 'down',
+      !options.has('list-reasons') || node.reason !== undefined,
+    ].includes(false);
+}
+
+function parseState(word: string): string {
+  const text = word.toLowerCase();
+  if (text === shortNodeStates.draining) return 'draining';
+  return (
+    ['all', ...STATES].find((state) => state === text) ??
+    STATES.find((state) => state.startsWith(text)) ??
+    failUsage(`Bad state string: "${word}"; supported: ${STATES.join()}`)
+  );
+}
+
+function getDefaultFormat(options: Options): string {
+  const isLong = options.has('long');
+  if (options.has('summarize')) return '%#P %.5a %.10l %.16F %N';
+  if (options.has('list-reasons')) return isLong ? '%20E %12U %19H %6t %N' : '%20E %9u %19H %N';
+  if (options.has('Node'))
+    return isLong ? '%#N  %.6D %.#P %.11T %4c %.8z %.6m %.8d %.6w %.8f %20E' : '%#N  %.6D %.#P %6t';
+  return `%#P %.5a %.10l ${isLong ? '%.10s %.4r %.8h %.10g %.6D %.11T' : '%.6D %.6t'} %N`;
 }

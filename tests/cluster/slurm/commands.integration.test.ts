@@ -45,7 +45,7 @@ describe("Slurm's commands", { timeout: 300_000 }, () => {
       cat all
       sacct -nP -j $a -o JobID,State | cut -d_ -f2`);
     expect(lines).toEqual([
-      ...['0,3-4 PD UNLIMITED (JobHeldUser)', 'N/A PD 1-02:00:00 (Dependency)'],
+      ...['0,3-4%2 PD UNLIMITED (JobHeldUser)', 'N/A PD 1-02:00:00 (Dependency)'],
       ...[
         '0 of 5',
         '3 of 5',

@@ -1,0 +1,83 @@
+/** What the differential test cannot show with two equal nodes that are always up. */
+import { afterEach, expect, test, vi } from 'vitest';
+import type { AgentEntry } from '../../../protocol/cluster/agent-api.ts';
+import type { SlurmContext } from '../command.ts';
+import { sinfo } from '../commands/sinfo.ts';
+import { readOptions } from '../getopt.ts';
+import { formatHostList, formatSlurmTime, hostList } from '../values.ts';
+
+afterEach(() => {
+  vi.unstubAllEnvs();
+  vi.useRealTimers();
+});
+
+test.each([
+  'n1',
+  'n[1-3,7],gpu[08-11]',
+  'n[9-10]',
+  'n[2,1]',
+  'n[1,1]',
+  'vm,vm,vm1',
+  '10.0.0.[1-2]',
+  'n[1,02]',
+])('the host list %s is expanded and compressed again', (text) =>
+  expect(formatHostList(hostList.read(text)!)).toBe(text),
+);
+
+test('relative times are as short as their distance allows', () => {
+  vi.useFakeTimers({ now: Date.UTC(2027, 0, 4, 12) });
+  vi.stubEnv('SLURM_TIME_FORMAT', 'relative');
+  expect(
+    [-2, -1, 0, 1, 6, 7, 366].map((days) => formatSlurmTime(Date.UTC(2027, 0, 4 + days, 8, 30))),
+  ).toEqual([
+    '2 Jan 08:30',
+    'Ystday 08:30',
+    '08:30:00',
+    'Tomorr 08:30',
+    'Sun 08:30',
+    '11 Jan 08:30',
+    '5 Jan 2028',
+  ]);
+});
+
+const createAgent = (
+  hostname: string,
+  cpus: number,
+  rest: Partial<AgentEntry> = {},
+): AgentEntry => {
+  const total = { cpus, mem: 1024, disk: 0, gpus: 0, ports: [] };
+  return {
+    agentId: hostname,
+    hostname,
+    state: 'active',
+    attributes: {},
+    attempts: 0,
+    total,
+    available: total,
+    ...rest,
+  };
+};
+const agents = [
+  createAgent('n10', 8),
+  createAgent('n9', 4),
+  createAgent('n11', 4, { state: 'drained', drain: { sinceMs: 0 } }),
+  createAgent('n12', 4, { state: 'unreachable' }),
+];
+
+test.each([
+  ['-o %N/%t/%c', ['n11/drain/4', 'n[9-10]/idle/4+', 'n12/down/4']],
+  ['-e -t idle -S -c,N -o %N/%c', ['n10/8', 'n[9,11]/4']],
+  ['-t idle&drain -o %N', ['n11']],
+  ['-d -o %N', ['n12']],
+  ['-r -o %N', ['n[9-11]']],
+  ['-R -o %N/%E/%H', ['n11/Drained/1970-01-01T00:00:00', 'n12/Not responding/Unknown']],
+])('sinfo %s', async (line, expected) => {
+  const printed: string[] = [];
+  const call = {
+    platform: { env: {} },
+    connect: async () => ({ subjects: { agents: () => '' }, request: async () => ({ agents }) }),
+    print: (lines: string[]) => printed.push(...lines),
+  } as unknown as SlurmContext;
+  await sinfo.run(call, readOptions(`-h -p default ${line}`.split(' '), sinfo).options, []);
+  expect(printed).toEqual(expected);
+});

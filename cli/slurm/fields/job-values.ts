@@ -1,0 +1,117 @@
+/** Values of a job that several of the tables and documents show. */
+import { readFileSync } from 'node:fs';
+import { constants } from 'node:os';
+import { getOwnUser, type Job } from '../job.ts';
+import { formatSlurmMemory, limitSeconds, mebibytes } from '../values.ts';
+
+export type FormatMemory = (memMiB: number) => string;
+
+export interface UnixAccount {
+  readonly uid?: number | undefined;
+  readonly gid?: number | undefined;
+  readonly group?: string | undefined;
+}
+
+const accounts = new Map<string, UnixAccount>();
+
+/** Empty for a user who has no account on this host. */
+export function getUnixAccount({ user }: Job): UnixAccount {
+  return accounts.get(user) ?? accounts.set(user, readUnixAccount(user)).get(user)!;
+}
+
+function readUnixAccount(user: string): UnixAccount {
+  const [uid, gid] =
+    user === getOwnUser()
+      ? [process.getuid?.(), process.getgid?.()]
+      : (findEntry('/etc/passwd', 0, user)?.slice(2, 4).map(Number) ?? []);
+  return { uid, gid, group: findEntry('/etc/group', 2, String(gid))?.[0] };
+}
+
+function findEntry(path: string, column: number, value: string): string[] | undefined {
+  try {
+    const entries = readFileSync(path, 'utf8').split('\n');
+    return entries.map((line) => line.split(':')).find((entry) => entry[column] === value);
+  } catch {
+    return undefined;
+  }
+}
+
+/** When the job could first be scheduled. Undefined while a hold or a dependency blocks it. */
+export function getEligibleMs({ task, startMs, state }: Job): number | undefined {
+  const { history, request, held, array, submittedAtMs } = task;
+  if (state === 'PENDING' && (request.beginAtMs ?? 0) > Date.now()) return request.beginAtMs;
+  if (state === 'PENDING' && (held || array?.held || task.state === 'TASK_BLOCKED'))
+    return undefined;
+  const queued = history.findLast((entry) => entry.state === 'TASK_QUEUED');
+  return queued?.atMs ?? (startMs === undefined && state !== 'PENDING' ? undefined : submittedAtMs);
+}
+
+/** The actual start or, for a pending job, the expected one. */
+export function getExpectedStartMs(job: Job): number | undefined {
+  return job.startMs ?? job.endMs ?? job.task.request.beginAtMs;
+}
+
+export function getExpectedEndMs(job: Job): number | undefined {
+  const [startMs, { timeoutSeconds }] = [getExpectedStartMs(job), job.task.request];
+  return job.endMs ?? (startMs && timeoutSeconds && startMs + timeoutSeconds * 1000);
+}
+
+/** The exit code and the signal as one number, as wait(2) returns them. */
+export function getWaitStatus(exitCode: string): number {
+  const [code = 0, signal = 0] = exitCode.split(':').map(Number);
+  return code * 256 + signal;
+}
+
+export function getSignalName(signal: number): string | undefined {
+  return Object.entries(constants.signals).find(([, number]) => number === signal)?.[0];
+}
+
+export function getTasks(job: Job): number {
+  return Number(job.label('ntasks') ?? 1);
+}
+
+export function getNice(job: Job): number {
+  return Math.max(0, -job.task.request.priority) || Number(job.label('nice') ?? 0);
+}
+
+export function getQos(job: Job): string {
+  return job.label('qos') ?? 'normal';
+}
+
+export function getMinimumSeconds(job: Job): number {
+  return limitSeconds.read(job.label('time-min') ?? '0') ?? 0;
+}
+
+export function getMemoryPerCpuMiB(job: Job): number | undefined {
+  return mebibytes.read(job.label('mem-per-cpu') ?? '');
+}
+
+/** The generic resources that the given options request: `gres:gpu:2`. */
+export function formatGenericResources(job: Job, per: 'job' | 'node' | 'task'): string | undefined {
+  const [perJob, perTask] = [job.label('gpus'), job.label('gpus-per-task')];
+  const { gpus } = job.task.request.resources;
+  if (per !== 'node') return (per === 'job' ? perJob : perTask)?.replace(/^/, 'gres:gpu:');
+  const gres = job.label('gres')?.replace(/^|(?<=,)/g, 'gres:');
+  return gres ?? (gpus > 0 && !perJob && !perTask ? `gres:gpu:${gpus}` : undefined);
+}
+
+/** In the order of squeue and scontrol. A job without a memory request has none until it starts. */
+export function listTrackedResources(job: Job): [name: string, amount: number][] {
+  const cpus = job.total('cpus');
+  return Object.entries({
+    cpu: cpus,
+    mem: job.total('mem'),
+    node: job.nodes,
+    billing: cpus,
+    'gres/gpu': job.total('gpus'),
+  }).filter(([, amount]) => amount > 0);
+}
+
+export function formatTrackedResources(
+  resources: readonly [name: string, amount: number][],
+  formatMemory: FormatMemory = formatSlurmMemory,
+): string {
+  return resources
+    .map(([name, amount]) => `${name}=${name === 'mem' ? formatMemory(amount) : amount}`)
+    .join();
+}

@@ -1,0 +1,238 @@
+/** The fields of squeue(1) for jobs. */
+import { type Field, parseConstantFields } from '../formats.ts';
+import { type Job, stateCodes } from '../job.ts';
+import { formatShortDuration, formatSlurmTime } from '../values.ts';
+import {
+  type FormatMemory,
+  formatGenericResources,
+  formatTrackedResources,
+  getEligibleMs,
+  getExpectedEndMs,
+  getExpectedStartMs,
+  getMemoryPerCpuMiB,
+  getMinimumSeconds,
+  getNice,
+  getQos,
+  getTasks,
+  getUnixAccount,
+  getWaitStatus,
+  listTrackedResources,
+} from './job-values.ts';
+
+/** Fields that have no counterpart here, with Slurm's value for "not set". */
+const CONSTANTS = `
+  v Reservation RESERVATION (null)          W Licenses LICENSES (null)
+  Y SchedNodes SCHEDNODES (null)            X CoreSpec CORE_SPEC N/A
+  H Sockets SOCKETS_PER_NODE *              I Cores CORES_PER_SOCKET *
+  J Threads THREADS_PER_CORE *              z SCT S:C:T *:*:*
+  O Contiguous CONTIGUOUS 0                 s SelectJobInfo - -
+  - admin_comment ADMIN_COMMENT (null)      - system_comment SYSTEM_COMMENT (null)
+  - AllocNodes ALLOC_NODES (null)           - AllocSID ALLOC_SID 0
+  - AssocID ASSOC_ID 0                      - BoardsPerNode BOARDS_PER_NODE 0
+  - BurstBuffer BURST_BUFFER (null)         - BurstBufferState BURST_BUFFER_STATE (null)
+  - ClusterFeature CLUSTER_FEATURES (null)  - Container CONTAINER (null)
+  - cpus-per-tres CPUS_PER_TRES N/A         - mem-per-tres MEM_PER_TRES N/A
+  - DelayBoot DELAY_BOOT 0:00               - HetJobID HET_JOB_ID N/A
+  - HetJobIDSet HET_JOB_ID_SET N/A          - HetJobOffset HET_JOB_OFFSET N/A
+  - MCSLabel MCSLABEL (null)                - Network NETWORK (null)
+  - NTPerBoard NTASKS_PER_BOARD 0           - NTPerCore NTASKS_PER_CORE N/A
+  - NTPerSocket NTASKS_PER_SOCKET N/A       - Origin ORIGIN NA
+  - OriginRaw ORIGIN_RAW NA                 - PreemptTime PREEMPT_TIME N/A
+  - Prefer PREFER (null)                    - Profile PROFILE NotSet
+  - Reboot REBOOT 0                         - ReqSwitch REQ_SWITCH 0
+  - ResizeTime RESIZE_TIME N/A              - SPerBoard SOCKETS_PER_BOARD 0
+  - SiblingsActive ACTIVE_SIBLINGS NA       - SiblingsActiveRaw ACTIVE_SIBLINGS_RAW NA
+  - SiblingsViable VIABLE_SIBLINGS NA       - SiblingsViableRaw VIALBLE_SIBLINGS_RAW NA
+  - tres-bind TRES_BIND N/A                 - tres-freq TRES_FREQ N/A
+  - tres-per-socket TRES_PER_SOCKET N/A     - Wait4Switch WAIT4SWITCH 0:00`;
+
+/** Slurm's priorities are unsigned 32-bit numbers, and `%p` is a fraction of the highest. */
+const PRIORITY_MAX = 2 ** 32 - 1;
+
+export function createQueueFields(cluster: string, formatMemory: FormatMemory): Field<Job>[] {
+  return [
+    ['i', 'JobArrayID', 'JOBID', (job) => job.id, (job) => job.task.number],
+    ['A', 'JobID', 'JOBID', (job) => job.id, (job) => job.task.number],
+    ['F', 'ArrayJobID', 'ARRAY_JOB_ID', (job) => job.task.number],
+    ['K', 'ArrayTaskID', 'ARRAY_TASK_ID', (job) => formatElements(job) ?? 'N/A'],
+    ['j', 'Name', 'NAME', (job) => job.name],
+    ['P', 'Partition', 'PARTITION', (job) => job.partition],
+    ['u', 'UserName', 'USER', (job) => job.user],
+    ['U', 'UserID', 'UID', (job) => getUnixAccount(job).uid],
+    ['g', 'GroupName', 'GROUP', (job) => getUnixAccount(job).group],
+    ['G', 'GroupID', 'GROUP', (job) => getUnixAccount(job).gid],
+    ['a', 'Account', 'ACCOUNT', (job) => job.label('account')],
+    ['k', 'Comment', 'COMMENT', (job) => job.label('comment')],
+    ['w', 'WCKey', 'WCKEY', (job) => job.label('wckey')],
+    ['q', 'QOS', 'QOS', getQos],
+    ['E', 'Dependency', 'DEPENDENCY', (job) => job.label('dependency')],
+    ['t', 'StateCompact', 'ST', (job) => stateCodes[job.state]],
+    ['T', 'State', 'STATE', (job) => job.state],
+    ['r', 'Reason', 'REASON', (job) => job.reason],
+    ['R', 'ReasonList', 'NODELIST(REASON)', formatNodesOrReason],
+    [
+      'p',
+      'Priority',
+      'PRIORITY',
+      (job) => (getPriority(job) / PRIORITY_MAX).toFixed(14),
+      getPriority,
+    ],
+    ['Q', 'PriorityLong', 'PRIORITY', getPriority],
+    ['y', 'Nice', 'NICE', getNice],
+    ['o', 'Command', 'COMMAND', (job) => job.command],
+    ['Z', 'WorkDir', 'WORK_DIR', (job) => job.task.request.cwd],
+    ['', 'StdIn', 'STDIN', (job) => job.label('input') ?? '/dev/null'],
+    ['', 'StdOut', 'STDOUT', (job) => job.file('stdout')],
+    ['', 'StdErr', 'STDERR', (job) => job.file('stderr')],
+    ['', 'Cluster', 'CLUSTER', () => cluster],
+    ['', 'BatchFlag', 'BATCH_FLAG', (job) => Number(job.task.request.output !== undefined)],
+    ['', 'Requeue', 'REQUEUE', (job) => Number(job.task.request.requeue !== false)],
+    ['', 'RestartCnt', 'RESTART_COUNT', getRestarts],
+    ['', 'exit_code', 'EXIT_CODE', (job) => getWaitStatus(job.exitCode)],
+    ['', 'DerivedEC', 'DERIVED_EC', () => 0],
+    ...createResourceFields(formatMemory),
+    ...timeFields,
+    ...parseConstantFields<Job>(CONSTANTS),
+  ];
+}
+
+function createResourceFields(formatMemory: FormatMemory): Field<Job>[] {
+  const getMemoryMiB = (job: Job) => getMemoryPerCpuMiB(job) ?? job.perNode('mem');
+  const genericResources = (per: 'job' | 'node' | 'task') => (job: Job) =>
+    formatGenericResources(job, per) ?? 'N/A';
+  return [
+    ['N', 'NodeList', 'NODELIST', (job) => job.nodeList],
+    ['n', 'ReqNodes', 'REQ_NODES', (job) => job.label('nodelist') ?? ''],
+    ['x', '', 'EXC_NODES', (job) => job.label('exclude') ?? ''],
+    ['f', 'Feature', 'FEATURES', (job) => job.label('constraint')],
+    ['B', 'BatchHost', 'EXEC_HOST', (job) => job.attempt?.hostname ?? 'n/a'],
+    ['D', 'NumNodes', 'NODES', (job) => job.nodes],
+    ['', 'MaxNodes', 'MAX_NODES', (job) => job.nodes],
+    ['C', 'NumCPUs', 'CPUS', (job) => job.total('cpus')],
+    ['', 'MaxCPUs', 'MAX_CPUS', (job) => job.total('cpus')],
+    ['c', 'MinCpus', 'MIN_CPUS', getMinimumCpus],
+    ['', 'cpus-per-task', 'CPUS_PER_TASK', getCpusPerTask],
+    ['', 'NumTasks', 'TASKS', getTasks],
+    ['', 'NTPerNode', 'NTASKS_PER_NODE', getTasksPerNode],
+    ['m', 'MinMemory', 'MIN_MEMORY', (job) => formatMemory(getMemoryMiB(job)), getMemoryMiB],
+    [
+      'd',
+      'MinTmpDisk',
+      'MIN_TMP_DISK',
+      ({ task }) => formatMemory(task.request.resources.disk),
+      ({ task }) => task.request.resources.disk,
+    ],
+    ['h', 'OverSubscribe', 'OVER_SUBSCRIBE', (job) => (job.task.request.exclusive ? 'NO' : 'OK')],
+    ['b', 'tres-per-node', 'TRES_PER_NODE', genericResources('node')],
+    ['', 'Gres', 'TRES_PER_NODE', genericResources('node')],
+    ['', 'tres-per-job', 'TRES_PER_JOB', genericResources('job')],
+    ['', 'tres-per-task', 'TRES_PER_TASK', genericResources('task')],
+    ...['tres-alloc', 'tres'].map(
+      (name): Field<Job> => [
+        '',
+        name,
+        'TRES_ALLOC',
+        (job) => formatTrackedResources(listTrackedResources(job), formatMemory),
+      ],
+    ),
+  ];
+}
+
+const timeFields: readonly Field<Job>[] = [
+  createDurationField('M', 'TimeUsed', 'TIME', (job) => job.elapsedSeconds),
+  createDurationField('l', 'TimeLimit', 'TIME_LIMIT', (job) => job.task.request.timeoutSeconds),
+  createDurationField(
+    'L',
+    'TimeLeft',
+    'TIME_LEFT',
+    ({ task: { request }, elapsedSeconds }) =>
+      request.timeoutSeconds && Math.max(0, request.timeoutSeconds - elapsedSeconds),
+  ),
+  createDurationField('', 'MinTime', 'TIME_MIN', getMinimumSeconds),
+  createTimeField('V', 'SubmitTime', 'SUBMIT_TIME', (job) => job.task.submittedAtMs),
+  createTimeField('S', 'StartTime', 'START_TIME', getExpectedStartMs),
+  createTimeField('e', 'EndTime', 'END_TIME', getExpectedEndMs),
+  createTimeField('', 'EligibleTime', 'ELIGIBLE_TIME', getEligibleMs),
+  createTimeField('', 'AccrueTime', 'ACCRUE_TIME', getEligibleMs),
+  createTimeField('', 'Deadline', 'DEADLINE', (job) => job.task.request.deadlineAtMs),
+  createTimeField('', 'LastSchedEval', 'LAST_SCHED_EVAL', (job) => job.task.history.at(-1)?.atMs),
+  [
+    '',
+    'PendingTime',
+    'PENDING_TIME',
+    (job) =>
+      Math.max(
+        0,
+        Math.floor(((job.startMs ?? job.endMs ?? Date.now()) - job.task.submittedAtMs) / 1000),
+      ),
+  ],
+];
+
+type GetNumber = (job: Job) => number | undefined;
+
+/** An unknown time sorts last. */
+function createTimeField(
+  letter: string,
+  name: string,
+  header: string,
+  getMs: GetNumber,
+): Field<Job> {
+  return [
+    letter,
+    name,
+    header,
+    (job) => formatSlurmTime(getMs(job), 'N/A'),
+    (job) => getMs(job) ?? Infinity,
+  ];
+}
+
+function createDurationField(
+  letter: string,
+  name: string,
+  header: string,
+  getSeconds: GetNumber,
+): Field<Job> {
+  const format = (seconds?: number) =>
+    seconds === undefined ? 'UNLIMITED' : formatShortDuration(seconds);
+  return [
+    letter,
+    name,
+    header,
+    (job) => format(getSeconds(job)),
+    (job) => getSeconds(job) ?? Infinity,
+  ];
+}
+
+function formatNodesOrReason({ state, reason, nodeList }: Job): string {
+  return ['PENDING', 'FAILED', 'TIMEOUT', 'OUT_OF_MEMORY', 'DEADLINE'].includes(state)
+    ? `(${reason})`
+    : nodeList;
+}
+
+/** `3`, or `4-9%2` for pending elements. */
+export function formatElements({ id, elements }: Job): string | undefined {
+  return /\[(.*)\]/.exec(id)?.[1] ?? elements;
+}
+
+export function getPriority(job: Job): number {
+  return job.task.request.priority;
+}
+
+export function getRestarts({ task, attempt }: Job): number {
+  return Math.max(0, task.attempts - (attempt ? 1 : 0));
+}
+
+export function getTasksPerNode(job: Job): number {
+  return Number(job.label('ntasks-per-node') ?? 0);
+}
+
+export function getMinimumCpus(job: Job): number {
+  return getCpusPerTask(job) * (getTasksPerNode(job) || 1);
+}
+
+/** A task that was not submitted through Slurm's commands counts as one task with all its cpus. */
+function getCpusPerTask(job: Job): number {
+  return Number(
+    job.label('cpus-per-task') ?? (job.label('ntasks') ? 1 : Math.ceil(job.perNode('cpus'))),
+  );
+}
