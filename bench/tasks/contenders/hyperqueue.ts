@@ -10,16 +10,14 @@ import { createInterface } from 'node:readline';
 import type { StartContender } from './contender.ts';
 import { runProgram } from './run-command.ts';
 
+export const HYPERQUEUE = 'hyperqueue==0.27.0';
+
+export function installPythonPackages(directory: string, ...pipArgs: string[]): Promise<unknown> {
+  return runProgram(['python3', '-m', 'pip', 'install', '--target', directory, ...pipArgs]);
+}
+
 export const startHyperQueue: StartContender = async (directory) => {
-  await runProgram([
-    'python3',
-    '-m',
-    'pip',
-    'install',
-    '--target',
-    directory,
-    'hyperqueue==0.27.0',
-  ]);
+  await installPythonPackages(directory, HYPERQUEUE);
   const child = spawn('python3', [join(import.meta.dirname, 'hyperqueue_jobs.py')], {
     cwd: directory,
     env: { ...process.env, PYTHONPATH: directory },
