@@ -25,14 +25,15 @@ test(`${SEEDS} seeds find nothing`, async () => {
 });
 
 /**
- * Lock violations have narrow time windows and need more seeds than the rotation gives them. `day`
- * and `restarts` are not in the rotation.
+ * Lock violations have narrow time windows and need more seeds than the rotation gives them. `day`,
+ * `restarts` and `bursts` are not in the rotation.
  */
 test.each([
   { profile: 'locks', seeds: 200 },
   { profile: 'long-sessions', seeds: 12 },
   { profile: 'day', seeds: 6 },
   { profile: 'restarts', seeds: 5 },
+  { profile: 'bursts', seeds: 3 },
 ] as const)('$seeds seeds of $profile find nothing', async (options) => {
   const { failed } = await campaign({ from: 1, ...options });
   expect(failed.map(({ seed, violations: [first] }) => `${seed}: ${first?.text}`)).toEqual([]);

@@ -95,7 +95,7 @@ export class AgentActor implements Actor {
       clock,
       timing: this.timing,
       injectedBugs: this.injectedBugs,
-      launching: () => this.attempts.runner.launching(),
+      launching: () => this.attempts.runner.launching() + this.attempts.series.waitingCount,
       send: (update) =>
         this.registration.sendToMaster((epoch) => ({ type: 'status', epoch, update })),
       onAcknowledged: (attemptId) => this.attempts.onAcknowledged(attemptId),

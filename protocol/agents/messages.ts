@@ -64,7 +64,7 @@ export type ExecutorName = 'process' | 'noop';
  * Incremented when an older agent could not execute the current messages. The master launches
  * nothing on an agent with another version.
  */
-export const AGENT_PROTOCOL_VERSION = 6;
+export const AGENT_PROTOCOL_VERSION = 7;
 
 const volumeId = matching(/^\w{1,63}-[0-9a-f]{16}$/);
 const messageData = text(limits.executorMessageBytes);

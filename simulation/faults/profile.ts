@@ -45,6 +45,8 @@ export interface Profile {
   /** Number of clients that use ZooKeeper's protocol over TCP. */
   readonly zookeeperClients?: number;
   readonly taskClients: number;
+  /** The task clients submit bursts of equal, mostly short tasks, which are prefetched. */
+  readonly bursts?: boolean;
   /** Adds an external framework. */
   readonly framework?: boolean;
   /** Adds a framework that keeps a service at a number of instances. */
@@ -80,6 +82,7 @@ export type ProfileName =
   | 'duel'
   | 'late'
   | 'restarts'
+  | 'bursts'
   | 'slow'
   | 'frameworks'
   | 'services'

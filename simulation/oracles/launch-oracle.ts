@@ -140,6 +140,7 @@ export class LaunchOracle {
     const allocations = [...this.liveLaunches(agentId)].map(({ attemptId, node }) => ({
       attemptId,
       resources: node.resources,
+      series: node.info.series,
     }));
     const overcommit = findOvercommit(this.total, allocations);
     if (overcommit !== undefined)

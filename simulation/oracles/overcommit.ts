@@ -13,13 +13,19 @@ import {
 export interface AttemptAllocation {
   readonly attemptId: string;
   readonly resources: Resources;
+  /** The attempts of a series share one allocation. */
+  readonly series?: string | undefined;
 }
 
 /** Describes the overcommitment, or returns undefined if all allocations fit. */
 export function findOvercommit(
   total: Resources,
-  allocations: readonly AttemptAllocation[],
+  attempts: readonly AttemptAllocation[],
 ): string | undefined {
+  const bySeries = new Map(
+    attempts.map((attempt) => [attempt.series ?? attempt.attemptId, attempt]),
+  );
+  const allocations = [...bySeries.values()];
   const ports = allocations.flatMap(({ resources }) => resources.ports.flatMap(expandPortRange));
   const sum = allocations.map(({ resources }) => resources).reduce(addResources, NOTHING);
   if (contains(total, sum) && new Set(ports).size === ports.length) return undefined;

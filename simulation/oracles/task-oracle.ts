@@ -24,6 +24,7 @@ interface TaskStateData {
     readonly attemptId: string;
     readonly agentId: string;
     readonly resources: Resources;
+    readonly series?: string;
   };
   readonly history?: readonly {
     readonly state: TaskState;

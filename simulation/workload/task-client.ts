@@ -27,6 +27,8 @@ export interface TaskClientOptions {
   readonly tasksMax: number;
   /** Relative frequency of each request. */
   readonly mix?: RequestMix;
+  /** The number of tasks that each submission consists of. Default: 1. */
+  readonly burstSize?: number;
   /** Returns true to skip the next request. */
   readonly shouldSkip?: () => boolean;
   /** Transforms each submission before it is sent. */
@@ -111,13 +113,13 @@ export class TaskClient implements Actor {
   }
 
   private issue(): void {
-    const { random, tasksMax, mix = DEFAULT_MIX } = this.options;
+    const { random, tasksMax, mix = DEFAULT_MIX, burstSize = 1 } = this.options;
     const acknowledged = this.ownTasks.filter((record) => record.taskId !== undefined);
     const action = random.weighted({
       ...mix,
       submit: this.ownTasks.length < tasksMax ? mix.submit : 0,
     });
-    if (action === 'submit') this.submitNew();
+    if (action === 'submit') for (let count = 0; count < burstSize; count++) this.submitNew();
     if (acknowledged.length === 0) return;
     const record = random.pick(acknowledged);
     if (action === 'kill') this.kill(record);

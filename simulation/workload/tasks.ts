@@ -20,7 +20,7 @@ import { TaskOracle } from '../oracles/task-oracle.ts';
 import { TaskRecords } from '../records/task-records.ts';
 import type { World } from '../world/world.ts';
 import { TaskClient } from './task-client.ts';
-import { varyRequest } from './varied-request.ts';
+import { toBurstRequest, varyRequest } from './varied-request.ts';
 import type { Workload } from './workload.ts';
 
 export const AGENT: Resources = {
@@ -34,6 +34,14 @@ export const AGENT: Resources = {
 const PROBE_MS = 500;
 /** Time that abandoned attempts may keep running after the last task has ended. */
 const SETTLE_MS = 30_000;
+
+const BURST_OPTIONS = {
+  thinkMs: [100, 600],
+  tasksMax: 400,
+  burstSize: 50,
+  mix: { submit: 3, kill: 3, repeat: 1, get: 1 },
+  vary: toBurstRequest,
+} as const;
 
 export interface TaskWorkloadOptions {
   readonly world: World;
@@ -52,6 +60,7 @@ export class TaskWorkload implements Workload {
   readonly agents: readonly AgentNode[];
   private readonly loadCycle: LoadCycle;
   private readonly isDay: boolean;
+  private readonly hasBursts: boolean;
   private readonly clients: readonly ClusterNode<TaskClient>[];
   private readonly world: World;
   private readonly taskOracle: TaskOracle;
@@ -104,6 +113,7 @@ export class TaskWorkload implements Workload {
     this.agents = agents;
     this.loadCycle = loadCycle;
     this.isDay = profile.day !== undefined;
+    this.hasBursts = profile.bursts === true;
     this.clients = numbers(profile.taskClients).map((number) => this.makeClient(number));
     this.nodes = [...masters, ...agents, ...this.clients];
   }
@@ -176,6 +186,7 @@ export class TaskWorkload implements Workload {
         thinkMs: [10, slowestMs],
         tasksMax,
         run,
+        ...(this.hasBursts && BURST_OPTIONS),
         ...(this.isDay && this.dayOptions(random.fork(`day ${run}`))),
       });
       if (this.stopped) client.stopIssuing();

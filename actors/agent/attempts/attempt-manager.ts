@@ -48,6 +48,7 @@ import type { StatusUpdateManager } from '../status-updates/status-update-manage
 import type { AttemptHooks } from './attempt-hooks.ts';
 import { AttemptRunner } from './attempt-runner.ts';
 import { buildAttemptReports, recoverAttempts, toCheckpoint } from './recovery.ts';
+import { SeriesManager } from './series-manager.ts';
 import { Tombstones } from './tombstones.ts';
 
 /**
@@ -86,6 +87,7 @@ export class AttemptManager implements AttemptLookup {
   private readonly attempts = new Map<AttemptId, Attempt>();
   readonly runner: AttemptRunner;
   readonly hooks: AttemptHooks;
+  readonly series: SeriesManager;
   private readonly tombstones: Tombstones;
   /**
    * Checkpointed but not started before a restart or a pause of the agent. They wait for `resume`.
@@ -105,6 +107,13 @@ export class AttemptManager implements AttemptLookup {
     this.hooks = deps.createHooks(this);
     this.runner = new AttemptRunner(deps, this.hooks);
     this.tombstones = new Tombstones(deps.journal);
+    this.series = new SeriesManager({
+      clock: deps.clock,
+      getAttempt: (attemptId) => this.attempts.get(attemptId),
+      start: (attempt) => this.startInSeries(attempt),
+      reject: (attempt, verdict) => this.runner.stop(attempt, 'failed', 0, verdict),
+      onDrained: () => deps.updates.sendWhenSaved(),
+    });
     const withAttempt = (effect: (attempt: Attempt) => void) => {
       return ({ context }: { context: { attemptId: string } }) =>
         effect(this.attempts.get(context.attemptId as AttemptId)!);
@@ -150,13 +159,20 @@ export class AttemptManager implements AttemptLookup {
       { attemptId, info: parsed, executor, ...(origin && { origin }) },
       message,
     );
+    const mustWait = parsed.series !== undefined;
     const task =
-      this.checkLaunch(decorated.info) ??
+      this.checkLaunch(decorated.info, mustWait) ??
       this.hooks.checkLaunch(message) ??
       this.deps.assignResources(decorated, message);
     if ('state' in task) {
       this.launchesRejected += 1;
       this.reject(attemptId, task);
+      return;
+    }
+    if (mustWait) {
+      const waiting = { ...task, bootId: this.deps.uptime?.().bootId };
+      const attempt = this.admit(attemptId, waiting);
+      this.deps.journal.add({ kind: 'launch', task: waiting }, () => this.series.enqueue(attempt));
       return;
     }
     const attempt = this.admit(attemptId, task);
@@ -216,6 +232,8 @@ export class AttemptManager implements AttemptLookup {
       allocate: (attempt) => this.allocate(attempt),
       report: (attempt, status) => this.report(attempt, status),
       deferLaunch: (attemptId) => this.waitingForResume.add(attemptId),
+      series: this.series,
+      bootId: this.deps.uptime?.().bootId,
     });
     this.hooks.volumes.recovered();
   }
@@ -242,6 +260,7 @@ export class AttemptManager implements AttemptLookup {
   /** Must be called before the journal's commit. */
   endTurn(): void {
     this.hooks.groups.endTurn();
+    this.series.endTurn();
     this.launchQueued();
     this.tombstones.endTurn();
   }
@@ -355,11 +374,11 @@ export class AttemptManager implements AttemptLookup {
     return true;
   }
 
-  private checkLaunch(info: AssignedTask['info']): Status | undefined {
+  private checkLaunch(info: AssignedTask['info'], mustWait: boolean): Status | undefined {
     if (this.leaving) return rejectedAtShutdown;
     if (info.command?.secrets_id && !info.command.secrets) return secretsLost;
     const requested = fromMesos(info.resources);
-    if (!contains(this.available, requested))
+    if (!mustWait && !contains(this.available, requested))
       return insufficientResources(
         `the agent has insufficient resources: available ${formatResources(this.available)}, requested ${formatResources(requested)}`,
       );
@@ -399,7 +418,7 @@ export class AttemptManager implements AttemptLookup {
     const attempt: Attempt = {
       attemptId,
       task,
-      resources: task === undefined ? NOTHING : fromMesos(task.info.resources),
+      resources: NOTHING,
       lifecycle: new Lifecycle(this.machine, {
         id: `attempt.${attemptId}`,
         clock: this.deps.clock,
@@ -424,11 +443,21 @@ export class AttemptManager implements AttemptLookup {
     if (attempt.task?.executor === 'custom' && !isFinal(status.state)) return;
     if (attempt.stopping?.cause === 'abandoned') return;
     if (this.deps.updates.last(attemptId)?.state === status.state) return;
-    this.deps.updates.create(attemptId, attempt.checks?.withResults(status) ?? status);
+    const isInSeries = attempt.task?.info.series !== undefined && attempt.stopping === undefined;
+    const canDefer = isInSeries && (!isFinal(status.state) || this.series.hasSuccessors(attempt));
+    this.deps.updates.create(attemptId, attempt.checks?.withResults(status) ?? status, canDefer);
   }
 
-  private allocate({ resources }: Attempt): void {
-    this.allocated = addResources(this.allocated, resources);
+  private startInSeries(attempt: Attempt): boolean {
+    if (!contains(this.available, fromMesos(attempt.task!.info.resources))) return false;
+    this.allocate(attempt);
+    this.enqueueLaunch(attempt);
+    return true;
+  }
+
+  private allocate(attempt: Attempt): void {
+    attempt.resources = fromMesos(attempt.task!.info.resources);
+    this.allocated = addResources(this.allocated, attempt.resources);
     this.deps.onChanged();
   }
 }

@@ -12,10 +12,13 @@ import type { Status } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';
 import type { StatusUpdateManager } from '../status-updates/status-update-manager.ts';
 import type { AttemptRunner } from './attempt-runner.ts';
+import { lostInSeries, returnedFromSeries, type SeriesManager } from './series-manager.ts';
 
 export interface RecoveryDeps {
   readonly updates: StatusUpdateManager;
   readonly runner: AttemptRunner;
+  readonly series: SeriesManager;
+  readonly bootId: string | undefined;
   /** Creates the attempt with its statechart in `state`, by default the initial one. */
   admit(attemptId: AttemptId, task: AssignedTask | undefined, state?: 'running' | 'ended'): Attempt;
   /** Counts the attempt's resources as allocated. */
@@ -62,11 +65,16 @@ function recoverLive(
   attempt.stopping = stopping && { ...stopping, saved: true };
   attempt.started = started;
   attempt.allowed = checkpoint.allowed;
-  deps.allocate(attempt);
+  const isInSeries = task.info.series !== undefined;
+  if (started !== undefined || !isInSeries) deps.allocate(attempt);
   if (started !== undefined) {
+    if (isInSeries) deps.series.adopt(attempt);
     deps.runner.watch(attempt);
     if (lastUpdate === undefined || lastUpdate.state === 'TASK_STARTING')
       deps.report(attempt, deps.runner.getRunningStatus(attempt));
+  } else if (stopping === undefined && isInSeries) {
+    const verdict = task.bootId === deps.bootId ? returnedFromSeries : lostInSeries;
+    deps.runner.stop(attempt, 'failed', 0, verdict);
   } else if (stopping === undefined) {
     deps.deferLaunch(attemptId);
   }

@@ -44,8 +44,8 @@ export interface Attempt {
    * update.
    */
   readonly task: AssignedTask | undefined;
-  /** The task's resources, allocated while the attempt is live. */
-  readonly resources: Resources;
+  /** The task's resources, allocated while the attempt is live. None while it waits in a series. */
+  resources: Resources;
   readonly lifecycle: Lifecycle<typeof attemptMachine>;
   /** Set for a custom executor once it has had a task. */
   allowed?: Allowance | undefined;

@@ -5,7 +5,8 @@
  * Each batch of updates costs a quorum write, which is more than a short task costs. So updates
  * linger briefly while more are likely: the exit of a task that has just started, or the start of
  * one that is launching. Only the sending is delayed, not the checkpoint: an attempt whose start is
- * not durable would run again after a host crash.
+ * not durable would run again after a host crash. The exception is an attempt in a series, which
+ * recovery reports as lost in that case (decision 66).
  */
 
 import type { StatusUpdate } from '../../../protocol/agents/messages.ts';
@@ -40,6 +41,7 @@ interface Queue {
 }
 
 const RETRY_TICK_MS = 250;
+const CHECKPOINT_DELAY_MAX_MS = 100;
 /**
  * With this many launches pending the agent needs no new work, so updates may linger up to
  * `waitsMax` times as long.
@@ -53,6 +55,9 @@ export class StatusUpdateManager {
   private readonly justStarted = new Set<AttemptId>();
   /** The current batch: checkpointed but not yet sent. */
   private readonly batch: StatusUpdate[] = [];
+  /** The updates whose checkpoint is deferred, in order. */
+  private deferred: (readonly [Queue, StatusUpdate])[] = [];
+  private checkpointTimer: Timer | undefined;
   private lingerTimer: Timer | undefined;
   private readonly open = new Set<AttemptId>();
   /** The number of updates created since the process started. */
@@ -77,7 +82,8 @@ export class StatusUpdateManager {
     this.arm();
   }
 
-  create(attemptId: AttemptId, status: Status): void {
+  /** With `canDefer`, the checkpoint waits a short time for others, to share their sync. */
+  create(attemptId: AttemptId, status: Status, canDefer = false): void {
     const queue = this.getQueue(attemptId);
     const update = {
       attemptId,
@@ -89,7 +95,19 @@ export class StatusUpdateManager {
     this.createdCount += 1;
     queue.unacknowledged.push(update);
     this.open.add(attemptId);
-    this.deps.journal.add({ kind: 'update', update }, () => this.saved(queue, update));
+    this.deps.journal.add({ kind: 'update', update });
+    this.deferred.push([queue, update]);
+    if (!canDefer) this.checkpoint();
+    else
+      this.checkpointTimer ??= this.deps.clock.after(CHECKPOINT_DELAY_MAX_MS, () =>
+        this.sendWhenSaved(),
+      );
+  }
+
+  /** Checkpoints all updates so far, and then sends them without lingering. */
+  sendWhenSaved(): void {
+    this.checkpoint();
+    this.deps.journal.whenSaved(() => this.flushBatch());
   }
 
   /** Must be called before the journal's commit. */
@@ -173,7 +191,18 @@ export class StatusUpdateManager {
 
   stop(): void {
     this.tick?.cancel();
+    this.checkpointTimer?.cancel();
     this.lingerTimer?.cancel();
+  }
+
+  private checkpoint(): void {
+    const { deferred } = this;
+    this.deferred = [];
+    this.checkpointTimer?.cancel();
+    this.checkpointTimer = undefined;
+    this.deps.journal.whenSaved(() => {
+      for (const [queue, update] of deferred) this.saved(queue, update);
+    });
   }
 
   private linger(waits: number): Timer {

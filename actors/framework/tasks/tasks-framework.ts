@@ -272,7 +272,8 @@ export class TasksFramework implements BundledFramework, TaskServices, TaskObser
   *pastAllocations(): Generator<PastAllocation> {
     for (const { request, attempt, endedAtMs } of this.taskStore.ended()) {
       if (attempt === undefined) continue;
-      const { resources, stagedAtMs: fromMs } = attempt;
+      const { resources, stagedAtMs, startedAtMs = endedAtMs!, series } = attempt;
+      const fromMs = series === undefined ? stagedAtMs : startedAtMs;
       yield { role: request.queue, resources, fromMs, toMs: attempt.endedAtMs ?? endedAtMs! };
     }
   }

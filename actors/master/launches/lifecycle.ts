@@ -22,6 +22,7 @@ import type { EventBus } from '../state/event-bus.ts';
 import type { FrameworkStore } from '../state/framework-store.ts';
 import type { LaunchStore } from '../state/launch-store.ts';
 import type { LaunchDispatcher } from './dispatcher.ts';
+import { leaveSeries } from './series.ts';
 import type { StatusSender } from './status-sender.ts';
 
 /** The time, reason and other details of a transition. */
@@ -172,6 +173,12 @@ export class LaunchLifecycle {
     const { agentId, attemptId, allocations, framework } = launch;
     framework.endedLaunches += 1;
     agents.unassign(agentId, attemptId);
+    const next = leaveSeries(launch);
+    if (next !== undefined) {
+      if (allocations.length > 0) next.allocations = allocations;
+      launch.allocations = [];
+      return;
+    }
     assert(allocations.length > 0, `attempt ${attemptId} must hold resources until it ends`);
     launch.allocations = [];
     for (const allocation of allocations) {

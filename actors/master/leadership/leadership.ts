@@ -312,7 +312,7 @@ export class Leadership implements ServingLeadership {
       const { chart, role, resources, stagedAtMs: fromMs } = launch;
       if (chart.outerState === 'ended') launch.framework.endedLaunches += 1;
       if (chart.isFinal) kernel.launches.remove(launch);
-      else if (chart.isActive) held.push({ role, resources, fromMs, toMs });
+      else if (launch.allocations.length > 0) held.push({ role, resources, fromMs, toMs });
     });
     kernel.clusterMetrics.addPastAllocations(held);
   }

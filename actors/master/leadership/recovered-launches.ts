@@ -6,6 +6,7 @@
 import type { AgentId, AttemptId, FrameworkId } from '../../../protocol/core/ids.ts';
 import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
 import { forEachInSteps } from '../../core/time-slicer.ts';
+import { joinSeries } from '../launches/series.ts';
 import type { Framework } from '../model/framework.ts';
 import { attachFramework, type DecodedLaunch, type Launch } from '../model/launch.ts';
 import { allocateRecovered } from '../scheduling/ledger/by-reservation.ts';
@@ -26,6 +27,8 @@ export class RecoveredLaunches {
   /** Active launches, by agent. */
   readonly byAgent = new Map<AgentId, Map<AttemptId, Launch>>();
   private readonly launchers = new Map<FrameworkId, Launcher>();
+  /** Active launches that follow another in a series. Only a leader allocates for them. */
+  private readonly prefetched = new Set<Launch>();
   /** Number of the current scan, starting at 1. */
   private scanNumber = 0;
   /**
@@ -70,8 +73,17 @@ export class RecoveredLaunches {
   }
 
   /** Loads after the new leader's own scan, during which there is no other writer. */
-  loadAll(): Steps<void> {
-    return this.load(this.confirmed.splice(0).concat(this.fresh.splice(0)));
+  *loadAll(): Steps<void> {
+    yield* this.load(this.confirmed.splice(0).concat(this.fresh.splice(0)));
+    const holders = new Map<string, Launch>();
+    yield* forEachInSteps([...this.prefetched], (launch) => {
+      const series = launch.info.series as AttemptId;
+      const holder = holders.get(series) ?? this.byAgent.get(launch.agentId)!.get(series);
+      if (holder === undefined) this.allocate(launch);
+      else joinSeries(launch, holder);
+      holders.set(series, holder ?? launch);
+    });
+    this.prefetched.clear();
   }
 
   /** May be abandoned after any step. */
@@ -88,13 +100,19 @@ export class RecoveredLaunches {
   }
 
   private loadOne(launch: RecoveredLaunch): void {
-    const { agentId, attemptId, framework, role, user, kind, priority } = launch;
+    const { agentId, attemptId } = launch;
     launch.isLoaded = true;
     this.launches.addRecovered(launch);
     if (!launch.chart.isActive) return;
     const ofAgent = this.byAgent.get(agentId) ?? new Map();
     if (ofAgent.size === 0) this.byAgent.set(agentId, ofAgent);
     ofAgent.set(attemptId, launch);
+    if (launch.info.series === undefined) this.allocate(launch);
+    else this.prefetched.add(launch);
+  }
+
+  private allocate(launch: Launch): void {
+    const { agentId, framework, role, user, kind, priority } = launch;
     const consumer = { frameworkId: framework.id, role, user, kind, priority };
     const { info, resources } = launch;
     launch.allocations = allocateRecovered(
@@ -111,6 +129,7 @@ export class RecoveredLaunches {
   private unload(launch: RecoveredLaunch): void {
     launch.isLoaded = false;
     this.launches.forget(launch);
+    this.prefetched.delete(launch);
     for (const allocation of launch.allocations) this.ledger.release(allocation);
     const ofAgent = this.byAgent.get(launch.agentId);
     if (ofAgent?.delete(launch.attemptId) && ofAgent.size === 0)

@@ -69,8 +69,10 @@ export interface Launch {
   history?: readonly PastStatus[] | undefined;
 
   // The remaining fields are not persisted.
-  /** Empty once the launch has ended. */
+  /** Empty once the launch has ended, and while another launch of its series holds them. */
   allocations: readonly Allocation[];
+  /** The active launches of its series, which all have this same set (launches/series.ts). */
+  series?: Set<Launch> | undefined;
   /** The usage that the agent last reported. */
   measured?: AgentMessages['usage']['attempts'][number];
   /** Wall time of the last state change under this leader. */

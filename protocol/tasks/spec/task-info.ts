@@ -183,6 +183,11 @@ export const taskInfo = z
      * `resources`.
      */
     volumes: namedVolumes.optional(),
+    /**
+     * `tasks` framework only: the id of the first attempt of a series. This task waits on the agent
+     * for that attempt's resources.
+     */
+    series: z.string().max(255).optional(),
     kill_policy: z.object({ grace_period: nanoseconds.optional() }).optional(),
     health_check: healthCheckInfo.optional(),
     check: checkInfo.optional(),

@@ -15,10 +15,18 @@ import { findProducers } from '../files/files.ts';
 import { recordChecks } from '../model/checks.ts';
 import { recordEarlierAttempt } from '../model/earlier-attempts.ts';
 import { buildAttemptId, buildRankId } from '../model/identity.ts';
-import { type Attempt, type Gang, getKillGraceMs, isGang, type Task } from '../model/task.ts';
+import {
+  type Attempt,
+  type Gang,
+  getKillGraceMs,
+  isGang,
+  type Task,
+  type TransitionDetails,
+} from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { GangController } from './gangs.ts';
 import type { MetricsCollector } from './metrics.ts';
+import { toPrefetchedId } from './prefetcher.ts';
 import type { ResourceRequests } from './resource-requests.ts';
 import { isLive, toDetails, toTaskEvent } from './statuses.ts';
 import type { TaskLifecycle, TaskObserver } from './task-lifecycle.ts';
@@ -88,6 +96,11 @@ export class AttemptController {
       this.startAttempt(task, ranks);
       started.push(task);
     }
+    for (const [task, first] of requests.prefetcher.select(started)) {
+      this.launching = { accepted, rankOffers: rankOffers.get(first.id)! };
+      this.startAttempt(task, this.launching.rankOffers, first.attempt!.attemptId);
+      started.push(task);
+    }
     this.launching = undefined;
     for (const [offer, infos] of accepted)
       scheduler.launch([offer], infos, NO_FILTER, (result) =>
@@ -111,7 +124,11 @@ export class AttemptController {
     const inputs = findProducers(this.deps.taskStore, task).length > 0;
     // Use the resources exactly as offered, because some may be reserved.
     for (const [rank, { offer, resources }] of rankOffers.entries())
-      accepted.get(offer)!.push({ ...toTaskInfo(task, attempt, offer, rank, inputs), resources });
+      accepted.get(offer)!.push({
+        ...toTaskInfo(task, attempt, offer, rank, inputs),
+        resources,
+        ...(attempt.series && { series: attempt.series }),
+      });
   }
 
   killAttempt(task: Task): void {
@@ -165,7 +182,7 @@ export class AttemptController {
     }
   }
 
-  private startAttempt(task: Task, rankOffers: readonly RankOffer[]): void {
+  private startAttempt(task: Task, rankOffers: readonly RankOffer[], series?: AttemptId): void {
     const { clock, metrics, lifecycle } = this.deps;
     const atMs = clock.wallMs();
     recordEarlierAttempt(task);
@@ -179,9 +196,10 @@ export class AttemptController {
     const [first] = placements;
     const isAlone = task.request.gang === undefined;
     task.attempt = {
-      attemptId,
+      attemptId: series ? toPrefetchedId(attemptId) : attemptId,
       ...first!,
       stagedAtMs: atMs,
+      ...(series && { series }),
       ...(!isAlone && {
         resources: placements.reduce((sum, { resources }) => addResources(sum, resources), NOTHING),
         ranks: placements.map((placement, rank) => ({
@@ -226,14 +244,27 @@ export class AttemptController {
       attempt.used = status.used;
       if (status.report !== undefined) attempt.report = status.report;
       attempt.signal = signal;
+      this.deps.requests.prefetcher.onAttemptEnded(task, attempt, state === 'TASK_FINISHED');
     }
     const event = toTaskEvent(task, status);
+    if (event === 'ATTEMPT_REFUSED' && attempt.series !== undefined) {
+      this.takeBack(task, details);
+      return;
+    }
     // The master kills tasks on a drained agent by itself; just wait for the terminal update.
     const isKilledByMaster = state === 'TASK_KILLING' && task.chart.value !== 'unreachable';
     if (!isKilledByMaster && lifecycle.accepts(task, event)) lifecycle.send(task, event, details);
     // A task that is being killed keeps its state when its attempt starts, but the start time must
     // be persisted.
     else if (hasStarted) taskStore.changed(task, task.chart.state);
+  }
+
+  /** Queues a prefetched task again at once, as if it had never been launched. */
+  private takeBack(task: Task, details: TransitionDetails): void {
+    task.attempts = 0;
+    task.attempt = undefined;
+    if (task.element !== undefined) task.element.array.array!.started -= 1;
+    this.deps.lifecycle.send(task, 'ATTEMPT_DRAINED', details);
   }
 
   private recordStart(task: Task, atMs: number): void {

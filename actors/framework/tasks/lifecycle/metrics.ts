@@ -99,13 +99,16 @@ export class MetricsCollector {
     this.count(task.chart.state);
   }
 
+  /** A series counts once, for its first attempt. */
   onAllocated(task: Task, resources: Resources): void {
+    if (task.attempt?.series !== undefined) return;
     const queue = this.getQueue(task);
     queue.allocatedCpus += resources.cpus;
     queue.allocatedMem += resources.mem;
   }
 
   onFreed(task: Task, resources: Resources): void {
+    if (task.attempt?.series !== undefined) return;
     const queue = this.getQueue(task);
     queue.allocatedCpus -= resources.cpus;
     queue.allocatedMem -= resources.mem;

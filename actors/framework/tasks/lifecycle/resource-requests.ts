@@ -5,9 +5,11 @@ import { limits } from '../../../../protocol/core/limits.ts';
 import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
 import type { RequestInput, Scheduler } from '../../sdk/scheduler.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
+import { Prefetcher } from './prefetcher.ts';
 import { toResourceRequest } from './translation.ts';
 
 export class ResourceRequests {
+  readonly prefetcher = new Prefetcher();
   private readonly scheduler: Scheduler;
   private readonly injectedBugs: BundledDeps['injectedBugs'];
   /** The tasks whose request the master has, or will have at the end of the turn. */
@@ -32,6 +34,7 @@ export class ResourceRequests {
   enqueue(task: Task): void {
     const { id, order, element } = task;
     this.queued.add(id);
+    this.prefetcher.onQueued(task);
     // The fraction keeps the elements of an array in order, between the neighbouring tasks.
     const position =
       element === undefined ? order : order + element.position / limits.arrayElements;
@@ -42,7 +45,9 @@ export class ResourceRequests {
   }
 
   /** Withdraws the task's request, unless an offer has already satisfied it. */
-  dequeue({ id }: Task): void {
+  dequeue(task: Task): void {
+    const { id } = task;
+    this.prefetcher.onDequeued(task);
     if (!this.queued.delete(id)) return;
     if (!this.unsent.delete(id)) this.withdrawn.push(id);
   }

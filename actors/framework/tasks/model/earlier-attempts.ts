@@ -50,6 +50,6 @@ export function sumSpent({ attempt, earlier }: Task): Spent {
 }
 
 export function toAttemptView(attempt: Attempt): AttemptView {
-  const { killGraceMs, firstFailure, ...view } = attempt;
+  const { killGraceMs, firstFailure, series, ...view } = attempt;
   return view;
 }

@@ -32,6 +32,8 @@ export interface Attempt extends AttemptView {
   /** For a gang: its tasks, by rank. */
   readonly ranks?: readonly Rank[];
   firstFailure?: FirstFailure;
+  /** For a prefetched attempt: the first attempt of its series, whose allocation it uses. */
+  readonly series?: AttemptId;
 }
 
 export interface Task {

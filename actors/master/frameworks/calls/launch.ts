@@ -13,6 +13,7 @@ import { getImage } from '../../../../protocol/tasks/spec/container-info.ts';
 import { validateLimits } from '../../../../protocol/tasks/spec/task-limits.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { LaunchDispatcher } from '../../launches/dispatcher.ts';
+import { joinSeries } from '../../launches/series.ts';
 import type { Framework } from '../../model/framework.ts';
 import { createAttemptId, encodeLaunch, getTaskId, type Launch } from '../../model/launch.ts';
 import { newLaunchChart } from '../../model/launch-chart.ts';
@@ -158,6 +159,8 @@ export class LaunchHandler {
       return rejectAsInvalid(`the task is larger than ${LAUNCH_BYTES_MAX} bytes`);
     }
     for (const launch of created) {
+      const first = this.findFirstOfSeries(launch.info);
+      if (first !== undefined) joinSeries(launch, first);
       this.deps.launches.add(launch);
       this.deps.agents.assign(launch.agentId, launch.attemptId, launch);
       this.deps.eventBus.onLaunched(launch);
@@ -187,7 +190,7 @@ export class LaunchHandler {
       );
     }
     const owner = framework.isBundled
-      ? findRequestAllocation(offer, plan.attemptId).user
+      ? (this.findFirstOfSeries(info) ?? findRequestAllocation(offer, plan.attemptId)).user
       : framework.owner;
     const error =
       (framework.isBundled ? undefined : validateNoSealedData(info)) ??
@@ -206,15 +209,15 @@ export class LaunchHandler {
     const { agentId, framework } = offer;
     const { attemptId, info, executor, membership } = plan;
     const resources = fromMesos(info.resources);
-    const rejection = this.validate(offer, plan, resources);
+    const rejection = this.validateSeries(offer, info) ?? this.validate(offer, plan, resources);
     if (rejection !== undefined) return rejection;
     if (framework.endedLaunches >= limits.terminalUpdatesPerFramework && !framework.isBundled)
       return rejectAsLost(
         'REASON_INSUFFICIENT_RESOURCES',
         `${framework.endedLaunches} tasks of the framework have ended without an acknowledgement: acknowledge their updates first`,
       );
-    const allocations = this.takeFromOffer(offer, attemptId, info);
-    const [first] = allocations;
+    const allocations = info.series === undefined ? this.takeFromOffer(offer, attemptId, info) : [];
+    const first = allocations[0] ?? this.findFirstOfSeries(info);
     if (first === undefined)
       return rejectAsLost(
         'REASON_INSUFFICIENT_RESOURCES',
@@ -240,6 +243,23 @@ export class LaunchHandler {
       isCommitted: false,
       allocations,
     };
+  }
+
+  private findFirstOfSeries({ series }: TaskInfo): Launch | undefined {
+    return series === undefined ? undefined : this.deps.launches.get(series as AttemptId);
+  }
+
+  private validateSeries({ framework, agentId }: Offer, info: TaskInfo): Rejection | undefined {
+    if (info.series === undefined) return undefined;
+    if (!framework.isBundled)
+      return rejectAsInvalid('only submitted tasks may have the field "series": remove it');
+    const first = this.findFirstOfSeries(info);
+    const isFull = (this.deps.agents.get(agentId)?.attempts.size ?? 0) >= attemptsPerAgentMax;
+    if (first?.agentId === agentId && first.chart.isActive && !isFull) return undefined;
+    return rejectAsLost(
+      'REASON_INSUFFICIENT_RESOURCES',
+      `it cannot join the series ${info.series}`,
+    );
   }
 
   private fitsOffer({ allocations }: Offer, info: TaskInfo): boolean {

@@ -1,0 +1,115 @@
+/**
+ * Runs the attempts of each series one after another (decision 66). The master holds one allocation
+ * for a series until all its attempts have ended, so only one of them has resources at a time.
+ */
+import type { AttemptId } from '../../../protocol/core/ids.ts';
+import type { Clock, Timer } from '../../ports/actor.ts';
+import { type Attempt, isLive } from '../model/attempt.ts';
+import { insufficientResources } from '../model/launch-rejections.ts';
+import type { Verdict } from '../model/status.ts';
+
+/** Attempts that still wait after this time are returned, so that they can run elsewhere. */
+export const SERIES_WAIT_MAX_MS = 1000;
+
+export const returnedFromSeries: Verdict = insufficientResources(
+  'it was sent to the agent in advance, and the tasks before it took longer than expected',
+);
+
+/** The start of an attempt in a series is checkpointed with a delay. */
+export const lostInSeries: Verdict = {
+  state: 'TASK_LOST',
+  reason: 'REASON_AGENT_RESTARTED',
+  message: 'The host was rebooted when the task was about to start, or had just started',
+};
+
+export interface SeriesManagerDeps {
+  readonly clock: Clock;
+  getAttempt(attemptId: AttemptId): Attempt | undefined;
+  /** Allocates the attempt's resources and launches it. Returns false if they are not free. */
+  start(attempt: Attempt): boolean;
+  reject(attempt: Attempt, verdict: Verdict): void;
+  /** The last attempt of a series has ended. */
+  onDrained(): void;
+}
+
+interface Series {
+  /** The attempt that has the resources, or had them last. */
+  current: Attempt | undefined;
+  readonly waiting: Set<Attempt>;
+  timer?: Timer | undefined;
+}
+
+export class SeriesManager {
+  private readonly deps: SeriesManagerDeps;
+  /** By the id of the first attempt. */
+  private readonly all = new Map<AttemptId, Series>();
+
+  constructor(deps: SeriesManagerDeps) {
+    this.deps = deps;
+  }
+
+  get waitingCount(): number {
+    let count = 0;
+    for (const { waiting } of this.all.values()) count += waiting.size;
+    return count;
+  }
+
+  /** Queues a checkpointed attempt that has no resources yet. */
+  enqueue(attempt: Attempt): void {
+    const series = this.getOrCreate(getSeriesId(attempt));
+    series.waiting.add(attempt);
+    series.timer ??= this.deps.clock.after(SERIES_WAIT_MAX_MS, () => this.returnWaiting(series));
+  }
+
+  /** Call for each attempt of a series that was running before the agent restarted. */
+  adopt(attempt: Attempt): void {
+    this.getOrCreate(getSeriesId(attempt)).current = attempt;
+  }
+
+  /** Whether other attempts wait for this one. */
+  hasSuccessors(attempt: Attempt): boolean {
+    return (this.all.get(getSeriesId(attempt))?.waiting.size ?? 0) > 0;
+  }
+
+  /** Starts the next attempt of each series whose resources are free. */
+  endTurn(): void {
+    for (const [id, series] of this.all) {
+      if (series.current !== undefined && isLive(series.current)) continue;
+      series.current = this.startNext(series.waiting);
+      if (series.current !== undefined) continue;
+      series.timer?.cancel();
+      this.all.delete(id);
+      this.deps.onDrained();
+    }
+  }
+
+  private startNext(waiting: Set<Attempt>): Attempt | undefined {
+    for (const attempt of waiting) {
+      waiting.delete(attempt);
+      if (!isLive(attempt)) continue;
+      if (!this.deps.start(attempt)) this.deps.reject(attempt, returnedFromSeries);
+      // An instant executor has already finished.
+      else if (isLive(attempt)) return attempt;
+    }
+    return undefined;
+  }
+
+  private getOrCreate(id: AttemptId): Series {
+    const known = this.all.get(id);
+    if (known !== undefined) return known;
+    const series: Series = { current: this.deps.getAttempt(id), waiting: new Set() };
+    this.all.set(id, series);
+    return series;
+  }
+
+  private returnWaiting(series: Series): void {
+    const attempts = [...series.waiting].filter(isLive);
+    series.waiting.clear();
+    series.timer = undefined;
+    for (const attempt of attempts) this.deps.reject(attempt, returnedFromSeries);
+  }
+}
+
+function getSeriesId({ task, attemptId }: Attempt): AttemptId {
+  return (task?.info.series as AttemptId | undefined) ?? attemptId;
+}

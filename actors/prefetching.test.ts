@@ -1,0 +1,133 @@
+/** Prefetching (decision 66), with a real master and a real agent on a fake host with one cpu. */
+import { expect, test } from 'vitest';
+import { NOTHING } from '../protocol/resources/resources.ts';
+import type { SubmitInput } from '../protocol/tasks/task-request.ts';
+import { EndToEndCluster } from './testing/end-to-end-cluster.ts';
+
+const SHORT_MS = 2;
+
+/** Each task runs for the milliseconds that its variable MS or its array value gives. */
+function createWorld() {
+  const host = { bootId: 'first' };
+  const world = new EndToEndCluster({
+    total: { ...NOTHING, cpus: 1, mem: 1024 },
+    uptime: () => ({ bootId: host.bootId, ms: 0 }),
+  });
+  const { cluster, processes } = world;
+  world.framework.scheduler.teardown();
+  const launch = processes.launch.bind(processes);
+  processes.launch = (spec, started) => {
+    expect([...processes.all.values()].filter(({ end }) => end === undefined)).toEqual([]);
+    launch(spec, started);
+    cluster.world.clock.after(Number(spec.env.MS ?? spec.env.MESOZOO_VALUE), () => {
+      if (processes.all.get(spec.sandbox)?.end === undefined)
+        processes.end(spec.sandbox, { kind: 'exited', exitCode: 0 });
+    });
+  };
+  const submit = (runMs: number, more: Partial<SubmitInput> = {}) =>
+    cluster.submit({ name: 'step', env: { MS: String(runMs) }, ...more });
+  /** The first task keeps the cpu until all are queued. */
+  const submitAll = (runTimesMs: readonly number[], more: Partial<SubmitInput> = {}) => {
+    submit(3000, { name: 'first' });
+    return runTimesMs.map((runMs, index) => submit(runMs, { name: `step-${index}`, ...more }));
+  };
+  const listStarted = () => processes.launches.slice(1).map(({ env }) => env.MESOZOO_TASK_ID);
+  const runUntilStarted = (id: string) => cluster.world.runUntil(() => listStarted().includes(id));
+  const countPrefetched = () =>
+    processes.launches.filter(({ sandbox }) => /p$/.test(sandbox)).length;
+  return { world, cluster, host, submit, submitAll, listStarted, runUntilStarted, countPrefetched };
+}
+
+const short = (count: number) => new Array<number>(count).fill(SHORT_MS);
+/** Task 10 is long, and has others of its series behind it. */
+const withLongTask = [...short(10), 4000, ...short(10)];
+
+test('short tasks start in order and one at a time, and most of them in a series', () => {
+  const { world, cluster, submitAll, listStarted, countPrefetched } = createWorld();
+  const ids = submitAll(short(100));
+  world.run(6000);
+  expect(listStarted()).toEqual(ids);
+  expect(countPrefetched()).toBeGreaterThan(80);
+  for (const id of ids)
+    expect(cluster.listStates(id).join()).toBe(
+      'TASK_QUEUED,TASK_STAGING,TASK_RUNNING,TASK_FINISHED',
+    );
+});
+
+test.each<[string, number, Partial<SubmitInput>]>([
+  ['that are long', 100, {}],
+  ['with a time limit', SHORT_MS, { timeoutSeconds: 60 }],
+  ['that must not run again', SHORT_MS, { requeue: false }],
+])('tasks %s are not prefetched', (_, runMs, more) => {
+  const { world, submitAll, listStarted, countPrefetched } = createWorld();
+  const ids = submitAll(new Array<number>(20).fill(runMs), more);
+  world.run(8000);
+  expect(listStarted()).toEqual(ids);
+  expect(countPrefetched()).toBe(0);
+});
+
+test('nothing is prefetched while the policy has a choice', () => {
+  const { world, submit, submitAll, countPrefetched, listStarted } = createWorld();
+  submitAll(short(20));
+  submit(SHORT_MS, { priority: -1 });
+  world.run(6000);
+  expect(listStarted()).toHaveLength(21);
+  expect(countPrefetched()).toBe(0);
+});
+
+test('the tasks behind an unexpectedly long one are queued again, without a counted attempt', () => {
+  const { world, cluster, submitAll, listStarted, runUntilStarted } = createWorld();
+  const ids = submitAll(withLongTask);
+  runUntilStarted(ids[10]!);
+  expect(cluster.get(ids[11]!).state).toBe('TASK_STAGING');
+  world.run(2000);
+  expect(cluster.get(ids[11]!)).toMatchObject({ state: 'TASK_QUEUED', attempts: 0 });
+  world.run(5000);
+  expect(listStarted()).toEqual(ids);
+  expect(cluster.get(ids[11]!)).toMatchObject({ state: 'TASK_FINISHED', attempts: 1 });
+  expect(world.processes.launches.filter(({ env }) => env.MESOZOO_RESTARTS)).toEqual([]);
+});
+
+test('an array ends although elements were returned', () => {
+  const { world, cluster, countPrefetched } = createWorld();
+  const id = cluster.submit({ name: 'all', array: { values: withLongTask.map(String) } });
+  world.run(5000);
+  expect(cluster.get(id).state).toBe('TASK_FINISHED');
+  expect(world.processes.launches).toHaveLength(withLongTask.length);
+  expect(countPrefetched()).toBeGreaterThan(0);
+});
+
+test('a prefetched task that is killed never starts, and its series goes on', () => {
+  const { world, cluster, submitAll, listStarted, runUntilStarted } = createWorld();
+  const ids = submitAll([...short(10), 500, ...short(5)]);
+  runUntilStarted(ids[10]!);
+  cluster.ask('task.kill', { taskId: ids[11] });
+  world.run(2000);
+  expect(cluster.get(ids[11]!).state).toBe('TASK_KILLED');
+  expect(listStarted()).toEqual(ids.toSpliced(11, 1));
+});
+
+test('a new leader keeps the allocation of a series whose first task has ended', () => {
+  const { world, cluster, submitAll, listStarted, runUntilStarted } = createWorld();
+  const ids = submitAll(withLongTask);
+  runUntilStarted(ids[10]!);
+  world.run(300);
+  world.failOver();
+  world.run(5000);
+  expect(listStarted()).toEqual(ids);
+  expect(ids.map((id) => cluster.get(id).attempts)).toEqual(ids.map(() => 1));
+});
+
+test.each([
+  ['first', 1],
+  ['second', 2],
+])('after an agent restart in the %s boot, a waiting task has %i attempts', (bootId, attempts) => {
+  const { world, cluster, host, submitAll, listStarted, runUntilStarted } = createWorld();
+  const ids = submitAll(withLongTask);
+  runUntilStarted(ids[10]!);
+  host.bootId = bootId;
+  world.restartAgent();
+  world.run(5000);
+  expect(listStarted()).toEqual(ids);
+  expect(cluster.get(ids[11]!)).toMatchObject({ state: 'TASK_FINISHED', attempts });
+});
