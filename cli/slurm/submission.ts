@@ -1,7 +1,7 @@
 /** Translates a job of sbatch or srun into a task request, and submits it. */
 import { resolve } from 'node:path';
 import type { DependencyEnd, SubmitInput } from '../../protocol/tasks/task-request.ts';
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
+import type { PlanReply, TaskView } from '../../protocol/tasks/task-views.ts';
 import { listAgents } from '../core/agent-lookup.ts';
 import { submitTask } from '../tasks/jobs/run.ts';
 import { createSubmitEnvironment, selectExported } from '../tasks/options/submit-environment.ts';
@@ -12,7 +12,15 @@ import { DISPLAYED_OPTIONS } from './job.ts';
 import { readOptionFile } from './job-options.ts';
 import { findTasksByNumber, parseJobId, toTaskName } from './jobs.ts';
 import { buildLaunchFields, getPartition, type JobStart } from './prologue.ts';
-import { createTimeReader, integer, limitSeconds, priority, signalName } from './values.ts';
+
+import {
+  createTimeReader,
+  formatSlurmTime,
+  integer,
+  limitSeconds,
+  priority,
+  signalName,
+} from './values.ts';
 
 /** Slurm's default KillWait. Job scripts rely on this time to clean up. */
 export const KILL_WAIT_SECONDS = 30;
@@ -55,8 +63,7 @@ export async function submitJob(
     // directory.
     const complete = submitEnvironment.apply({ ...submitEnvironment.apply({}), ...request });
     if (options.has('test-only')) {
-      const { runsNow, hostname, summary } = await requestTask(call, 'plan', complete);
-      call.report(runsNow ? `Job would start now on ${hostname}` : `Job would wait: ${summary}`);
+      call.report(formatPlan(await requestTask(call, 'plan', complete)));
       return undefined;
     }
     const { taskId } = await submitTask(await call.connect(), complete);
@@ -214,4 +221,11 @@ async function buildDependencies(
     return { taskId, when, ...(which !== undefined && { elements: which }) };
   });
   return { dependsOn, ...(terms.includes('singleton') && { singleton: true }) };
+}
+
+/** Slurm also prints a job id, but a dry run uses up no task number here. */
+function formatPlan({ runsNow, hostname, summary, expectedStartMs }: PlanReply): string {
+  if (runsNow) return `Job would start now on ${hostname}`;
+  if (expectedStartMs === undefined) return `Job would wait: ${summary}`;
+  return `Job to start at ${formatSlurmTime(expectedStartMs)}: ${summary}`;
 }

@@ -85,6 +85,8 @@ const request = z.object({
    * Bundled frameworks only. Other frameworks build a gang by accepting offers of several agents.
    */
   gang: gang.optional(),
+  /** The `max_completion_time` that the task will have. It lets the request backfill. */
+  time_limit_seconds: z.number().positive().optional(),
   priority: z.int().min(-1_000_000).max(1_000_000).default(0),
   /**
    * Bundled frameworks only: within a priority, lower values go first. Requests of other frameworks

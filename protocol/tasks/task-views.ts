@@ -101,6 +101,8 @@ export interface TaskView {
   /** Set if the task was submitted with `notify`. */
   readonly notification?: NotificationView;
   readonly submittedAtMs: number;
+  /** Only from `get` and `list`. See `ExplainReply.expectedStartMs`. */
+  readonly expectedStartMs?: number;
   readonly endedAtMs?: number;
   readonly reason?: TaskReason;
   readonly message?: string;
@@ -167,6 +169,14 @@ export interface ExplainReply {
   readonly ahead?: number;
   /** The first 5 of those requests, as task ids or FRAMEWORK/REQUEST. */
   readonly before?: readonly { readonly id: string; readonly role: string }[];
+  /**
+   * When the task is expected to start (ms since 1970), from the time limits and predicted run
+   * times of the tasks before it. Absent if one of those has neither, or if the task is held,
+   * blocked by dependencies or a quota, or fits on no agent.
+   */
+  readonly expectedStartMs?: number;
+  /** `expectedStartMs` is absent only because the end of another task cannot be predicted. */
+  readonly waitsForUnknownEnd?: true;
   /** A human-readable hint on what would let the task run. */
   readonly remedy?: string;
   /** The required working directory, if any, and the agents known to have it. */

@@ -16,6 +16,8 @@ export const treePaths = {
   roles: '/mesozoo/roles',
   policy: '/mesozoo/policy',
   maintenance: '/mesozoo/maintenance',
+  /** Backfill reservations and the run times of recent tasks. Created on first use. */
+  backfill: '/mesozoo/backfill',
   /** Users, their permissions and the audit log. Each is created on first use. */
   users: '/mesozoo/users',
   grants: '/mesozoo/grants',

@@ -126,6 +126,8 @@ export interface BundledDeps {
   readonly checkVolumes: (named: NamedVolumes, owner: string) => void;
   /** Returns undefined if the owner has no volume of this name. */
   readonly getVolumeId: (name: string, owner: string) => string | undefined;
+  /** Returns the wall time at which a pending request is expected to be placed, if that is known. */
+  readonly getExpectedStartMs: (requestId: string) => number | undefined;
   readonly injectedBugs: InjectedBugs;
 }
 

@@ -58,4 +58,5 @@ export function tickKernel(kernel: Kernel): void {
   kernel.operations.tick();
   kernel.clusterMetrics.tick();
   kernel.offerBackoff.tick();
+  kernel.backfillStore.tick();
 }

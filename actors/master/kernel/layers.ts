@@ -33,6 +33,7 @@ import { RateLimiter } from '../frameworks/calls/rate-limiter.ts';
 import { Reconciler } from '../frameworks/calls/reconcile.ts';
 import { FrameworkManager } from '../frameworks/framework-manager.ts';
 import { OperationStatusSender } from '../frameworks/operation-statuses.ts';
+import { BackfillStore } from '../launches/backfill-store.ts';
 import { LaunchDispatcher } from '../launches/dispatcher.ts';
 import { ExecutorManager } from '../launches/executors.ts';
 import { LaunchLifecycle } from '../launches/lifecycle.ts';
@@ -55,6 +56,7 @@ import { DirectoryProber } from '../relay/directories.ts';
 import { JoinedHostProxy } from '../relay/joined-hosts.ts';
 import { AgentRelay } from '../relay/relay.ts';
 import { Allocator } from '../scheduling/allocator/allocator.ts';
+import { StartForecast } from '../scheduling/forecast/start-forecast.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import { policies } from '../scheduling/policies/policies.ts';
 import { AgentMessenger } from '../state/agent-messenger.ts';
@@ -133,7 +135,10 @@ export function addStateLayer(
   const { clock, log, transport, subjects, options, epoch, seal, settings } = below;
   const { roles } = ledger;
   const policy = policies[options.policy ?? 'fcfs']({ roles, isStrict: false });
-  const allocator = new Allocator(ledger, policy, settings.minAllocatable);
+  const allocator = new Allocator(ledger, policy, {
+    nowMs: () => clock.wallMs(),
+    minAllocatable: settings.minAllocatable,
+  });
   const maintenance = new MaintenanceStore(log);
   const agents = new AgentRegistry(clock, ledger, maintenance);
   const messenger = new AgentMessenger(transport, subjects, options.masterId, epoch, seal);
@@ -142,6 +147,7 @@ export function addStateLayer(
     ledger,
     roles,
     allocator,
+    forecast: new StartForecast({ allocator, ledger, clock }),
     maintenance,
     agents,
     messenger,
@@ -181,6 +187,7 @@ export function addLaunchLayer(below: ReturnType<typeof addOfferLayer>) {
     launchLifecycle,
     updates: new StatusUpdateHandler({ ...below, launchLifecycle }),
     executors: new ExecutorManager({ ...below, launchLifecycle }),
+    backfillStore: new BackfillStore(below),
     preemptor: new Preemptor({ ...below, launchLifecycle }),
   };
 }

@@ -16,6 +16,7 @@ import type { Inspection } from '../../ports/inspection.ts';
 import type { Framework } from '../model/framework.ts';
 import type { Launch } from '../model/launch.ts';
 import { type LaunchAction, type LaunchEventType, launchChart } from '../model/launch-chart.ts';
+import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 import type { EventBus } from '../state/event-bus.ts';
@@ -43,6 +44,7 @@ export interface LaunchLifecycleDeps {
   readonly clock: Clock;
   readonly launches: LaunchStore;
   readonly ledger: Ledger;
+  readonly allocator: Pick<Allocator, 'runTimes'>;
   readonly agents: AgentRegistry;
   readonly statuses: StatusSender;
   readonly injectedBugs: InjectedBugs;
@@ -180,6 +182,12 @@ export class LaunchLifecycle {
       return;
     }
     assert(allocations.length > 0, `attempt ${attemptId} must hold resources until it ends`);
+    const runMs = (launch.sinceMs ?? launch.stagedAtMs) - launch.stagedAtMs;
+    this.deps.allocator.runTimes.record(
+      allocations[0]!,
+      runMs,
+      launch.chart.state === 'TASK_FINISHED',
+    );
     launch.allocations = [];
     for (const allocation of allocations) {
       if (injectedBugs.has('capacity-not-notified')) ledger.releaseSilently(allocation);

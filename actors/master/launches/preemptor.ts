@@ -41,6 +41,7 @@ export class Preemptor {
     for (const [allocation, launch] of byAllocation)
       if (launch.chart.context.killRequested) ending.push(allocation);
     for (const allocation of selectVictims({ ledger, policy, demands, ending })) {
+      allocator.backfiller.onPreempted(allocation);
       const launch = byAllocation.get(allocation);
       if (launch !== undefined) this.evict(launch);
       else offers.rescindAllocation(allocation);

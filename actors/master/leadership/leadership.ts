@@ -7,7 +7,7 @@
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import type { ClusterState, Metrics } from '../../../protocol/cluster/cluster-api.ts';
 import { assert } from '../../../protocol/core/errors.ts';
-import type { FrameworkId } from '../../../protocol/core/ids.ts';
+import type { FrameworkId, RequestId } from '../../../protocol/core/ids.ts';
 import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
 import {
   type BundledFramework,
@@ -109,6 +109,8 @@ export class Leadership implements ServingLeadership {
         secrets: this.kernel.secrets,
         checkVolumes: (named, owner) => volumes.check(named, owner),
         getVolumeId: (name, owner) => volumes.findNamed(name, owner)?.id,
+        getExpectedStartMs: (requestId) =>
+          this.kernel.forecast.getExpectedStartMs(requestId as RequestId),
         directories,
         injectedBugs,
       });
@@ -149,7 +151,14 @@ export class Leadership implements ServingLeadership {
       clock,
       log,
       frameworks: this.kernel.frameworks,
-      stores: [this.kernel.operators, this.kernel.schedule, users, audit, aclMigration],
+      stores: [
+        this.kernel.operators,
+        this.kernel.schedule,
+        this.kernel.backfillStore,
+        users,
+        audit,
+        aclMigration,
+      ],
       reservations: ledger.reservations,
       isBundled: (id) => this.isBundled(id),
       recoveredLaunches: deps.recoveredLaunches,
@@ -291,6 +300,7 @@ export class Leadership implements ServingLeadership {
       kernel.users.takeChanges(this.acl),
       kernel.operators.takeChanges(this.acl),
       kernel.schedule.takeChanges(this.acl),
+      kernel.backfillStore.takeChanges(this.acl),
       kernel.ledger.reservations.takeChanges(this.acl),
       ...this.bundled.map(({ framework }) => framework.takeChanges()),
       frameworks.records,

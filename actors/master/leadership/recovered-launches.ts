@@ -8,7 +8,12 @@ import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts'
 import { forEachInSteps } from '../../core/time-slicer.ts';
 import { joinSeries } from '../launches/series.ts';
 import type { Framework } from '../model/framework.ts';
-import { attachFramework, type DecodedLaunch, type Launch } from '../model/launch.ts';
+import {
+  attachFramework,
+  type DecodedLaunch,
+  getTimeLimitMs,
+  type Launch,
+} from '../model/launch.ts';
 import { allocateRecovered } from '../scheduling/ledger/by-reservation.ts';
 import { Ledger } from '../scheduling/ledger/ledger.ts';
 import { Roles } from '../scheduling/roles/roles.ts';
@@ -122,8 +127,10 @@ export class RecoveredLaunches {
       info.resources,
       resources,
     );
-    for (const allocation of launch.allocations)
+    for (const allocation of launch.allocations) {
       this.ledger.backdate(allocation, launch.stagedAtMs);
+      this.ledger.setRunTime(allocation, launch.stagedAtMs, getTimeLimitMs(info));
+    }
   }
 
   private unload(launch: RecoveredLaunch): void {

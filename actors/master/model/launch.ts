@@ -262,6 +262,11 @@ export function getAttemptIdPrefix(
   return `${plain}-${hash}`;
 }
 
+/** Returns how long the task may run, if it has a limit. */
+export function getTimeLimitMs({ max_completion_time }: TaskInfo): number | undefined {
+  return max_completion_time && Math.round(max_completion_time.nanoseconds / 1e6);
+}
+
 /** Returns the time between SIGTERM and SIGKILL. */
 export function getKillGraceMs({ killGraceMs, info }: Launch): number {
   return killGraceMs ?? getTaskGraceMs(info);

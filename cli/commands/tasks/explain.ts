@@ -108,7 +108,7 @@ export function formatPlan(reply: PlanReply): string {
 }
 
 function formatDetails(reply: Explanation): readonly string[] {
-  const parts = formatExplanation(reply).map((sentence) => `${sanitize(sentence)}\n`);
+  const parts = formatExplanation(reply, Date.now()).map((sentence) => `${sanitize(sentence)}\n`);
   if (reply.dependencies !== undefined && reply.dependencies.length > 0)
     parts.push(
       formatTable(

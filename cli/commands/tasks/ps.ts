@@ -8,6 +8,7 @@ import { formatDuration, formatMebibytes } from '../../../protocol/core/format.t
 import { formatHealth } from '../../../protocol/tasks/check-results.ts';
 import { isFinal, type TaskState, taskStates } from '../../../protocol/tasks/task-states.ts';
 import type { TaskView, Used } from '../../../protocol/tasks/task-views.ts';
+import { formatExpectedStart } from '../../../protocol/tasks/text/format-explanation.ts';
 import { formatFailure } from '../../../protocol/tasks/text/format-result.ts';
 import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
@@ -185,17 +186,20 @@ function formatTaskTable(
         { title: 'USED', value: ({ attempt, array }) => formatUsed((array ?? attempt)?.used) },
         { title: 'ID', value: (task) => task.taskId },
       ),
-      { title: 'DETAILS', minWidth: 8, value: formatDetails },
+      { title: 'DETAILS', minWidth: 8, value: (task) => formatDetails(task, nowMs) },
     ],
     tasks,
     isWide ? undefined : MAX_WIDTH,
   );
 }
 
-/** Why the task ended, or else the progress of an array, or else the result of its health checks. */
-function formatDetails(task: TaskView): string | undefined {
+/** Why the task ended, or else the progress of an array, or else its expected start or the result of its health checks. */
+function formatDetails(task: TaskView, nowMs: number): string | undefined {
   const health = isFinal(task.state) ? undefined : formatHealth(task.attempt);
-  return formatFailure(task) || formatArrayProgress(task) || health || undefined;
+  const start =
+    task.expectedStartMs && `starts ${formatExpectedStart(task.expectedStartMs, nowMs)}`;
+  const progress = [formatArrayProgress(task), start].filter(Boolean).join(', ');
+  return formatFailure(task) || progress || health || undefined;
 }
 
 function formatArrayProgress({ array }: TaskView): string | undefined {

@@ -48,7 +48,7 @@ export function getEligibleMs({ task, startMs, state }: Job): number | undefined
 
 /** The actual start or, for a pending job, the expected one. */
 export function getExpectedStartMs(job: Job): number | undefined {
-  return job.startMs ?? job.endMs ?? job.task.request.beginAtMs;
+  return job.startMs ?? job.endMs ?? job.task.expectedStartMs ?? job.task.request.beginAtMs;
 }
 
 export function getExpectedEndMs(job: Job): number | undefined {

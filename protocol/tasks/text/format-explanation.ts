@@ -2,6 +2,7 @@
  * Formats the output of `mesozoo explain`. This file also runs in the browser, so that the web UI
  * shows the same text.
  */
+import { formatDuration } from '../../core/format.ts';
 import type { ExplainReply } from '../task-views.ts';
 
 export type Explanation = Omit<ExplainReply, 'taskId' | 'state'>;
@@ -9,12 +10,18 @@ export type Explanation = Omit<ExplainReply, 'taskId' | 'state'>;
 const AGENTS_NAMED = 10;
 
 /**
- * Formats the details that follow `summary`: queue position, remedy, drained agents and working
+ * Formats the details that follow `summary`: expected start, queue position, remedy, drained agents and working
  * directory.
  */
-export function formatExplanation(reply: Explanation): readonly string[] {
+export function formatExplanation(reply: Explanation, nowMs: number): readonly string[] {
   const { ahead = 0, before = [], remedy, agentsDrained, directory } = reply;
   const sentences: string[] = [];
+  if (reply.expectedStartMs !== undefined)
+    sentences.push(`Expected start: ${formatExpectedStart(reply.expectedStartMs, nowMs)}.`);
+  else if (reply.waitsForUnknownEnd === true)
+    sentences.push(
+      'Expected start: unknown, because a task before it has no time limit and no history.',
+    );
   if (before.length > 0) {
     const named = before.map(({ id, role }) => `${id} (${role})`);
     sentences.push(`Queue position ${ahead + 1}, behind ${formatTruncatedList(named, ahead)}.`);
@@ -28,6 +35,11 @@ export function formatExplanation(reply: Explanation): readonly string[] {
     sentences.push(`It starts in ${path}, which is on ${named}.`);
   }
   return sentences;
+}
+
+/** `now` or `in 9m 57s` */
+export function formatExpectedStart(startMs: number, nowMs: number): string {
+  return startMs - nowMs < 1_000 ? 'now' : `in ${formatDuration(startMs - nowMs)}`;
 }
 
 function formatTruncatedList(named: readonly string[], count: number): string {

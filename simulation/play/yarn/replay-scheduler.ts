@@ -153,7 +153,7 @@ export class ReplayScheduler {
       this.clear(node);
       const { placements } = this.allocator.allocate({ placedMax, includeOfferQueues: false });
       given.push(...placements.map((placement) => this.placed(placement)));
-      for (const kept of this.allocator.backfillAgents)
+      for (const kept of this.allocator.reservations.pools)
         if (kept.agentId === node) this.reservedMem = Math.max(this.reservedMem, kept.free.mem);
       this.fill(node);
     }

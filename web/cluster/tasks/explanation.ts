@@ -19,7 +19,7 @@ export function SchedulingExplanation({ reply }: { reply: Explanation }): VNode 
   const { summary, ruledOut = [], agents = [], agentsSeen = 0 } = reply;
   return html`<div class="pad explanation">
     <p class="cause">${toSentence(summary)}</p>
-    ${formatExplanation(reply).map((sentence) => html`<p>${sentence}</p>`)}
+    ${formatExplanation(reply, Date.now()).map((sentence) => html`<p>${sentence}</p>`)}
     ${
       agents.length > 0 &&
       html`<dl class="properties">

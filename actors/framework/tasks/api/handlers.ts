@@ -31,6 +31,7 @@ import {
   requireProcessAccess,
   toAuthorizedView,
 } from '../queries/authorization.ts';
+import { addExpectedStart } from '../queries/expected-start.ts';
 import { explainTask } from '../queries/explain.ts';
 import { listTasks } from '../queries/list.ts';
 import { applyToMatches, retryMatches } from '../search/bulk-actions.ts';
@@ -151,10 +152,16 @@ export function createTaskHandlers(
       },
       onRefused: (input, error, caller) => publishRejection(framework, input, error, caller.name),
     },
-    'task.get': ({ taskId }, caller) => toAuthorizedView(caller, findTask(taskStore, taskId)),
+    'task.get': ({ taskId }, caller) =>
+      addExpectedStart(framework, toAuthorizedView(caller, findTask(taskStore, taskId))),
     'task.list': (filter, caller) => {
       const warnings = health.warnings();
-      return { ...listTasks(taskStore, filter, caller), ...(warnings.length > 0 && { warnings }) };
+      const { tasks, more } = listTasks(taskStore, filter, caller);
+      return {
+        tasks: tasks.map((view) => addExpectedStart(framework, view)),
+        more,
+        ...(warnings.length > 0 && { warnings }),
+      };
     },
     'task.search': {
       handle: (request, { caller, respond, refuse }) => {

@@ -104,6 +104,7 @@ export function toResourceRequest(
     volumes: request.volumes?.map((one) => one.name),
     placement,
     exclusive: request.exclusive,
+    time_limit_seconds: request.timeoutSeconds,
     gang: gang && { ranks: gang.ranks, perAgent: gang.perAgent },
   };
 }

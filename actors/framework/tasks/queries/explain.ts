@@ -140,7 +140,11 @@ function explainState(deps: ExplainDeps, task: Task): Explanation {
           : seconds < 7200
             ? `${Math.round(seconds / 60)} minutes`
             : `${Math.round(seconds / 3600)} hours`;
-      return { summary: `it is scheduled to begin in ${remaining}`, waitingFor: 'begin' };
+      return {
+        summary: `it is scheduled to begin in ${remaining}`,
+        waitingFor: 'begin',
+        expectedStartMs: task.request.beginAtMs,
+      };
     }
     case 'requeueing':
       return {

@@ -46,6 +46,7 @@ export function planTask(
         respond({
           runsNow: false,
           waitingFor: 'begin',
+          expectedStartMs: Math.max(request.beginAtMs!, rest.expectedStartMs ?? 0),
           summary: `it would wait for its begin time; now ${summary}`,
         });
       else if (request.held === true)

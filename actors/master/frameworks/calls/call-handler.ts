@@ -327,6 +327,7 @@ function toPendingRequest(
     placement: requested.placement,
     exclusive: requested.exclusive,
     gang: requested.gang,
+    timeLimitMs: requested.time_limit_seconds && Math.round(requested.time_limit_seconds * 1000),
   };
 }
 

@@ -8,6 +8,7 @@ import type { Framework } from '../../model/framework.ts';
 import { qualifyRequestId } from '../../model/framework.ts';
 import type { Allocator } from '../../scheduling/allocator/allocator.ts';
 import type { QuotaViolation } from '../../scheduling/allocator/quota.ts';
+import type { StartForecast } from '../../scheduling/forecast/start-forecast.ts';
 import type { Ledger, ResourcePool } from '../../scheduling/ledger/ledger.ts';
 import { SINGLE_RANK } from '../../scheduling/placement/gang.ts';
 import {
@@ -26,6 +27,7 @@ type Explanation = CallReplies['EXPLAIN'];
 export interface ExplainerDeps {
   readonly agents: AgentRegistry;
   readonly allocator: Allocator;
+  readonly forecast: StartForecast;
   readonly ledger: Ledger;
   readonly leader: LeaderStatus;
 }
@@ -100,8 +102,11 @@ export class Explainer {
 
   private explainRequest(id: RequestId, request: PendingRequest): Explanation {
     const { count, first } = this.deps.allocator.getQueuePosition(id);
+    const expectedStartMs = this.deps.forecast.getExpectedStartMs(id);
     return {
       ...this.explainCause(id, request, count),
+      ...(expectedStartMs !== undefined && { expectedStartMs }),
+      ...(this.deps.forecast.waitsForUnknownEnd(id) && { waitsForUnknownEnd: true }),
       ahead: count,
       ...(count > 0 && { before: first.map(({ requestId, role }) => ({ id: requestId, role })) }),
     };
@@ -115,26 +120,26 @@ export class Explainer {
   }
 
   /** Returns the request's shortfalls on each open agent. */
-  private evaluateAgents(id: RequestId, request: PendingRequest): readonly EvaluatedAgent[] {
+  private evaluateAgents(request: PendingRequest): readonly EvaluatedAgent[] {
     const { allocator, ledger } = this.deps;
-    const { backfillRequestId, backfillAgents } = allocator;
-    const heldForBackfill: Shortfall = {
-      reason: HELD_FOR_BACKFILL,
-      description: `held for ${backfillRequestId}`,
-      missing: 0,
-    };
     const findShortfalls = createShortfallFinder(request, ledger);
+    const { reservations } = allocator;
     return Array.from(ledger.openAgents(), (pool) => {
       const lacks = findShortfalls(pool);
-      const isHeld = lacks.length === 0 && backfillRequestId !== id && backfillAgents.has(pool);
-      return { pool, lacks: isHeld ? [heldForBackfill] : lacks };
+      const [blocking] = lacks.length === 0 ? reservations.listBlocking(pool, request) : [];
+      if (blocking === undefined) return { pool, lacks };
+      const free = reservations.getAvailable(pool, request);
+      if (!request.exclusive && findShortfalls({ ...pool, free }).length === 0)
+        return { pool, lacks };
+      const description = `held for ${blocking.request.requestId}`;
+      return { pool, lacks: [{ reason: HELD_FOR_BACKFILL, description, missing: 0 }] };
     });
   }
 
   private explainCapacity(id: RequestId, request: PendingRequest, ahead?: number): Explanation {
     const { allocator, agents } = this.deps;
     const place = (sign: string) => (ahead === undefined ? '' : `${sign} ${ahead} ahead of it`);
-    const evaluated = this.evaluateAgents(id, request);
+    const evaluated = this.evaluateAgents(request);
     const agentsDrained = agents.countDrained();
     if (evaluated.length === 0)
       return {
@@ -194,7 +199,7 @@ export class Explainer {
       return {
         summary: `others go first${place(':')}`,
         waitingFor: 'queue',
-        remedy: `wait for the earlier tasks to start, or ${allocator.isStrict ? 'use a policy that is not strict' : 'add an agent'}`,
+        remedy: `wait for the earlier tasks to start, or ${allocator.isStrict ? 'use a policy that is not strict' : 'give it a time limit that ends before they can start, or add an agent'}`,
         ...common,
       };
     const nearest = common.agents[0];

@@ -15,7 +15,13 @@ import type { Clock } from '../../../ports/actor.ts';
 import type { LaunchDispatcher } from '../../launches/dispatcher.ts';
 import { joinSeries } from '../../launches/series.ts';
 import type { Framework } from '../../model/framework.ts';
-import { createAttemptId, encodeLaunch, getTaskId, type Launch } from '../../model/launch.ts';
+import {
+  createAttemptId,
+  encodeLaunch,
+  getTaskId,
+  getTimeLimitMs,
+  type Launch,
+} from '../../model/launch.ts';
 import { newLaunchChart } from '../../model/launch-chart.ts';
 import { listRemainingResources, type Offer } from '../../model/offer.ts';
 import { getPoolKey, sumByReservation } from '../../scheduling/ledger/by-reservation.ts';
@@ -161,6 +167,8 @@ export class LaunchHandler {
     for (const launch of created) {
       const first = this.findFirstOfSeries(launch.info);
       if (first !== undefined) joinSeries(launch, first);
+      for (const allocation of launch.allocations)
+        this.deps.ledger.setRunTime(allocation, launch.stagedAtMs, getTimeLimitMs(launch.info));
       this.deps.launches.add(launch);
       this.deps.agents.assign(launch.agentId, launch.attemptId, launch);
       this.deps.eventBus.onLaunched(launch);

@@ -4,13 +4,14 @@
  * incremental: a request that did not fit is reconsidered only when an agent that could run it
  * gains free resources.
  *
- * Smaller requests may overtake one that does not fit (backfill). To prevent starvation, the first
- * such request gets a backfill reservation as soon as it would be overtaken: an agent (several, for
- * a gang) is held for it until it is placed.
+ * Smaller requests may overtake one that does not fit. So that they do not delay it, it gets a
+ * backfill reservation as soon as it would be overtaken (backfiller.ts).
  */
 
 import { assert } from '../../../../protocol/core/errors.ts';
 import type { FrameworkId, RequestId } from '../../../../protocol/core/ids.ts';
+import { BackfillReservations } from '../backfill/reservations.ts';
+import { RunTimePredictor } from '../backfill/run-times.ts';
 import type { Allocation, Ledger, LedgerListener, ResourcePool } from '../ledger/ledger.ts';
 import { SINGLE_RANK } from '../placement/gang.ts';
 import { OfferableAgents } from '../placement/offerable-agents.ts';
@@ -18,7 +19,7 @@ import type { OfferConsumer, PendingRequest, Placement } from '../placement/requ
 import { Candidates } from '../placement/search.ts';
 import { isBefore, type Policy, type PolicyName } from '../policies/contract.ts';
 import type { Role } from '../roles/role.ts';
-import { BackfillReservation } from './backfill-reservation.ts';
+import { Backfiller } from './backfiller.ts';
 import type { EquivalenceClass } from './equivalence-class.ts';
 import { Headroom } from './headroom.ts';
 import {
@@ -29,7 +30,12 @@ import {
 import { OfferQueue } from './offer-queue.ts';
 import { getQueueKey, PendingRequests } from './pending-requests.ts';
 import type { BlockedDemand } from './preemption.ts';
-import { computeQueuePosition, isServedBefore, type QueuePosition } from './queue-position.ts';
+import {
+  computeQueuePosition,
+  isServedBefore,
+  listInOrder,
+  type QueuePosition,
+} from './queue-position.ts';
 import { QueueSorter } from './queue-sorter.ts';
 import { QuotaEnforcer, type QuotaViolation } from './quota.ts';
 import type { QueueEntry, RequestGroup, RequestQueue } from './request-queue.ts';
@@ -47,7 +53,19 @@ export interface AllocateOptions {
   readonly includeOfferQueues: boolean;
 }
 
+export interface AllocatorOptions {
+  /** Returns the wall time. Without it, no time passes. */
+  readonly nowMs?: () => number;
+  readonly minAllocatable?: typeof defaultMinAllocatable | undefined;
+}
+
 export class Allocator implements LedgerListener {
+  readonly runTimes = new RunTimePredictor();
+  readonly reservations: BackfillReservations;
+  readonly backfiller: Backfiller;
+  /** Incremented when the pending requests or the free resources change. */
+  version = 0;
+  private readonly nowMs: () => number;
   private readonly ledger: Ledger;
   private policy: Policy;
   private readonly isAllocatable: IsAllocatable;
@@ -63,7 +81,6 @@ export class Allocator implements LedgerListener {
   private readonly headroom: Headroom;
   /** The free resources beyond the quota headroom may have grown since the last allocation. */
   private hasSurplusGrown = false;
-  private readonly backfill = new BackfillReservation(this.candidates);
   /**
    * The sorter of the last round. It is retained because V8 discards the optimized code when the
    * last instance of a class is collected.
@@ -73,9 +90,11 @@ export class Allocator implements LedgerListener {
   private lastOrder = 0;
   /** The version of the role tree for which the queues were sorted. */
   private orderedFor = -1;
-  private readonly isHeldForBackfill = (pool: ResourcePool) => this.backfill.has(pool);
+  private readonly getAvailable = (pool: ResourcePool) => this.reservations.getAvailable(pool);
 
-  constructor(ledger: Ledger, policy: Policy, minAllocatable = defaultMinAllocatable) {
+  constructor(ledger: Ledger, policy: Policy, options: AllocatorOptions = {}) {
+    const { nowMs = () => 0, minAllocatable = defaultMinAllocatable } = options;
+    this.nowMs = nowMs;
     this.ledger = ledger;
     this.policy = policy;
     this.headroom = new Headroom(ledger.roles, () => this.policy.keepsHeadroom === true);
@@ -83,11 +102,30 @@ export class Allocator implements LedgerListener {
     this.pending = new PendingRequests({
       ledger,
       candidates: this.candidates,
-      isHeldForBackfill: this.isHeldForBackfill,
+      getAvailable: this.getAvailable,
       policy: () => this.policy,
       onUsersChanged: (role) => this.recheckUserLimits(role),
       onGroupRemoved: (group) => this.quotas.forget(group),
       onQueueRemoved: (queue) => this.activeQueues.delete(queue),
+    });
+    this.reservations = new BackfillReservations({
+      ledger,
+      candidates: this.candidates,
+      runTimes: this.runTimes,
+      nowMs,
+      isBelowGuarantee: (role) => this.policy.isBelowGuarantee?.(ledger.roles.find(role)!) === true,
+      onLost: ({ requestId }) => this.backfiller.suspend(requestId),
+      onReleased: (pool) => this.onCapacityIncreased(pool),
+    });
+    this.backfiller = new Backfiller({
+      reservations: this.reservations,
+      runTimes: this.runTimes,
+      pending: this.pending,
+      quotas: this.quotas,
+      nowMs,
+      policy: () => this.policy,
+      isActive: ({ queue }) => this.isActive(queue),
+      place: (entry, pools, placements) => this.place(entry, pools, placements),
     });
     this.isAllocatable = compileMinAllocatable(minAllocatable);
     this.offerableAgents = new OfferableAgents(this.isAllocatable);
@@ -111,7 +149,7 @@ export class Allocator implements LedgerListener {
     this.policy = policy;
     // Invalidates cached shares, which each policy computes differently.
     this.ledger.roles.invalidate();
-    this.endBackfillReservation();
+    this.reservations.remove(() => true);
     for (const queue of this.pending.queues.values()) queue.reorder(policy);
     this.settingsChanged();
   }
@@ -135,7 +173,7 @@ export class Allocator implements LedgerListener {
 
   deactivateFramework(frameworkId: FrameworkId): void {
     this.active.delete(frameworkId);
-    if (this.backfill.entry?.request.frameworkId === frameworkId) this.endBackfillReservation();
+    this.reservations.remove(({ request }) => request.frameworkId === frameworkId);
     for (const queue of this.activeQueues)
       if (queue.account.frameworkId === frameworkId) this.activeQueues.delete(queue);
     this.resetOfferSearch(frameworkId);
@@ -145,14 +183,14 @@ export class Allocator implements LedgerListener {
   addOfferConsumer(frameworkId: FrameworkId, role: string, offerConsumer: OfferConsumer): void {
     this.removeOfferConsumer(frameworkId, role);
     const account = this.ledger.acquireAccount(frameworkId, role);
-    const { offerableAgents, ledger, headroom, isHeldForBackfill, isAllocatable } = this;
+    const { offerableAgents, ledger, headroom, getAvailable, isAllocatable } = this;
     const entry = this.createOfferEntry();
     const { roles } = ledger;
     const queue = new OfferQueue(account, offerConsumer, entry, {
       offerableAgents,
       roles,
       headroom,
-      isHeldForBackfill,
+      getAvailable,
       isAllocatable,
     });
     this.offerQueues.set(getQueueKey(frameworkId, role), queue);
@@ -178,7 +216,10 @@ export class Allocator implements LedgerListener {
   /** The request stays pending until it is placed or dequeued. */
   enqueue(request: PendingRequest): void {
     this.lastOrder = Math.max(this.lastOrder, request.order);
-    this.activateQueue(this.pending.add(request).group.queue);
+    this.version += 1;
+    const entry = this.pending.add(request);
+    this.activateQueue(entry.group.queue);
+    this.backfiller.onEnqueued(entry);
   }
 
   /** Returns whether the request was pending. */
@@ -190,8 +231,10 @@ export class Allocator implements LedgerListener {
   }
 
   private remove(entry: QueueEntry): void {
-    if (this.backfill.entry === entry) this.endBackfillReservation();
+    this.version += 1;
     this.pending.remove(entry);
+    if (this.reservations.all.length > 0)
+      this.reservations.remove(({ request }) => request === entry.request);
   }
 
   getPending(requestId: RequestId): PendingRequest | undefined {
@@ -229,39 +272,44 @@ export class Allocator implements LedgerListener {
    * count as ahead of it.
    */
   getQueuePosition(requestId: RequestId): QueuePosition {
-    const isEligible = ({ queue, requestClass, first }: RequestGroup) =>
-      this.isActive(queue) &&
-      requestClass.lacksOnlyCapacity &&
-      this.quotas.findBlockingRole(first!) === undefined;
     return computeQueuePosition(
       this.pending.get(requestId)!,
       this.policy,
       this.pending.queues.values(),
-      isEligible,
+      (group) => this.lacksOnlyCapacity(group),
     );
   }
 
   /**
-   * Calls `inspect` with the backfill reservation in place that would be made before this request
+   * Yields the requests that lack only free resources: first those with a backfill reservation, then
+   * the others in the policy's current order.
+   */
+  *listInServiceOrder(): Generator<QueueEntry> {
+    for (const { request } of this.reservations.all) yield this.pending.get(request.requestId)!;
+    const groups = this.listPendingGroups().filter((group) => this.lacksOnlyCapacity(group));
+    for (const entry of listInOrder(groups, this.policy))
+      if (this.reservations.find(entry.request) === undefined) yield entry;
+  }
+
+  private lacksOnlyCapacity({ queue, requestClass, first }: RequestGroup): boolean {
+    return (
+      this.isActive(queue) &&
+      requestClass.lacksOnlyCapacity &&
+      this.quotas.findBlockingRole(first!) === undefined
+    );
+  }
+
+  /**
+   * Calls `inspect` with the backfill reservations in place that would be made before this request
    * could overtake others.
    */
   withBackfillBefore<Result>(requestId: RequestId, inspect: () => Result): Result {
     const entry = this.pending.get(requestId)!;
-    const isTemporary = this.reserveForEarlier((first) =>
-      isServedBefore(this.policy, first, entry),
-    );
+    const before = this.reservations.all;
+    while (this.backfiller.reserveForEarlier((first) => isServedBefore(this.policy, first, entry)));
     const result = inspect();
-    if (isTemporary) this.endBackfillReservation();
+    this.reservations.remove((reservation) => !before.includes(reservation));
     return result;
-  }
-
-  get backfillRequestId(): RequestId | undefined {
-    return this.backfill.entry?.request.requestId;
-  }
-
-  /** Agents under the backfill reservation. Nothing on them is allocated to others. */
-  get backfillAgents(): ReadonlySet<ResourcePool> {
-    return this.backfill.agents;
   }
 
   /**
@@ -276,7 +324,8 @@ export class Allocator implements LedgerListener {
    * Returns the agents on which the request would be placed now, ignoring other pending requests.
    */
   findPlacement(requestId: RequestId): readonly ResourcePool[] | undefined {
-    return this.pending.get(requestId)?.group.requestClass.findPlacement();
+    const entry = this.pending.get(requestId);
+    return entry && this.backfiller.findPlacement(entry);
   }
 
   /**
@@ -296,8 +345,9 @@ export class Allocator implements LedgerListener {
         )
           continue;
         const isFeasible = (pool: ResourcePool) =>
-          (!this.isHeldForBackfill(pool) || this.backfill.entry?.group === group) &&
-          requestClass.isFeasible(pool);
+          requestClass.isFeasible(pool) &&
+          // Where only a backfill reservation is in the way, preemption cannot help.
+          !(this.reservations.has(pool) && requestClass.hasCapacity(pool));
         // Requests with a spread constraint affect each other's placement, so they are handled one
         // at a time.
         const count = requestClass.kind === undefined ? size : 1;
@@ -331,19 +381,25 @@ export class Allocator implements LedgerListener {
     if (this.hasSurplusGrown && this.headroom.isEnforced) this.settingsChanged();
     this.hasSurplusGrown = false;
     this.resortIfSharesChanged();
-    this.serveBackfillReservation(placements);
-    // A strict policy blocks until some agent has room for the first request.
-    if (this.policy.isStrict && this.backfill.entry?.group.requestClass.isExhausted === true)
-      return { placements, more: false };
     const withOfferQueues = includeOfferQueues || this.pending.size > 0;
     let more = true;
     // Each round sorts again, because under `lrf` a long-waiting request may have moved to the
     // front.
     while (more && placements.length < placedMax) {
+      this.backfiller.serveReservations(placements);
+      if (this.isHeadBlocked()) return { placements, more: false };
       const most = Math.min(placedMax, placements.length + PLACEMENTS_PER_TURN);
-      more = this.runRound(placements, most, withOfferQueues);
+      more =
+        this.runRound(placements, most, withOfferQueues) ||
+        this.backfiller.fillGaps(placements, most);
     }
     return { placements, more };
+  }
+
+  /** A strict policy places nothing until the first request fits. */
+  private isHeadBlocked(): boolean {
+    const head = this.policy.isStrict ? this.reservations.all[0]?.request : undefined;
+    return head !== undefined && this.pending.get(head.requestId)!.group.requestClass.isExhausted;
   }
 
   /** Returns whether more might be placed. */
@@ -413,10 +469,12 @@ export class Allocator implements LedgerListener {
     const agents = requestClass.isExhausted ? undefined : requestClass.findPlacement();
     if (agents === undefined) {
       requestClass.isExhausted = true;
-      if (this.policy.isStrict && requestClass.lacksOnlyCapacity) this.reserveFor(entry);
-      return this.backfill.entry === undefined;
+      if (this.policy.isStrict && requestClass.lacksOnlyCapacity)
+        this.backfiller.reserveForHead(entry);
+      return this.reservations.all.length === 0;
     }
-    if (this.reserveForEarlier((first) => isServedBefore(this.policy, first, entry))) return false;
+    if (this.backfiller.reserveForEarlier((first) => isServedBefore(this.policy, first, entry)))
+      return false;
     this.place(entry, agents, placements);
     return true;
   }
@@ -454,12 +512,13 @@ export class Allocator implements LedgerListener {
         : requestClass.getRankResources(pool).quantities;
       // Allocate before dequeuing: removing the last request of a queue releases its account.
       const allocation = this.ledger.allocateTo(account, pool, request, resources, 1, quantities);
+      this.ledger.setRunTime(allocation, this.nowMs(), request.timeLimitMs);
+      this.reservations.onPlaced(pool);
       placements.push({ frameworkId, request, allocation, rank: rank++ });
     }
     this.remove(entry);
     this.recheckUserLimits(account.role);
     this.policy.onServed(entry);
-    this.backfill.countOvertake();
   }
 
   /** Returns false if an earlier request waits for resources. */
@@ -473,75 +532,13 @@ export class Allocator implements LedgerListener {
     if (pool === undefined) return true;
     const isEarlier = (first: QueueEntry) =>
       isBefore(this.policy, [first.group.queue.account, first], [account, queue.next]);
-    if (reserved === undefined && this.reserveForEarlier(isEarlier)) return false;
+    if (reserved === undefined && this.backfiller.reserveForEarlier(isEarlier)) return false;
     const resources = queue.getOfferable(pool);
     const allocation = this.ledger.allocateTo(account, pool, { user: '' }, resources, 0);
     queue.next = this.createOfferEntry();
     placements.push({ frameworkId: account.frameworkId, request: undefined, allocation, rank: 0 });
-    this.backfill.countOvertake();
+    this.reservations.onPlaced(pool);
     return true;
-  }
-
-  // ── Backfill reservation ────────────────────────────────────────────────────────────────────────────────────
-
-  private serveBackfillReservation(placements: Placement[]): void {
-    const { entry, agents } = this.backfill;
-    if (entry === undefined) return;
-    const { requestClass } = entry.group;
-    if (
-      this.quotas.findBlockingRole(entry) !== undefined ||
-      requestClass.placeWhenFree(agents) === undefined
-    ) {
-      // The request is now blocked by quota or constraints, which a reservation cannot help.
-      this.endBackfillReservation();
-      return;
-    }
-    const placement = requestClass.findPlacementWith(agents);
-    if (placement === undefined) {
-      for (const pool of this.backfill.moveIfStalled()) this.onCapacityIncreased(pool);
-      return;
-    }
-    const released = this.backfill.end();
-    this.place(entry, placement, placements);
-    for (const pool of released) this.onCapacityIncreased(pool);
-  }
-
-  /**
-   * Called before a request overtakes others: makes a backfill reservation for the first blocked
-   * request, if that is earlier.
-   */
-  private reserveForEarlier(isEarlier: (first: QueueEntry) => boolean): boolean {
-    if (this.backfill.entry !== undefined) return false;
-    const first = this.findFirstBlocked();
-    if (first === undefined || !isEarlier(first)) return false;
-    this.reserveFor(first);
-    return this.backfill.entry !== undefined;
-  }
-
-  private findFirstBlocked(): QueueEntry | undefined {
-    let first: QueueEntry | undefined;
-    for (const requestClass of this.pending.classes.values()) {
-      if (!requestClass.isExhausted || !requestClass.lacksOnlyCapacity) continue;
-      for (const group of requestClass.groups) {
-        const entry = this.active.has(group.queue.account.frameworkId) ? group.first : undefined;
-        if (entry === undefined || group.blockedBy !== undefined) continue;
-        if (first !== undefined && !isServedBefore(this.policy, entry, first)) continue;
-        if (this.quotas.findBlockingRole(entry) === undefined) first = entry;
-      }
-    }
-    return first;
-  }
-
-  private reserveFor(entry: QueueEntry): void {
-    if (this.backfill.entry === entry) return;
-    const before = this.backfill.agents;
-    if (!this.backfill.begin(entry)) return;
-    for (const pool of before) if (!this.isHeldForBackfill(pool)) this.onCapacityIncreased(pool);
-  }
-
-  private endBackfillReservation(): void {
-    for (const pool of this.backfill.end())
-      if (this.candidates.has(pool)) this.onCapacityIncreased(pool);
   }
 
   // ── Ledger events ───────────────────────────────────────────────────────────────────────────────────────────
@@ -576,7 +573,7 @@ export class Allocator implements LedgerListener {
     this.offerableAgents.forget(pool);
     // A request whose size was estimated from this agent may now be within its quota.
     for (const role of this.quotas.roles()) this.unblockRole(role);
-    if (this.isHeldForBackfill(pool)) this.endBackfillReservation();
+    this.reservations.onChanged(pool);
   }
 
   onCapacityIncreased(pool: ResourcePool): void {
@@ -584,14 +581,17 @@ export class Allocator implements LedgerListener {
       this.onReservedCapacityIncreased(pool);
       return;
     }
-    this.backfill.grew(pool);
+    this.version += 1;
+    this.backfiller.requestPass();
     for (const requestClass of this.pending.classes.values())
       if (requestClass.search.onCapacityIncreased(pool) && requestClass.isExhausted)
         this.reactivateClass(requestClass);
     this.offerableAgents.onCapacityIncreased(pool);
   }
 
-  onReleased({ account, kind, pool }: Allocation): void {
+  onReleased(allocation: Allocation): void {
+    const { account, kind, pool } = allocation;
+    this.reservations.onReleased(allocation);
     this.invalidateHeadroom(pool);
     for (const role of account.role.path) {
       this.unblockRole(role);
@@ -649,6 +649,7 @@ export class Allocator implements LedgerListener {
   private activateQueue(queue: RequestQueue): void {
     if (!this.isActive(queue)) return;
     this.activeQueues.add(queue);
+    this.backfiller.requestPass();
     if (this.isInRound) this.sorter!.add(queue);
   }
 
@@ -688,10 +689,6 @@ export class Allocator implements LedgerListener {
   /** Throws InvariantError if an invariant is violated. */
   invariants(): void {
     this.pending.invariants();
-    assert(
-      this.backfill.entry === undefined ||
-        this.pending.get(this.backfill.entry.request.requestId) === this.backfill.entry,
-      'the backfill reservation must belong to a pending request',
-    );
+    this.backfiller.invariants();
   }
 }

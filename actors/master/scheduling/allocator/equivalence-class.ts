@@ -13,6 +13,7 @@ import {
   toQuantities,
 } from '../../../../protocol/resources/quantities.ts';
 import {
+  contains,
   fits,
   listCustomNames,
   type ResourceRequest,
@@ -21,12 +22,16 @@ import {
   takeRequested,
 } from '../../../../protocol/resources/resources.ts';
 import type { Gang } from '../../../../protocol/tasks/task-request.ts';
+import { type Demand, getFreeFraction } from '../backfill/plan.ts';
 import { attemptsPerAgentMax, type Ledger, type ResourcePool } from '../ledger/ledger.ts';
 import { Constraints } from '../placement/constraints.ts';
 import { placeGang, SINGLE_RANK } from '../placement/gang.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import type { Candidates, PlacementPredicate, Search } from '../placement/search.ts';
 import type { RequestGroup } from './request-queue.ts';
+
+/** Returns the part of a pool's free resources that backfill reservations leave to a request. */
+export type GetAvailable = (pool: ResourcePool) => Resources;
 
 /** One agent per rank. */
 type RankPlacement = readonly ResourcePool[];
@@ -54,7 +59,7 @@ export function getClassKey(demands: Demands): string {
   return `${size} ${disk} ${gpus} ${ports} ${placement ?? ''}${rest} ${demands.account ?? ''}`;
 }
 
-export class EquivalenceClass implements PlacementPredicate {
+export class EquivalenceClass implements PlacementPredicate, Demand {
   readonly key: string;
   readonly isExclusive: boolean;
   readonly gang: Gang;
@@ -83,13 +88,14 @@ export class EquivalenceClass implements PlacementPredicate {
     | undefined;
   private readonly constraints: Constraints;
   private readonly ledger: Ledger;
-  private readonly isHeldForBackfill: (pool: ResourcePool) => boolean;
+  /** For a request of any duration. */
+  private readonly getAvailable: GetAvailable;
 
   constructor(
     demands: Demands,
     candidates: Candidates,
     ledger: Ledger,
-    isHeldForBackfill: (pool: ResourcePool) => boolean,
+    getAvailable: GetAvailable,
   ) {
     this.key = getClassKey(demands);
     this.candidates = candidates;
@@ -100,13 +106,7 @@ export class EquivalenceClass implements PlacementPredicate {
     this.isExclusive = demands.exclusive === true;
     this.requested = times(this.rankResources.quantities, this.gang.ranks);
     this.constraints = new Constraints(demands.constraints);
-    // A request for no resources, such as a notification task, cannot delay the holder of the
-    // backfill reservation.
-    const isEmptyRequest =
-      !this.isExclusive &&
-      this.gang === SINGLE_RANK &&
-      Object.values(demands.resources).every((amount) => amount === 0);
-    this.isHeldForBackfill = isEmptyRequest ? () => false : isHeldForBackfill;
+    this.getAvailable = getAvailable;
     this.score = createScorer(demands.placement);
     this.search = candidates.search(this);
   }
@@ -165,7 +165,7 @@ export class EquivalenceClass implements PlacementPredicate {
       capacityCache.changes !== near.changes ||
       capacityCache.version !== version
     ) {
-      const answer = this.placeWhenFree(this.candidates) !== undefined;
+      const answer = this.placeOn(this.candidates, (pool) => this.countIfEmpty(pool)) !== undefined;
       this.capacityCache = { near, changes: near.changes, version, answer };
     }
     return this.capacityCache!.answer;
@@ -176,26 +176,27 @@ export class EquivalenceClass implements PlacementPredicate {
    * resources.
    */
   findPlacement(): RankPlacement | undefined {
-    if (this.gang !== SINGLE_RANK) return this.placeNow(this.search.each());
+    if (this.gang !== SINGLE_RANK) return this.placeNow(this.search.each(), this.getAvailable);
     const pool = this.search.next();
     return pool && [pool];
   }
 
-  /** Like `findPlacement`, but tries the agents of the request's backfill reservation first. */
-  findPlacementWith(reserved: Iterable<ResourcePool>): RankPlacement | undefined {
-    const fitting = [...reserved].filter((pool) => this.fitsOn(pool));
-    return this.placeNow(this.gang === SINGLE_RANK ? fitting : chain(fitting, this.search.each()));
+  /** Like `findPlacement`, but first tries the pools under backfill reservations, as `getAvailable` sees them. */
+  findPlacementWith(
+    reserved: Iterable<ResourcePool>,
+    getAvailable: GetAvailable,
+  ): RankPlacement | undefined {
+    const fitting = [...reserved].filter((pool) => this.fitsOn(pool, getAvailable(pool)));
+    if (this.gang === SINGLE_RANK)
+      return fitting.length > 0 ? fitting.slice(0, 1) : this.findPlacement();
+    return this.placeNow(unite(new Set(fitting), this.search.each()), getAvailable);
   }
 
-  /**
-   * Returns where the request would be placed on these agents, in their order, once their current
-   * tasks have ended.
-   */
-  placeWhenFree(agents: Iterable<ResourcePool>): RankPlacement | undefined {
-    const { near } = this;
-    return this.ifComplete(
-      this.placeRanks(agents, this.gang, (pool) => this.countIfEmpty(pool), near),
-    );
+  placeOn(
+    pools: Iterable<ResourcePool>,
+    countRanks: (pool: ResourcePool) => number,
+  ): RankPlacement | undefined {
+    return this.ifComplete(this.placeRanks(pools, this.gang, countRanks, this.near));
   }
 
   /** Returns how many ranks could run at once if all agents were empty. */
@@ -208,10 +209,10 @@ export class EquivalenceClass implements PlacementPredicate {
     return this.placeRanks(this.candidates, { ...this.gang, ranks }, capacity, undefined);
   }
 
-  private placeNow(agents: Iterable<ResourcePool>): RankPlacement | undefined {
-    const capacity = (pool: ResourcePool) =>
-      Math.min(this.countFitting(pool, pool.free), attemptsPerAgentMax - pool.attempts);
-    return this.ifComplete(this.placeRanks(agents, this.gang, capacity, this.near));
+  private placeNow(pools: Iterable<ResourcePool>, getAvailable: GetAvailable) {
+    return this.placeOn(pools, (pool) =>
+      Math.min(this.countFitting(pool, getAvailable(pool)), attemptsPerAgentMax - pool.attempts),
+    );
   }
 
   private placeRanks(
@@ -269,12 +270,13 @@ export class EquivalenceClass implements PlacementPredicate {
   }
 
   accepts(pool: ResourcePool): boolean {
-    return !this.isHeldForBackfill(pool) && this.fitsOn(pool);
+    return this.fitsOn(pool, this.getAvailable(pool));
   }
 
-  fitsOn(pool: ResourcePool): boolean {
-    if (this.isExclusive && pool.allocations.size > 0) return false;
-    return this.hasCapacity(pool) && this.isFeasible(pool);
+  fitsOn(pool: ResourcePool, available = pool.free): boolean {
+    if (this.isExclusive && (pool.allocations.size > 0 || !contains(available, pool.free)))
+      return false;
+    return fits(available, this.getRankResources(pool).resources) && this.isFeasible(pool);
   }
 
   hasCapacity(pool: ResourcePool): boolean {
@@ -331,19 +333,12 @@ function toRankResources(resources: ResourceRequest): RankResources {
   return { resources, quantities: toQuantities(resources) };
 }
 
-function* chain<Item>(first: Iterable<Item>, then: Iterable<Item>): Generator<Item> {
+function* unite<Item>(first: ReadonlySet<Item>, then: Iterable<Item>): Generator<Item> {
   yield* first;
-  yield* then;
+  for (const item of then) if (!first.has(item)) yield item;
 }
 
 function createScorer(placement: Demands['placement']): PlacementPredicate['score'] {
   if (placement === undefined) return undefined;
   return placement === 'spread' ? getFreeFraction : (pool) => -getFreeFraction(pool);
-}
-
-/** Returns the free fraction of the pool's cpus or memory, whichever is smaller. */
-export function getFreeFraction({ agent, free }: ResourcePool): number {
-  const part = (left: number, total: number) => (total === 0 ? 1 : left / total);
-  if (agent === undefined) return 0;
-  return Math.min(part(free.cpus, agent.total.cpus), part(free.mem, agent.total.mem));
 }

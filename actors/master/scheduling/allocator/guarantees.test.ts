@@ -47,6 +47,7 @@ class World extends SmallMaster {
       const demands = this.allocator.listBlockedDemands();
       const gone = selectVictims({ ledger: this.ledger, policy: 'capacity', demands });
       if (gone.length === 0) return;
+      for (const allocation of gone) this.allocator.backfiller.onPreempted(allocation);
       for (const allocation of gone)
         this.end([...this.allocated].find(([, other]) => other === allocation)![0]);
       this.place();
@@ -67,8 +68,7 @@ class World extends SmallMaster {
   }
 
   private couldRun({ role, resources }: PendingRequest, pool: ResourcePool): boolean {
-    // The agent is under a backfill reservation.
-    if (this.allocator.backfillAgents.has(pool)) return false;
+    if (this.allocator.reservations.has(pool)) return false;
     const others = [...pool.allocations].filter(({ account }) => account.role.name !== role);
     return listSubsets(others).some((gone) => {
       const free = { ...pool.free, ports: [[1, 10]] as const };

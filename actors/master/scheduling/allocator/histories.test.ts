@@ -151,7 +151,9 @@ class World {
   }
 
   private checkNothingIdle(): void {
-    const backfillAgents = [...this.master.allocator.backfillAgents].map(({ agentId }) => agentId);
+    const backfillAgents = [...this.master.allocator.reservations.pools].map(
+      ({ agentId }) => agentId,
+    );
     const wants = (request: PendingRequest, agent: OpenAgent) =>
       fits(agent.total, request.resources) && this.allows(request, agent);
     for (const agentId of backfillAgents)

@@ -16,6 +16,7 @@ import type { OfferConsumer } from '../placement/request.ts';
 import type { Queued } from '../policies/contract.ts';
 import type { Account, Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
+import type { GetAvailable } from './equivalence-class.ts';
 import type { Headroom } from './headroom.ts';
 import type { IsAllocatable } from './min-allocatable.ts';
 
@@ -23,7 +24,7 @@ export interface OfferQueueDeps {
   readonly offerableAgents: OfferableAgents;
   readonly roles: Roles;
   readonly headroom: Headroom;
-  readonly isHeldForBackfill: (pool: ResourcePool) => boolean;
+  readonly getAvailable: GetAvailable;
   readonly isAllocatable: IsAllocatable;
 }
 
@@ -39,20 +40,20 @@ export class OfferQueue {
   private readonly roles: Roles;
   private readonly headroom: Headroom;
   private readonly isAllocatable: IsAllocatable;
-  private readonly isHeldForBackfill: (pool: ResourcePool) => boolean;
+  private readonly getAvailable: GetAvailable;
 
   constructor(
     account: Account,
     offerConsumer: OfferConsumer,
     entry: Queued,
-    { offerableAgents, roles, headroom, isHeldForBackfill, isAllocatable }: OfferQueueDeps,
+    { offerableAgents, roles, headroom, getAvailable, isAllocatable }: OfferQueueDeps,
   ) {
     this.account = account;
     this.offerConsumer = offerConsumer;
     this.next = entry;
     this.roles = roles;
     this.headroom = headroom;
-    this.isHeldForBackfill = isHeldForBackfill;
+    this.getAvailable = getAvailable;
     this.isAllocatable = isAllocatable;
     this.search = new OfferCursor(offerableAgents, (pool) => this.accepts(pool));
   }
@@ -74,8 +75,9 @@ export class OfferQueue {
     if (pool.reservation !== undefined) return this.acceptsReserved(pool);
     // In a large cluster most agents are full, so the cheapest test comes first.
     if (!this.isAllocatable(pool.free) || pool.agent === undefined) return false;
-    if (this.isHeldForBackfill(pool)) return false;
     const available = this.getOfferable(pool);
+    // A backfill reservation that takes all free cpus leaves nothing that a task could use.
+    if (pool.free.cpus > 0 && this.getAvailable(pool).cpus === 0) return false;
     return this.isAllocatable(available) && !this.offerConsumer.excludes(pool.agentId, available);
   }
 
@@ -90,10 +92,12 @@ export class OfferQueue {
   }
 
   /**
-   * Returns the pool's free resources, capped by the role's quota and by the headroom for other
-   * roles.
+   * Returns the pool's free resources, capped by backfill reservations, by the role's quota and by
+   * the headroom for other roles.
    */
-  getOfferable({ free, reservation }: ResourcePool): Resources {
+  getOfferable(pool: ResourcePool): Resources {
+    const { reservation } = pool;
+    const free = this.getAvailable(pool);
     const left =
       reservation === undefined ? this.headroom.getAvailableTo(this.account.role) : undefined;
     const available = left === undefined ? free : cap(free, {}, left);

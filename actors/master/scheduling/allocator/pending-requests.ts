@@ -4,18 +4,18 @@
  */
 import { assert } from '../../../../protocol/core/errors.ts';
 import type { FrameworkId, RequestId } from '../../../../protocol/core/ids.ts';
-import type { Ledger, ResourcePool } from '../ledger/ledger.ts';
+import type { Ledger } from '../ledger/ledger.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import type { Candidates } from '../placement/search.ts';
 import type { Policy } from '../policies/contract.ts';
 import type { Role } from '../roles/role.ts';
-import { EquivalenceClass, getClassKey } from './equivalence-class.ts';
+import { EquivalenceClass, type GetAvailable, getClassKey } from './equivalence-class.ts';
 import { QueueEntry, RequestGroup, RequestQueue } from './request-queue.ts';
 
 export interface PendingRequestsDeps {
   readonly ledger: Ledger;
   readonly candidates: Candidates;
-  readonly isHeldForBackfill: (pool: ResourcePool) => boolean;
+  readonly getAvailable: GetAvailable;
   readonly policy: () => Policy;
   /**
    * The set of users with pending requests in the role has changed, which affects its user limits.
@@ -113,8 +113,8 @@ export class PendingRequests {
     const key = getClassKey(request);
     let requestClass = this.classes.get(key);
     if (requestClass === undefined) {
-      const { candidates, ledger, isHeldForBackfill } = this.deps;
-      requestClass = new EquivalenceClass(request, candidates, ledger, isHeldForBackfill);
+      const { candidates, ledger, getAvailable } = this.deps;
+      requestClass = new EquivalenceClass(request, candidates, ledger, getAvailable);
       this.classes.set(key, requestClass);
     }
     return requestClass;

@@ -1,7 +1,8 @@
 /** Computes the queue position of a pending request, for `explain`. */
 
 import type { PendingRequest } from '../placement/request.ts';
-import { isBefore, isLess, type Policy } from '../policies/contract.ts';
+import { byPriority, isBefore, isLess, type Policy } from '../policies/contract.ts';
+import { Heap } from './heap.ts';
 import type { QueueEntry, RequestGroup, RequestQueue } from './request-queue.ts';
 
 const LISTED_MAX = 5;
@@ -53,4 +54,19 @@ export function computeQueuePosition(
   }
   const first = heads.sort(inOrder).slice(0, LISTED_MAX);
   return { count, first: first.map(({ request }) => request) };
+}
+
+/** Lazily merges the groups' requests into the policy's current order. */
+export function* listInOrder(
+  groups: Iterable<RequestGroup>,
+  policy: Policy,
+): Generator<QueueEntry> {
+  // Each list is reversed, so that its next entry is the last.
+  const lists = new Heap<QueueEntry[]>((a, b) => isServedBefore(policy, a.at(-1)!, b.at(-1)!));
+  for (const group of groups)
+    lists.push([...group.entries()].sort((a, b) => (byPriority(a, b) ? 1 : -1)));
+  for (let list = lists.pop(); list !== undefined; list = lists.pop()) {
+    yield list.pop()!;
+    if (list.length > 0) lists.push(list);
+  }
 }

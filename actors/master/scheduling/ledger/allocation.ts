@@ -63,6 +63,9 @@ export interface Allocation {
   readonly priority: number;
   /** Increases with the time of allocation. */
   readonly order: number;
+  /** The wall time at which the task was placed; 0 for an unsolicited offer. */
+  readonly startedAtMs: number;
+  readonly timeLimitMs: number | undefined;
 }
 
 /**

@@ -71,7 +71,7 @@ export class Ledger {
   /** Pools that have changed since the last consistency check. */
   private readonly changed = new Set<MutablePool>();
   /** Sequence counter for accounts and allocations. */
-  private lastOrder = 0;
+  lastOrder = 0;
   /**
    * Cache of the last `allocate` call: recovery allocates the same resources object thousands of
    * times.
@@ -270,6 +270,8 @@ export class Ledger {
       attempts,
       priority: consumer.priority ?? 0,
       order: ++this.lastOrder,
+      startedAtMs: 0,
+      timeLimitMs: undefined,
     };
     pool.allocations.add(allocation);
     pool.allocated = addResources(pool.allocated, resources);
@@ -290,6 +292,13 @@ export class Ledger {
     const order = atMs - Number.MAX_SAFE_INTEGER;
     (allocation as MutableAllocation).order = order;
     allocation.account.order = Math.min(allocation.account.order, order);
+  }
+
+  /** Records when the allocation's task has started and how long it may run, for backfill. */
+  setRunTime(allocation: Allocation, startedAtMs: number, timeLimitMs: number | undefined): void {
+    const mutable = allocation as MutableAllocation;
+    mutable.startedAtMs = startedAtMs;
+    mutable.timeLimitMs = timeLimitMs;
   }
 
   release(allocation: Allocation): void {
@@ -390,6 +399,8 @@ export class Ledger {
       attempts: 1,
       priority: whole.priority,
       order: ++this.lastOrder,
+      startedAtMs: whole.startedAtMs,
+      timeLimitMs: whole.timeLimitMs,
     };
     whole.resources = subtractResources(whole.resources, resources);
     whole.quantities = toQuantities(whole.resources);

@@ -28,6 +28,8 @@ export interface PendingRequest extends RequestedResources {
   readonly exclusive?: boolean | undefined;
   /** Gang scheduling: all ranks, each with these resources, are placed together or not at all. */
   readonly gang?: Gang | undefined;
+  /** The task ends after this time at the latest, which lets it backfill. */
+  readonly timeLimitMs?: number | undefined;
 }
 
 /** A framework that is offered any free resources, as in Mesos, instead of making requests. */

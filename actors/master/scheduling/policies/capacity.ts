@@ -34,6 +34,7 @@ export function capacity({ roles }: PolicyDeps): Policy {
         role.name,
       ];
     },
+    isBelowGuarantee: (role) => getUsage(role, role.allocated) < 1,
     rankQueue: (_, { priority, order }) => [-priority, order],
     isEarlier: byPriority,
     onServed: () => undefined,

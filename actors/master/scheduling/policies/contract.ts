@@ -40,6 +40,8 @@ export interface Policy {
    * `rankRole`, among all queues.
    */
   rankQueue(account: Account, next: Queued): Rank;
+  /** Whether the role has less than its guarantee. Undefined if the policy has no guarantees. */
+  readonly isBelowGuarantee?: (role: Role) => boolean;
   /** Orders two entries of one queue. */
   isEarlier(a: Queued, b: Queued): boolean;
   /** Called for each placed entry. */

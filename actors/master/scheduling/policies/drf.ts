@@ -25,6 +25,7 @@ export function drf({ roles }: PolicyDeps): Policy {
       const isFirst = !isOwn && isBelowGuarantee(roles, role, allocated.quantities);
       return [isFirst ? 0 : 1, share, allocated.allocationCount, role.name];
     },
+    isBelowGuarantee: (role) => isBelowGuarantee(roles, role, role.allocated.quantities),
     rankQueue: ({ frameworkId, allocated }) => [
       getShare(allocated),
       allocated.allocationCount,

@@ -53,8 +53,13 @@ export class SmallMaster {
   /** Allocations by request id. */
   readonly allocated = new Map<string, Allocation>();
 
+  /** The wall time. Tests advance it. */
+  nowMs = 0;
+
   constructor(policy: PolicyName, isStrict = false) {
-    this.allocator = new Allocator(this.ledger, this.policy(policy, isStrict));
+    this.allocator = new Allocator(this.ledger, this.policy(policy, isStrict), {
+      nowMs: () => this.nowMs,
+    });
     this.allocator.activateFramework(frameworkId);
   }
 

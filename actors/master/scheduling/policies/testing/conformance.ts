@@ -325,7 +325,9 @@ class NaiveWorld {
    * use.
    */
   private checkNothingIdle(): void {
-    const kept = new Set([...this.master.allocator.backfillAgents].map(({ agentId }) => agentId));
+    const kept = new Set(
+      [...this.master.allocator.reservations.pools].map(({ agentId }) => agentId),
+    );
     for (const agent of this.agents.values()) {
       if (kept.has(agent.agentId)) continue;
       const free = this.master.free(agent.agentId)!;

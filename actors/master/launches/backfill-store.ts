@@ -1,0 +1,77 @@
+/**
+ * Checkpoints the part of backfill's state that a new leader cannot derive from the launches: which
+ * requests have reservations, and the run times from which predictions are made. Both are written
+ * periodically instead of once per task, so a failover loses the changes of the last few seconds.
+ */
+import { z } from 'zod';
+import type { RequestId } from '../../../protocol/core/ids.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { WriteGroup } from '../../client/system/bundled-framework.ts';
+import type { TreeReader } from '../../client/tree-reader.ts';
+import type { Clock, Logger } from '../../ports/actor.ts';
+import { ZnodeRecords } from '../persistence/znode-records.ts';
+import type { Allocator } from '../scheduling/allocator/allocator.ts';
+
+const RESERVATIONS_INTERVAL_MS = 1_000;
+const RUN_TIMES_INTERVAL_MS = 10_000;
+/** With the longest names, this many profiles still fit in a znode. */
+const PROFILES_STORED_MAX = 1_000;
+
+const storedReservations = z.array(z.string());
+const storedRunTimes = z.array(z.tuple([z.string(), z.number(), z.number()]));
+
+export interface BackfillStoreDeps {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly allocator: Allocator;
+}
+
+export class BackfillStore {
+  private readonly deps: BackfillStoreDeps;
+  private readonly records = new ZnodeRecords<'reservations' | 'run-times'>(treePaths.backfill);
+  private storedHolders = '';
+  private storedRunTimesVersion = 0;
+  private reservationsDueMs = 0;
+  private runTimesDueMs = 0;
+
+  constructor(deps: BackfillStoreDeps) {
+    this.deps = deps;
+  }
+
+  recover(reader: TreeReader): void {
+    const { allocator, log } = this.deps;
+    this.records.recover(
+      reader,
+      (id, record) => {
+        if (id === 'run-times') allocator.runTimes.restore(storedRunTimes.parse(record));
+        else {
+          const holders = storedReservations.parse(record) as RequestId[];
+          this.storedHolders = holders.join();
+          for (const requestId of holders) allocator.backfiller.suspend(requestId);
+        }
+      },
+      (id, error) => log.error('cannot parse the stored backfill state', { id, error: `${error}` }),
+    );
+  }
+
+  tick(): void {
+    const { backfiller, runTimes } = this.deps.allocator;
+    const nowMs = this.deps.clock.monotonicMs();
+    const holders = backfiller.listHolderIds();
+    if (nowMs >= this.reservationsDueMs && holders.join() !== this.storedHolders) {
+      this.reservationsDueMs = nowMs + RESERVATIONS_INTERVAL_MS;
+      this.storedHolders = holders.join();
+      this.records.set('reservations', holders);
+    }
+    if (nowMs >= this.runTimesDueMs && runTimes.version !== this.storedRunTimesVersion) {
+      this.runTimesDueMs = nowMs + RUN_TIMES_INTERVAL_MS;
+      this.storedRunTimesVersion = runTimes.version;
+      this.records.set('run-times', runTimes.listRecords(PROFILES_STORED_MAX));
+    }
+  }
+
+  takeChanges(acl: AclEntry[]): readonly WriteGroup[] {
+    return this.records.takeChanges(acl);
+  }
+}

@@ -1,0 +1,260 @@
+/**
+ * The allocator's backfill (decision 63): decides which pending requests get a reservation, starts
+ * them as soon as they fit, and fills the time until then with requests that end before it.
+ */
+import { assert } from '../../../../protocol/core/errors.ts';
+import type { RequestId } from '../../../../protocol/core/ids.ts';
+import { compareTimes, UNKNOWN_TIME } from '../backfill/plan.ts';
+import {
+  type BackfillReservations,
+  RESERVATIONS_MAX,
+  type Reservation,
+} from '../backfill/reservations.ts';
+import type { RunTimePredictor } from '../backfill/run-times.ts';
+import type { Allocation, ResourcePool } from '../ledger/ledger.ts';
+import type { Placement } from '../placement/request.ts';
+import type { Policy } from '../policies/contract.ts';
+import type { EquivalenceClass } from './equivalence-class.ts';
+import type { PendingRequests } from './pending-requests.ts';
+import { isServedBefore } from './queue-position.ts';
+import type { QuotaEnforcer } from './quota.ts';
+import type { QueueEntry, RequestGroup } from './request-queue.ts';
+
+/**
+ * One pass examines the run times of about this many requests, near the heads of their groups.
+ * Slurm's `bf_max_job_test` is 500.
+ */
+const EXAMINED_MAX = 5_000;
+const EXAMINED_PER_GROUP_MIN = 10;
+/** How long the request or the agents of a suspended reservation may take to return. */
+const SUSPENDED_MS_MAX = 60_000;
+
+export interface BackfillerDeps {
+  readonly reservations: BackfillReservations;
+  readonly runTimes: RunTimePredictor;
+  readonly pending: PendingRequests;
+  readonly quotas: QuotaEnforcer;
+  readonly nowMs: () => number;
+  readonly policy: () => Policy;
+  readonly isActive: (group: RequestGroup) => boolean;
+  /** Allocates one rank in each of the pools, and removes the request from its queue. */
+  readonly place: (entry: QueueEntry, pools: readonly ResourcePool[], into: Placement[]) => void;
+}
+
+export class Backfiller {
+  private readonly deps: BackfillerDeps;
+  /** Requests, plans or free resources have changed since the last pass. */
+  private isPassDue = false;
+  /** New requests with a higher priority than a request that has a reservation. */
+  private readonly outranking: QueueEntry[] = [];
+  /** Requests that get their reservation back as soon as they can, with the wall time of expiry. */
+  private readonly suspended = new Map<RequestId, number>();
+
+  constructor(deps: BackfillerDeps) {
+    this.deps = deps;
+  }
+
+  /**
+   * Keeps a request's claim to a reservation while the request or its agents are away: after a change
+   * of leader, or while an agent registers again.
+   */
+  suspend(requestId: RequestId): void {
+    this.suspended.set(requestId, this.deps.nowMs() + SUSPENDED_MS_MAX);
+  }
+
+  /** Lists the requests that have a reservation, or are about to get theirs back. */
+  listHolderIds(): readonly RequestId[] {
+    const held = this.deps.reservations.all.map(({ request }) => request.requestId);
+    return [...new Set([...held, ...this.suspended.keys()])];
+  }
+
+  requestPass(): void {
+    this.isPassDue = true;
+  }
+
+  /** A victim's resources go to the role below its guarantee, not to an older reservation. */
+  onPreempted({ pool }: Allocation): void {
+    this.deps.reservations.remove(({ plan }) => plan.claims.has(pool));
+  }
+
+  onEnqueued(entry: QueueEntry): void {
+    this.isPassDue = true;
+    if (this.deps.reservations.all.some((one) => outranks(entry, one))) this.outranking.push(entry);
+  }
+
+  /** Returns where the request can start now without delaying a reservation. */
+  findPlacement({ request, group }: QueueEntry): readonly ResourcePool[] | undefined {
+    const { reservations } = this.deps;
+    return group.requestClass.findPlacementWith(reservations.pools, (pool) =>
+      reservations.getAvailable(pool, request),
+    );
+  }
+
+  /** Brings the reservations up to date, and places the requests whose resources are free. */
+  serveReservations(placements: Placement[]): void {
+    const { reservations, pending, quotas, place } = this.deps;
+    this.resumeSuspended();
+    // An outranked request gets its reservation back when another one would overtake it.
+    for (const entry of this.outranking.splice(0))
+      if (!entry.isRemoved) reservations.remove((one) => outranks(entry, one));
+    if (reservations.all.length === 0) return;
+    // A reservation cannot help a request that a quota blocks.
+    reservations.remove(
+      ({ request }) => quotas.findBlockingRole(pending.get(request.requestId)!) !== undefined,
+    );
+    if (reservations.replan()) this.isPassDue = true;
+    for (const { request } of reservations.all) {
+      const entry = pending.get(request.requestId)!;
+      const pools = this.findPlacement(entry);
+      if (pools === undefined || quotas.findBlockingRole(entry) !== undefined) continue;
+      place(entry, pools, placements);
+      reservations.replan();
+    }
+  }
+
+  /**
+   * Call before a request overtakes others. Makes a reservation for the first blocked request that
+   * needs one, if that is earlier. Returns whether it has.
+   */
+  reserveForEarlier(isEarlier: (blocked: QueueEntry) => boolean): boolean {
+    const { reservations, policy } = this.deps;
+    if (reservations.all.length >= (policy().isStrict ? 1 : RESERVATIONS_MAX)) return false;
+    const skipped = new Set<EquivalenceClass>();
+    for (;;) {
+      const first = this.findFirstBlocked(skipped);
+      if (first === undefined || !isEarlier(first)) return false;
+      if (reservations.add(first.request, first.group.requestClass)) break;
+      skipped.add(first.group.requestClass);
+    }
+    this.isPassDue = true;
+    return true;
+  }
+
+  /** Under a strict policy, the blocked head of the queue has the only reservation. */
+  reserveForHead({ request, group }: QueueEntry): void {
+    const { reservations } = this.deps;
+    if (reservations.find(request) !== undefined) return;
+    reservations.remove(() => true);
+    reservations.add(request, group.requestClass);
+  }
+
+  /**
+   * Places requests that end before the reservations need their resources. Among equal priorities
+   * the shortest goes first, which lowers the mean slowdown (SJBF in Tsafrir et al. 2007). Returns
+   * whether the allocator must run again.
+   */
+  fillGaps(placements: Placement[], placedMax: number): boolean {
+    const { reservations, quotas, policy, place } = this.deps;
+    if (reservations.all.length === 0 || policy().isStrict) return false;
+    if (reservations.replan()) {
+      this.isPassDue = true;
+      return true;
+    }
+    if (!this.isPassDue) return false;
+    this.isPassDue = false;
+    const before = placements.length;
+    const full = new Set<EquivalenceClass>();
+    for (const entry of this.listShortRequests()) {
+      const { requestClass } = entry.group;
+      if (full.has(requestClass) || quotas.findBlockingRole(entry) !== undefined) continue;
+      const pools = this.findPlacement(entry);
+      if (pools === undefined) {
+        if (!this.fitsFreeResources(requestClass)) full.add(requestClass);
+        continue;
+      }
+      if (this.reserveForEarlier((blocked) => isServedBefore(policy(), blocked, entry)))
+        return true;
+      if (placements.length >= placedMax) {
+        this.isPassDue = true;
+        return true;
+      }
+      place(entry, pools, placements);
+    }
+    return placements.length > before;
+  }
+
+  /** Throws InvariantError. */
+  invariants(): void {
+    for (const { request } of this.deps.reservations.all)
+      assert(
+        this.deps.pending.get(request.requestId)?.request === request,
+        'a backfill reservation must belong to a pending request',
+      );
+  }
+
+  private listShortRequests(): readonly QueueEntry[] {
+    const { reservations, pending, runTimes, nowMs, policy } = this.deps;
+    const gapMs = Math.max(...reservations.all.map(({ plan }) => plan.startMs)) - nowMs();
+    const groups = [...pending.classes.values()]
+      .filter((requestClass) => this.fitsFreeResources(requestClass))
+      .flatMap((requestClass) => [...requestClass.groups])
+      .filter((group) => this.isEligible(group));
+    const perGroup = Math.max(EXAMINED_PER_GROUP_MIN, Math.ceil(EXAMINED_MAX / groups.length));
+    const short: { readonly entry: QueueEntry; readonly runMs: number }[] = [];
+    for (const group of groups) {
+      const mayPass = reservations.all.some((one) =>
+        reservations.yieldsTo(one, group.first!.request),
+      );
+      for (const entry of group.entries().take(perGroup)) {
+        const runMs = runTimes.estimateMs(entry.request);
+        if (mayPass || (runMs !== UNKNOWN_TIME && runMs <= gapMs)) short.push({ entry, runMs });
+      }
+    }
+    short.sort(
+      (a, b) =>
+        b.entry.priority - a.entry.priority ||
+        compareTimes(a.runMs, b.runMs) ||
+        (isServedBefore(policy(), a.entry, b.entry) ? -1 : 1),
+    );
+    return short.map(({ entry }) => entry);
+  }
+
+  /** Whether the class would fit now if there were no reservations. */
+  private fitsFreeResources(requestClass: EquivalenceClass): boolean {
+    const { pools } = this.deps.reservations;
+    return requestClass.findPlacementWith(pools, ({ free }) => free) !== undefined;
+  }
+
+  private isEligible(group: RequestGroup): boolean {
+    return group.blockedBy === undefined && this.deps.isActive(group);
+  }
+
+  /** Returns the first request that lacks only free resources, and competes with no reservation. */
+  private findFirstBlocked(skipped: ReadonlySet<EquivalenceClass>): QueueEntry | undefined {
+    const { reservations, pending, quotas, policy } = this.deps;
+    let first: QueueEntry | undefined;
+    for (const requestClass of pending.classes.values()) {
+      if (!requestClass.isExhausted || !requestClass.lacksOnlyCapacity) continue;
+      if (skipped.has(requestClass) || reservations.isCompeting(requestClass)) continue;
+      for (const group of requestClass.groups) {
+        const entry = this.isEligible(group) ? group.first : undefined;
+        if (entry === undefined) continue;
+        if (first !== undefined && !isServedBefore(policy(), entry, first)) continue;
+        if (quotas.findBlockingRole(entry) === undefined) first = entry;
+      }
+    }
+    return first;
+  }
+
+  private resumeSuspended(): void {
+    const { reservations, pending, nowMs, isActive } = this.deps;
+    for (const [requestId, untilMs] of this.suspended) {
+      const entry = pending.get(requestId);
+      const isResumed =
+        entry !== undefined &&
+        isActive(entry.group) &&
+        (reservations.find(entry.request) !== undefined ||
+          reservations.add(entry.request, entry.group.requestClass));
+      if (isResumed || nowMs() > untilMs) this.suspended.delete(requestId);
+    }
+  }
+}
+
+/** Priorities are comparable only within a queue. */
+function outranks({ request }: QueueEntry, { request: holder }: Reservation): boolean {
+  return (
+    request.priority > holder.priority &&
+    request.role === holder.role &&
+    request.frameworkId === holder.frameworkId
+  );
+}

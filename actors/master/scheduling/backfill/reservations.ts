@@ -1,0 +1,292 @@
+/**
+ * The backfill reservations (decision 63). A reservation withholds from other requests only those
+ * free resources that its request will need at its start, and only from requests that would still
+ * run then. As in EASY backfilling (Lifka 1995), one request of those that wait for the same
+ * resources has a reservation. One that waits for other resources or agents gets its own.
+ */
+import { inUnits, type Quantities } from '../../../../protocol/resources/quantities.ts';
+import {
+  countPorts,
+  getAmount,
+  type ResourceRequest,
+  type Resources,
+  subtractResources,
+  takeRequested,
+} from '../../../../protocol/resources/resources.ts';
+import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';
+import type { PendingRequest } from '../placement/request.ts';
+import type { Candidates } from '../placement/search.ts';
+import { type Demand, findPlan, type Plan, UNKNOWN_TIME } from './plan.ts';
+import { getLimitEndMs, getLimitMs, type RunTimePredictor } from './run-times.ts';
+
+export const RESERVATIONS_MAX = 8;
+/** Maximum number of agents that are compared, beyond one for each rank. */
+const COMPARED_MAX = 256;
+/** Plans age, because predictions expire and tasks on other agents end early. */
+const REPLAN_INTERVAL_MS = 1_000;
+/**
+ * Tasks on a reserved agent may never end. After this many other placements without progress, a
+ * reservation whose start is unknown moves to other agents.
+ */
+const OVERTAKES_MAX = 100;
+/**
+ * When this many backfilled tasks have outlived their predictions, only time limits count for the
+ * reservation. So wrong predictions can delay a request, but cannot starve it.
+ */
+const MISPREDICTIONS_MAX = 3;
+
+export interface Reservation {
+  readonly request: PendingRequest;
+  readonly demand: Demand;
+  plan: Plan;
+  /** Allocations with a higher order were made after the reservation. */
+  readonly sinceOrder: number;
+  readonly mispredicted: Set<Allocation>;
+  /** Other placements since a task that the reservation waits for has last ended. */
+  overtakes: number;
+  /** Agents that were reserved without success. Undefined until the reservation first stalls. */
+  tried: Set<ResourcePool> | undefined;
+}
+
+export interface BackfillReservationsDeps {
+  readonly ledger: Ledger;
+  readonly candidates: Candidates;
+  readonly runTimes: RunTimePredictor;
+  readonly nowMs: () => number;
+  readonly isBelowGuarantee: (role: string) => boolean;
+  /** The request has lost its reservation, because no open agent could run it. */
+  readonly onLost: (request: PendingRequest) => void;
+  /** Less than before may be withheld in the pool. */
+  readonly onReleased: (pool: ResourcePool) => void;
+}
+
+export class BackfillReservations {
+  private readonly deps: BackfillReservationsDeps;
+  /** Oldest first. A reservation's request must not delay the earlier ones. */
+  private reservations: Reservation[] = [];
+  private byPool = new Map<ResourcePool, Reservation[]>();
+  private isStale = false;
+  private agentsComparedAtMs = 0;
+
+  constructor(deps: BackfillReservationsDeps) {
+    this.deps = deps;
+  }
+
+  get all(): readonly Reservation[] {
+    return this.reservations;
+  }
+
+  get pools(): Iterable<ResourcePool> {
+    return this.byPool.keys();
+  }
+
+  has(pool: ResourcePool): boolean {
+    return this.byPool.has(pool);
+  }
+
+  find(request: PendingRequest): Reservation | undefined {
+    return this.reservations.find((reservation) => reservation.request === request);
+  }
+
+  /**
+   * Returns the free resources of the pool that `request` can use without delaying a reservation.
+   * Without a request, returns those that can be used for any length of time.
+   */
+  getAvailable(pool: ResourcePool, request?: PendingRequest): Resources {
+    if (!this.byPool.has(pool)) return pool.free;
+    const taken: ResourceRequest = { cpus: 0, mem: 0, disk: 0, gpus: 0, ports: 0 };
+    for (const { plan } of this.listBlocking(pool, request)) {
+      const { withheld } = plan.claims.get(pool)!;
+      for (const name in withheld) {
+        const free = name === 'ports' ? countPorts(pool.free.ports) : getAmount(pool.free, name);
+        taken[name] = Math.max(taken[name] ?? 0, Math.min(free, inUnits(withheld[name]!)));
+      }
+    }
+    return subtractResources(pool.free, takeRequested(pool.free, taken)!);
+  }
+
+  /** Returns the reservations in the pool that are due before `request` would end. */
+  listBlocking(pool: ResourcePool, request?: PendingRequest): readonly Reservation[] {
+    const inPool = this.byPool.get(pool) ?? [];
+    if (request === undefined) return inPool;
+    const own = this.reservations.findIndex((reservation) => reservation.request === request);
+    return inPool.filter((reservation) => {
+      if (own >= 0 && this.reservations.indexOf(reservation) >= own) return false;
+      if (this.yieldsTo(reservation, request)) return false;
+      const runMs = trustsPredictions(reservation)
+        ? this.deps.runTimes.estimateMs(request)
+        : getLimitMs(request);
+      return runMs === UNKNOWN_TIME || this.deps.nowMs() + runMs > reservation.plan.startMs;
+    });
+  }
+
+  /** A role that has its guarantee cannot withhold resources from one that has not. */
+  yieldsTo({ request: holder }: Reservation, { role }: PendingRequest): boolean {
+    const { isBelowGuarantee } = this.deps;
+    return holder.role !== role && isBelowGuarantee(role) && !isBelowGuarantee(holder.role);
+  }
+
+  /** Whether the demand needs resources for which an existing reservation is waiting. */
+  isCompeting(demand: Demand): boolean {
+    for (const reservation of this.reservations) {
+      if (reservation.demand === demand) return true;
+      // A reservation that has stalled may never start, and must not keep others from theirs.
+      if (reservation.tried !== undefined) continue;
+      for (const [pool, { bottlenecks }] of reservation.plan.claims) {
+        const { quantities } = demand.getRankResources(pool);
+        if (bottlenecks.some((name) => (quantities[name] ?? 0) > 0) && demand.fitsWhenFree(pool))
+          return true;
+      }
+    }
+    return false;
+  }
+
+  /** Returns false if the request cannot start even after all running tasks have ended. */
+  add(request: PendingRequest, demand: Demand): boolean {
+    const reservation: Reservation = {
+      request,
+      demand,
+      plan: { startMs: UNKNOWN_TIME, claims: new Map() },
+      sinceOrder: this.deps.ledger.lastOrder,
+      mispredicted: new Set(),
+      overtakes: 0,
+      tried: undefined,
+    };
+    const plan = this.plan(reservation, this.reservations, this.listCandidates(reservation));
+    if (plan === undefined) return false;
+    reservation.plan = plan;
+    this.reservations = [...this.reservations, reservation];
+    this.index();
+    return true;
+  }
+
+  /** Ends the reservations that match. */
+  remove(matches: (reservation: Reservation) => boolean): void {
+    if (!this.reservations.some(matches)) return;
+    this.reservations = this.reservations.filter((reservation) => !matches(reservation));
+    this.isStale = true;
+    this.publish();
+  }
+
+  onPlaced(pool: ResourcePool): void {
+    for (const reservation of this.reservations) reservation.overtakes += 1;
+    this.onChanged(pool);
+  }
+
+  onChanged(pool: ResourcePool): void {
+    if (this.byPool.has(pool)) this.isStale = true;
+  }
+
+  onReleased({ pool, order }: Allocation): void {
+    for (const reservation of this.byPool.get(pool) ?? []) {
+      this.isStale = true;
+      if (order <= reservation.sinceOrder) reservation.overtakes = 0;
+    }
+  }
+
+  /** Plans the reservations again if they may be out of date. Returns whether it has done so. */
+  replan(): boolean {
+    if (this.reservations.length === 0) return false;
+    const nowMs = this.deps.nowMs();
+    const comparesAgents = Math.abs(nowMs - this.agentsComparedAtMs) >= REPLAN_INTERVAL_MS;
+    if (!this.isStale && !comparesAgents && !this.reservations.some(hasStalled)) return false;
+    this.isStale = false;
+    if (comparesAgents) this.agentsComparedAtMs = nowMs;
+    const kept: Reservation[] = [];
+    for (const reservation of this.reservations) {
+      this.countMispredictions(reservation, nowMs);
+      const plan = this.improvePlan(reservation, kept, comparesAgents);
+      if (plan === undefined) {
+        this.deps.onLost(reservation.request);
+        continue;
+      }
+      reservation.plan = plan;
+      kept.push(reservation);
+    }
+    this.reservations = kept;
+    this.publish();
+    return true;
+  }
+
+  private improvePlan(
+    reservation: Reservation,
+    earlier: readonly Reservation[],
+    comparesAgents: boolean,
+  ): Plan | undefined {
+    const pools = [...reservation.plan.claims.keys()];
+    const current = this.plan(reservation, earlier, pools);
+    // An agent has left, or has fewer resources now.
+    if (current === undefined)
+      return this.plan(reservation, earlier, this.listCandidates(reservation));
+    if (hasStalled(reservation)) {
+      reservation.overtakes = 0;
+      const tried = reservation.tried ?? new Set();
+      reservation.tried = tried;
+      // Of a gang's agents, those that are ready are kept.
+      for (const [pool, { bottlenecks }] of current.claims)
+        if (bottlenecks.length > 0) tried.add(pool);
+      const moved = this.plan(reservation, earlier, this.listCandidates(reservation, tried));
+      if (moved === undefined) tried.clear();
+      return moved ?? current;
+    }
+    if (!comparesAgents) return current;
+    const all = new Set([...pools, ...this.listCandidates(reservation)]);
+    const best = this.plan(reservation, earlier, all);
+    return best === undefined || best.startMs === UNKNOWN_TIME ? current : best;
+  }
+
+  private plan(
+    reservation: Reservation,
+    earlier: readonly Reservation[],
+    pools: Iterable<ResourcePool>,
+  ): Plan | undefined {
+    const nowMs = this.deps.nowMs();
+    const getEndMs = (allocation: Allocation) =>
+      trustsPredictions(reservation) || allocation.order <= reservation.sinceOrder
+        ? this.deps.runTimes.estimateEndMs(allocation, nowMs)
+        : getLimitEndMs(allocation, nowMs);
+    const getEarlierNeeds = (pool: ResourcePool): Quantities =>
+      earlier.findLast(({ plan }) => plan.claims.has(pool))?.plan.claims.get(pool)?.needed ?? {};
+    return findPlan({ demand: reservation.demand, nowMs, getEndMs, getEarlierNeeds }, pools);
+  }
+
+  private listCandidates({ demand }: Reservation, excluded?: ReadonlySet<ResourcePool>) {
+    return this.deps.candidates[Symbol.iterator]()
+      .filter((pool) => excluded?.has(pool) !== true && demand.fitsWhenFree(pool))
+      .take(COMPARED_MAX + demand.gang.ranks);
+  }
+
+  private countMispredictions(reservation: Reservation, nowMs: number): void {
+    if (!trustsPredictions(reservation)) return;
+    for (const { allocations } of reservation.plan.claims.keys())
+      for (const allocation of allocations)
+        if (
+          allocation.order > reservation.sinceOrder &&
+          this.deps.runTimes.hasOutlivedPrediction(allocation, nowMs)
+        )
+          reservation.mispredicted.add(allocation);
+  }
+
+  /** Applies changed plans, and reports the pools in which more may be available now. */
+  private publish(): void {
+    const before = this.byPool;
+    this.index();
+    for (const pool of before.keys())
+      if (this.deps.candidates.has(pool)) this.deps.onReleased(pool);
+  }
+
+  private index(): void {
+    this.byPool = new Map();
+    for (const reservation of this.reservations)
+      for (const pool of reservation.plan.claims.keys())
+        this.byPool.set(pool, [...(this.byPool.get(pool) ?? []), reservation]);
+  }
+}
+
+function trustsPredictions({ mispredicted }: Reservation): boolean {
+  return mispredicted.size < MISPREDICTIONS_MAX;
+}
+
+function hasStalled({ plan, overtakes }: Reservation): boolean {
+  return plan.startMs === UNKNOWN_TIME && overtakes >= OVERTAKES_MAX;
+}
