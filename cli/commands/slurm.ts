@@ -68,7 +68,9 @@ async function runSlurmCommand(
     commandLine: [name, ...words],
     clusterVariables: getClusterVariables(command, platform.env),
     connect: () => (connecting ??= connect()),
-    print: (lines) => platform.stdout.write(lines.map((line) => `${line}\n`).join('')),
+    print(lines) {
+      platform.stdout.write(lines.map((line) => `${line}\n`).join(''));
+    },
     report,
   };
   try {
