@@ -4,7 +4,7 @@
  */
 import { assert } from '../../../../protocol/core/errors.ts';
 import type { RequestId } from '../../../../protocol/core/ids.ts';
-import { compareTimes, UNKNOWN_TIME } from '../backfill/plan.ts';
+import { UNKNOWN_TIME } from '../backfill/plan.ts';
 import {
   type BackfillReservations,
   RESERVATIONS_MAX,
@@ -26,6 +26,11 @@ import type { QueueEntry, RequestGroup } from './request-queue.ts';
  */
 const EXAMINED_MAX = 5_000;
 const EXAMINED_PER_GROUP_MIN = 10;
+/**
+ * Requests up to this long backfill shortest first, and longer ones in the policy's order. Sorting
+ * all by length gains little more in `npm run bench:policies`, and costs utilisation.
+ */
+const SHORT_MS = 30 * 60_000;
 /** How long the request or the agents of a suspended reservation may take to return. */
 const SUSPENDED_MS_MAX = 60_000;
 
@@ -140,7 +145,7 @@ export class Backfiller {
 
   /**
    * Places requests that end before the reservations need their resources. Among equal priorities
-   * the shortest goes first, which lowers the mean slowdown (SJBF in Tsafrir et al. 2007). Returns
+   * short ones go first, which lowers the mean slowdown (SJBF in Tsafrir et al. 2007). Returns
    * whether the allocator must run again.
    */
   fillGaps(placements: Placement[], placedMax: number): boolean {
@@ -203,7 +208,7 @@ export class Backfiller {
     short.sort(
       (a, b) =>
         b.entry.priority - a.entry.priority ||
-        compareTimes(a.runMs, b.runMs) ||
+        Math.min(a.runMs, SHORT_MS) - Math.min(b.runMs, SHORT_MS) ||
         (isServedBefore(policy(), a.entry, b.entry) ? -1 : 1),
     );
     return short.map(({ entry }) => entry);
