@@ -19,6 +19,9 @@ x-connection: &connection
 x-coord: &coord
   <<: *mesozoo
   command: [node, actors/coord/main.ts]
+  # NATS, coords and masters get cpu time before other containers, which have 1024. An agent's container includes its
+  # tasks, so it keeps the default, and the tasks run at a higher nice value.
+  cpu_shares: &control-plane-shares 10240
   depends_on:
     bootstrap: { condition: service_completed_successfully }
     nats-1: { condition: service_started }
@@ -35,6 +38,7 @@ x-coord-environment: &coord-environment
 x-master: &master
   <<: *mesozoo
   command: [node, actors/master/main.ts]
+  cpu_shares: *control-plane-shares
   depends_on: [coord-1, coord-2, coord-3]
 
 x-master-environment: &master-environment
@@ -67,6 +71,7 @@ x-agent-environment: &agent-environment
 x-nats: &nats
   image: nats:2.10-alpine
   command: [nats-server, --config, /etc/mesozoo/nats-cluster.conf]
+  cpu_shares: *control-plane-shares
   restart: unless-stopped
   volumes:
     # To add users, point MESOZOO_NATS_CONF to the output of "mesozoo user nats-config" (docs/guides/users-and-permissions.md).

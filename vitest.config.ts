@@ -14,8 +14,9 @@ const nativeImports = { viteModuleRunner: false };
 export default defineConfig({
   test: {
     // Commands print local times, so tests fix the time zone. Test clients connect without
-    // credentials, whatever accounts the host has.
-    env: { TZ: 'UTC', MESOZOO_ANONYMOUS: 'on' },
+    // credentials, whatever accounts the host has. Many clusters run side by side, and with a raised
+    // priority they would starve the tests.
+    env: { TZ: 'UTC', MESOZOO_ANONYMOUS: 'on', MESOZOO_CPU_PRIORITY: '0' },
     setupFiles: ['tests/support/property-seed.ts'],
     // These timeouts catch hangs. They are generous, so that a slow host does not fail a test.
     expect: { poll: { timeout: 30_000 } },

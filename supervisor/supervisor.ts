@@ -6,6 +6,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '../protocol/core/errors.ts';
 import { readCredentials, resolveCredentialsPath } from '../runtime/auth/credentials.ts';
+import { raisePriority } from '../runtime/basics/cpu-priority.ts';
 import type { ConnectedTransport } from '../runtime/nats/nats.ts';
 import { EXIT_INTERNAL } from '../runtime/process/exit-codes.ts';
 import { startIdleGc } from '../runtime/process/idle-gc.ts';
@@ -157,6 +158,8 @@ export class Supervisor {
         ? await ensureNatsServer((step) => reporter.progress(`${step} …`))
         : undefined;
     if (this.isStopping) return;
+    // Only now, because an installer would inherit the priority.
+    raisePriority();
     const nats = server === undefined ? { url: url ?? '' } : { server };
     const { masters, agents, portOffset, logLevel } = options;
     const cluster = new Cluster(

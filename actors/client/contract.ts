@@ -33,6 +33,11 @@ export interface CoordClientOptions {
    * lost). If false, it stays `expired` until `open` is called.
    */
   readonly reopen: boolean;
+  /**
+   * For masters: while the client observes pauses, it asks the quorum to expire the session later
+   * (session/extension.ts). The lease stays as long as it is.
+   */
+  readonly isExtensible?: boolean;
   readonly timing?: Partial<ClientTiming>;
   /** Shows the session in the inspector as `session.<inspectionId>`. */
   readonly inspectionId?: string;

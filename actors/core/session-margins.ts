@@ -52,3 +52,10 @@ export function expiryGraceMs(reportIntervalMs: number, heartbeatMs: number): nu
 export function urgentReportAfterMs(timeoutMs: number, reportIntervalMs: number): number {
   return timeoutMs - 2 * reportIntervalMs;
 }
+
+/**
+ * The leader expires a master's session up to `stepsMax` steps late, if the master has asked for
+ * that and is still connected to NATS (decision 65). The master's lease does not count the
+ * extension, so it only widens the gap between two leaders.
+ */
+export const sessionExtension = { stepMs: 1000, stepsMax: 8 } as const;

@@ -71,6 +71,7 @@ export class MasterActor implements Actor, LeadershipOwner {
       digest,
       timeoutMs: timing.sessionTimeoutMs,
       reopen: false,
+      isExtensible: true,
       inspectionId: masterId,
     });
     this.client.onState((state) => {
@@ -300,7 +301,7 @@ export class MasterActor implements Actor, LeadershipOwner {
 
   /**
    * Withdraws the endpoints while the quorum is unreachable. The NATS API also checks the lease for
-   * each request.
+   * each request, and holds the requests that arrive during the session's extension.
    */
   private watchQuorum(leadership: Leadership): void {
     const { clock } = this.ports;
@@ -310,7 +311,9 @@ export class MasterActor implements Actor, LeadershipOwner {
         : this.tickMs;
     clock.after(msUntilAlignedTick(clock, periodMs), () => {
       if (this.leadership !== leadership) return;
-      this.trySend({ type: this.mayLead ? 'QUORUM_RESTORED' : 'QUORUM_LOST' });
+      if (this.mayLead) this.trySend({ type: 'QUORUM_RESTORED' });
+      else if (leaseRemainingMs(this.client, clock) + this.client.extensionMs <= 0)
+        this.trySend({ type: 'QUORUM_LOST' });
       this.watchQuorum(leadership);
     });
   }

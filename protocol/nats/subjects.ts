@@ -11,7 +11,7 @@ import type { HostRequestName } from '../cluster/host-api.ts';
 import type { OverviewRequestName } from '../cluster/overview-api.ts';
 import type { PolicyRequestName, RoleRequestName } from '../cluster/role-api.ts';
 import type { VolumeRequestName } from '../cluster/volume-api.ts';
-import type { AgentId, Epoch, MasterId, MemberId, TaskId } from '../core/ids.ts';
+import type { AgentId, Epoch, MasterId, MemberId, SessionId, TaskId } from '../core/ids.ts';
 import type { CronRequestName } from '../tasks/cron-api.ts';
 import type { TaskRequestName } from '../tasks/task-api.ts';
 import type { SessionReplies, ZnodeRequestName } from '../znodes/znode-api.ts';
@@ -153,6 +153,12 @@ export function createSubjects(cluster: string, owner: string = LOCAL_USER) {
     atSessionOwner: (sessionOwner: string, name: ZnodeRequestName | 'ping') =>
       `${sessionOwner}.${name}`,
     atAnySessionOwner: (name: ZnodeRequestName) => `${cluster}.session.at.*.*.${name}`,
+    /**
+     * A master subscribes to ask for this step of extension of its session (decision 65). The
+     * subject is among the masters' inboxes, so no other role can subscribe.
+     */
+    sessionExtension: (session: SessionId, step: number) =>
+      `${inboxPrefixes.master}.extension.${session}.${step}`,
     clusterState: () => `${owned}.cluster.state`,
     agents: (name: AgentRequestName) => `${owned}.cluster.${name}`,
     overview: (name: OverviewRequestName) => `${owned}.cluster.${name}`,

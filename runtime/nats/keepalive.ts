@@ -2,6 +2,7 @@
  * Keepalive: detects an unresponsive NATS server. Any received data counts as a sign of life, so
  * only an idle connection is pinged.
  */
+import { LocalHealth } from '../../actors/core/local-health.ts';
 
 /** Slightly longer than the interval at which the master pings its agents. */
 export const KEEPALIVE_IDLE_MS = 1100;
@@ -11,11 +12,13 @@ export const KEEPALIVE_IDLE_MS = 1100;
  */
 const STEP_MS = 900;
 const STEPS = 2;
+/** A reconnect loses messages, and a host that delays this process may delay the server too. */
+const ALLOWANCE = { factor: 20, allowanceMaxMs: 6 * STEP_MS };
 
 export interface KeepaliveOptions {
   /**
    * The server is pinged after this long without data. The connection is considered stale 1.8 s
-   * later.
+   * later, and up to 5.4 s after that on a busy host.
    */
   readonly idleMs: number;
   readonly ping: () => void;
@@ -24,6 +27,7 @@ export interface KeepaliveOptions {
 
 export class Keepalive {
   private readonly options: KeepaliveOptions;
+  private readonly health = new LocalHealth(ALLOWANCE);
   private idleTimer: NodeJS.Timeout | undefined;
   private staleTimer: NodeJS.Timeout | undefined;
 
@@ -36,7 +40,7 @@ export class Keepalive {
     this.stop();
     this.idleTimer = setTimeout(() => {
       this.options.ping();
-      this.wait(STEPS);
+      this.wait(1);
     }, this.options.idleMs);
   }
 
@@ -54,9 +58,12 @@ export class Keepalive {
     this.staleTimer = undefined;
   }
 
-  private wait(steps: number): void {
+  private wait(step: number): void {
+    const dueMs = performance.now() + STEP_MS;
     this.staleTimer = setTimeout(() => {
-      if (steps > 1) this.wait(steps - 1);
+      const nowMs = performance.now();
+      this.health.record(nowMs - dueMs, nowMs);
+      if (step + 1 <= STEPS + this.health.getAllowanceMs(nowMs) / STEP_MS) this.wait(step + 1);
       else this.options.onStale();
     }, STEP_MS);
   }

@@ -7,6 +7,7 @@ import { Host, type HostedPorts } from '../../actors/core/host.ts';
 import type { Actor } from '../../actors/ports/actor.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { systemClock } from '../basics/clock.ts';
+import { raisePriority } from '../basics/cpu-priority.ts';
 import { createLogger, type ProcessLogger } from '../basics/log.ts';
 import { serveLogLevel } from '../basics/log-level.ts';
 import { ProcessInspection } from '../inspection/process-inspection.ts';
@@ -40,6 +41,7 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
   let config: ProcessConfig<Kind>;
   try {
     config = readConfig(options.kind, process.argv.slice(2), process.env);
+    raisePriority();
   } catch (error) {
     return crash(createLogger({ level: 'info', fields: { actor: options.kind } }), error);
   }

@@ -11,6 +11,7 @@ import type { ClusterNode } from '../nodes/node.ts';
 import type { LogOracle } from '../oracles/log-oracle.ts';
 import { GOOD_DISK } from '../world/disk.ts';
 import type { World } from '../world/world.ts';
+import { startBusyHost } from './busy-host.ts';
 import type { LoadCycle } from './load-cycle.ts';
 import { type FaultKind, faultKinds, type Profile } from './profile.ts';
 
@@ -62,6 +63,7 @@ export class FaultInjector {
       wipeDisk: () => this.wipeDisk(),
       rotDisk: () => this.rotDisk(),
       storm: () => this.storm(),
+      busyHost: () => this.busyHost(),
     };
   }
 
@@ -233,6 +235,19 @@ export class FaultInjector {
       const runMs = this.random.between(1, 10);
       this.pauseRepeatedly(leader, runMs, this.random.between(50, 500), world.nowMs + forMs);
     }
+  }
+
+  /** The pauses are long enough for some leases to run out and some sessions to expire. */
+  private busyHost(): void {
+    const { world, nodes } = this.options;
+    const share = this.random.pick([0.5, 1]);
+    const processes = nodes.filter(() => this.random.chance(share)).map(({ process }) => process);
+    const untilMs = world.nowMs + this.random.between(5000, 15_000);
+    startBusyHost(world, this.random, processes, {
+      usualPauseMs: this.random.pick([50, 300]),
+      longPauseMs: () => this.random.pick([1000, 4000, 12_000]),
+      isOver: () => !this.active || world.nowMs >= untilMs,
+    });
   }
 
   private pauseRepeatedly(

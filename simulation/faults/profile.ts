@@ -29,6 +29,7 @@ export const faultKinds = [
   'rotDisk',
   'storm',
   'stopAgent',
+  'busyHost',
 ] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
@@ -90,4 +91,5 @@ export type ProfileName =
   | 'observers'
   | 'locks'
   | 'long-sessions'
+  | 'busy'
   | 'day';

@@ -239,11 +239,15 @@ export class SimulatedServer {
       );
   }
 
-  private selectReceivers(from: SimulatedConnection, message: Message): ServerSubscription[] {
+  private selectReceivers(
+    from: SimulatedConnection,
+    message: Message,
+    noEcho = from.noEcho,
+  ): ServerSubscription[] {
     const chosen: ServerSubscription[] = [];
     const groups = new Map<string, ServerSubscription[]>();
     const consider = (subscription: ServerSubscription) => {
-      if (from.noEcho && subscription.connection === from) return;
+      if (noEcho && subscription.connection === from) return;
       if (subscription.queue === undefined) {
         chosen.push(subscription);
         return;
@@ -277,12 +281,9 @@ export class SimulatedServer {
   /** Like NATS, sends an empty reply with status 503. */
   private noResponders(from: SimulatedConnection, reply: string): void {
     this.replySubjects.delete(reply);
-    for (const subscription of this.selectReceivers(from, {
-      subject: reply,
-      payload: EMPTY,
-      reply: undefined,
-      error: undefined,
-    })) {
+    const message = { subject: reply, payload: EMPTY, reply: undefined, error: undefined };
+    // The status comes from the server, so a connection without echo receives it too.
+    for (const subscription of this.selectReceivers(from, message, false)) {
       if (subscription.connection !== from) continue;
       from.receive(this.latencyUs(from.node), 'in order', 0, () => {
         if (!subscription.open) return;

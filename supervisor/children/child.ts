@@ -9,6 +9,7 @@ import { Lifecycle } from '../../actors/core/lifecycle.ts';
 import type { Inspection } from '../../actors/ports/inspection.ts';
 import { type ChildContext, childMachine } from '../../machines/supervisor/child.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
+import { raisePriority } from '../../runtime/basics/cpu-priority.ts';
 import { fatalExitCodes } from '../../runtime/process/exit-codes.ts';
 import { type ProcessIdentity, readStartTime } from '../core/process-identity.ts';
 import { openLog, readCrashReason } from './log-file.ts';
@@ -125,6 +126,8 @@ export class Child {
       if (this.process === child) this.onExit(signal ?? `exit code ${code}`, code ?? undefined);
     });
     if (child.pid === undefined) return;
+    // nats-server cannot do this itself, and the others start faster on a busy host.
+    raisePriority(child.pid);
     const startedAt = readStartTime(child.pid);
     if (startedAt === undefined) return;
     this.identity = { pid: child.pid, startedAt };

@@ -61,6 +61,8 @@ export function buildNatsServerCommand(
   if (server.kind === 'program') return [server.path, '-c', config, '-p', String(port)];
   return [
     ...[server.path, 'run', '--rm', '--name', `mesozoo-${name}`],
+    // A container does not inherit the supervisor's priority. Same value as in docker-compose.yml.
+    ...['--cpu-shares', '10240'],
     // Mount the directory: a mounted file would keep its old content when it is replaced by a
     // rename.
     ...['-p', `127.0.0.1:${port}:${port}`, '-v', `${dirname(config)}:/config:ro`],

@@ -2,10 +2,12 @@
  * Decodes and validates the messages that a session receives. Code behind this boundary trusts the
  * types.
  */
+
 import { z } from 'zod';
 import { decode } from '../../../protocol/core/codec.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { SessionEvent, SessionReplies } from '../../../protocol/znodes/znode-api.ts';
+import type { Outcome } from '../request-multiplexer.ts';
 
 const nonNegativeInt = z.int().min(0);
 
@@ -46,4 +48,16 @@ export function decodeSessionEvent(payload: Uint8Array): SessionEvent {
 export function parseOpenReply(value: Record<string, unknown>): SessionReplies['open'] | undefined {
   const parsed = openReply.safeParse(value);
   return parsed.success ? (parsed.data as SessionReplies['open']) : undefined;
+}
+
+export function toError(outcome: Exclude<Outcome, { kind: 'reply' }>): MesozooError {
+  if (outcome.kind === 'error') return outcome.error;
+  if (outcome.kind === 'noResponder')
+    return new MesozooError('UNAVAILABLE', 'no coord is accepting sessions');
+  return new MesozooError('TIMEOUT', 'no coord responded');
+}
+
+export function undecodableReply(): Exclude<Outcome, { kind: 'reply' }> {
+  const error = new MesozooError('INTERNAL', 'the reply to the session request cannot be decoded');
+  return { kind: 'error', error };
 }

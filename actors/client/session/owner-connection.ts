@@ -5,7 +5,7 @@
  */
 import type { SessionState } from '../../../machines/quorum/session.ts';
 import { pack } from '../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { MesozooError } from '../../../protocol/core/errors.ts';
 import type { MemberId, SessionId } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import type { Subjects } from '../../../protocol/nats/subjects.ts';
@@ -14,7 +14,8 @@ import { msUntilAlignedTick } from '../../core/timer-coalescing.ts';
 import type { Logger, Ports } from '../../ports/actor.ts';
 import type { ClientTiming, CoordClientOptions } from '../contract.ts';
 import type { Outcome, RequestMultiplexer } from '../request-multiplexer.ts';
-import { parseOpenReply } from './decode.ts';
+import { parseOpenReply, toError, undecodableReply } from './decode.ts';
+import { SessionExtension } from './extension.ts';
 import { backoffMs, isSessionGone, isTransient } from './request-queue.ts';
 import { computeTiming } from './timing.ts';
 
@@ -64,6 +65,8 @@ export interface OwnerConnectionDeps {
  * timer.
  */
 const TIMER_SLACK_MS = 2;
+/** A quiescent quorum may take this long to answer a ping. */
+const NORMAL_PONG_MS = 100;
 
 export class OwnerConnection {
   attachment: Attachment | undefined;
@@ -76,6 +79,7 @@ export class OwnerConnection {
   /** Why the last attempt to open or attach failed. Reported by callers that stop waiting. */
   lastError: MesozooError | undefined;
   private readonly deps: OwnerConnectionDeps;
+  private readonly extension: SessionExtension | undefined;
   private lastReplyAtMs = 0;
   private pingSentAtMs = 0;
   private pingAtMs = 0;
@@ -91,6 +95,11 @@ export class OwnerConnection {
     const { timeoutMs, timing } = deps.options;
     this.timeoutMs = timeoutMs;
     this.timing = computeTiming(timeoutMs, undefined, timing);
+    if (deps.options.isExtensible) this.extension = new SessionExtension(deps.ports, deps.subjects);
+  }
+
+  get extensionMs(): number {
+    return this.extension?.requestedMs ?? 0;
   }
 
   get session(): SessionId | undefined {
@@ -155,6 +164,7 @@ export class OwnerConnection {
   /** Forgets the session after it has ended. */
   forget(): void {
     this.attachment = undefined;
+    this.extension?.withdraw();
   }
 
   /**
@@ -195,12 +205,17 @@ export class OwnerConnection {
     this.deps.onPing();
   }
 
-  tick(): void {
+  tick(latenessMs: number): void {
     const nowMs = this.nowMs();
+    if (this.session !== undefined) this.extension?.update(this.session, latenessMs);
+    // After a pause of this process, the reply may be waiting in the socket.
+    if (this.unansweredPingAtMs !== undefined) this.unansweredPingAtMs += latenessMs;
     if (this.deps.state() === 'connected') {
       const unansweredMs = nowMs - (this.unansweredPingAtMs ?? nowMs);
-      if (unansweredMs > this.timing.silenceMs) this.handleOwnerLost('silent');
-      else if (nowMs - this.deps.oldestSentAtMs() > this.timing.stuckMs)
+      // Attaching again adds to the load of a busy quorum, and an extended session can wait.
+      const allowanceMs = this.extensionMs / 4;
+      if (unansweredMs > this.timing.silenceMs + allowanceMs) this.handleOwnerLost('silent');
+      else if (nowMs - this.deps.oldestSentAtMs() > this.timing.stuckMs + allowanceMs + latenessMs)
         this.handleOwnerLost('stuck');
       else if (this.shouldPing(nowMs)) this.ping();
     }
@@ -225,7 +240,7 @@ export class OwnerConnection {
     }
     this.attachAttempts += 1;
     const jitter = 0.75 + ports.random.next() / 2;
-    this.attachAtMs = this.nowMs() + this.attachDelayMs() * jitter;
+    this.attachAtMs = this.nowMs() + (this.attachDelayMs() + this.extensionMs / 8) * jitter;
     const { attachment } = this;
     const sentAtMs = this.nowMs();
     const request = {
@@ -341,6 +356,7 @@ export class OwnerConnection {
       else this.recordReply();
     } else if (outcome.kind === 'reply') {
       this.recordReply();
+      this.extension?.update(this.session!, this.nowMs() - sentAtMs - NORMAL_PONG_MS);
       const { confirmedAgoMs, events, zxid } = outcome.value;
       if (typeof zxid === 'number') this.zxid = zxid;
       if (typeof confirmedAgoMs === 'number') this.renewLease(sentAtMs - confirmedAgoMs);
@@ -374,16 +390,4 @@ export class OwnerConnection {
   private nowMs(): number {
     return this.deps.ports.clock.monotonicMs();
   }
-}
-
-function toError(outcome: Exclude<Outcome, { kind: 'reply' }>): MesozooError {
-  if (outcome.kind === 'error') return outcome.error;
-  if (outcome.kind === 'noResponder')
-    return new MesozooError('UNAVAILABLE', 'no coord is accepting sessions');
-  return new MesozooError('TIMEOUT', 'no coord responded');
-}
-
-function undecodableReply(): Exclude<Outcome, { kind: 'reply' }> {
-  const error = new MesozooError('INTERNAL', 'the reply to the session request cannot be decoded');
-  return { kind: 'error', error };
 }

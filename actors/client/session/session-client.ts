@@ -89,7 +89,7 @@ export class SessionClient implements CoordClient {
       intervalMs: () => this.timing.tickMs,
       nextPingAtMs: () => this.owner.idleUntilMs,
       isBusy: () => this.pipeline.length > 0 || this.isClosing,
-      onTick: () => this.tick(),
+      onTick: (latenessMs) => this.tick(latenessMs),
     });
     this.gracefulClose = new GracefulClose({
       clock: ports.clock,
@@ -128,6 +128,11 @@ export class SessionClient implements CoordClient {
 
   get timeoutMs(): number {
     return this.owner.timeoutMs;
+  }
+
+  /** How much later than its timeout the session should expire (`isExtensible`). */
+  get extensionMs(): number {
+    return this.owner.extensionMs;
   }
 
   get timing(): ClientTiming {
@@ -290,8 +295,8 @@ export class SessionClient implements CoordClient {
     this.pipeline.handleDetached();
   }
 
-  private tick(): void {
-    this.owner.tick();
+  private tick(latenessMs: number): void {
+    this.owner.tick(latenessMs);
     if (this.state === 'connected') this.pipeline.writes.tick();
     this.pipeline.reads.tick();
     this.continueClosing();

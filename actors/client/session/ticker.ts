@@ -11,7 +11,8 @@ export interface TickerDeps {
   readonly nextPingAtMs: () => number | undefined;
   /** Whether a request or a close is pending. */
   readonly isBusy: () => boolean;
-  readonly onTick: () => void;
+  /** `latenessMs`: how long after its due time the timer fired. */
+  readonly onTick: (latenessMs: number) => void;
 }
 
 export class Ticker {
@@ -55,9 +56,11 @@ export class Ticker {
 
   private schedule(delayMs: number): void {
     this.timer?.cancel();
-    this.timer = this.deps.clock.after(Math.max(0, delayMs), () => {
+    const { clock, onTick } = this.deps;
+    const dueMs = clock.monotonicMs() + Math.max(0, delayMs);
+    this.timer = clock.after(Math.max(0, delayMs), () => {
       this.start();
-      this.deps.onTick();
+      onTick(Math.max(0, clock.monotonicMs() - dueMs));
       this.reschedule();
     });
   }

@@ -37,6 +37,8 @@ export interface MembershipManagerDeps {
   readonly send: (to: MemberId | 'all', message: PeerMessage) => void;
   /** See `PeerTransport.evictStalledMember`. */
   readonly evictStalledMember: (member: MemberId) => void;
+  /** How much longer a member may be silent, because this host is busy. */
+  readonly allowanceMs: () => number;
 }
 
 export interface ReconfigArguments extends MembershipChange {
@@ -160,11 +162,12 @@ export class MembershipManager {
    * yet read what the others sent since then.
    */
   private evictSilentMembers(nowMs: number): void {
-    const { member, paxos, evictStalledMember } = this.deps;
+    const { member, paxos, evictStalledMember, allowanceMs } = this.deps;
     if (paxos.status().role !== 'leading') return;
     const own = this.presenceTable.find(member, nowMs);
     if (own === undefined) return;
-    for (const silent of this.presenceTable.takeSilent(own.lastSeenMs)) evictStalledMember(silent);
+    for (const silent of this.presenceTable.takeSilent(own.lastSeenMs - allowanceMs()))
+      evictStalledMember(silent);
   }
 
   private announce(nowMs: number): void {

@@ -147,13 +147,13 @@ export class PaxosCore implements Paxos {
     }
   }
 
-  tick(nowMs: number): void {
+  tick(nowMs: number, allowanceMs = 0): void {
     const { context } = this;
     const { state } = context;
     if (this.isStopped()) return;
     if (nowMs > state.nowMs) state.nowMs = nowMs;
-    electionTick(context);
-    leaderTick(context);
+    electionTick(context, allowanceMs);
+    leaderTick(context, allowanceMs);
     if (state.leadership === undefined) {
       fetchMissing(context);
       requestAdmission(context);

@@ -2,8 +2,10 @@
  * Invariants that hold at every member after every turn. A violation is a bug, and throws
  * InvariantError.
  */
+
 import { assert } from '../../../protocol/core/errors.ts';
 import { ballotMember } from '../../../protocol/core/ids.ts';
+import { ALLOWANCE_TIMEOUTS_MAX } from './model/contract.ts';
 import { valueBytes } from './model/log-view.ts';
 import type { Context } from './model/state.ts';
 
@@ -79,7 +81,7 @@ function checkRole({ state, lifecycle, me, options }: Context): void {
   assert(
     role === 'leading' ||
       state.leader === undefined ||
-      silentMs <= SILENT_TIMEOUTS_MAX * options.timing.electionTimeoutMs,
+      silentMs <= (SILENT_TIMEOUTS_MAX + ALLOWANCE_TIMEOUTS_MAX) * options.timing.electionTimeoutMs,
     `a ${role} member still follows a leader that was silent for ${silentMs} ms`,
   );
   assert(state.greatestBallot >= state.promised, 'a promised ballot was not seen');

@@ -14,6 +14,7 @@ import type { GroupCommit } from '../replication/group-commit.ts';
 import type { ReadIndex } from '../replication/read-index.ts';
 import type { SnapshotManager } from '../replication/snapshot-manager.ts';
 import type { SessionExpiry } from '../sessions/expiry.ts';
+import type { ExtensionProbe } from '../sessions/extension-probe.ts';
 import type { MemberSession } from '../sessions/member-session.ts';
 import type { PendingPings } from '../sessions/pending-pings.ts';
 import type { SessionReporter } from '../sessions/session-reporter.ts';
@@ -31,6 +32,7 @@ export interface Components {
   readonly readIndex: ReadIndex;
   readonly digestCheck: DigestChecker;
   readonly expiry: SessionExpiry;
+  readonly extensionProbe: ExtensionProbe;
   readonly reports: SessionReporter;
   readonly memberSession: MemberSession;
   readonly membership: MembershipManager;

@@ -194,6 +194,7 @@ export class CoordActor implements Actor {
     for (const api of components.clientApis) api.stop();
     components.snapshots.stop();
     components.leaderProbe.stop();
+    components.extensionProbe.stop();
     components.groupCommit.reset();
     const { role, leaderBallot } = components.paxos.status();
     // The next leader completes this leader's proposals, and the other members resend what they

@@ -30,6 +30,7 @@ import { GroupCommit } from '../replication/group-commit.ts';
 import { ReadIndex } from '../replication/read-index.ts';
 import { SnapshotManager } from '../replication/snapshot-manager.ts';
 import { SessionExpiry } from '../sessions/expiry.ts';
+import { ExtensionProbe } from '../sessions/extension-probe.ts';
 import { MemberSession } from '../sessions/member-session.ts';
 import { PendingPings } from '../sessions/pending-pings.ts';
 import { SessionReporter } from '../sessions/session-reporter.ts';
@@ -138,6 +139,8 @@ export function wireComponents(deps: WiringDeps): Components {
     tree,
     send: (to, message) => peers.send(to, message),
     evictStalledMember: (silent) => peers.evictStalledMember(silent, member),
+    // The padding of a needless eviction can stall a busy NATS server for seconds.
+    allowanceMs: () => 4 * ticker.allowanceMs,
   });
   const leaderProbe = new LeaderProbe({
     transport: ports.transport,
@@ -245,6 +248,14 @@ export function wireComponents(deps: WiringDeps): Components {
   const firstTag = Math.floor(random.next() * 2 ** 32);
   const outbox = new Outbox(member, runId, firstTag, messageBytesMax);
   const inbox = new Inbox(injectedBugs, messageBytesMax);
+  const expiry: SessionExpiry = new SessionExpiry(
+    timing.housekeepingMs * 2 + timing.electionTimeoutMs,
+    expiryGraceMs(timing.housekeepingMs, timing.heartbeatMs),
+    (session, step) => extensionProbe.send(session, step),
+  );
+  const extensionProbe = new ExtensionProbe(ports.transport, subjects, (session, step) =>
+    expiry.onExtensionDeclined(session, step),
+  );
   return {
     chart,
     paxos,
@@ -264,10 +275,8 @@ export function wireComponents(deps: WiringDeps): Components {
       format: DIGEST_FORMAT,
       members: () => tree().configuration.members.map(({ id }) => id),
     }),
-    expiry: new SessionExpiry(
-      timing.housekeepingMs * 2 + timing.electionTimeoutMs,
-      expiryGraceMs(timing.housekeepingMs, timing.heartbeatMs),
-    ),
+    expiry,
+    extensionProbe,
     memberSession,
     membership,
     leaderProbe,

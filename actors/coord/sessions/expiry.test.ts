@@ -33,7 +33,10 @@ function world(count: number, timeoutMs: (index: number) => number = () => 2000,
       }
     },
   };
-  const expiry = new SessionExpiry(1000, graceMs);
+  /** The steps of extension that clients have asked for. */
+  const wanted = { steps: 0 };
+  const probes: [SessionId, number][] = [];
+  const expiry = new SessionExpiry(1000, graceMs, (id, step) => probes.push([id, step]));
   expiry.reset(0);
   /** Checks every 200 ms, and returns the expired ids with their times. */
   const run = (fromMs: number, toMs: number, each: (nowMs: number) => void = () => undefined) => {
@@ -41,10 +44,12 @@ function world(count: number, timeoutMs: (index: number) => number = () => 2000,
     for (let nowMs = fromMs; nowMs <= toMs; nowMs += 200) {
       each(nowMs);
       for (const { id } of expiry.collectExpired(state, nowMs)) due.push([id, nowMs]);
+      for (const [id, step] of probes.splice(0))
+        if (step > wanted.steps) expiry.onExtensionDeclined(id, step);
     }
     return due;
   };
-  return { known, put, looks, expiry, run };
+  return { known, put, looks, expiry, run, wanted };
 }
 
 describe('session expiry', () => {
@@ -66,6 +71,26 @@ describe('session expiry', () => {
       [idOf(0), 2200],
       [idOf(1), 2600],
     ]);
+  });
+
+  it.each([
+    [3, 5200],
+    [100, 10_200],
+  ])('is extended for a client of ours that wants %i steps, within a limit', (steps, atMs) => {
+    const { run, known, wanted } = world(2);
+    known.set(idOf(0), { ...known.get(idOf(0))!, clientNumbered: true });
+    wanted.steps = steps;
+    expect(run(0, atMs).findLast(([id]) => id === idOf(0))).toEqual([idOf(0), atMs]);
+  });
+
+  it('is not extended further once the client is gone, whatever it got in an earlier silence', () => {
+    const { run, known, wanted, expiry } = world(1);
+    known.set(idOf(0), { ...known.get(idOf(0))!, clientNumbered: true });
+    wanted.steps = 8;
+    expect(run(0, 6000)).toEqual([]);
+    expect(expiry.touch(idOf(0), 6000)).toBe(true);
+    wanted.steps = 0;
+    expect(run(6200, 9000)).toEqual([[idOf(0), 8200]]);
   });
 
   it('does not happen while a session is active, and happens once it is silent', () => {

@@ -4,9 +4,14 @@
  *
  * As in ZooKeeper's `ExpiryQueue`, each session is in the time bucket of its next check, so only
  * sessions that may have expired are examined.
+ *
+ * Shortly before a session of our own client expires, the leader grants it one more step of
+ * extension, and takes that back if the probe shows that the client has not asked for it
+ * (extension-probe.ts). Expiring late is always safe.
  */
 import type { SessionId, SessionIncarnation } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
+import { sessionExtension } from '../../core/session-margins.ts';
 import type { SessionView, ZnodeState } from '../znodes/model/contract.ts';
 
 /** A close that was proposed but not applied is proposed again after this long. */
@@ -16,12 +21,17 @@ const PROPOSE_AGAIN_MS = 5000;
  * delayed.
  */
 const BUCKET_MS = 25;
+/** The probe is sent this long before the expiry, so that its round trip does not delay that. */
+const PROBE_LEAD_MS = 400;
 
 export type KnownSessions = Pick<ZnodeState, 'session' | 'sessions'>;
 
 interface TrackedSession {
   lastSeenMs: number;
   bucket: number;
+  /** The steps of extension granted since `lastSeenMs`, and the most that the client may want. */
+  steps: number;
+  stepsMax: number;
   /** The incarnation whose close was proposed, and when. */
   proposed: { readonly incarnation: SessionIncarnation; readonly atMs: number } | undefined;
 }
@@ -35,12 +45,19 @@ export class SessionExpiry {
   private needsFullScan = true;
   private readonly pauseThresholdMs: number;
   private readonly graceMs: number;
+  private readonly probe: (session: SessionId, step: number) => void;
 
   /**
    * A gap of more than `pauseThresholdMs` between two checks means that this process was paused.
    * `graceMs` is added to the timeout of ZooKeeper clients (actors/core/session-margins.ts).
+   * `probe` leads to a later call of `onExtensionDeclined`, unless the client wants that step.
    */
-  constructor(pauseThresholdMs: number, graceMs: number) {
+  constructor(
+    pauseThresholdMs: number,
+    graceMs: number,
+    probe: (session: SessionId, step: number) => void,
+  ) {
+    this.probe = probe;
     this.pauseThresholdMs = pauseThresholdMs;
     this.graceMs = graceMs;
   }
@@ -71,8 +88,20 @@ export class SessionExpiry {
     const tracked = this.tracked.get(session);
     // A new leader is about to give every untracked session a full timeout.
     if (tracked === undefined) return this.needsFullScan;
-    tracked.lastSeenMs = Math.max(tracked.lastSeenMs, lastSeenMs);
+    if (lastSeenMs > tracked.lastSeenMs) {
+      tracked.lastSeenMs = lastSeenMs;
+      tracked.steps = 0;
+      tracked.stepsMax = sessionExtension.stepsMax;
+    }
     return tracked.proposed === undefined;
+  }
+
+  onExtensionDeclined(session: SessionId, step: number): void {
+    const tracked = this.tracked.get(session);
+    if (tracked === undefined || tracked.steps < step) return;
+    tracked.steps = step - 1;
+    tracked.stepsMax = step - 1;
+    this.schedule(session, tracked, 0);
   }
 
   onSessionEnded(session: SessionId): void {
@@ -110,7 +139,7 @@ export class SessionExpiry {
     return expired;
   }
 
-  /** Whether any session will expire by `atMs` unless it is touched. */
+  /** Whether any session will time out by `atMs` unless it is touched. */
   isAnyDueBy(state: KnownSessions, atMs: number): boolean {
     if (this.needsFullScan) return true;
     for (let bucket = this.nextBucket; bucket <= toBucket(atMs); bucket++)
@@ -131,7 +160,17 @@ export class SessionExpiry {
 
   private isDue(tracked: TrackedSession, session: SessionView, nowMs: number): boolean {
     const { id, incarnation } = session;
-    const endMs = this.computeExpiryMs(tracked, session);
+    const endMs = this.computeExpiryMs(tracked, session) + tracked.steps * sessionExtension.stepMs;
+    if (session.clientNumbered && tracked.steps < tracked.stepsMax) {
+      const isProbeDue = nowMs >= endMs - PROBE_LEAD_MS;
+      if (isProbeDue) this.probe(id, ++tracked.steps);
+      this.schedule(
+        id,
+        tracked,
+        endMs - PROBE_LEAD_MS + (isProbeDue ? sessionExtension.stepMs : 0),
+      );
+      return false;
+    }
     if (nowMs <= endMs) {
       this.schedule(id, tracked, endMs);
       return false;
@@ -154,9 +193,15 @@ export class SessionExpiry {
   }
 
   private track(session: SessionId, lastSeenMs: number, atMs: number): void {
-    const tracked: TrackedSession = { lastSeenMs, bucket: -1, proposed: undefined };
+    const tracked: TrackedSession = {
+      lastSeenMs,
+      bucket: -1,
+      steps: 0,
+      stepsMax: sessionExtension.stepsMax,
+      proposed: undefined,
+    };
     this.tracked.set(session, tracked);
-    this.schedule(session, tracked, atMs);
+    this.schedule(session, tracked, atMs - PROBE_LEAD_MS);
   }
 
   private schedule(session: SessionId, tracked: TrackedSession, atMs: number): void {

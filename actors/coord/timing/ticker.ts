@@ -3,10 +3,14 @@
  * and the housekeeping. An active member ticks twice per heartbeat interval; quiescence.ts
  * schedules the ticks of an idle one.
  */
+import { LocalHealth } from '../../core/local-health.ts';
 import type { Clock, Timer } from '../../ports/actor.ts';
 import type { CoordTiming } from '../config/timing.ts';
-import type { Paxos } from '../paxos/model/contract.ts';
+import { ALLOWANCE_TIMEOUTS_MAX, type Paxos } from '../paxos/model/contract.ts';
 import { PauseAdjustedTime } from './pause-adjusted-time.ts';
+
+/** A leader has more work than a follower, so a busy host pauses it for longer. */
+const ALLOWANCE_FACTOR = 4;
 
 export interface PeriodicWork {
   /** Runs after each tick of the Paxos core, except during quiescence. */
@@ -25,6 +29,7 @@ export interface TickerDeps {
 export class Ticker {
   readonly time: PauseAdjustedTime;
   private readonly deps: TickerDeps;
+  private readonly health: LocalHealth;
   private onTimer: (() => void) | undefined;
   private timer: Timer | undefined;
   private dueMs = 0;
@@ -34,6 +39,10 @@ export class Ticker {
 
   constructor(deps: TickerDeps, nowMs: number) {
     this.deps = deps;
+    this.health = new LocalHealth({
+      factor: ALLOWANCE_FACTOR,
+      allowanceMaxMs: ALLOWANCE_TIMEOUTS_MAX * deps.timing.electionTimeoutMs,
+    });
     this.time = new PauseAdjustedTime(nowMs);
     this.lastHousekeepingMs = nowMs;
     this.lastLeaderContactMs = nowMs;
@@ -42,6 +51,11 @@ export class Ticker {
   /** How long no leader has been known, in pause-adjusted time. */
   get withoutLeaderMs(): number {
     return this.time.nowMs - this.lastLeaderContactMs;
+  }
+
+  /** How much longer than usual peers may be silent, given how late the recent ticks were. */
+  get allowanceMs(): number {
+    return this.health.getAllowanceMs(this.deps.clock.monotonicMs());
   }
 
   /** `onTimer` is called whenever a tick is due, and must see to it that the next is scheduled. */
@@ -67,7 +81,7 @@ export class Ticker {
   tickPaxos(stepMaxMs: number): void {
     const { clock, paxos } = this.deps;
     this.time.advance(clock.monotonicMs(), stepMaxMs);
-    paxos.tick(this.time.nowMs);
+    paxos.tick(this.time.nowMs, this.allowanceMs);
     if (paxos.status().leader !== undefined) this.lastLeaderContactMs = this.time.nowMs;
   }
 
@@ -91,7 +105,10 @@ export class Ticker {
     const { clock } = this.deps;
     this.timer?.cancel();
     this.dueMs = dueMs;
-    this.timer = clock.after(Math.max(0, dueMs - clock.monotonicMs()), () => {
+    const scheduledMs = clock.monotonicMs();
+    this.timer = clock.after(Math.max(0, dueMs - scheduledMs), () => {
+      const nowMs = clock.monotonicMs();
+      this.health.record(nowMs - Math.max(dueMs, scheduledMs), nowMs);
       this.timer = undefined;
       this.onTimer?.();
     });

@@ -7,6 +7,7 @@
 import type { AgentId } from '../../../protocol/core/ids.ts';
 import { contains, NOTHING, type Resources } from '../../../protocol/resources/resources.ts';
 import type { TaskReason } from '../../../protocol/tasks/task-states.ts';
+import { LocalHealth } from '../../core/local-health.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { UserStore } from '../auth/user-store.ts';
 import { IDLE_TICKS, type MasterTiming } from '../config/options.ts';
@@ -44,12 +45,14 @@ export interface LivenessMonitorDeps {
 export class LivenessMonitor {
   private readonly deps: LivenessMonitorDeps;
   private readonly removal: RemovalLimiter;
+  private readonly health: LocalHealth;
   private tickedAtMs: number;
   private resentAtMs: number;
 
   constructor(deps: LivenessMonitorDeps) {
     this.deps = deps;
     this.removal = new RemovalLimiter(deps);
+    this.health = new LocalHealth({ factor: 10, allowanceMaxMs: deps.timing.pingTimeoutMs });
     this.tickedAtMs = deps.clock.monotonicMs();
     this.resentAtMs = this.tickedAtMs;
   }
@@ -77,12 +80,16 @@ export class LivenessMonitor {
     // Time during which this process was paused or disconnected does not count against the agents.
     const isCutOff = !this.deps.leader.isReachable();
     const sinceMs = nowMs - this.tickedAtMs;
-    const pausedMs = isCutOff ? sinceMs : Math.max(0, sinceMs - IDLE_TICKS * timing.tickMs);
+    const latenessMs = Math.max(0, sinceMs - IDLE_TICKS * timing.tickMs);
+    const pausedMs = isCutOff ? sinceMs : latenessMs;
     this.tickedAtMs = nowMs;
+    // Agents may share a host that pauses the master.
+    this.health.record(latenessMs, nowMs);
+    const timeoutMs = timing.pingTimeoutMs + this.health.getAllowanceMs(nowMs);
     for (const agent of [...agents.all()]) {
       agent.lastSeenAtMs += pausedMs;
       agent.removeAtMs += pausedMs;
-      if (!isCutOff) this.checkAgent(agent, nowMs);
+      if (!isCutOff) this.checkAgent(agent, nowMs, timeoutMs);
     }
     if (isCutOff) return;
     for (const agent of this.removal.findDue(nowMs)) this.remove(agent);
@@ -117,13 +124,13 @@ export class LivenessMonitor {
     else this.loseContact(agent, 'REASON_AGENT_DISCONNECTED', 'the agent has left');
   }
 
-  private checkAgent(agent: Agent, nowMs: number): void {
+  private checkAgent(agent: Agent, nowMs: number, timeoutMs: number): void {
     const { timing } = this.deps;
     if (!isConnected(agent)) {
       if (agent.chart.state === 'unreachable') this.ping(agent, nowMs);
       return;
     }
-    if (nowMs - agent.lastSeenAtMs > timing.pingTimeoutMs)
+    if (nowMs - agent.lastSeenAtMs > timeoutMs)
       this.loseContact(agent, 'REASON_AGENT_DISCONNECTED', 'the agent does not answer pings');
     else {
       this.ping(agent, nowMs);

@@ -132,6 +132,7 @@ export class Leadership implements ServingLeadership {
       epoch,
       users,
       audit,
+      clock,
       transport,
       log,
       afterCommit: injectedBugs.has('answered-before-written') ? (effect) => effect() : afterCommit,
@@ -178,6 +179,7 @@ export class Leadership implements ServingLeadership {
    */
   endTurn(): void {
     const { kernel } = this;
+    this.natsApi.serveHeld();
     if (kernel.leader.ended || this.messages === undefined || !kernel.writes.canSend()) return;
     kernel.executors.settle();
     kernel.frameworks.settle();

@@ -4,11 +4,14 @@
  */
 import { spawnSync } from 'node:child_process';
 import { accessSync, constants, existsSync, mkdirSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
+import { readPriorityLevels } from '../../basics/cpu-priority.ts';
 import { read, readWords, remove, tryToWrite, write } from './files.ts';
 import { type Hierarchy, parseHierarchies } from './mounts.ts';
 import {
   buildSettings,
+  buildWeight,
   getController,
   type Settings,
   SWAP_FILES,
@@ -37,6 +40,10 @@ const TRIAL_LIMITS = {
   devices: { closed: ['/dev/zero'], given: [] },
 };
 const V2_CONTROLLERS = ['memory', 'cpu', 'pids'] as const;
+/** The cgroup v2 leaf into which the control plane moves. */
+const CONTROL_PLANE_LEAF = 'supervisor';
+/** The kernel's ratio between the cpu weights of two adjacent nice values. */
+const WEIGHT_PER_NICE_LEVEL = 1.25;
 
 /**
  * `name` is a unique name for the trial cgroup. `root` is the cgroup to create it in, relative to
@@ -79,6 +86,10 @@ function probeVersion2(hierarchy: Hierarchy, name: string, root?: string): Probe
       probeController(probed, controller, base, name);
     else errors[controller] = `the controller is not delegated to ${base}`;
   }
+  // Nice values do not count between cgroups, and the leaf is a sibling of the tasks' parent.
+  const cpus = availableParallelism() * WEIGHT_PER_NICE_LEVEL ** readPriorityLevels();
+  for (const [file, value] of buildWeight(2, cpus))
+    tryToWrite(join(base, CONTROL_PLANE_LEAF, file), value);
   return probed;
 }
 
@@ -108,7 +119,7 @@ function vacate(base: string): void {
     read(join(base, 'cgroup.controllers')).trim() === ''
   )
     return;
-  const leaf = join(base, 'supervisor');
+  const leaf = join(base, CONTROL_PLANE_LEAF);
   mkdirSync(leaf, { recursive: true });
   // Repeat, because the processes may fork meanwhile.
   for (let round = 0; round < 10; round++)

@@ -1,7 +1,9 @@
 /** Runs each fetch job in its own process, so that it can be killed wherever it hangs. */
+
 import { fork } from 'node:child_process';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
+import { lowerPriority } from '../../basics/cpu-priority.ts';
 import { getProgramArgs } from '../../process/programs.ts';
 import { sendSignal } from '../linux/signals.ts';
 import type { Job, Report } from './job.ts';
@@ -66,6 +68,7 @@ async function runInWorker(job: Job, { descriptors, signal, began }: RunOptions)
     env: { ...Object.fromEntries(passed), NODE_USE_ENV_PROXY: '1', NODE_USE_SYSTEM_CA: '1' },
     stdio: ['ignore', 'ignore', 'ignore', 'ipc', ...descriptors],
   });
+  lowerPriority(child);
   try {
     await new Promise<void>((resolve, reject) => {
       signal.addEventListener('abort', () => reject(signal.reason));

@@ -3,9 +3,11 @@
  * task's permissions, and a hung file system blocks none of the threads that write the agent's
  * journal.
  */
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { type ErrorBody, MesozooError } from '../../../protocol/core/errors.ts';
 import { getCurrentAccount } from '../../auth/current-account.ts';
+import { lowerPriority } from '../../basics/cpu-priority.ts';
 import { getProgramArgs } from '../../process/programs.ts';
 import { type User, UserResolver } from '../host/users.ts';
 import type { operations } from './operations.ts';
@@ -102,6 +104,7 @@ class Reader {
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     });
+    lowerPriority(this.child);
     this.ended = ended;
     this.child.on('message', (reply: ReaderReply) => this.waiting.get(reply.id)?.(reply));
     this.child.on('error', () => this.end()).on('exit', () => this.end());

@@ -28,6 +28,7 @@ import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
 import { DirectoryProber } from '../file-readers/directory-prober.ts';
 import { listSandboxes, measureSandboxes } from '../host/disk-usage.ts';
 import { type User, type UserLookupResult, UserResolver } from '../host/users.ts';
+import { AutogroupQueue } from '../linux/autogroups.ts';
 import { readBootId, readKernelUnits } from '../linux/proc.ts';
 import { ProcessTable } from '../linux/process-table.ts';
 import { prepareTerminals, resizeTerminal } from '../linux/terminal.ts';
@@ -78,6 +79,7 @@ export class LinuxProcesses implements Processes {
   private readonly adopted: AdoptedProcessPoller;
   protected readonly users = new UserResolver();
   private readonly directories = new DirectoryProber();
+  private readonly autogroups = new AutogroupQueue();
   private readonly wrappers = new WrapperPool();
   /** Keyed by sandbox. */
   private readonly children = new Map<string, Child>();
@@ -332,6 +334,7 @@ export class LinuxProcesses implements Processes {
       started: (record) => {
         const tree = this.getProcessTree(parseStarted(run, record));
         child = { tree };
+        this.autogroups.add(tree);
         this.children.set(sandbox, child);
         done(tree.started.identity);
       },

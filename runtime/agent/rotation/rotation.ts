@@ -2,12 +2,14 @@
  * Implements the OutputRotation port: sends rotator.pl the sandboxes to watch, and the offsets that
  * readers still need.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants, lstatSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Logger } from '../../../actors/ports/actor.ts';
 import type { OutputRotation } from '../../../actors/ports/task-files.ts';
+import { lowerPriority } from '../../basics/cpu-priority.ts';
 import { measureDiskSpace } from '../host/disk-space.ts';
 import { findProgram } from '../linux/programs.ts';
 import { getWorkDirectory } from '../sandbox/runs.ts';
@@ -202,6 +204,7 @@ export class OutputRotator implements OutputRotation {
         FALLOCATE: String(FALLOCATE[process.arch] ?? FALLOCATE_GENERIC),
       },
     });
+    lowerPriority(rotator);
     rotator.on('error', (error) => this.onRotatorExit(error.message));
     rotator
       .on('exit', (status, signal) => this.onRotatorExit(`it exited with ${signal ?? status}`))

@@ -7,6 +7,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { MesozooError } from '../../../protocol/core/errors.ts';
+import { lowerPriority } from '../../basics/cpu-priority.ts';
 import { readBootId } from '../linux/proc.ts';
 import { findProgram } from '../linux/programs.ts';
 import { getKernelNumbers } from './kernel-numbers.ts';
@@ -97,6 +98,8 @@ async function startLauncher(): Promise<Launcher> {
     },
   );
   child.unref();
+  // Every task descends from the launcher.
+  lowerPriority(child);
   await new Promise((done, fail) => child.on('spawn', done).on('error', fail));
   const address = `mesozoo-launcher-${crypto.randomUUID()}`.padEnd(ADDRESS_BYTES, '-');
   const token = crypto.randomUUID();

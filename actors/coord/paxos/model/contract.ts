@@ -168,10 +168,17 @@ export interface PaxosOutput {
   readonly snapshotWanted?: { readonly from: MemberId };
 }
 
+/** The longest allowance for pauses (`Paxos.tick`), in election timeouts. */
+export const ALLOWANCE_TIMEOUTS_MAX = 4;
+
 export interface Paxos {
   receive(message: QuorumMessage): void;
-  /** Must be called at least every `heartbeatMs / 2`. */
-  tick(nowMs: number): void;
+  /**
+   * Must be called at least every `heartbeatMs / 2`. A leader and its followers tolerate each
+   * other's silence for `allowanceMs` beyond the election timeout. That does not delay the election
+   * after `onLeaderGone` or `onLeaderResigned`.
+   */
+  tick(nowMs: number, allowanceMs?: number): void;
   saved(token: number): void;
   /** Returns false, with no effect, if this member does not lead or the window is full. */
   propose(value: Value): boolean;

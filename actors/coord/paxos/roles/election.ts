@@ -9,9 +9,10 @@ import { sendPreVote, startPreVote } from './pre-vote.ts';
 import { resendPrepare } from './prepare.ts';
 import { armElection, electionTimeoutFactor, mayCampaign, stepDown } from './role.ts';
 
-export function electionTick(context: Context): void {
+export function electionTick(context: Context, allowanceMs: number): void {
   const { state, lifecycle, options } = context;
-  const isDue = state.nowMs >= state.electionDeadlineMs;
+  const isDue =
+    state.nowMs >= state.electionDeadlineMs + (state.leader === undefined ? 0 : allowanceMs);
   switch (lifecycle.role()) {
     case 'catchingUp':
     case 'observing':

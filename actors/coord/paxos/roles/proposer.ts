@@ -192,13 +192,13 @@ function decideVoted(context: Context, leadership: Leadership, ballot: Ballot): 
  * Sends heartbeats and resends. Steps down if no majority has replied for an election timeout
  * (etcd's CheckQuorum).
  */
-export function leaderTick(context: Context): void {
+export function leaderTick(context: Context, allowanceMs: number): void {
   const { state, me, options } = context;
   const { leadership } = state;
   if (leadership === undefined) return;
   leadership.lastContactMs.set(me, state.nowMs);
   const contactMs = reachedByMajority(state.configuration, leadership.lastContactMs);
-  if (state.nowMs - contactMs >= options.timing.electionTimeoutMs) {
+  if (state.nowMs - contactMs >= options.timing.electionTimeoutMs + allowanceMs) {
     stepDown(context, 'MAJORITY_LOST');
     return;
   }

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { decode } from '../../../../protocol/core/codec.ts';
 import type { Epoch } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
-import type { Delivery, Endpoint, Transport } from '../../../ports/actor.ts';
+import type { Clock, Delivery, Endpoint, Transport } from '../../../ports/actor.ts';
 import type { Respond } from '../../../shared/scheduler/handlers.ts';
 import { silentLog } from '../../../testing/silent-log.ts';
 import { createSubscription } from '../../../testing/subscription.ts';
@@ -20,6 +20,13 @@ function createDispatcher(maxPayloadBytes = 1000) {
   const waiting: Respond[] = [];
   const effects: (() => void)[] = [];
   let mayServe = true;
+  const timers = new Set<() => void>();
+  const clock = {
+    after: (_: number, handler: () => void) => {
+      timers.add(handler);
+      return { cancel: () => timers.delete(handler) };
+    },
+  } as unknown as Clock;
   const transport = {
     maxPayloadBytes,
     publish: (_: string, payload: Uint8Array) => answers.push(decode(payload).value),
@@ -33,6 +40,7 @@ function createDispatcher(maxPayloadBytes = 1000) {
   const dispatcher = new NatsDispatcher({
     ...forLocalAlone,
     epoch: 7 as Epoch,
+    clock,
     transport,
     log: silentLog,
     afterCommit: (effect) => effects.push(effect),
@@ -49,10 +57,13 @@ function createDispatcher(maxPayloadBytes = 1000) {
   const commit = () => {
     for (const effect of effects.splice(0)) effect();
   };
-  const depose = () => {
-    mayServe = false;
+  const setLease = (isValid: boolean) => {
+    mayServe = isValid;
   };
-  return { dispatcher, send, answers, waiting, commit, depose, handlers, endpoints };
+  const fireTimers = () => {
+    for (const handler of [...timers]) handler();
+  };
+  return { dispatcher, send, answers, waiting, commit, setLease, fireTimers, handlers, endpoints };
 }
 
 test('each leadership has its own queue group', () => {
@@ -96,11 +107,29 @@ test('when the leadership ends, each pending request gets one indefinite error',
   expect(handlers.size).toBe(0);
 });
 
-test('does not reply while another master may be the leader', () => {
-  const { send, waiting, answers, depose } = createDispatcher();
-  depose();
+test('holds requests while another master may be the leader, and serves them if none was', () => {
+  const { dispatcher, send, waiting, answers, setLease, fireTimers } = createDispatcher();
+  setLease(false);
+  send();
+  dispatcher.serveHeld();
+  setLease(true);
   send();
   expect([waiting.length, answers.length]).toEqual([0, 0]);
+  dispatcher.serveHeld();
+  fireTimers();
+  expect([waiting.length, answers.length]).toEqual([2, 0]);
+});
+
+test('a request that is held when the leadership ends is never served, and fails later as indefinite', () => {
+  const { dispatcher, send, waiting, answers, setLease, fireTimers } = createDispatcher();
+  setLease(false);
+  send();
+  dispatcher.end();
+  setLease(true);
+  dispatcher.serveHeld();
+  expect([waiting.length, answers.length]).toEqual([0, 0]);
+  fireTimers();
+  expect(answers).toMatchObject([{ error: { code: 'CONNECTION_LOST', definite: false } }]);
 });
 
 test('during shutdown it accepts no new requests, and is idle once all accepted ones are answered', async () => {

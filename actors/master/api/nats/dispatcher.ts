@@ -25,7 +25,7 @@ import {
   queues,
   type ServiceName,
 } from '../../../../protocol/nats/subjects.ts';
-import type { Delivery, Logger, Subscription, Transport } from '../../../ports/actor.ts';
+import type { Clock, Delivery, Logger, Subscription, Transport } from '../../../ports/actor.ts';
 import { type Caller, requirePermission } from '../../../shared/auth/caller.ts';
 import type {
   DeferredHandler,
@@ -35,6 +35,7 @@ import type {
 } from '../../../shared/scheduler/handlers.ts';
 import type { AuditLog } from '../../auth/audit-log.ts';
 import type { UserStore } from '../../auth/user-store.ts';
+import { HeldRequests } from './held-requests.ts';
 
 /** The destination and format of a reply. */
 interface Waiter {
@@ -57,13 +58,11 @@ export interface NatsDispatcherDeps {
   readonly epoch: Epoch;
   readonly users: Pick<UserStore, 'authenticate'>;
   readonly audit: Pick<AuditLog, 'record'>;
+  readonly clock: Clock;
   readonly transport: Transport;
   readonly log: Logger;
   readonly afterCommit: (effect: () => void) => void;
-  /**
-   * False while another master may be the leader. That master receives the request too, and answers
-   * it.
-   */
+  /** False while another master may be the leader. Requests are then held (held-requests.ts). */
   readonly mayServe: () => boolean;
   /** Complete in a master (see `createHandlers`); tests pass a subset. */
   readonly handlers: Partial<EndpointHandlers>;
@@ -78,9 +77,12 @@ export class NatsDispatcher {
   /** The number of subscriptions that are still draining. */
   private draining = 0;
   private isLeaving = false;
+  private isEnded = false;
+  private readonly held: HeldRequests;
 
   constructor(deps: NatsDispatcherDeps) {
     this.deps = deps;
+    this.held = new HeldRequests(deps.clock);
     this.routes = masterEndpointList.flatMap((endpoint) => {
       const handler = deps.handlers[endpoint.name] as Handler<unknown, object> | undefined;
       return handler === undefined ? [] : [{ ...endpoint, ...toDeferred(handler) }];
@@ -104,9 +106,15 @@ export class NatsDispatcher {
     this.endpoints.push(this.subscribeForUsers());
   }
 
+  /** Drains the subscriptions, because the requests that are under way need an answer too. */
   unregister(): void {
-    for (const endpoint of this.endpoints) endpoint.unsubscribe();
+    for (const endpoint of this.endpoints) endpoint.drain(() => undefined);
     this.endpoints = [];
+  }
+
+  /** Serves the held requests if the lease has been renewed. Called in every turn. */
+  serveHeld(): void {
+    if (!this.held.isEmpty && this.mayServe()) this.held.serveAll();
   }
 
   /**
@@ -127,17 +135,16 @@ export class NatsDispatcher {
 
   /** True when every accepted request has been answered. */
   get isIdle(): boolean {
-    return this.pending.size === 0 && this.draining === 0;
+    return this.pending.size === 0 && this.draining === 0 && this.held.isEmpty;
   }
 
   /** Ends the leadership. The outcome of each pending request is unknown. */
   end(): void {
     this.unregister();
-    const error = new MesozooError(
-      'CONNECTION_LOST',
-      'the master lost its leadership before the outcome was known; retry with the new leader',
-    );
-    for (const waiter of this.pending) this.publishError(waiter, error.toBody());
+    this.isEnded = true;
+    this.held.end();
+    const error = describeLostLeadership();
+    for (const waiter of this.pending) this.publishError(waiter, error);
     this.pending.clear();
   }
 
@@ -159,10 +166,27 @@ export class NatsDispatcher {
     return transport.subscribe(createSubjects(cluster, '*').requests(), receive, { queue });
   }
 
+  private mayServe(): boolean {
+    return !this.isEnded && this.deps.mayServe();
+  }
+
   private receive(route: Route | undefined, owner: string, delivery: Delivery): void {
+    if (this.held.isEmpty && this.mayServe()) {
+      this.serve(route, owner, delivery);
+      return;
+    }
+    const { reply, payload } = delivery;
+    this.held.add({
+      serve: () => this.serve(route, owner, delivery),
+      fail: () => {
+        if (reply !== undefined && isInbox(reply))
+          this.publishError({ reply, format: detectFormat(payload) }, describeLostLeadership());
+      },
+    });
+  }
+
+  private serve(route: Route | undefined, owner: string, delivery: Delivery): void {
     const { reply } = delivery;
-    // Do not reply: a rejection could overtake the reply of the master that executes the request.
-    if (!this.deps.mayServe()) return;
     if (reply !== undefined && !isInbox(reply)) {
       this.deps.log.warn('ignoring a request whose reply subject is not an inbox', {
         subject: delivery.subject,
@@ -278,6 +302,13 @@ export class NatsDispatcher {
   private publishError({ reply, format }: Waiter, error: ErrorBody): void {
     this.deps.transport.publish(reply, encode({ error }, format), { error });
   }
+}
+
+function describeLostLeadership(): ErrorBody {
+  return new MesozooError(
+    'CONNECTION_LOST',
+    'the master lost its leadership before the outcome was known; retry with the new leader',
+  ).toBody();
 }
 
 /** Enforces the `permission` of the endpoint's row. Throws NOT_ALLOWED. */

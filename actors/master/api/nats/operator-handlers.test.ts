@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { policyRequests, roleRequests } from '../../../../protocol/cluster/role-api.ts';
 import { decode, pack } from '../../../../protocol/core/codec.ts';
 import type { Epoch } from '../../../../protocol/core/ids.ts';
-import type { Delivery, Endpoint, Transport } from '../../../ports/actor.ts';
+import type { Clock, Delivery, Endpoint, Transport } from '../../../ports/actor.ts';
 import { silentLog } from '../../../testing/silent-log.ts';
 import { createSubscription } from '../../../testing/subscription.ts';
 import { Operators } from '../../operators/operators.ts';
@@ -43,6 +43,7 @@ function createApi() {
   new NatsDispatcher({
     ...forLocalAlone,
     epoch: 1 as Epoch,
+    clock: {} as Clock,
     transport,
     log: silentLog,
     afterCommit: (effect) => effects.push(effect),
