@@ -107,6 +107,16 @@ test('a prefetched task that is killed never starts, and its series goes on', ()
   expect(listStarted()).toEqual(ids.toSpliced(11, 1));
 });
 
+test('a singleton waits for the prefetched task of its name', () => {
+  const { world, cluster, submit, submitAll, runUntilStarted } = createWorld();
+  const ids = submitAll(withLongTask);
+  runUntilStarted(ids[10]!);
+  world.run(300);
+  const id = submit(SHORT_MS, { name: 'step-10', singleton: true, resources: { cpus: 0, mem: 0 } });
+  world.run(500);
+  expect(cluster.get(id).state).toBe('TASK_QUEUED');
+});
+
 test('a new leader keeps the allocation of a series whose first task has ended', () => {
   const { world, cluster, submitAll, listStarted, runUntilStarted } = createWorld();
   const ids = submitAll(withLongTask);

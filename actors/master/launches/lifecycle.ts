@@ -23,7 +23,7 @@ import type { EventBus } from '../state/event-bus.ts';
 import type { FrameworkStore } from '../state/framework-store.ts';
 import type { LaunchStore } from '../state/launch-store.ts';
 import type { LaunchDispatcher } from './dispatcher.ts';
-import { leaveSeries } from './series.ts';
+import { leaveSeries, passOnAllocations } from './series.ts';
 import type { StatusSender } from './status-sender.ts';
 
 /** The time, reason and other details of a transition. */
@@ -177,8 +177,7 @@ export class LaunchLifecycle {
     agents.unassign(agentId, attemptId);
     const next = leaveSeries(launch);
     if (next !== undefined) {
-      if (allocations.length > 0) next.allocations = allocations;
-      launch.allocations = [];
+      passOnAllocations(ledger, launch, next, this.deps.clock.wallMs());
       return;
     }
     assert(allocations.length > 0, `attempt ${attemptId} must hold resources until it ends`);

@@ -241,7 +241,7 @@ export class LaunchHandler {
       resources,
       role: offer.role,
       user: first.user,
-      kind: first.kind,
+      kind: info.series === undefined ? first.kind : info.name,
       priority: first.priority,
       stagedAtMs: this.deps.clock.wallMs(),
       chart: newLaunchChart(),
