@@ -83,7 +83,17 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<MasterMessages> {
     ping: (message) => registration.ping(message),
     // The device allocator probes the GPUs if needed, and then calls `AttemptManager.launch`.
     launch: (message) => deps.devices.launch(message),
-    kill: ({ attemptId, graceMs }) => attempts.kill(attemptId, graceMs),
+    kill: ({ attemptId, graceMs, cause }) => {
+      const attempt = attempts.get(attemptId);
+      if (attempt !== undefined) attempt.killCause = cause;
+      attempts.kill(attemptId, graceMs);
+    },
+    amend: ({ masterId, attemptId, revision, timeoutMs, isSuspended }) => {
+      if (attempts.isLive(attemptId))
+        attempts.runner.amend(attempts.get(attemptId)!, { revision, timeoutMs, isSuspended }, () =>
+          send(masterId, { type: 'amended', attemptId, revision }),
+        );
+    },
     abandon: ({ attemptId }) => attempts.abandon(attemptId),
     message: ({ attemptId, data }) => attempts.hooks.custom.messageTo(attemptId, data),
     removeVolume: ({ masterId, volumeId }) =>

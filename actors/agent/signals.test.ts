@@ -30,3 +30,33 @@ it('sends the warning signal before the deadline, even across a restart', () => 
   world.run(20_000);
   expect(signals).toEqual(['SIGUSR2', 'SIGTERM']);
 });
+
+it('keeps a raised time limit across a restart, and ignores a stale one', () => {
+  const world = AgentWorld.registered();
+  world.processes.onSignal = () => undefined;
+  world.launch('a.1', { timeoutMs: 60_000, killGraceMs: 30_000 });
+  const attemptId = 'a.1' as AttemptId;
+  world.sendFromMaster({ type: 'amend', attemptId, revision: 2, timeoutMs: 200_000 });
+  world.sendFromMaster({ type: 'amend', attemptId, revision: 1, timeoutMs: 70_000 });
+  world.run(100_000);
+  expect(world.messages('amended')).toMatchObject([{ revision: 2 }]);
+  const { signals } = world.processes.all.get('a.1')!;
+  world.crash();
+  world.restart();
+  world.run(90_000);
+  expect(signals).toEqual([]);
+  world.run(15_000);
+  expect(signals).toEqual(['SIGTERM']);
+});
+
+it('continues a suspended attempt that it kills, so that it can handle SIGTERM', () => {
+  const world = AgentWorld.registered();
+  world.processes.onSignal = () => undefined;
+  world.launch('a.1', { timeoutMs: 60_000 });
+  const attemptId = 'a.1' as AttemptId;
+  world.sendFromMaster({ type: 'amend', attemptId, revision: 1, isSuspended: true });
+  world.run(100_000);
+  world.sendFromMaster({ type: 'kill', attemptId, graceMs: 30_000 });
+  world.run(1_000);
+  expect(world.processes.all.get('a.1')!.signals).toEqual(['SIGSTOP', 'SIGTERM', 'SIGCONT']);
+});

@@ -16,7 +16,15 @@ export interface Inputs {
   readonly merged: string;
 }
 
+/** What ended an attempt from outside, for the `endReport` of its output. */
+export interface EndCauses {
+  readonly stop?: 'request' | 'timeLimit' | 'requeue' | 'preemption';
+  /** The kernel has killed one of its processes for memory. */
+  readonly isOom: boolean;
+}
+
 export interface AttemptExit extends AttemptLocation {
+  readonly causes?: EndCauses | undefined;
   /** Undefined if a signal ended the command. */
   readonly exitCode: number | undefined;
   readonly artifacts?: DeclaredArtifacts | undefined;

@@ -2,6 +2,7 @@
 import { constants } from 'node:os';
 import { resolve } from 'node:path';
 import { LOCAL_USER } from '../../protocol/auth/owners.ts';
+import { getArrayIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
 import { fillPattern } from '../../protocol/tasks/spec/file-patterns.ts';
 import { isFinal, type TaskState } from '../../protocol/tasks/task-states.ts';
 import type { AttemptView, ExplainReply, TaskView } from '../../protocol/tasks/task-views.ts';
@@ -27,11 +28,11 @@ export const stateCodes = {
   NODE_FAIL: 'NF',
   DEADLINE: 'DL',
   OUT_OF_MEMORY: 'OOM',
+  SUSPENDED: 'S',
+  PREEMPTED: 'PR',
   // Accepted in filters, but no job is ever in these states.
   CONFIGURING: 'CF',
-  SUSPENDED: 'S',
   STOPPED: 'ST',
-  PREEMPTED: 'PR',
   REQUEUED: 'RQ',
   BOOT_FAIL: 'BF',
   RESIZING: 'RS',
@@ -60,10 +61,13 @@ const jobStates: Readonly<Record<TaskState, JobState>> = {
   TASK_LOST: 'NODE_FAIL',
 };
 
-export function toJobState({ state, reason }: TaskView): JobState {
+export function toJobState({ state, reason, attempt }: TaskView): JobState {
+  if (state === 'TASK_RUNNING' && attempt?.suspendedAtMs !== undefined) return 'SUSPENDED';
   if (!isFinal(state)) return jobStates[state];
   if (reason === 'REASON_MAX_COMPLETION_TIME_REACHED') return 'TIMEOUT';
   if (reason === 'REASON_CONTAINER_LIMITATION_MEMORY') return 'OUT_OF_MEMORY';
+  if (reason === 'REASON_CONTAINER_PREEMPTED') return 'PREEMPTED';
+  if (reason === 'REASON_AGENT_DRAINING') return 'NODE_FAIL';
   if (reason === 'REASON_DEADLINE_REACHED') return 'DEADLINE';
   return reason === 'REASON_DEPENDENCY_FAILED' ? 'CANCELLED' : jobStates[state];
 }
@@ -106,7 +110,11 @@ export class Job {
   /** See `explainWaiting`. */
   waitingFor: ExplainReply['waitingFor'];
 
-  constructor(task: TaskView, elements?: string, state = toJobState(task)) {
+  /** The array of an element, which alone knows the element's number. */
+  readonly array: TaskView | undefined;
+
+  constructor(task: TaskView, elements?: string, state = toJobState(task), array?: TaskView) {
+    this.array = array;
     this.task = task;
     this.elements = elements;
     this.state = state;
@@ -119,6 +127,14 @@ export class Job {
     if (/^\d+$/.test(elements)) return `${task.number}_${elements}`;
     const atOnce = task.request.array?.atOnce;
     return `${task.number}_[${elements}${atOnce === undefined ? '' : `%${atOnce}`}]`;
+  }
+
+  /** SLURM_JOB_ID. A row of several elements has the number of their array. */
+  get rawId(): number | string {
+    const { task, elements = '', array = task } = this;
+    if (!/^\d+$/.test(elements)) return task.number;
+    if (!array.request.array?.numbered) return this.id;
+    return task.number + 1 + getArrayIndices(array.request.array).positionOf(Number(elements))!;
   }
 
   label(name: LabelName): string | undefined {
@@ -146,7 +162,7 @@ export class Job {
   }
 
   get hasEnded(): boolean {
-    return !['PENDING', 'RUNNING', 'COMPLETING'].includes(this.state);
+    return !['PENDING', 'RUNNING', 'SUSPENDED', 'COMPLETING'].includes(this.state);
   }
 
   get agents(): readonly Pick<AttemptView, 'agentId' | 'hostname'>[] {
@@ -193,12 +209,18 @@ export class Job {
   /** The actual end, or for a running job the time at which its limit expires. */
   get expectedEndMs(): number | undefined {
     const { timeoutSeconds } = this.task.request;
-    return this.endMs ?? (this.startMs && timeoutSeconds && this.startMs + timeoutSeconds * 1000);
+    const fromMs = this.startMs && this.startMs + this.suspendedMs;
+    return this.endMs ?? (fromMs && timeoutSeconds && fromMs + timeoutSeconds * 1000);
+  }
+
+  get suspendedMs(): number {
+    const { suspendedMs = 0, suspendedAtMs } = this.attempt ?? {};
+    return suspendedMs + (suspendedAtMs ? (this.endMs ?? Date.now()) - suspendedAtMs : 0);
   }
 
   get elapsedSeconds(): number {
     const untilMs = this.endMs ?? Date.now();
-    return Math.max(0, Math.floor((untilMs - (this.startMs ?? untilMs)) / 1000));
+    return Math.max(0, Math.floor((untilMs - (this.startMs ?? untilMs) - this.suspendedMs) / 1000));
   }
 
   timeLimit(text: (seconds: number) => string | number): string | number {
@@ -229,8 +251,8 @@ export class Job {
     const pattern = request.output?.[stream] ?? request.output?.stdout;
     const index = Number(this.elements);
     const values = {
-      j: this.id,
-      J: this.id,
+      j: this.rawId,
+      J: this.rawId,
       A: number,
       x: name,
       u: this.user,

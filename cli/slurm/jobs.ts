@@ -3,12 +3,17 @@
  * ones share a row.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import { limits } from '../../protocol/core/limits.ts';
-import { IndexSet, parseIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
+import {
+  getArrayIndices,
+  IndexSet,
+  parseIndices,
+} from '../../protocol/tasks/arrays/index-ranges.ts';
 import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
 import type { TaskView } from '../../protocol/tasks/task-views.ts';
 import { listTasks } from '../tasks/lookup.ts';
-import { failUsage, type SlurmContext } from './command.ts';
+import { failUsage, requestTask, type SlurmContext } from './command.ts';
 import { Job, toJobState } from './job.ts';
 
 export interface JobId {
@@ -58,6 +63,34 @@ export async function findTasksByNumber(
   return tasks;
 }
 
+/**
+ * Returns the jobs' tasks by number, and the ids with each element's own number replaced by its
+ * array and index. An id without a task is unknown.
+ */
+export async function resolveJobIds(
+  call: SlurmContext,
+  given: readonly JobId[],
+): Promise<{ ids: JobId[]; tasks: Map<number, TaskView> }> {
+  const tasks = await findTasksByNumber(call, given);
+  const unknown = given.filter(({ number, elements }) => !tasks.has(number) && !elements);
+  const resolved = new Map<JobId, JobId>();
+  let below: TaskView | undefined;
+  // In descending order, so that one request serves all elements of an array.
+  for (const id of unknown.sort((a, b) => b.number - a.number)) {
+    if (below === undefined || below.number > id.number)
+      [below] = (
+        await requestTask(call, 'list', { order: 'newest', fromNumber: id.number, limit: 1 })
+      ).tasks;
+    if (below === undefined) break;
+    const { number, request, array } = below;
+    const position = id.number - number - 1;
+    if (!request.array?.numbered || position < 0 || position >= array!.elements) continue;
+    tasks.set(number, below);
+    resolved.set(id, { number, elements: String(getArrayIndices(request.array).at(position)) });
+  }
+  return { ids: given.map((id) => resolved.get(id) ?? id), tasks };
+}
+
 export interface JobQuery {
   readonly ids?: readonly JobId[] | undefined;
   readonly names?: readonly string[] | undefined;
@@ -69,10 +102,11 @@ export interface JobQuery {
 
 /** Returns the jobs sorted by number, then by array index. */
 export async function findJobs(call: SlurmContext, query: JobQuery): Promise<Job[]> {
-  const { ids, names, sinceMs } = query;
+  const { names, sinceMs } = query;
+  const { ids, tasks: named } = (query.ids && (await resolveJobIds(call, query.ids))) ?? {};
   const live = { states: taskStates.filter((state) => !isFinal(state)) };
-  const tasks = ids
-    ? (await findTasksByNumber(call, ids)).values()
+  const tasks = named
+    ? [...named.values()].sort((a, b) => a.number - b.number)
     : await listSorted(call, {
         ...(sinceMs === undefined ? live : { sinceMs }),
         ...(names?.length === 1 && { name: toTaskName(names[0]!) }),
@@ -113,31 +147,56 @@ function expandArray(
   isSelected: (index: number) => boolean,
   expandsArrays: boolean,
 ): Job[] {
-  const { elements, expanded, unsuccessfulIndices = '' } = array.array!;
+  const { elements, expanded, unsuccessfulIndices = '', earlyPositions = '' } = array.array!;
+  const early = IndexSet.parse(earlyPositions);
   const indices = parseIndices(array.request.array?.indices ?? `1-${elements}`)!;
   const lost = parseIndices(unsuccessfulIndices.replace(',…', ''));
   const byIndex = new Map(created.map((task) => [Number(task.taskId.split('_').at(-1)), task]));
-  const lastCreated = [...byIndex.keys()].reduce((a, b) => Math.max(a, b), -1);
+  const lastCreated = [...byIndex.keys()]
+    .filter((index) => !early.has(indices.positionOf(index)!))
+    .reduce((a, b) => Math.max(a, b), -1);
   const wasCutShort = isFinal(array.state) && array.state !== 'TASK_FINISHED';
   const jobs: Job[] = [];
   const folded = { CANCELLED: new IndexSet(), PENDING: new IndexSet() };
   const fold = (index: number, state: keyof typeof folded) => {
-    if (expandsArrays) jobs.push(new Job(byIndex.get(index) ?? array, String(index), state));
+    if (expandsArrays) jobs.push(new Job(byIndex.get(index) ?? array, String(index), state, array));
     else folded[state].add(index);
   };
   for (let position = 0; position < elements; position++) {
     const index = indices.at(position);
     if (!isSelected(index)) continue;
     const task = byIndex.get(index);
-    if (task?.attempts === 0 && toJobState(task) === 'PENDING') fold(index, 'PENDING');
-    else if (task !== undefined) jobs.push(new Job(task, String(index)));
-    else if (lost?.positionOf(index) !== undefined || (wasCutShort && index > lastCreated))
+    if (task?.attempts === 0 && toJobState(task) === 'PENDING' && isLikeArray(task, array))
+      fold(index, 'PENDING');
+    else if (task !== undefined) jobs.push(new Job(task, String(index), undefined, array));
+    else if (
+      lost?.positionOf(index) !== undefined ||
+      (wasCutShort && index > lastCreated && !early.has(position))
+    )
       fold(index, 'CANCELLED');
-    else if (index > lastCreated && position >= expanded) fold(index, 'PENDING');
+    else if (index > lastCreated && position >= expanded && !early.has(position))
+      fold(index, 'PENDING');
   }
   for (const state of ['CANCELLED', 'PENDING'] as const)
     if (folded[state].size > 0) jobs.push(new Job(array, folded[state].toString(), state));
   return jobs;
+}
+
+/** An element that was held or changed by itself needs a row of its own. */
+function isLikeArray(element: TaskView, array: TaskView): boolean {
+  const fields = [
+    'name',
+    'queue',
+    'priority',
+    'resources',
+    'labels',
+    'timeoutSeconds',
+    'beginAtMs',
+  ] as const;
+  return (
+    Boolean(element.held) === Boolean(array.array!.held) &&
+    fields.every((field) => isDeepStrictEqual(element.request[field], array.request[field]))
+  );
 }
 
 async function listSorted(call: SlurmContext, filter: object): Promise<TaskView[]> {

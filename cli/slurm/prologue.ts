@@ -19,6 +19,7 @@ import { arrayIndices, count, formatCounts, mebibytes } from './values.ts';
  * variables before it calls srun.
  */
 export const JOB_DIRECTORY_VARIABLE = 'MESOZOO_SLURM_JOB';
+export const SCRIPT_PATH = 'slurm/slurm_script';
 export const JOB_INFO_FILE = 'job.json';
 
 /** The job's parameters that srun needs inside the job. */
@@ -61,7 +62,7 @@ export function buildLaunchFields(job: JobStart): Pick<SubmitInput, 'argv' | 'fi
         ? []
         : [
             {
-              path: 'slurm/slurm_script',
+              path: SCRIPT_PATH,
               dataBase64: Buffer.from(script).toString('base64'),
               executable: true,
             },
@@ -85,17 +86,27 @@ function buildPrologue(job: JobStart): string {
       : `"$${JOB_DIRECTORY_VARIABLE}/slurm_script" "$@"${options.has('input') ? ` <${input}` : ''}`;
   return `${known.join('\n')}
 export ${JOB_DIRECTORY_VARIABLE}="$MESOZOO_SANDBOX/slurm"
-export SLURM_JOB_ID="$MESOZOO_TASK_NUMBER\${MESOZOO_INDEX:+_$MESOZOO_INDEX}"
+export SLURM_JOB_ID="\${MESOZOO_ELEMENT_NUMBER:-$MESOZOO_TASK_NUMBER}"
 export SLURM_JOB_NODELIST="\${MESOZOO_HOSTS:-$HOSTNAME}" SLURMD_NODENAME="$HOSTNAME" SLURM_TASK_PID=$$
 export SLURM_JOBID="$SLURM_JOB_ID" SLURM_NODELIST="$SLURM_JOB_NODELIST" SLURM_JOB_USER="\${USER:-$(id -un)}"
 [ -z "$MESOZOO_INDEX" ] || export SLURM_ARRAY_JOB_ID="$MESOZOO_TASK_NUMBER" SLURM_ARRAY_TASK_ID="$MESOZOO_INDEX"
 [ -z "$MESOZOO_RESTARTS" ] || export SLURM_RESTART_COUNT="$MESOZOO_RESTARTS"
+${buildUpdateLines(job.allocation.nodes)}
 mesozoo_commands=${quoteShellWord(commandsDirectory)}
 [ -d "$mesozoo_commands" ] || mesozoo_commands=$(mesozoo slurm path 2>/dev/null)
 PATH="\${mesozoo_commands:+$mesozoo_commands:}$PATH"
 [ "\${MESOZOO_RANK:-0}" = 0 ] || exec srun --serve-steps
 exec ${command}
 `;
+}
+
+/** Corrects the variables of a job that `scontrol update` has changed. */
+function buildUpdateLines(nodes: number): string {
+  const times = nodes > 1 ? `(x${nodes})` : '';
+  return `[ -z "$MESOZOO_CHANGED_NAME" ] || export SLURM_JOB_NAME="$MESOZOO_CHANGED_NAME"
+[ -z "$MESOZOO_CHANGED_QUEUE" ] || export SLURM_JOB_PARTITION="$MESOZOO_CHANGED_QUEUE"
+[ -z "$MESOZOO_CHANGED_MEM" ] || { export SLURM_MEM_PER_NODE="$MESOZOO_CHANGED_MEM"; unset SLURM_MEM_PER_CPU; }
+[ -z "$MESOZOO_CHANGED_CPUS" ] || export SLURM_CPUS_ON_NODE="$MESOZOO_CHANGED_CPUS" SLURM_JOB_CPUS_PER_NODE="$MESOZOO_CHANGED_CPUS${times}"`;
 }
 
 /**

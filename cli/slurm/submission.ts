@@ -1,6 +1,6 @@
 /** Translates a job of sbatch or srun into a task request, and submits it. */
 import { resolve } from 'node:path';
-import type { DependencyEnd, SubmitInput } from '../../protocol/tasks/task-request.ts';
+import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
 import type { PlanReply, TaskView } from '../../protocol/tasks/task-views.ts';
 import { listAgents } from '../core/agent-lookup.ts';
 import { submitTask } from '../tasks/jobs/run.ts';
@@ -10,9 +10,9 @@ import { failUsage, requestTask, type SlurmContext } from './command.ts';
 import type { Options, Reader } from './getopt.ts';
 import { DISPLAYED_OPTIONS } from './job.ts';
 import { readOptionFile } from './job-options.ts';
-import { findTasksByNumber, parseJobId, toTaskName } from './jobs.ts';
+import { toTaskName } from './jobs.ts';
 import { buildLaunchFields, getPartition, type JobStart } from './prologue.ts';
-
+import { buildDependencies } from './request/dependencies.ts';
 import {
   createTimeReader,
   formatSlurmTime,
@@ -108,7 +108,9 @@ async function buildRequest(call: SlurmContext, submission: Submission): Promise
     ...(options.has('exclusive') && { exclusive: true }),
     ...(options.has('hold') && { held: true }),
     ...times,
-    ...(await buildDependencies(call, options)),
+    ...(options.get('dependency') &&
+      (await buildDependencies(call, options.get('dependency')!, options.has('array')))),
+    failsOnOom: true,
     labels: {
       'slurm.name': name,
       'slurm.command': command,
@@ -183,45 +185,6 @@ const timeoutWarning: Reader<NonNullable<SubmitInput['timeoutWarning']>> = {
     );
   },
 };
-
-const dependencyEnds = new Map<string, DependencyEnd>([
-  ['afterok', 'finished'],
-  ['afternotok', 'failed'],
-  ['afterany', 'ended'],
-  ['aftercorr', 'finished'],
-]);
-
-/**
- * Unsupported dependencies are rejected rather than ignored, because the job would run at the wrong
- * time.
- */
-async function buildDependencies(
-  call: SlurmContext,
-  options: Options,
-): Promise<Partial<SubmitInput>> {
-  const terms = (options.get('dependency') ?? '').split(',').filter(Boolean);
-  let kind = 'afterany';
-  const requested = terms
-    .filter((term) => term !== 'singleton')
-    .flatMap((term) => {
-      const ids = term.split(':');
-      if (!/^\d/.test(term)) kind = ids.shift()!;
-      const when = dependencyEnds.get(kind);
-      if (when === undefined || ids.length === 0 || term.includes('?'))
-        failUsage(
-          `Job dependency problem: "${term}": supported are ${[...dependencyEnds.keys()].join(':ID, ')}:ID and singleton, separated by commas`,
-        );
-      return ids.map((id) => ({ ...parseJobId(id), when, isPaired: kind === 'aftercorr' }));
-    });
-  const tasks = await findTasksByNumber(call, requested);
-  const dependsOn = requested.map(({ number, elements, when, isPaired }) => {
-    const { taskId, array } =
-      tasks.get(number) ?? failUsage(`Job dependency problem: there is no job ${number}`);
-    const which = isPaired && array !== undefined && options.has('array') ? 'same' : elements;
-    return { taskId, when, ...(which !== undefined && { elements: which }) };
-  });
-  return { dependsOn, ...(terms.includes('singleton') && { singleton: true }) };
-}
 
 /** Slurm also prints a job id, but a dry run uses up no task number here. */
 function formatPlan({ runsNow, hostname, summary, expectedStartMs }: PlanReply): string {

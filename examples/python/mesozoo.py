@@ -77,6 +77,8 @@ class Request(TypedDict, total=False):
     cwd: str
     umask: str
     keepsReport: bool
+    failsOnOom: bool
+    dependsOnAny: bool
     files: Sequence[Mapping[str, str | bool]]
     output: Output
     artifacts: Sequence[str]

@@ -9,6 +9,11 @@
  */
 import { assign, setup } from 'xstate';
 
+const requeue = [
+  { guard: 'isHeld', target: '#task.waiting.held', actions: 'refundAttempt' },
+  { target: '#task.waiting.queued', actions: 'refundAttempt' },
+] as const;
+
 export const taskMachine = setup({
   types: {
     context: {} as { attemptsLeft: number; killRequested: boolean; held: boolean },
@@ -16,6 +21,7 @@ export const taskMachine = setup({
     events: {} as
       | { type: 'DEPENDENCIES_FINISHED' }
       | { type: 'DEPENDENCY_FAILED' }
+      | { type: 'DEPENDENCIES_CHANGED' }
       | { type: 'POSTPONED' }
       | { type: 'BEGIN_REACHED' }
       | { type: 'LAUNCHED' }
@@ -69,7 +75,11 @@ export const taskMachine = setup({
   states: {
     waiting: {
       initial: 'blocked',
-      on: { KILL_REQUESTED: '#task.killed', POSTPONED: '.scheduled' },
+      on: {
+        KILL_REQUESTED: '#task.killed',
+        POSTPONED: '.scheduled',
+        DEPENDENCIES_CHANGED: '.blocked',
+      },
       states: {
         blocked: {
           tags: 'TASK_BLOCKED',
@@ -127,14 +137,8 @@ export const taskMachine = setup({
           { guard: 'killWasRequested', target: 'killed' },
           { target: 'waiting.retrying', actions: 'refundAttempt' },
         ],
-        AGENT_LOST: [
-          { guard: 'killWasRequested', target: 'lost' },
-          { target: 'waiting.queued', actions: 'refundAttempt' },
-        ],
-        ATTEMPT_DRAINED: [
-          { guard: 'killWasRequested', target: 'killed' },
-          { target: 'waiting.queued', actions: 'refundAttempt' },
-        ],
+        AGENT_LOST: [{ guard: 'killWasRequested', target: 'lost' }, ...requeue],
+        ATTEMPT_DRAINED: [{ guard: 'killWasRequested', target: 'killed' }, ...requeue],
       },
       states: {
         staging: {
@@ -169,16 +173,18 @@ export const taskMachine = setup({
           entry: 'killAttempt',
           on: { AGENT_UNREACHABLE: 'unreachable' },
         },
-        /** The attempt is being killed. Whatever its result, the task is queued again. */
+        /** The attempt is being killed. Whatever its result, the task is queued again, or held. */
         requeueing: {
           tags: 'TASK_KILLING',
           entry: 'killAttempt',
           on: {
             KILL_REQUESTED: { target: 'killing', actions: 'recordKill' },
-            ATTEMPT_FINISHED: { target: '#task.waiting.queued', actions: 'refundAttempt' },
-            ATTEMPT_FAILED: { target: '#task.waiting.queued', actions: 'refundAttempt' },
-            ATTEMPT_KILLED: { target: '#task.waiting.queued', actions: 'refundAttempt' },
-            ATTEMPT_LOST: { target: '#task.waiting.queued', actions: 'refundAttempt' },
+            HELD: { actions: 'recordHold' },
+            RELEASED: { actions: 'recordRelease' },
+            ATTEMPT_FINISHED: requeue,
+            ATTEMPT_FAILED: requeue,
+            ATTEMPT_KILLED: requeue,
+            ATTEMPT_LOST: requeue,
           },
         },
         unreachable: {

@@ -190,6 +190,7 @@ export const charts: readonly Chart[] = [
     events: {
       DEPENDENCIES_FINISHED: 'every task in `dependsOn` has ended in the required state',
       DEPENDENCY_FAILED: 'a task in `dependsOn` has ended in a state other than the required one',
+      DEPENDENCIES_CHANGED: 'a user has replaced the task’s `dependsOn`',
       POSTPONED: 'no dependency blocks the task, but its start time is in the future',
       BEGIN_REACHED: 'the task’s start time has been reached',
       REQUEUE_REQUESTED: 'a user has requested that the task run again under the same id',

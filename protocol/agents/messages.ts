@@ -149,7 +149,22 @@ const masterMessages = {
     frameworkAccount: optional(longText),
     executor: oneOf<ExecutorName>(['process', 'noop']),
   },
-  kill: { attemptId, graceMs: milliseconds },
+  /** `cause` is only for the task's `endReport`. */
+  kill: {
+    attemptId,
+    graceMs: milliseconds,
+    cause: optional(oneOf(['requeue', 'preemption'] as const)),
+  },
+  /**
+   * Replaces the attempt's time limit, and suspends or resumes it. `isSuspended` is absent if it
+   * never was. Repeated until the agent replies with `amended`; a lower `revision` is stale.
+   */
+  amend: {
+    attemptId,
+    revision: number,
+    timeoutMs: optional(numberIn(0, Number.MAX_VALUE)),
+    isSuspended: optional(flag),
+  },
   /** Kills the attempt without further status updates, because the master has given it up. */
   abandon: { attemptId },
   /** A message from a framework to its custom executor. */
@@ -341,6 +356,8 @@ const agentMessages = {
   /** A message from a custom executor to its framework. */
   message: { attemptId, data: messageData },
   volumeRemoved: { volumeId },
+  /** This revision of `amend`, or a later one, is checkpointed. */
+  amended: { attemptId, revision: number },
   /** An action of a user on the agent's HTTP API, for the audit log. */
   auditEvent: {
     principal: text(256),

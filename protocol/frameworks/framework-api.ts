@@ -17,7 +17,7 @@
  *
  * `EXPLAIN`, `READ_OUTPUT`, `FOLLOW_OUTPUT` and `ATTACH` query a task or request. `EXEC` runs a
  * command inside a running task, like `mz.task.exec`. `SIGNAL` signals a running task, and replies
- * once its agent has done so.
+ * once its agent has done so. `AMEND` changes the time limit of a launched task, or suspends it.
  */
 
 import { z } from 'zod';
@@ -169,6 +169,18 @@ export const frameworkCall = z.discriminatedUnion('type', [
     ...subscribed,
     kill: taskReference.extend({
       kill_policy: z.object({ grace_period: nanoseconds.optional() }).optional(),
+      /** The framework will run the task again. Only the task's `endReport` shows it. */
+      requeues: z.boolean().optional(),
+    }),
+  }),
+  /** Bundled frameworks only. Without `max_completion_time`, the task has no time limit. */
+  z.object({
+    type: z.literal('AMEND'),
+    ...subscribed,
+    amend: z.object({
+      task_id: id,
+      max_completion_time: nanoseconds.optional(),
+      suspended: z.boolean().optional(),
     }),
   }),
   z.object({ type: z.literal('SHUTDOWN'), ...subscribed, shutdown: executorReference }),

@@ -101,6 +101,11 @@ export const taskEndpoints = {
       ...taskFilter,
       order: z.enum(['id', 'oldest', 'newest']).default('id').describe('By id, or by submission'),
       after: taskId.optional().describe('The last id of the previous page'),
+      fromNumber: z
+        .int()
+        .min(1)
+        .optional()
+        .describe('With the order `newest`: starts at this task number, or the next lower one'),
       limit: z
         .int()
         .min(1)
@@ -222,10 +227,11 @@ export const taskEndpoints = {
     webUi: true,
   }),
   /**
-   * For an array, changes its waiting elements. For a running task, only the deadline can change.
+   * A running task accepts only `name`, `labels`, `requeue`, `deadlineAtMs` and `timeoutSeconds`,
+   * which only operators and managers of its role may raise. For an array, changes its elements.
    */
   'task.change': defineEndpoint({
-    description: 'Changes the queue, priority, resources or times of a waiting task.',
+    description: 'Changes the request of a waiting task, or the name and times of a running one.',
     request: z.strictObject({ taskId, changes }),
     reply: replyType<{ taskId: string; state: TaskState }>(),
     permission: 'object',
@@ -235,11 +241,35 @@ export const taskEndpoints = {
   /** The killed attempt does not count toward the retry limit. */
   'task.requeue': defineEndpoint({
     description: 'Stops a running task and queues it again under the same id.',
-    request: z.strictObject({ taskId }),
+    request: z.strictObject({
+      taskId,
+      held: z.boolean().optional().describe('The task then waits until it is released'),
+    }),
     reply: replyType<{ taskId: string; state: TaskState }>(),
     permission: 'object',
     audit: auditTaskId,
     webUi: true,
+  }),
+  /** For operators and managers of the task's role. The task keeps its resources. */
+  'task.suspend': defineEndpoint({
+    description:
+      "Stops a running task's processes and the clock of its time limit, or resumes them.",
+    request: z.strictObject({
+      taskId,
+      suspended: z.boolean().default(true).describe('False resumes the task'),
+    }),
+    reply: replyType<{ taskId: string; state: TaskState }>(),
+    permission: 'object',
+    audit: auditSettings,
+    webUi: false,
+  }),
+  'task.payload': defineEndpoint({
+    description: 'Returns one of the `files` that a task was submitted with.',
+    request: z.strictObject({ taskId, path: z.string().max(limits.pathBytes) }),
+    reply: replyType<{ dataBase64: string }>(),
+    permission: 'object',
+    audit: auditTaskId,
+    webUi: false,
   }),
   /**
    * Fails with NOT_RUNNING for a waiting task. After TIMEOUT, the signal may still have been

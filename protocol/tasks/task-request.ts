@@ -61,7 +61,7 @@ export const gang = z.strictObject({
 });
 export type Gang = z.output<typeof gang>;
 
-const dependencyEnd = z.enum(['finished', 'failed', 'ended']);
+const dependencyEnd = z.enum(['finished', 'failed', 'ended', 'started']);
 export type DependencyEnd = z.output<typeof dependencyEnd>;
 
 export const indicesExpected = `expected indices such as 1-500, 1,3,5-9 or 0-100:10, each once, ${limits.arrayElements} at the most`;
@@ -84,6 +84,10 @@ export const dependency = z.strictObject({
   taskId,
   when: dependencyEnd.default('finished'),
   elements: z.union([z.literal(SAME_ELEMENT), indices]).optional(),
+  /** With SAME_ELEMENT: an element without a counterpart waits for the whole array. */
+  partial: z.boolean().optional(),
+  /** The task begins no earlier than this long after the dependency's start or end. */
+  delaySeconds: z.int().min(0).max(31_536_000).optional(),
 });
 export type Dependency = z.output<typeof dependency>;
 
@@ -92,6 +96,7 @@ export const array = z
     indices: indices.optional(),
     values: z.array(text).min(1).max(limits.arrayElements).optional(),
     atOnce: z.int().min(1).max(limits.arrayElements).optional(),
+    numbered: z.boolean().optional(),
     maxFails: z.int().min(0).max(limits.arrayElements).optional(),
   })
   .refine(
@@ -150,7 +155,7 @@ export const submitRequest = z
     output: outputRequest
       .optional()
       .describe(
-        'Files for `stdout` and `stderr`, relative to the working directory, with sbatch patterns such as `out/%a.txt`; `stdout` alone receives both streams. They are truncated unless `append` is set',
+        'Files for `stdout` and `stderr`, relative to the working directory, with sbatch patterns such as `out/%a.txt`; `stdout` alone receives both streams. They are truncated unless `append` is set. With `reportsEnd`, a last line names a kill or a limit, as in Slurm',
       ),
     artifacts: artifactsRequest
       .optional()
@@ -167,8 +172,9 @@ export const submitRequest = z
       .max(limits.dependenciesPerTask)
       .default([])
       .describe(
-        'Ids of tasks that must finish (TASK_FINISHED) first. In `{taskId, when}`, `when` may also be "failed" (any other final state) or "ended" (any final state). For an array, `elements` is "1-5", or "same" for element-wise dependencies',
+        'Ids of tasks that must finish (TASK_FINISHED) first. In `{taskId, when}`, `when` may also be "failed" (any other final state), "ended" (any final state) or "started", and `delaySeconds` postpones the task further. For an array, `elements` is "1-5", or "same" for element-wise dependencies; with `partial`, an element without a counterpart waits for the whole array',
       ),
+    dependsOnAny: z.boolean().optional().describe('One satisfied entry of `dependsOn` suffices'),
     beginAtMs: wallMs.optional().describe('The earliest start time (ms since 1970)'),
     deadlineAtMs: wallMs
       .optional()
@@ -178,7 +184,7 @@ export const submitRequest = z
       .boolean()
       .optional()
       .describe(
-        'If false, an attempt that is lost with its host counts toward the retry limit; by default the task is requeued',
+        'If false, an attempt that is lost with its host, drained or preempted counts toward the retry limit, and `requeue` is refused; by default the task is requeued',
       ),
     exclusive: z
       .boolean()
@@ -222,7 +228,7 @@ export const submitRequest = z
     array: array
       .optional()
       .describe(
-        'Runs the task once per index ("1-500") or value, at most `atOnce` at a time; `{}` in the command is replaced by the value. When more than `maxFails` elements have failed, the others are killed',
+        'Runs the task once per index ("1-500") or value, at most `atOnce` at a time; `{}` in the command is replaced by the value. When more than `maxFails` elements have failed, the others are killed. With `numbered`, the elements get the task numbers that follow that of the array',
       ),
     gang: gang
       .extend({ endsWithFirst: z.boolean().optional() })
@@ -308,6 +314,12 @@ const amounts = resourceRequest.shape;
 /** Omitted fields keep their value; null clears a time. */
 export const changes = z
   .strictObject({
+    name,
+    labels: requestFields.labels.unwrap(),
+    dependsOn: requestFields.dependsOn.unwrap(),
+    dependsOnAny: z.boolean(),
+    singleton: z.boolean(),
+    requeue: z.boolean(),
     queue: requestFields.queue.unwrap(),
     priority: requestFields.priority.unwrap(),
     resources: z
@@ -328,7 +340,7 @@ export const changes = z
   .partial()
   .refine((fields) => Object.keys(fields).length > 0, 'give at least one field to change')
   .describe(
-    'Fields of the request, and `atOnce` and `maxFails` of an array; null clears a time or `maxFails`',
+    'Fields of the request, and `atOnce` and `maxFails` of an array; null clears a time or `maxFails`, and `labels` are merged',
   );
 export type TaskChanges = z.output<typeof changes>;
 export type ProcessLimits = NonNullable<TaskRequest['limits']>;

@@ -29,6 +29,10 @@ export interface AttemptView extends HealthView {
   readonly used?: Used | undefined;
   /** With `keepsReport`: the report of the last attempt, once it has ended. Of a gang, rank 0's. */
   readonly report?: string | undefined;
+  /** Set while the attempt is suspended. */
+  readonly suspendedAtMs?: number | undefined;
+  /** The length of its earlier suspensions, which do not count toward the time limit. */
+  readonly suspendedMs?: number | undefined;
   /** For a gang, by rank. The fields above then cover all ranks, and name the agent of rank 0. */
   readonly ranks?: readonly RankView[];
 }
@@ -64,6 +68,8 @@ export interface ArrayView {
    * yet.
    */
   readonly expanded: number;
+  /** The positions, from 0, of elements that were created ahead of their turn: `149,200-209`. */
+  readonly earlyPositions?: string;
   readonly unsuccessfulIndices?: string;
   /** No further element starts until the array is released. */
   readonly held?: boolean;

@@ -65,7 +65,10 @@ function checkTask(
       state,
       reason: record.reason,
       exitCode: record.taskExitCode,
-      mayBeKilled: record.isKillRequested || record.request.timeoutSeconds !== undefined,
+      mayBeKilled:
+        record.isKillRequested ||
+        record.request.timeoutSeconds !== undefined ||
+        (record.request.requeue === false && /DRAINING|PREEMPTED/.test(record.reason ?? '')),
     },
     runs,
   );

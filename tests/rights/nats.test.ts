@@ -19,6 +19,7 @@ const rules = {
   owner: { refused: ['nil', 'eve'], allowed: ['ada', 'mia', 'oli'] },
   ownerOrOperator: { refused: ['nil', 'eve', 'mia'], allowed: ['ada', 'oli'] },
   ownerAlone: { refused: ['nil', 'eve', 'mia', 'oli'], allowed: ['ada'] },
+  managers: { refused: ['nil', 'eve', 'ada'], allowed: ['mia', 'oli'] },
   operators: { refused: ['nil', 'eve', 'mia', 'ada'], allowed: ['oli'] },
 } as const;
 type Row = readonly [name: string, rule: keyof typeof rules, request: object];
@@ -67,6 +68,10 @@ const rows: readonly Row[] = [
     (name): Row => [`task.${name}`, 'owner', { taskId: running }],
   ),
   ['task.files', 'ownerOrOperator', { taskId: running }],
+  ['task.payload', 'ownerOrOperator', { taskId: running, path: 'script' }],
+  ['task.suspend', 'managers', { taskId: running, suspended: false }],
+  ['task.change', 'owner', { taskId: running, changes: { timeoutSeconds: 9000 } }],
+  ['task.change', 'managers', { taskId: running, changes: { timeoutSeconds: 9001 } }],
   ['task.attach', 'ownerOrOperator', { taskId: running }],
   ['task.exec', 'ownerOrOperator', { taskId: waiting, command: 'true' }],
   ['task.signal', 'owner', { taskId: waiting, signal: 'SIGUSR1' }],

@@ -2,8 +2,9 @@
  * File handling around an attempt's process: fetches inputs before the start, and stores artifacts
  * after the exit. Most attempts need neither.
  */
+import { withMemoryKill } from '../../../protocol/tasks/text/format-result.ts';
 import type { LaunchFailure } from '../../ports/processes.ts';
-import type { Inputs, TaskFiles } from '../../ports/task-files.ts';
+import type { EndCauses, Inputs, TaskFiles } from '../../ports/task-files.ts';
 import { getTimeoutMs } from '../launch/launch-spec.ts';
 import type { Attempt } from '../model/attempt.ts';
 import type { Status } from '../model/status.ts';
@@ -75,12 +76,21 @@ export function storeResults(
   const artifacts = isTaskRequest(attempt) ? declared : undefined;
   const status = statusNow();
   const isOwnEnd = attempt.stopping === undefined && status.state !== 'TASK_LOST';
-  if (files === undefined || (output ?? artifacts) === undefined || !isOwnEnd) {
+  const causes = output?.endReport && findEndCauses(attempt, status);
+  if (files === undefined || (output ?? artifacts) === undefined || !(isOwnEnd || causes)) {
     done(status);
     return;
   }
   const { exitCode, ...facts } = status;
-  const exit = { attemptId: attempt.attemptId, user, directory, output, artifacts, exitCode };
+  const exit = {
+    attemptId: attempt.attemptId,
+    user,
+    directory,
+    output,
+    exitCode,
+    causes,
+    artifacts: isOwnEnd ? artifacts : undefined,
+  };
   attempt.transfer = files.finalize(exit, (failure) => {
     if (failure === undefined || attempt.stopping !== undefined) done(statusNow());
     else
@@ -92,6 +102,18 @@ export function storeResults(
         message: failure.slice(0, MESSAGE_MAX),
       });
   });
+}
+
+/** Returns undefined if neither a kill nor the memory limit has affected the attempt. */
+function findEndCauses(
+  { stopping, killCause }: Attempt,
+  { message }: Status,
+): EndCauses | undefined {
+  const isOom = withMemoryKill('', message) !== '';
+  if (stopping === undefined) return isOom ? { isOom } : undefined;
+  // The task of an abandoned attempt may be running again, with the same file.
+  if (stopping.cause === 'abandoned') return undefined;
+  return { isOom, stop: stopping.cause === 'timedOut' ? 'timeLimit' : (killCause ?? 'request') };
 }
 
 /** Only submitted tasks may use artifacts. Another framework could name another user's files. */

@@ -26,7 +26,13 @@ import type {
   ProcessBackedExecutor,
 } from '../executors/contract.ts';
 import { getTimeoutMs } from '../launch/launch-spec.ts';
-import { type Attempt, getKillGraceMs, isLive, toTerminalStatus } from '../model/attempt.ts';
+import {
+  type Amendment,
+  type Attempt,
+  getKillGraceMs,
+  isLive,
+  toTerminalStatus,
+} from '../model/attempt.ts';
 import type { AttemptControl } from '../model/attempt-control.ts';
 import { getNeverStartedStatus } from '../model/launch-rejections.ts';
 import { elapsedMs, getMoment, type Moment, type Uptime, withTimes } from '../model/run-time.ts';
@@ -195,10 +201,22 @@ export class AttemptRunner implements AttemptControl {
       this.onExited(attempt, end, reported),
     );
     this.hooks.custom.watched(attempt);
-    const timeoutMs = getTimeoutMs(task.info);
-    if (timeoutMs === undefined) return;
-    const leftMs = timeoutMs - this.getAgeMs(attempt);
-    this.armDeadline(attempt, this.deps.clock.monotonicMs() + leftMs);
+    this.armDeadline(attempt);
+  }
+
+  /**
+   * Applies a new time limit or suspension, and calls `saved` when it is checkpointed. A repeated
+   * amendment repeats its signal, because the agent may have crashed before it sent the first.
+   */
+  amend(attempt: Attempt, amendment: Amendment, saved: () => void): void {
+    if (amendment.revision < (attempt.amendment?.revision ?? 0)) return;
+    const limitMs = getLimitMs(attempt);
+    attempt.amendment = amendment;
+    this.deps.journal.add({ kind: 'amended', attemptId: attempt.attemptId, amendment }, saved);
+    if (attempt.started === undefined || attempt.stopping !== undefined) return;
+    if (amendment.timeoutMs !== limitMs) this.armDeadline(attempt);
+    if (amendment.isSuspended !== undefined)
+      this.forwardSignal(attempt, amendment.isSuspended ? 'SIGSTOP' : 'SIGCONT', 'all');
   }
 
   /** Returns the time since the attempt started, unaffected by changes of the wall clock. */
@@ -234,7 +252,9 @@ export class AttemptRunner implements AttemptControl {
   private onExited(attempt: Attempt, end: ProcessEnd, reported?: Status): void {
     attempt.checks?.stop();
     const written = this.deps.files?.rotation.ended(attempt.attemptId);
-    const statusNow = () => reported ?? toTerminalStatus(end, attempt.stopping, attempt.memMiBMax);
+    const { failsOnOom } = attempt.task!.info.command!;
+    const statusNow = () =>
+      reported ?? toTerminalStatus(end, attempt.stopping, attempt.memMiBMax, failsOnOom);
     storeResults(this.deps.files, attempt, statusNow, (status) => {
       const counted = status.used ? { ...status, used: { ...status.used, ...written } } : status;
       attempt.end = withTimes(counted, end, attempt.started!, this.now());
@@ -278,6 +298,8 @@ export class AttemptRunner implements AttemptControl {
     if (attempt.started === undefined || attempt.stopping?.saved !== true) return;
     if (signal === 'SIGTERM' && this.hooks.custom.shutDown(attempt)) return;
     this.getProcessExecutor(attempt).signal(attempt.started.handle, signal);
+    // A stopped process does not handle SIGTERM.
+    if (attempt.amendment?.isSuspended) this.forwardSignal(attempt, 'SIGCONT', 'all');
   }
 
   private checkpointStopping(attempt: Attempt, reason: Stopping): void {
@@ -303,7 +325,11 @@ export class AttemptRunner implements AttemptControl {
    * An agent that restarts between the warning signal and the deadline sends the warning again (at
    * least once).
    */
-  private armDeadline(attempt: Attempt, atMs: number): void {
+  private armDeadline(attempt: Attempt): void {
+    attempt.deadline?.cancel();
+    const limitMs = getLimitMs(attempt);
+    if (limitMs === undefined) return;
+    const atMs = this.deps.clock.monotonicMs() + limitMs - this.getAgeMs(attempt);
     const awaitEnd = () => this.at(attempt, atMs, () => this.deadlineReached(attempt));
     const warning = attempt.task!.info.completion_warning;
     if (warning === undefined) awaitEnd();
@@ -346,4 +372,8 @@ export class AttemptRunner implements AttemptControl {
     assert(!executor.instant, `${attempt.attemptId} has no process`);
     return executor;
   }
+}
+
+function getLimitMs({ amendment, task }: Attempt): number | undefined {
+  return amendment === undefined ? getTimeoutMs(task!.info) : amendment.timeoutMs;
 }

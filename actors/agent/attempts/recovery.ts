@@ -65,6 +65,7 @@ function recoverLive(
   attempt.stopping = stopping && { ...stopping, saved: true };
   attempt.started = started;
   attempt.allowed = checkpoint.allowed;
+  attempt.amendment = checkpoint.amendment;
   const isInSeries = task.info.series !== undefined;
   if (started !== undefined || !isInSeries) deps.allocate(attempt);
   if (started !== undefined) {
@@ -85,13 +86,14 @@ function recoverLive(
 
 /** Returns the state of an attempt that recovery needs, for a compacted journal. */
 export function toCheckpoint(attempt: Attempt, updates: StatusUpdateManager): CheckpointedAttempt {
-  const { attemptId, task, started, stopping, allowed } = attempt;
+  const { attemptId, task, started, stopping, allowed, amendment } = attempt;
   const lastUpdate = updates.last(attemptId);
   return {
     attemptId,
     task,
     started,
     allowed,
+    amendment,
     stopping: stopping && pickStopping(stopping),
     updates: updates.pending(attemptId),
     ...(lastUpdate !== undefined && { lastUpdate }),

@@ -7,7 +7,7 @@ import type { StatusUpdate } from '../../../protocol/agents/messages.ts';
 import { pack, unpack } from '../../../protocol/core/codec.ts';
 import type { AttemptId } from '../../../protocol/core/ids.ts';
 import { isFinal } from '../../../protocol/tasks/task-states.ts';
-import type { Allowance, StartRecord } from '../model/attempt.ts';
+import type { Allowance, Amendment, StartRecord } from '../model/attempt.ts';
 import type { Stopping } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';
 
@@ -19,6 +19,7 @@ export type JournalRecord =
   | ({ readonly kind: 'started'; readonly attemptId: AttemptId } & StartRecord)
   | ({ readonly kind: 'stopping'; readonly attemptId: AttemptId } & Stopping)
   | { readonly kind: 'allowed'; readonly attemptId: AttemptId; readonly allowed: Allowance }
+  | { readonly kind: 'amended'; readonly attemptId: AttemptId; readonly amendment: Amendment }
   | { readonly kind: 'update'; readonly update: StatusUpdate }
   | { readonly kind: 'acknowledged'; readonly attemptId: AttemptId; readonly number: number }
   | { readonly kind: 'forgotten'; readonly attemptIds: readonly AttemptId[] };
@@ -31,6 +32,7 @@ export interface CheckpointedAttempt {
   readonly started?: StartRecord;
   readonly stopping?: Stopping;
   readonly allowed?: Allowance | undefined;
+  readonly amendment?: Amendment | undefined;
   /** The unacknowledged updates, in order. */
   readonly updates: readonly StatusUpdate[];
   /** The latest update, acknowledged or not. */
@@ -84,6 +86,9 @@ export function replay(records: Iterable<JournalRecord>): Replayed {
       case 'allowed':
         change(record.attemptId, { allowed: record.allowed });
         break;
+      case 'amended':
+        change(record.attemptId, { amendment: record.amendment });
+        break;
       case 'update': {
         const { attemptId } = record.update;
         const updates = attempts.get(attemptId)?.updates ?? [];
@@ -113,12 +118,13 @@ export function replay(records: Iterable<JournalRecord>): Replayed {
 
 /** Returns the minimal records that describe an attempt's current state, for compaction. */
 export function toRecords(attempt: CheckpointedAttempt): JournalRecord[] {
-  const { attemptId, task, started, stopping, allowed, updates, lastUpdate } = attempt;
+  const { attemptId, task, started, stopping, allowed, amendment, updates, lastUpdate } = attempt;
   const records: JournalRecord[] = [
     task === undefined ? { kind: 'refused', attemptId } : { kind: 'launch', task },
   ];
   if (started !== undefined) records.push({ kind: 'started', attemptId, ...started });
   if (allowed !== undefined) records.push({ kind: 'allowed', attemptId, allowed });
+  if (amendment !== undefined) records.push({ kind: 'amended', attemptId, amendment });
   if (stopping !== undefined) records.push({ kind: 'stopping', attemptId, ...stopping });
   if (lastUpdate !== undefined && updates.length === 0)
     records.push(

@@ -1,10 +1,11 @@
 /** The in-memory record of one attempt. Its statechart (`lifecycle`) alone holds its state. */
 
 import type { attemptMachine } from '../../../machines/agent/attempt.ts';
+import type { MasterMessages } from '../../../protocol/agents/messages.ts';
 import type { AttemptId } from '../../../protocol/core/ids.ts';
 import { NOTHING, type Resources } from '../../../protocol/resources/resources.ts';
 import { getTaskGraceMs } from '../../../protocol/tasks/spec/task-info.ts';
-import { formatExitCode } from '../../../protocol/tasks/text/format-result.ts';
+import { formatExitCode, withMemoryKill } from '../../../protocol/tasks/text/format-result.ts';
 import type { Lifecycle } from '../../core/lifecycle.ts';
 import type { ProcessEnd } from '../../ports/processes.ts';
 import type { Moment } from './run-time.ts';
@@ -30,6 +31,9 @@ export interface Allowance {
   readonly disk: number;
 }
 
+/** The master's latest change to a launched attempt. Its time limit replaces that of the task. */
+export type Amendment = Pick<MasterMessages['amend'], 'revision' | 'timeoutMs' | 'isSuspended'>;
+
 /** The health and readiness checks of a running attempt. */
 export interface RunningChecks {
   /** Returns `status` with the current check results. */
@@ -50,6 +54,9 @@ export interface Attempt {
   /** Set for a custom executor once it has had a task. */
   allowed?: Allowance | undefined;
   started?: StartRecord | undefined;
+  amendment?: Amendment | undefined;
+  /** Why the master kills the attempt, if not simply on request. Not checkpointed. */
+  killCause?: MasterMessages['kill']['cause'];
   /** `saved` is true once the stop reason is checkpointed. */
   stopping?: Stopping & { readonly saved: boolean };
   /** The terminal status. Set before the statechart receives the event that ends the attempt. */
@@ -84,6 +91,7 @@ export function toTerminalStatus(
   end: ProcessEnd,
   stopping: Stopping | undefined,
   memMiBSeen = 0,
+  failsOnOom = false,
 ): Status {
   const { cpuSeconds, memBytesMax = 0, limitation } = end.kind === 'vanished' ? {} : end;
   // The kernel reports the peak of the largest process. The peak of all processes together is known
@@ -97,24 +105,37 @@ export function toTerminalStatus(
       used: { cpuSeconds, ...(memMiB > 0 && { memMiB }) },
     }),
   };
-  if (stopping?.verdict !== undefined) return { ...stopping.verdict, ...details };
+  // A task that waits for its killed child may hang until something else ends it.
+  const explain = (message = '') => withMemoryKill(message, limitation?.message);
+  if (stopping?.verdict !== undefined)
+    return {
+      ...stopping.verdict,
+      ...(limitation && { message: explain(stopping.verdict.message) }),
+      ...details,
+    };
   if (stopping?.cause === 'timedOut')
     return {
       state: 'TASK_FAILED',
       reason: 'REASON_MAX_COMPLETION_TIME_REACHED',
-      message: 'Command ran longer than its timeout',
+      message: explain('Command ran longer than its timeout'),
       ...details,
     };
   if (stopping !== undefined)
     return {
       state: 'TASK_KILLED',
       reason: 'REASON_TASK_KILLED',
-      message:
+      message: explain(
         stopping.cause === 'agentShutdown' ? 'The agent was stopped' : `Command ${formatExit(end)}`,
+      ),
       ...details,
     };
   if (limitation !== undefined && details.exitCode !== 0)
     return { state: 'TASK_FAILED', ...limitation, ...details };
+  if (failsOnOom && limitation?.reason === 'REASON_CONTAINER_LIMITATION_MEMORY') {
+    // Omit exit code 0, which tools would read as success.
+    const { exitCode: _, ...facts } = details;
+    return { state: 'TASK_FAILED', ...limitation, ...facts };
+  }
   switch (end.kind) {
     case 'exited':
       if (end.exitCode === 0)

@@ -192,13 +192,27 @@ export class Scheduler {
    */
   kill(
     taskId: Id,
-    options: { graceSeconds?: number } = {},
+    options: { graceSeconds?: number; requeues?: boolean } = {},
     callback?: ReplyCallback<'KILL'>,
   ): void {
-    const { graceSeconds } = options;
+    const { graceSeconds, requeues } = options;
     const kill_policy = graceSeconds !== undefined && { grace_period: nanoseconds(graceSeconds) };
-    const kill = { task_id: taskId, ...(kill_policy && { kill_policy }) };
+    const kill = {
+      task_id: taskId,
+      ...(kill_policy && { kill_policy }),
+      ...(requeues && { requeues }),
+    };
     this.call({ type: 'KILL', kill }, callback);
+  }
+
+  /** Bundled frameworks only: replaces a task's time limit, and suspends or resumes it. */
+  amend(taskId: Id, timeoutSeconds: number | undefined, suspended: boolean | undefined): void {
+    const max_completion_time =
+      timeoutSeconds === undefined ? undefined : nanoseconds(timeoutSeconds);
+    this.call(
+      { type: 'AMEND', amend: { task_id: taskId, max_completion_time, suspended } },
+      undefined,
+    );
   }
 
   /**

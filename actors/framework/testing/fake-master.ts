@@ -223,6 +223,7 @@ export class FakeMaster {
         return { subject: `at ${call.attach.task_id.value}` };
       case 'EXEC':
       case 'SIGNAL':
+      case 'AMEND':
       case 'SHUTDOWN':
       case 'MESSAGE':
       case 'REQUEST':

@@ -145,6 +145,10 @@ function createHandlers(deps: AgentInboxDeps): RegisteredHandlers {
       if (epoch === ours) liveness.onStopping(agent);
     },
     message: (message) => deps.executors.forwardToFramework(message),
+    amended: ({ attemptId, revision }, agent) => {
+      const launch = agent.attempts.get(attemptId);
+      if (launch?.amendment?.revision === revision) launch.confirmedRevision = revision;
+    },
     volumeRemoved: ({ agentId, volumeId }) => deps.volumes.onDirectoryRemoved(agentId, volumeId),
     auditEvent: ({ agentId, principal, from, action, attemptId }, agent) => {
       // The event is only the agent's claim, so the audit entry names the agent.

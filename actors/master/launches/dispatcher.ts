@@ -1,5 +1,5 @@
 /**
- * Sends launch and kill messages to agents. A message leaves only after the change that causes it is committed, and is
+ * Sends launch, kill and amend messages to agents. A message leaves only after the change that causes it is committed, and is
  * resent until the agent reports on the attempt.
  */
 import type { ExecutorName, MasterMessageBody } from '../../../protocol/agents/messages.ts';
@@ -11,7 +11,7 @@ import type { SecretManager } from '../auth/secrets/secret-manager.ts';
 import type { UserStore } from '../auth/user-store.ts';
 import type { MasterTiming } from '../config/options.ts';
 import type { Agent } from '../model/agent.ts';
-import { getKillGraceMs, getLaunchOwner, type Launch } from '../model/launch.ts';
+import { getKillGraceMs, getLaunchOwner, type Launch, toAmendMessage } from '../model/launch.ts';
 import type { WriteBatcher } from '../persistence/write-batcher.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
@@ -58,6 +58,24 @@ export class LaunchDispatcher {
     });
   }
 
+  /** Sends the launch's amendment once it is committed. */
+  amend(launch: Launch): void {
+    const message = toAmendMessage(launch);
+    this.deps.writes.afterCommit(() => {
+      launch.committedAmendment = message;
+      this.sendAmendment(launch);
+    });
+  }
+
+  private sendAmendment(launch: Launch): void {
+    const { agentId, committedAmendment, confirmedRevision } = launch;
+    if (committedAmendment === undefined || committedAmendment.revision === confirmedRevision)
+      return;
+    if (!launch.chart.isActive || !this.canSendTo(agentId)) return;
+    launch.dispatchedAtMs = this.deps.clock.monotonicMs();
+    this.deps.messenger.send(agentId, committedAmendment);
+  }
+
   /** Call only after the launch is committed. A launch that was killed meanwhile is not sent. */
   private sendLaunch(launch: Launch): void {
     if (launch.chart.value === 'killing' || launch.executor?.type === 'DEFAULT') return;
@@ -87,11 +105,18 @@ export class LaunchDispatcher {
     const { agentId, attemptId } = launch;
     if (!this.canSendTo(agentId) || launch.executor?.type === 'DEFAULT') return;
     launch.dispatchedAtMs = this.deps.clock.monotonicMs();
-    this.deps.messenger.send(agentId, { type: 'kill', attemptId, graceMs: getKillGraceMs(launch) });
+    const isPreempted = launch.evictionReason === 'REASON_CONTAINER_PREEMPTED';
+    this.deps.messenger.send(agentId, {
+      type: 'kill',
+      attemptId,
+      graceMs: getKillGraceMs(launch),
+      ...(isPreempted && { cause: 'preemption' }),
+      ...(launch.isRequeued && { cause: 'requeue' }),
+    });
   }
 
   /**
-   * Resends the agent's unanswered launch and kill messages that are due; with `atOnce`, all of
+   * Resends the agent's unanswered launch, kill and amend messages that are due; with `atOnce`, all of
    * them.
    */
   resend(agent: Agent, atOnce = false): void {
@@ -102,6 +127,7 @@ export class LaunchDispatcher {
       if (!atOnce && (launch.dispatchedAtMs ?? before) > before) continue;
       if (launch.chart.value === 'killing') this.sendKill(launch);
       else if (launch.updateNumber === 0) this.sendLaunch(launch);
+      else if (launch.amendment !== undefined) this.sendAmendment(launch);
     }
   }
 

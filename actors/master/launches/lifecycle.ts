@@ -14,7 +14,7 @@ import { InspectedCollection } from '../../core/inspected-collection.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';
 import type { Framework } from '../model/framework.ts';
-import type { Launch } from '../model/launch.ts';
+import { getTimeLimitMs, type Launch } from '../model/launch.ts';
 import { type LaunchAction, type LaunchEventType, launchChart } from '../model/launch-chart.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
@@ -111,6 +111,19 @@ export class LaunchLifecycle {
   sendStatus(launch: Launch, details: TransitionDetails): void {
     this.deps.launches.markDirty(launch);
     this.deps.statuses.add(launch, details);
+  }
+
+  /** Replaces the time limit of an active launch, and suspends or resumes it. Idempotent. */
+  amend(launch: Launch, limit: Launch['info']['max_completion_time'], isSuspended?: boolean): void {
+    const { info, amendment } = launch;
+    const hasLimit = limit?.nanoseconds === info.max_completion_time?.nanoseconds;
+    if (hasLimit && isSuspended === amendment?.isSuspended) return;
+    launch.info = { ...info, max_completion_time: limit };
+    for (const allocation of launch.allocations)
+      this.deps.ledger.setRunTime(allocation, launch.stagedAtMs, getTimeLimitMs(launch.info));
+    launch.amendment = { revision: (amendment?.revision ?? 0) + 1, isSuspended };
+    this.deps.launches.markDirty(launch);
+    this.deps.dispatcher.amend(launch);
   }
 
   /** Shortens the grace period of a kill that is in progress. */

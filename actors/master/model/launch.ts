@@ -4,7 +4,12 @@
  */
 
 import { createHash } from 'node:crypto';
-import type { AgentMessages, Membership, StatusUpdate } from '../../../protocol/agents/messages.ts';
+import type {
+  AgentMessages,
+  MasterMessageBody,
+  Membership,
+  StatusUpdate,
+} from '../../../protocol/agents/messages.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import type { AgentId, AttemptId, TaskId } from '../../../protocol/core/ids.ts';
 import type { ExecutorInfo } from '../../../protocol/frameworks/executor-api.ts';
@@ -28,11 +33,19 @@ import type { PastStatus } from './task-snapshot.ts';
  */
 export type EvictionReason = 'REASON_AGENT_DRAINING' | 'REASON_CONTAINER_PREEMPTED';
 
+type AmendMessage = Extract<MasterMessageBody, { type: 'amend' }>;
+
+export interface Amendment {
+  readonly revision: number;
+  readonly isSuspended?: boolean | undefined;
+}
+
 export interface Launch {
   readonly framework: Framework;
   /** The id that agents use. Unlike a task id, it is never reused. */
   readonly attemptId: AttemptId;
-  readonly info: TaskInfo;
+  /** Replaced when the time limit changes. */
+  info: TaskInfo;
   readonly agentId: AgentId;
   readonly resources: Resources;
   /**
@@ -61,6 +74,8 @@ export interface Launch {
   killGraceMs?: number;
   /** Set if the master, not the framework, has killed the task. */
   evictionReason?: EvictionReason | undefined;
+  /** Set once the task was amended after its launch. */
+  amendment?: Amendment | undefined;
   /** Number of statuses so far, from which the next uuid is derived. */
   statusCount: number;
   /** Unacknowledged statuses, oldest first. */
@@ -79,7 +94,13 @@ export interface Launch {
   sinceMs?: number;
   /** Whether the znode is committed. Nothing is sent to the agent before that. */
   isCommitted: boolean;
-  /** Monotonic time of the last launch or kill message. */
+  /** The last committed amendment. A later one may still be lost with this leader. */
+  committedAmendment?: AmendMessage | undefined;
+  /** The last revision that the agent has confirmed to this leader. */
+  confirmedRevision?: number;
+  /** The framework will run the task again after the kill. */
+  isRequeued?: boolean | undefined;
+  /** Monotonic time of the last launch, kill or amend message. */
   dispatchedAtMs?: number;
   /** Monotonic time at which the oldest pending status was last sent. */
   statusSentAtMs?: number;
@@ -107,6 +128,7 @@ export interface LaunchNode {
   readonly agentIp?: string | undefined;
   readonly killGraceMs?: number;
   readonly evictionReason?: EvictionReason | undefined;
+  readonly amendment?: Amendment | undefined;
   readonly statuses: number;
   readonly pending: readonly TaskStatus[];
   readonly history?: readonly (readonly [PastStatus['state'], seconds: number])[] | undefined;
@@ -136,6 +158,7 @@ export function encodeLaunch(launch: Launch): Uint8Array {
     agentIp: launch.agentIp,
     killGraceMs: launch.killGraceMs,
     evictionReason: launch.evictionReason,
+    amendment: launch.amendment,
     statuses: launch.statusCount,
     pending: launch.pending,
     history: launch.history?.map(({ state, timestamp }) => [state, timestamp]),
@@ -187,6 +210,8 @@ export function decodeLaunch(
     agentIp: node.agentIp,
     killGraceMs: node.killGraceMs,
     evictionReason: node.evictionReason,
+    amendment: node.amendment,
+    committedAmendment: toAmendMessage({ attemptId, info: node.info, amendment: node.amendment }),
     statusCount: node.statuses,
     role: node.role,
     user: node.user,
@@ -265,6 +290,23 @@ export function getAttemptIdPrefix(
 /** Returns how long the task may run, if it has a limit. */
 export function getTimeLimitMs({ max_completion_time }: TaskInfo): number | undefined {
   return max_completion_time && Math.round(max_completion_time.nanoseconds / 1e6);
+}
+
+export function toAmendMessage({
+  attemptId,
+  info,
+  amendment,
+}: Pick<Launch, 'attemptId' | 'info' | 'amendment'>): AmendMessage | undefined {
+  if (amendment === undefined) return undefined;
+  const { revision, isSuspended } = amendment;
+  const timeoutMs = getTimeLimitMs(info);
+  return {
+    type: 'amend',
+    attemptId,
+    revision,
+    ...(timeoutMs !== undefined && { timeoutMs }),
+    ...(isSuspended !== undefined && { isSuspended }),
+  };
 }
 
 /** Returns the time between SIGTERM and SIGKILL. */

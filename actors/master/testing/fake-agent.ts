@@ -41,6 +41,7 @@ export class FakeAgent {
   /** One entry for each start of an attempt. */
   readonly started: AttemptId[] = [];
   readonly killed: AttemptId[] = [];
+  readonly amendments: MasterMessages['amend'][] = [];
   readonly removedVolumes: string[] = [];
   readonly abandoned: AttemptId[] = [];
   epoch = 0 as Epoch;
@@ -181,6 +182,10 @@ export class FakeAgent {
         return;
       case 'kill':
         this.kill(message.attemptId, message.graceMs);
+        return;
+      case 'amend':
+        this.amendments.push(message);
+        this.send({ type: 'amended', attemptId: message.attemptId, revision: message.revision });
         return;
       case 'message':
         this.send({ type: 'message', attemptId: message.attemptId, data: message.data });

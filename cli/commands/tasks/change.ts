@@ -79,7 +79,11 @@ export function addChangeOptions(command: Command): Command {
       'kill the other elements when more than this many have failed; or none',
       orNone(parseInteger),
     )
-    .option('--timeout <time>', 'time limit per attempt: 90s, 5m, none', orNone(parseSecondsOption))
+    .option(
+      '--timeout <time>',
+      'time limit per attempt, also if running: 5m, none',
+      orNone(parseSecondsOption),
+    )
     .option('--begin <time>', 'earliest start: 22:00, 2h, now', orNone(createTimeParser('future')))
     .option(
       '--deadline <time>',

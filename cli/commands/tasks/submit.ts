@@ -174,7 +174,7 @@ export function addSubmit(program: Command, deps: CommandDeps): void {
     .option('-q, --queue <queue>', 'queue to submit to (default: "default")')
     .option('--priority <number>', 'priority within the queue; higher goes first', parseInteger)
     .option('--retry <attempts>', 'maximum number of attempts (default: 1)', parseInteger)
-    .option('--no-requeue', 'count an attempt that is lost with its host against --retry')
+    .option('--no-requeue', 'count an attempt that is lost, drained or preempted against --retry')
     .option('--timeout <time>', 'time limit per attempt: 30, 90s, 5m, 1h', parseSecondsOption)
     .option('--notify <url>', 'POST the result to this URL as JSON; the URL is kept secret')
     .passThroughOptions()

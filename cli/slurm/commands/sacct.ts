@@ -106,14 +106,15 @@ async function selectJobs(
 function toAccountingJob(job: Job): Job {
   if (job.state !== 'COMPLETING') return job;
   const isCancelled = job.task.history.at(-1)?.reason === 'REASON_TASK_KILLED';
-  return new Job(job.task, job.elements, isCancelled ? 'CANCELLED' : 'RUNNING');
+  return new Job(job.task, job.elements, isCancelled ? 'CANCELLED' : 'RUNNING', job.array);
 }
 
-function listEarlierRuns({ task, elements, state }: Job): Job[] {
+function listEarlierRuns({ task, elements, state, array }: Job): Job[] {
   const runs = [...(task.earlierAttempts ?? [])];
   if (state === 'PENDING' && task.attempt !== undefined) runs.push(task.attempt);
   return runs.map(
-    (attempt) => new Job({ ...task, attempt, endedAtMs: attempt.endedAtMs! }, elements, 'REQUEUED'),
+    (attempt) =>
+      new Job({ ...task, attempt, endedAtMs: attempt.endedAtMs! }, elements, 'REQUEUED', array),
   );
 }
 
@@ -126,7 +127,7 @@ function truncate(job: Job, { fromMs, untilMs }: TimeWindow): Job {
     attempt: { ...attempt, startedAtMs: clamp(startMs!) },
     ...(endMs && { endedAtMs: clamp(endMs) }),
   };
-  return new Job({ ...task, ...times }, job.elements, job.state);
+  return new Job({ ...task, ...times }, job.elements, job.state, job.array);
 }
 
 function formatFieldNames(options: Options): string[] {

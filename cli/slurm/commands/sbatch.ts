@@ -105,10 +105,11 @@ function buildFields(options: Options, name: string): Partial<SubmitInput> {
   const file = (pattern: string) =>
     fillPattern(pattern, { x: name.replaceAll('%', '%%'), t: 0, n: 0 });
   return {
-    ...(array && { array }),
+    ...(array && { array: { ...array, numbered: true } }),
     ...(options.last('requeue', 'no-requeue')?.name === 'no-requeue' && { requeue: false }),
     output: {
-      stdout: file(options.get('output') ?? 'slurm-%j.out'),
+      stdout: file(options.get('output') ?? (array ? 'slurm-%A_%a.out' : 'slurm-%j.out')),
+      reportsEnd: true,
       ...(options.has('error') && { stderr: file(options.get('error')!) }),
       // Array elements that share a file append to it, unless --open-mode is set.
       ...((options.has('open-mode') || !array) && { append: mode === 'append' }),

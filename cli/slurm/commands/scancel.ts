@@ -3,7 +3,7 @@ import { MesozooError } from '../../../protocol/core/errors.ts';
 import { failUsage, requestTask, type SlurmCommand, type SlurmContext } from '../command.ts';
 import type { Options } from '../getopt.ts';
 import { createJobFilter, Job } from '../job.ts';
-import { findJobs, findTasksByNumber, parseJobIds } from '../jobs.ts';
+import { findJobs, findTasksByNumber, parseJobIds, resolveJobIds } from '../jobs.ts';
 import { signalName } from '../values.ts';
 
 const FILTERS = ['account', 'name', 'jobname', 'me', 'nodelist', 'partition', 'state', 'user'];
@@ -67,8 +67,7 @@ async function selectJobs(
   onUnknownJob: (number: number) => void,
 ): Promise<Job[]> {
   const matches = createJobFilter(options);
-  const ids = parseJobIds(operands);
-  const tasks = await findTasksByNumber(call, ids);
+  const { ids, tasks } = await resolveJobIds(call, parseJobIds(operands));
   for (const { number, elements } of ids)
     if (!tasks.has(number) || (elements && !tasks.get(number)!.array)) onUnknownJob(number);
   const hasElements = ids.some(({ elements }) => elements !== undefined);

@@ -1,6 +1,5 @@
 /** scontrol(1): shows jobs, nodes and settings; holds, releases, requeues and changes jobs. */
 import { limits } from '../../../protocol/core/limits.ts';
-import type { TaskChanges } from '../../../protocol/tasks/task-request.ts';
 import { matchesNodeName } from '../allocation.ts';
 import {
   DEFAULT_PARTITION,
@@ -10,22 +9,15 @@ import {
   type SlurmCommand,
   type SlurmContext,
 } from '../command.ts';
-import { Options } from '../getopt.ts';
+import { writeBatchScript } from '../control/batch-script.ts';
+import { findTargets } from '../control/targets.ts';
+import { updateJobs } from '../control/update.ts';
+import type { Options } from '../getopt.ts';
 import { explainWaiting, type Job } from '../job.ts';
-import { findJobs, findTasksByNumber, parseJobIds } from '../jobs.ts';
+import { findJobs, parseJobIds } from '../jobs.ts';
 import { listNodes, listPartitions, sumNodes } from '../nodes.ts';
 import { KILL_WAIT_SECONDS } from '../submission.ts';
-import {
-  count,
-  createTimeReader,
-  formatSlurmDuration,
-  formatSlurmMemory,
-  formatSlurmTime,
-  hostList,
-  integer,
-  limitSeconds,
-  mebibytes,
-} from '../values.ts';
+import { formatSlurmDuration, formatSlurmMemory, formatSlurmTime, hostList } from '../values.ts';
 import { MIN_JOB_AGE_SECONDS } from './squeue.ts';
 
 /** Lines of `Name=value`. */
@@ -33,7 +25,8 @@ type Description = readonly Readonly<Record<string, string | number | undefined>
 
 export const scontrol: SlurmCommand = {
   usage: `scontrol show job|node|partition|hostnames|config [NAME]
-       scontrol hold|release|requeue JOB...
+       scontrol hold|release|requeue|requeuehold|suspend|resume JOB...
+       scontrol write batch_script JOB [FILE]
        scontrol update JobId=JOB NAME=VALUE...
        scontrol ping`,
   options: 'o|oneliner',
@@ -41,76 +34,53 @@ export const scontrol: SlurmCommand = {
   async run(call, options, [input = '', ...words]) {
     const verb = input.toLowerCase().replace('uhold', 'hold');
     if (verb === 'show') call.print(await show(call, options, words));
-    else if (verb === 'update') await update(call, words);
-    else if (verb === 'requeue') await requeue(call, words);
+    else if (verb === 'update') await updateJobs(call, words);
+    else if (verb === 'write') await writeBatchScript(call, words);
+    else if (verb === 'suspend' || verb === 'resume')
+      await suspend(call, words, verb === 'suspend');
+    else if (verb === 'requeue' || verb === 'requeuehold')
+      await requeue(call, words, verb === 'requeuehold');
     else if (verb === 'hold' || verb === 'release')
-      for (const taskId of await resolveTaskIds(call, words))
+      for (const { taskId } of await findTargets(call, words))
         await requestTask(call, verb, { taskId });
     else if (verb === 'ping') {
       await listPartitions(call);
       call.print([`Slurmctld(primary) at ${(await call.connect()).cluster} is UP`]);
     } else
       failUsage(
-        `invalid keyword "${input}"; supported: show, hold, release, requeue, update and ping`,
+        `invalid keyword "${input}"; supported: show, hold, release, requeue, requeuehold, suspend, resume, update, write and ping`,
       );
   },
 };
 
-async function requeue(call: SlurmContext, words: readonly string[]): Promise<void> {
+async function requeue(call: SlurmContext, words: readonly string[], held: boolean): Promise<void> {
   const jobs = await findJobs(call, { ids: parseJobIds(words) });
   if (jobs.length === 0)
     failUsage('Invalid job id specified, or the job has ended; to run it again, use mesozoo retry');
+  const pinned = jobs.find(({ task }) => task.request.requeue === false);
+  if (pinned !== undefined)
+    failUsage(
+      `Requested operation is presently disabled for job ${pinned.id}, which has --no-requeue; scontrol update JobId=${pinned.id} Requeue=1 allows it`,
+    );
   // Ignore signals from here on: a job that requeues itself gets SIGTERM, and submitit would treat
   // this process's death as a failure.
   call.platform.onInterrupt(() => undefined);
   for (const { task, attempt } of jobs)
-    if (attempt !== undefined) await requestTask(call, 'requeue', { taskId: task.taskId });
+    if (attempt !== undefined) await requestTask(call, 'requeue', { taskId: task.taskId, held });
 }
 
-async function resolveTaskIds(call: SlurmContext, words: readonly string[]): Promise<string[]> {
-  const ids = parseJobIds(words.map((word) => word.replace(/^job(id)?=/i, '')));
-  if (ids.length === 0) failUsage('specify a job id');
-  const tasks = await findTasksByNumber(call, ids);
-  for (const { number } of ids)
-    if (!tasks.has(number)) failUsage(`Invalid job id specified: ${number}`);
-  const elementIds = ids.filter(({ elements }) => elements !== undefined);
-  const elements = await findJobs(call, { ids: elementIds, expandsArrays: true });
-  if (elementIds.length > 0 && (elements.length === 0 || elements.some(({ task }) => task.array)))
-    failUsage(
-      'array elements can be selected only shortly before they start; select the whole array',
-    );
-  const whole = ids
-    .filter((id) => !elementIds.includes(id))
-    .map(({ number }) => tasks.get(number)!);
-  return [...whole, ...elements.map(({ task }) => task)].map(({ taskId }) => taskId);
-}
-
-const changesByName: Readonly<Record<string, (input: Options, name: string) => TaskChanges>> = {
-  Partition: (input, name) => ({ queue: input.get(name) }),
-  Priority: (input, name) => ({ priority: input.read(name, integer) }),
-  Nice: (input, name) => ({ priority: 0 - input.read(name, integer)! }),
-  TimeLimit: (input, name) => ({ timeoutSeconds: input.read(name, limitSeconds) || null }),
-  StartTime: (input, name) => ({ beginAtMs: input.read(name, createTimeReader('future')) }),
-  Deadline: (input, name) => ({ deadlineAtMs: input.read(name, createTimeReader('future')) }),
-  MinMemoryNode: (input, name) => ({ resources: { mem: input.read(name, mebibytes) } }),
-  ArrayTaskThrottle: (input, name) => ({
-    atOnce: input.get(name) === '0' ? limits.arrayElements : input.read(name, count),
-  }),
-};
-
-async function update(call: SlurmContext, words: readonly string[]): Promise<void> {
-  const names = Object.keys(changesByName);
-  const ids = words.filter((word) => /^(job(id)?=|\d)/i.test(word));
-  const changes: TaskChanges = {};
-  for (const word of words.filter((each) => !ids.includes(each) && !/^job(id)?$/i.test(each))) {
-    const [input = '', value = ''] = word.split('=');
-    const name =
-      names.find((each) => each.toLowerCase() === input.toLowerCase()) ??
-      failUsage(`${input} cannot be updated; supported job fields: ${names.join(', ')}`);
-    Object.assign(changes, changesByName[name]!(new Options([{ name, value }]), name));
+async function suspend(
+  call: SlurmContext,
+  words: readonly string[],
+  suspended: boolean,
+): Promise<void> {
+  const targets = await findTargets(call, words);
+  for (const { job } of targets) {
+    if (job.state === 'PENDING') failUsage(`Job is pending execution for job ${job.id}`);
+    if (!suspended && job.state === 'RUNNING' && job.task.array === undefined)
+      failUsage(`Job is not suspended for job ${job.id}`);
   }
-  for (const taskId of await resolveTaskIds(call, ids))
-    await requestTask(call, 'change', { taskId, changes });
+  for (const { taskId } of targets) await requestTask(call, 'suspend', { taskId, suspended });
 }
 
 async function show(
@@ -177,7 +147,7 @@ function describeJob(job: Job): Description {
   const { request, attempts, submittedAtMs, number, taskId } = job.task;
   return [
     {
-      JobId: job.id,
+      JobId: job.rawId,
       ...(job.elements && { ArrayJobId: number, ArrayTaskId: job.elements }),
       JobName: job.name,
     },

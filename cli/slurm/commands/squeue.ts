@@ -10,7 +10,7 @@ import { createQueueFields } from '../fields/queue-fields.ts';
 import { createComparator, formatRows, listFields, parseFormat } from '../formats.ts';
 import type { Options } from '../getopt.ts';
 import { createJobFilter, explainWaiting, type Job } from '../job.ts';
-import { findJobs, findTasksByNumber, parseJobIds } from '../jobs.ts';
+import { findJobs, parseJobIds, resolveJobIds } from '../jobs.ts';
 import { formatSlurmMemory } from '../values.ts';
 import { addVariables, printListing } from './listing.ts';
 
@@ -93,7 +93,7 @@ async function selectJobs(
     expandsArrays: options.has('array') || options.has('array-unique'),
     ...(includesEnded && { sinceMs: ids ? 0 : Date.now() - MIN_JOB_AGE_SECONDS * 1000 }),
   });
-  if (ids?.length === 1 && found.length === 0 && (await findTasksByNumber(call, ids)).size === 0)
+  if (ids?.length === 1 && found.length === 0 && (await resolveJobIds(call, ids)).tasks.size === 0)
     failUsage('Invalid job id specified');
   // No job has a licence or a reservation.
   if (options.last('licenses', 'reservation')) return [];

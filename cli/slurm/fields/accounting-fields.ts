@@ -37,7 +37,7 @@ export function createAccountingFields(options: Options, cluster: string): Accou
     formatTrackedResources(listTrackedResources(job).sort(), formatMemory);
   const fields: AccountingFields<Job> = {
     JobID: [-12, (job) => job.id],
-    JobIDRaw: [-12, (job) => job.id],
+    JobIDRaw: [-12, (job) => job.rawId],
     JobName: [10, (job) => job.name],
     Partition: [10, (job) => job.partition],
     Account: [10, (job) => job.label('account')],

@@ -87,7 +87,7 @@ export function describeQueuedJob(job: Job, cluster: string): object {
     ),
     ...fill(false, 'contiguous reboot'),
     ...fill([], 'flags gres_detail show_flags'),
-    job_id: number,
+    job_id: Number(job.rawId) || number,
     name: job.name,
     job_state: job.state,
     state_reason: job.reason,
@@ -180,7 +180,7 @@ export function describeAccountedJob(job: Job, cluster: string): object {
     microseconds: Math.floor((seconds % 1) * 1e6),
   });
   return {
-    job_id: number,
+    job_id: Number(job.rawId) || number,
     name: job.name,
     state: { current: job.state, reason: job.attempt ? 'None' : job.reason },
     exit_code: describeExit(job.exitCode),

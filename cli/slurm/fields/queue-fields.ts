@@ -52,7 +52,7 @@ const PRIORITY_MAX = 2 ** 32 - 1;
 export function createQueueFields(cluster: string, formatMemory: FormatMemory): Field<Job>[] {
   return [
     ['i', 'JobArrayID', 'JOBID', (job) => job.id, (job) => job.task.number],
-    ['A', 'JobID', 'JOBID', (job) => job.id, (job) => job.task.number],
+    ['A', 'JobID', 'JOBID', (job) => job.rawId, (job) => job.task.number],
     ['F', 'ArrayJobID', 'ARRAY_JOB_ID', (job) => job.task.number],
     ['K', 'ArrayTaskID', 'ARRAY_TASK_ID', (job) => formatElements(job) ?? 'N/A'],
     ['j', 'Name', 'NAME', (job) => job.name],

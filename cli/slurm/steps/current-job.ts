@@ -15,6 +15,7 @@ export interface CurrentJob extends JobInfo {
   readonly number: number;
   /** The array index, if the job is an array element. */
   readonly index: number | undefined;
+  readonly elementNumber?: number | undefined;
   /** Indexed by node. */
   readonly hostnames: readonly string[];
   /**
@@ -30,10 +31,12 @@ export function readCurrentJob(env: Environment): CurrentJob {
   const directory = env[JOB_DIRECTORY_VARIABLE]!;
   return {
     ...(JSON.parse(readFileSync(join(directory, JOB_INFO_FILE), 'utf8')) as JobInfo),
+    ...(env.MESOZOO_CHANGED_CPUS && { cpusPerNode: Math.ceil(Number(env.MESOZOO_CHANGED_CPUS)) }),
     directory,
     taskId: env.MESOZOO_TASK_ID!,
     number: Number(env.MESOZOO_TASK_NUMBER),
     index: env.MESOZOO_INDEX === undefined ? undefined : Number(env.MESOZOO_INDEX),
+    elementNumber: Number(env.MESOZOO_ELEMENT_NUMBER) || undefined,
     hostnames: (env.MESOZOO_HOSTS ?? env.HOSTNAME ?? '').split(','),
     directPorts: env.MESOZOO_RANK_PORTS?.split(';'),
     node: Number(env.MESOZOO_RANK ?? 0),

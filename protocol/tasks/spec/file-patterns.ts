@@ -45,23 +45,26 @@ export interface PatternContext {
   readonly name: string;
   /** Set for an array element. */
   readonly index?: number | undefined;
+  /** Set for an element of a `numbered` array. */
+  readonly elementNumber?: number | undefined;
   readonly rank: number;
   /** Indexed by rank. */
   readonly hostnames: readonly string[];
 }
 
 /**
- * Returns the values for all letters except those of `finishPattern`. Elements share their array's
- * number, so `%j` includes the index: `12_3`.
+ * Returns the values for all letters except those of `finishPattern`. For an element without a
+ * number of its own, `%j` is the array's number and the index: `12_3`.
  */
 export function patternValues({
   number,
   name,
   index,
+  elementNumber,
   rank,
   hostnames,
 }: PatternContext): PatternValues {
-  const job = index === undefined ? number : `${number}_${index}`;
+  const job = elementNumber ?? (index === undefined ? number : `${number}_${index}`);
   const hostname = hostnames[rank]!;
   return {
     j: job,

@@ -12,6 +12,12 @@ export const processSettingFields = {
     .regex(/^0?[0-7]{3}$/, 'three octal digits, for example 022')
     .optional()
     .describe('The file mode creation mask, in octal: `022`'),
+  failsOnOom: z
+    .boolean()
+    .optional()
+    .describe(
+      'The task fails if the kernel kills any of its processes for memory, even if its command then exits with 0',
+    ),
   keepsReport: z
     .boolean()
     .optional()

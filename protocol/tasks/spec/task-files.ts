@@ -19,6 +19,7 @@ export const outputRequest = z
     stdout: filePattern.optional(),
     stderr: filePattern.optional(),
     append: z.boolean().optional(),
+    reportsEnd: z.boolean().optional(),
   })
   .refine(({ stdout, stderr }) => (stdout ?? stderr) !== undefined, {
     message: 'name a file for stdout or stderr',

@@ -52,7 +52,12 @@ export const directoryFingerprintPattern = /^\d+(:-?\d+){2}$/;
 
 /** The agent expands `%u` and `%%` in the path (file-patterns.ts). */
 const outputFile = z.object({ path: text.min(1), append: z.boolean() });
-const outputFiles = z.object({ stdout: outputFile.optional(), stderr: outputFile.optional() });
+const outputFiles = z.object({
+  stdout: outputFile.optional(),
+  stderr: outputFile.optional(),
+  /** If set, `stderr` gets a line with these names when a kill or a limit ends the task. */
+  endReport: z.object({ number: z.int(), hostname: text }).optional(),
+});
 export type OutputFiles = z.output<typeof outputFiles>;
 
 const declaredArtifacts = z.object({

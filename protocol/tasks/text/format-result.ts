@@ -16,6 +16,15 @@ const HINTS: Readonly<Record<number, string>> = {
   127: ' (a program that was not found? Check its name and the PATH)',
 };
 
+/** The messages of runtime/agent/sandbox/limitation.ts, which may follow another message. */
+const MEMORY_KILL = /(Memory limit exceeded|The host ran out of memory).*/;
+
+/** Adds to `text` that a process was killed for memory, if `message` says so. */
+export function withMemoryKill(text: string, message: string | undefined): string {
+  const found = MEMORY_KILL.exec(message ?? '')?.[0];
+  return found === undefined ? text : `${text && `${text}; `}a process was killed: ${found}`;
+}
+
 /** Formats an exit code, with a hint if there is one: `3` or `126 (…)`. */
 export function formatExitCode(exitCode: number): string {
   return `${exitCode}${HINTS[exitCode] ?? ''}`;
@@ -26,8 +35,9 @@ export function formatExitCode(exitCode: number): string {
  * launch. Otherwise returns undefined.
  */
 export function formatCause({ reason, message }: End): string | undefined {
-  if (reason === 'REASON_MAX_COMPLETION_TIME_REACHED') return 'timed out';
-  if (reason === 'REASON_DEADLINE_REACHED') return 'its deadline has passed';
+  if (reason === 'REASON_MAX_COMPLETION_TIME_REACHED') return withMemoryKill('timed out', message);
+  if (reason === 'REASON_DEADLINE_REACHED')
+    return withMemoryKill('its deadline has passed', message);
   return REASONS_WITH_MESSAGE.test(reason ?? '') ? (message ?? reason) : undefined;
 }
 
@@ -38,15 +48,17 @@ export function formatCause({ reason, message }: End): string | undefined {
 export function formatExit(end: End): string | undefined {
   const { signal, exitCode } = end;
   const code = exitCode === undefined ? undefined : `exit code ${formatExitCode(exitCode)}`;
-  return formatCause(end) ?? signal ?? code;
+  const exit = signal ?? code;
+  return formatCause(end) ?? (exit && withMemoryKill(exit, end.message));
 }
 
 /**
- * Formats why a task failed or was killed. Returns an empty string for a task that finished or has
- * not ended.
+ * Formats why a task failed or was killed. Returns an empty string for a task that has not
+ * ended, or that finished without losing a process for memory.
  */
 export function formatFailure(task: TaskSummary): string {
-  if (!isFinal(task.state) || task.state === 'TASK_FINISHED') return '';
+  if (!isFinal(task.state)) return '';
+  if (task.state === 'TASK_FINISHED') return withMemoryKill('', task.message);
   if (task.array !== undefined && task.message !== undefined)
     return formatCause(task) ?? task.message;
   const text = formatExit(task);

@@ -91,6 +91,16 @@ export const operations = {
     return found;
   },
 
+  /** Appends to an existing regular file. A path such as /dev/stderr would not be the task's here. */
+  async append(path: string, text: string): Promise<void> {
+    const file = await open(path, constants.O_WRONLY | constants.O_APPEND | constants.O_NONBLOCK);
+    try {
+      if ((await file.stat()).isFile()) await file.write(text);
+    } finally {
+      await file.close();
+    }
+  },
+
   /**
    * Rejects if a write to this file would fail. The kernel reports write errors only to the writer,
    * so a trial write is made.

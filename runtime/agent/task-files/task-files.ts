@@ -36,6 +36,7 @@ import { adjustReserve } from '../sandbox/disk-reserve.ts';
 import { getWorkDirectory } from '../sandbox/runs.ts';
 import { ArtifactStore } from './artifact-store.ts';
 import { type FileRequester, isTransient, post, RETRY_TIMEOUT_MS, withRetries } from './client.ts';
+import { formatEndReport } from './end-report.ts';
 import { fetchInputs, PARTIAL_SUFFIX } from './inputs.ts';
 import { RevocationChecker } from './revocation-checker.ts';
 import { createSandboxFiles } from './sandbox-files.ts';
@@ -206,7 +207,8 @@ export class LocalTaskFiles implements TaskFiles {
   finalize(exit: AttemptExit, done: (failure: string | undefined) => void): Transfer {
     const { artifacts, exitCode, user } = exit;
     const work = async (signal: AbortSignal) => {
-      await this.checkOutput(exit);
+      await this.reportEnd(exit);
+      if (exit.causes?.stop === undefined) await this.checkOutput(exit);
       if (artifacts === undefined || exitCode !== 0) return;
       const paths = artifacts.paths.map((path) => this.expandPattern(exit, path));
       await this.store.store(
@@ -268,6 +270,17 @@ export class LocalTaskFiles implements TaskFiles {
       );
     });
     return znode.data ?? new Uint8Array(0);
+  }
+
+  /** A file that cannot be written is reported by `checkOutput`, or was removed by the task. */
+  private async reportEnd(exit: AttemptExit): Promise<void> {
+    const { output: { stderr, endReport } = {}, causes, user } = exit;
+    if (!stderr || !endReport || !causes) return;
+    const path = resolve(this.getRoots(exit)[0]!, this.expandPattern(exit, stderr.path));
+    const text = formatEndReport(endReport, causes);
+    await this.readers
+      .forAccount(user)('append', path, text)
+      .catch(() => undefined);
   }
 
   private async checkOutput(exit: AttemptExit): Promise<void> {

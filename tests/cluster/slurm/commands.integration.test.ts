@@ -95,7 +95,7 @@ END
       scancel -b -s USR2 $id; await grep -q passed out
       scontrol requeue $id; await is $id COMPLETED
       cat out`);
-    expect(lines).toEqual(['step', 'script', 'passed', 'again 1']);
+    expect(lines).toEqual(['step', 'script', 'passed', has('DUE TO JOB REQUEUE'), 'again 1']);
   });
 
   it('requeue a job and survive its SIGTERM, even while exiting', async () => {

@@ -1,49 +1,125 @@
-/** Changes the queue, priority, resources, constraints or times of a waiting task. */
+/** Changes the request of a waiting task, or the name, labels and times of a running one. */
 
 import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { TaskChanges } from '../../../../protocol/tasks/task-request.ts';
+import type { TaskId } from '../../../../protocol/core/ids.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import {
+  normalizeDependencies,
+  type TaskChanges,
+  type TaskRequest,
+} from '../../../../protocol/tasks/task-request.ts';
 import type { Clock } from '../../../ports/actor.ts';
+import { type Caller, requirePermission } from '../../../shared/auth/caller.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
-import { applyChanges, validateChanges, validateTimes } from '../model/request.ts';
+import {
+  applyChanges,
+  getElementDependencies,
+  recordChanges,
+  validateChanges,
+  validateTimes,
+} from '../model/request.ts';
 import type { Task } from '../model/task.ts';
+import { validateAcyclic, validateDependencies } from '../store/dependencies.ts';
+import type { TaskStore } from '../store/task-store.ts';
 
 export interface ChangeDeps {
   readonly clock: Clock;
   readonly lifecycle: TaskLifecycle;
+  readonly taskStore: TaskStore;
+  readonly caller: Caller;
 }
 
+const RUNNING_FIELDS = ['name', 'labels', 'requeue', 'deadlineAtMs', 'timeoutSeconds'];
+
 /**
- * For an array, changes all elements that are not running. Throws TASK_ENDED or BAD_REQUEST before
- * changing anything.
+ * For an array, changes its waiting elements, and of its running ones what the caller may change.
+ * Throws TASK_ENDED, NOT_ALLOWED, BAD_REQUEST, PAYLOAD_TOO_LARGE, NO_DEPENDENCY or DEPENDENCY_CYCLE
+ * before changing anything.
  */
-export function changeTask(
-  { clock, lifecycle }: ChangeDeps,
-  task: Task,
-  changes: TaskChanges,
-): Task {
-  const { id, chart, array } = task;
-  const { atOnce, maxFails, ...elementChanges } = changes;
-  const { deadlineAtMs, ...waitingChanges } = elementChanges;
-  if (chart.isFinal) throw new MesozooError('TASK_ENDED', `task ${id} has ended as ${chart.state}`);
-  validateChanges(id, task.request, changes);
-  if (array === undefined && chart.isActive && Object.keys(waitingChanges).length > 0)
-    throw new MesozooError(
-      'BAD_REQUEST',
-      `task ${id} is already running: only its deadline can be changed`,
-    );
-  validateTimes(applyChanges(task.request, changes), clock.wallMs());
-  const elements = [...(array?.live.values() ?? [])];
-  apply(lifecycle, task, changes);
-  for (const element of elements)
-    if (!element.chart.isActive) apply(lifecycle, element, elementChanges);
-    else if (deadlineAtMs !== undefined) apply(lifecycle, element, { deadlineAtMs });
+export function changeTask(deps: ChangeDeps, task: Task, changes: TaskChanges): Task {
+  const { lifecycle, caller } = deps;
+  const { array } = task;
+  validate(deps, task, changes);
+  const apply = (one: Task, some: TaskChanges) => lifecycle.change(one, recordChanges(one, some));
+  const { atOnce, maxFails, ...common } = changes;
+  const running = Object.fromEntries(
+    Object.entries(changes).filter(([field]) => RUNNING_FIELDS.includes(field)),
+  );
+  const elements = [...(array?.live ?? [])];
+  apply(task, changes);
+  for (const [position, element] of elements) {
+    const { chart, request } = element;
+    if (chart.isFinal) continue;
+    if (!chart.isActive) {
+      const dependsOn = getElementDependencies(task.request, array!.elements.at(position));
+      apply(element, { ...common, ...(changes.dependsOn && { dependsOn }) });
+    } else if (raisesLimit(request, changes) && !caller.may('manage', request.queue))
+      // The old limit is recorded, because a new leader derives the request from the array's.
+      apply(element, { ...running, timeoutSeconds: request.timeoutSeconds });
+    else if (Object.keys(running).length > 0) apply(element, running);
+  }
   if (array !== undefined) lifecycle.arrays.advance(task);
   return task;
 }
 
-function apply(lifecycle: TaskLifecycle, task: Task, changes: TaskChanges): void {
-  const { from = task.request, changes: before } = task.changed ?? {};
-  const resources = { ...before?.resources, ...changes.resources };
-  task.changed = { from, changes: { ...before, ...changes, resources } };
-  lifecycle.change(task, applyChanges(task.request, changes));
+function validate(
+  { clock, taskStore, caller }: ChangeDeps,
+  task: Task,
+  changes: TaskChanges,
+): void {
+  const { id, chart, array, request } = task;
+  if (chart.isFinal) throw new MesozooError('TASK_ENDED', `task ${id} has ended as ${chart.state}`);
+  validateChanges(id, request, changes);
+  const next = applyChanges(request, changes);
+  if (array === undefined && chart.isActive) {
+    const field = Object.keys(changes).find((each) => !RUNNING_FIELDS.includes(each));
+    if (field !== undefined)
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `${field}: task ${id} is already running: only its ${RUNNING_FIELDS.join(', ')} can be changed`,
+      );
+    // Backfill has started the task on the strength of its limit.
+    if (raisesLimit(request, changes)) requirePermission(caller, 'manage', request.queue);
+  }
+  validateTimes(next, clock.wallMs());
+  if (
+    Buffer.byteLength(JSON.stringify({ ...task.changed?.changes.labels, ...changes.labels })) >
+    limits.taskRequestBytes
+  )
+    throw new MesozooError(
+      'PAYLOAD_TOO_LARGE',
+      `labels: the changed labels of task ${id} are too large: shorten some`,
+    );
+  if ((changes.dependsOn ?? changes.dependsOnAny) !== undefined)
+    validateNewDependencies(taskStore, task, next);
+}
+
+function validateNewDependencies(taskStore: TaskStore, task: Task, request: TaskRequest): void {
+  if (task.chart.isActive)
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `dependsOn: the array ${task.id} has started: change its waiting elements instead`,
+    );
+  if (getElementDependencies(request, 0).length > limits.arrayDependencies)
+    throw new MesozooError(
+      'PAYLOAD_TOO_LARGE',
+      'dependsOn: too many are element-wise: depend on whole arrays instead',
+    );
+  validateDependencies(taskStore, request);
+  validateAcyclic(taskStore, task, request);
+  for (const { taskId } of normalizeDependencies(request)) {
+    const producer = taskStore.find(taskId as TaskId)!;
+    if (producer.request.artifacts !== undefined && producer.owner !== task.owner)
+      throw new MesozooError(
+        'NOT_ALLOWED',
+        `dependsOn: task ${taskId} of ${producer.owner} would pass on its artifacts: submit a new task instead`,
+      );
+  }
+}
+
+function raisesLimit(
+  { timeoutSeconds: before }: TaskRequest,
+  { timeoutSeconds }: TaskChanges,
+): boolean {
+  return before !== undefined && (timeoutSeconds === null || (timeoutSeconds ?? 0) > before);
 }

@@ -20,8 +20,8 @@ export function killTask(
 }
 
 /**
- * Does nothing if the task is already waiting. Throws TASK_ENDED, or BAD_REQUEST for an array or a
- * task that is being killed.
+ * Does nothing if the task is already waiting. Throws TASK_ENDED, or BAD_REQUEST for an array, a
+ * task that is being killed, or one that must not be requeued.
  */
 export function requeueTask(
   { clock, lifecycle }: { readonly clock: Clock; readonly lifecycle: TaskLifecycle },
@@ -35,6 +35,7 @@ export function requeueTask(
     );
   if (array !== undefined)
     throw new MesozooError('BAD_REQUEST', `task ${id} is an array: specify one of its elements`);
+  requireRequeueable(task);
   if (!chart.isActive || chart.value === 'requeueing') return task;
   if (!lifecycle.accepts(task, 'REQUEUE_REQUESTED'))
     throw new MesozooError(
@@ -43,4 +44,12 @@ export function requeueTask(
     );
   lifecycle.send(task, 'REQUEUE_REQUESTED', { atMs: clock.wallMs(), reason: 'REASON_REQUEUED' });
   return task;
+}
+
+function requireRequeueable({ id, request }: Task): void {
+  if (request.requeue === false)
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `task ${id} was submitted with --no-requeue: change its field "requeue" first`,
+    );
 }

@@ -157,8 +157,8 @@ export function retryEach(
  * Loads the tasks' payloads. After a task has ended, its environment and files are only in its
  * znode.
  */
-function loadPayloads(
-  { client, refuse }: RetryDeps,
+export function loadPayloads(
+  { client, refuse }: Pick<RetryDeps, 'client' | 'refuse'>,
   tasks: readonly Task[],
   onLoaded: (payloads: Payloads) => void,
 ): void {
@@ -296,6 +296,8 @@ function remapDependencies(
       const needed = dependency.elements === SAME_ELEMENT ? array!.indices : dependency.elements;
       const condition = new Condition(on, { ...dependency, elements: needed });
       if (dependency.when !== 'finished' || condition.evaluate() !== 'never') return dependency;
+      if (task.request.dependsOnAny && findSuccessor(taskStore, on) === undefined)
+        return dependency;
       let last = on;
       for (let next = findSuccessor(taskStore, on); next; next = findSuccessor(taskStore, next))
         last = next;

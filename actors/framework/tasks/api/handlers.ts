@@ -17,8 +17,9 @@ import { runBulkAction, scopeToCaller } from '../actions/bulk.ts';
 import { changeTask } from '../actions/change.ts';
 import { holdTask } from '../actions/hold.ts';
 import { killTask, requeueTask } from '../actions/kill.ts';
-import { type RetryDeps, retryBulk, retryTask } from '../actions/retry.ts';
+import { loadPayloads, type RetryDeps, retryBulk, retryTask } from '../actions/retry.ts';
 import { signalTask } from '../actions/signal.ts';
+import { suspendTask } from '../actions/suspend.ts';
 import { grantTaskFiles, listInputs, requireTaskOnHost } from '../files/files.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';
 import { deriveTaskId, generateId } from '../model/identity.ts';
@@ -60,7 +61,7 @@ export function createTaskHandlers(
     health,
   } = framework;
   const { clock, random } = deps.ports;
-  const actionDeps = { clock, lifecycle };
+  const actionDeps = { clock, lifecycle, taskStore };
   /** The master runs in this process and replies synchronously. */
   const explainImpossible = (
     submission: Pick<Task, 'request' | 'owner'>,
@@ -124,6 +125,14 @@ export function createTaskHandlers(
     requireProcessAccess(caller, findTask(taskStore, taskId));
   const findControllable = (caller: Caller, taskId: string) =>
     requireControl(caller, findTask(taskStore, taskId));
+  /** An element that is not a task yet becomes one, so that it can differ from its array. */
+  const findChangeable = (caller: Caller, taskId: string) => {
+    const [, arrayId, index] = /^(.+)_(0|[1-9]\d*)$/.exec(taskId) ?? [];
+    const array = taskStore.get(arrayId as TaskId);
+    if (array !== undefined && taskStore.get(taskId as TaskId) === undefined)
+      lifecycle.arrays.createEarly(requireControl(caller, array), Number(index));
+    return findControllable(caller, taskId);
+  };
   const toStateReply = ({ id, chart }: Task) => ({ taskId: id, state: chart.state });
   return {
     'task.submit': {
@@ -213,15 +222,34 @@ export function createTaskHandlers(
       },
     },
     'task.hold': ({ taskId }, caller) =>
-      toStateReply(holdTask(actionDeps, findControllable(caller, taskId), true)),
+      toStateReply(holdTask(actionDeps, findChangeable(caller, taskId), true)),
     'task.release': ({ taskId }, caller) =>
-      toStateReply(holdTask(actionDeps, findControllable(caller, taskId), false)),
+      toStateReply(holdTask(actionDeps, findChangeable(caller, taskId), false)),
     'task.change': ({ taskId, changes }, caller) => {
       authorizeMove(caller, changes);
-      return toStateReply(changeTask(actionDeps, findControllable(caller, taskId), changes));
+      return toStateReply(
+        changeTask({ ...actionDeps, caller }, findChangeable(caller, taskId), changes),
+      );
     },
-    'task.requeue': ({ taskId }, caller) =>
-      toStateReply(requeueTask(actionDeps, findControllable(caller, taskId))),
+    'task.requeue': ({ taskId, held }, caller) => {
+      const task = requeueTask(actionDeps, findControllable(caller, taskId));
+      return toStateReply(held ? holdTask(actionDeps, task, true) : task);
+    },
+    'task.suspend': ({ taskId, suspended }, caller) =>
+      toStateReply(
+        suspendTask({ ...actionDeps, caller }, findControllable(caller, taskId), suspended),
+      ),
+    'task.payload': {
+      handle: ({ taskId, path }, { caller, respond, refuse }) => {
+        const task = findAccessible(caller, taskId);
+        loadPayloads({ client: deps.client, refuse }, [task], (payloads) => {
+          const { sealed } = payloads.get(task) ?? {};
+          const file = sealed && deps.seal.unseal(sealed)?.files.find((one) => one.path === path);
+          if (file) respond({ dataBase64: file.dataBase64 });
+          else refuse(new MesozooError('NO_FILE', `task ${taskId} was submitted without ${path}`));
+        });
+      },
+    },
     'task.signal': {
       handle: (request, { caller, respond, refuse }) =>
         signalTask(scheduler, findControllable(caller, request.taskId), request, respond, refuse),

@@ -144,10 +144,9 @@ export class WaitRegistry {
     const array = this.taskStore.findIfReadable(arrayId as TaskId);
     const position = array?.array?.elements.positionOf(Number(index));
     if (array?.array === undefined || position === undefined) return undefined;
-    const { next, unsuccessful } = array.array;
     let state: TaskState = 'TASK_QUEUED';
-    if (unsuccessful.has(position)) state = 'TASK_KILLED';
-    else if (position < next) state = 'TASK_FINISHED';
+    if (array.array.unsuccessful.has(position)) state = 'TASK_KILLED';
+    else if (!array.array.isUncreated(position)) state = 'TASK_FINISHED';
     return { taskId, number: array.order, name: array.request.name, state, attempts: 0 };
   }
 }

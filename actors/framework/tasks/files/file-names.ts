@@ -17,6 +17,7 @@ import type { AttemptView } from '../../../../protocol/tasks/task-views.ts';
 /** One rank of one attempt. */
 export interface RankRun {
   readonly number: number;
+  readonly elementNumber?: number | undefined;
   readonly request: TaskRequest;
   readonly attempt: AttemptView;
   readonly rank: number;
@@ -33,12 +34,16 @@ export function resolveOutputFiles(run: RankRun): OutputFiles | undefined {
   return {
     ...(stdout !== undefined && { stdout: file(stdout) }),
     ...(stderr !== undefined && { stderr: file(stderr) }),
+    ...(output.reportsEnd &&
+      run.rank === 0 && {
+        endReport: { number: run.elementNumber ?? run.number, hostname: run.attempt.hostname },
+      }),
   };
 }
 
 export function expandFileName(
   pattern: string,
-  { number, request, attempt, rank }: RankRun,
+  { number, elementNumber, request, attempt, rank }: RankRun,
 ): string {
   const hostnames = (attempt.ranks ?? [attempt]).map(({ hostname }) => hostname);
   const { index, value } = readElement(request);
@@ -47,7 +52,7 @@ export function expandFileName(
   const truncate = (text: string) => text.slice(0, limits.pathBytes + 1);
   const name = fillPattern(
     pattern,
-    patternValues({ number, name: request.name, index, rank, hostnames }),
+    patternValues({ number, elementNumber, name: request.name, index, rank, hostnames }),
   );
   return truncate(
     value === undefined ? name : substituteValue(name, truncate(value).replaceAll('%', '%%')),

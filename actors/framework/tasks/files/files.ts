@@ -114,7 +114,9 @@ export function findProducers(
   { request, element }: Task,
 ): readonly Dependency[] {
   const direct = normalizeDependencies(request).filter(
-    ({ taskId }) => taskStore.findIfReadable(taskId as TaskId)?.request.artifacts !== undefined,
+    ({ taskId, when }) =>
+      when !== 'started' &&
+      taskStore.findIfReadable(taskId as TaskId)?.request.artifacts !== undefined,
   );
   if (element === undefined) return direct;
   const inherited = producersByArray.get(element.array) ?? findProducers(taskStore, element.array);

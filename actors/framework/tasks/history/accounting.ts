@@ -18,7 +18,7 @@ import type { TreeReader } from '../../../client/tree-reader.ts';
 import type { Logger } from '../../../ports/actor.ts';
 import type { Watermark } from '../../../ports/history-store.ts';
 import { sumSpent } from '../model/earlier-attempts.ts';
-import type { Task } from '../model/task.ts';
+import { getLastNumber, type Task } from '../model/task.ts';
 import { toColumns } from '../store/filter.ts';
 
 /** Ten years, counting only days on which a task ended. */
@@ -77,7 +77,7 @@ export class Accounting {
       this.paths.add(path);
       return { op: 'create', path, data, acl };
     };
-    for (const { order } of tasks) this.numbersUpTo = Math.max(this.numbersUpTo, order);
+    for (const task of tasks) this.numbersUpTo = Math.max(this.numbersUpTo, getLastNumber(task));
     const writes = [
       put(treePaths.history, { numbersUpTo: this.numbersUpTo, watermarks: this.watermarks }),
     ];

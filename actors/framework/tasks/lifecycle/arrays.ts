@@ -9,24 +9,28 @@ import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { parseIndices } from '../../../../protocol/tasks/arrays/index-ranges.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import { formatUnsuccessful } from '../model/array-progress.ts';
+import { countUncreated, formatUnsuccessful } from '../model/array-progress.ts';
 import { createTaskChart } from '../model/chart.ts';
 import { sumSpent } from '../model/earlier-attempts.ts';
 import { buildElementRequest } from '../model/request.ts';
 import type { Task, TransitionDetails } from '../model/task.ts';
 import { createRunnableFilter } from '../store/dependencies.ts';
 import type { TaskStore } from '../store/task-store.ts';
+import type { ResourceRequests } from './resource-requests.ts';
 import type { TaskLifecycle } from './task-lifecycle.ts';
 
 /**
  * The maximum number of queued elements per array: enough to use the resources that one turn frees.
  */
 const QUEUED_ELEMENTS_MAX = 256;
+/** Each `advance` visits the parked elements. */
+const PARKED_ELEMENTS_MAX = 10_000;
 
 export interface ArrayControllerDeps {
   readonly clock: Clock;
   readonly taskStore: TaskStore;
   readonly lifecycle: TaskLifecycle;
+  readonly requests: ResourceRequests;
 }
 
 export class ArrayController {
@@ -48,6 +52,7 @@ export class ArrayController {
       this.stop(array, (element) => this.deps.lifecycle.kill(element, undefined));
       return;
     }
+    this.unparkElements(array);
     this.createElements(array);
     this.deps.lifecycle.onElementsEnded(array);
     this.endIfDone(array);
@@ -55,13 +60,17 @@ export class ArrayController {
 
   /** Updates an array from a recovered element, whose znode may be newer than the array's. */
   onElementRecovered(task: Task): void {
-    const { array, position } = task.element!;
+    const { array, position, isEarly } = task.element!;
     const progress = array.array!;
-    progress.next = Math.max(progress.next, position + 1);
+    if (isEarly) progress.early.add(position);
+    else progress.next = Math.max(progress.next, position + 1);
     recordArtifactLocation(task);
     if (!task.chart.isFinal) {
       progress.live.set(position, task);
       if (task.attempts > 0) progress.started += 1;
+      // The znode does not say whether a waiting element had its turn, so it takes it again.
+      const { isActive, context, value } = task.chart;
+      if (!isActive && (isEarly || context.held || value === 'queued')) progress.parked.add(task);
     } else recordResult(task);
   }
 
@@ -79,6 +88,7 @@ export class ArrayController {
     const { array, position } = element!;
     const progress = array.array!;
     progress.live.delete(position);
+    progress.parked.delete(task);
     recordArtifactLocation(task);
     if (attempts > 0) progress.started -= 1;
     recordResult(task);
@@ -95,7 +105,8 @@ export class ArrayController {
   stop(array: Task, kill: (element: Task) => void): void {
     const progress = array.array!;
     const { count } = progress.elements;
-    for (; progress.next < count; progress.next++) progress.unsuccessful.add(progress.next);
+    for (; progress.next < count; progress.next++)
+      if (!progress.early.has(progress.next)) progress.unsuccessful.add(progress.next);
     for (const element of [...progress.live.values()]) kill(element);
     this.advance(array);
   }
@@ -103,9 +114,11 @@ export class ArrayController {
   /** Holds or releases an array. Running elements are not affected. */
   hold(array: Task, isHeld: boolean, applyHold: (element: Task) => void): void {
     const progress = array.array!;
-    progress.held = isHeld;
+    // Until all elements are released, so that they keep their turn ahead of new ones.
+    progress.held = true;
     for (const element of [...progress.live.values()])
       if (!element.chart.isActive) applyHold(element);
+    progress.held = isHeld;
     this.deps.taskStore.changed(array, array.chart.state);
     if (!isHeld) this.advance(array);
   }
@@ -123,18 +136,56 @@ export class ArrayController {
     const isSelected = (position: number) =>
       selected.positionOf(elements.at(position)) !== undefined;
     for (let position = next; position < elements.count; position++)
-      if (isSelected(position)) unsuccessful.add(position);
+      if (isSelected(position) && !progress.early.has(position)) unsuccessful.add(position);
     for (const element of [...progress.live.values()])
       if (isSelected(element.element!.position)) kill(element);
     this.deps.taskStore.changed(array, array.chart.state);
     this.advance(array);
   }
 
+  /**
+   * Creates the element with this index ahead of its turn, if it is waiting and not a task yet.
+   * Throws TOO_MANY_REQUESTS.
+   */
+  createEarly(array: Task, index: number): void {
+    const progress = array.array;
+    const position = progress?.elements.positionOf(index);
+    if (position === undefined || !progress?.isUncreated(position)) return;
+    if (progress.parked.size >= PARKED_ELEMENTS_MAX)
+      throw new MesozooError(
+        'TOO_MANY_REQUESTS',
+        `task ${array.id} has ${PARKED_ELEMENTS_MAX} elements that are held or changed individually: select the whole array`,
+      );
+    progress.early.add(position);
+    this.deps.taskStore.changed(array, array.chart.state);
+    this.createElement(array, position, index, true);
+  }
+
+  /** Withdraws the request of a waiting element, and lets another element take its place. */
+  park(element: Task): void {
+    element.element!.array.array!.parked.add(element);
+    this.deps.requests.dequeue(element);
+  }
+
+  /** A held array creates no elements, so one that was released by itself need not wait for them. */
+  private unparkElements(array: Task): void {
+    const { live, parked, next, held } = array.array!;
+    if (parked.size === 0 || !isQueuedOrActive(array)) return;
+    const atOnce = array.request.array!.atOnce ?? Number.POSITIVE_INFINITY;
+    for (const element of parked) {
+      if (live.size - parked.size >= atOnce) return;
+      if (element.chart.value !== 'queued' || (element.element!.position >= next && !held))
+        continue;
+      parked.delete(element);
+      this.deps.requests.enqueue(element);
+    }
+  }
+
   /** Creates elements up to the concurrency and queue limits. */
   private createElements(array: Task): void {
     const { taskStore } = this.deps;
     const progress = array.array!;
-    const { live, elements } = progress;
+    const { live, parked, elements } = progress;
     const atOnce = array.request.array!.atOnce ?? Number.POSITIVE_INFINITY;
     const before = progress.next;
     let canRun: ((index: number) => boolean) | undefined;
@@ -142,11 +193,12 @@ export class ArrayController {
       isQueuedOrActive(array) &&
       !progress.held &&
       progress.next < elements.count &&
-      live.size < atOnce &&
-      live.size - progress.started < QUEUED_ELEMENTS_MAX
+      live.size - parked.size < atOnce &&
+      live.size - parked.size - progress.started < QUEUED_ELEMENTS_MAX
     ) {
       const position = progress.next++;
-      if (progress.unsuccessful.has(position)) continue;
+      if (live.has(position)) this.unparkElements(array);
+      if (progress.unsuccessful.has(position) || progress.early.has(position)) continue;
       canRun ??= createRunnableFilter(taskStore, array.request);
       const index = elements.at(position);
       if (canRun(index)) this.createElement(array, position, index);
@@ -156,7 +208,7 @@ export class ArrayController {
     if (progress.next !== before) taskStore.changed(array, array.chart.state);
   }
 
-  private createElement(array: Task, position: number, index: number): void {
+  private createElement(array: Task, position: number, index: number, isEarly?: true): void {
     const { lifecycle, clock } = this.deps;
     const request = buildElementRequest(array, position);
     const element: Task = {
@@ -165,14 +217,15 @@ export class ArrayController {
       order: array.order,
       submittedAtMs: array.submittedAtMs,
       request,
-      element: { array, position },
-      chart: createTaskChart(request.retry.attempts),
+      element: { array, position, isEarly },
+      chart: createTaskChart(request.retry.attempts, array.array!.held),
       attempts: 0,
       history: [],
       openDependencies: 0,
       pins: 0,
     };
     array.array!.live.set(position, element);
+    if (isEarly) this.park(element);
     lifecycle.admit(element, { atMs: clock.wallMs() });
   }
 
@@ -186,9 +239,9 @@ export class ArrayController {
 
   private endIfDone(array: Task): void {
     const { lifecycle, clock } = this.deps;
-    const { next, live, unsuccessful, elements } = array.array!;
+    const { live, unsuccessful, elements } = array.array!;
     const { count } = elements;
-    if (live.size > 0 || next < count || !isQueuedOrActive(array)) return;
+    if (live.size > 0 || !isQueuedOrActive(array) || countUncreated(array.array!) > 0) return;
     // The array is still queued if all its elements were killed before any started.
     this.markRunning(array);
     const details: TransitionDetails = { atMs: clock.wallMs() };

@@ -137,6 +137,17 @@ export class AttemptController {
     else this.kill(task, attempt);
   }
 
+  /** Passes the task's time limit and suspension on to the launches of its running attempt. */
+  amend({ attempt, request }: Task): void {
+    if (attempt === undefined) return;
+    const { suspendedAtMs, suspendedMs, ranks } = attempt;
+    const isSuspended = suspendedMs === undefined ? undefined : suspendedAtMs !== undefined;
+    const limitSeconds = isSuspended ? undefined : request.timeoutSeconds;
+    const seconds = limitSeconds && limitSeconds + (suspendedMs ?? 0) / 1000;
+    for (const { attemptId } of ranks?.filter(isLive) ?? [attempt])
+      this.deps.scheduler.amend({ value: attemptId }, seconds, isSuspended);
+  }
+
   onStatusUpdate(status: TaskStatus): void {
     const attemptId = status.task_id.value as AttemptId;
     const task = this.deps.taskStore.get(attemptId.slice(0, attemptId.indexOf('.')) as TaskId);
@@ -178,6 +189,10 @@ export class AttemptController {
           for (const rank of attempt.ranks?.filter(isLive) ?? [attempt])
             ids.push({ value: rank.attemptId });
       if (ids.length > 0) this.deps.scheduler.reconcile(ids);
+      // The previous leader may have committed a change of the task, but not that of its launch.
+      for (const task of tasks.slice(from, from + RECONCILE_BATCH_SIZE))
+        if (task.chart.isActive && (task.changed ?? task.attempt?.suspendedMs) !== undefined)
+          this.amend(task);
       yield;
     }
   }
@@ -277,6 +292,7 @@ export class AttemptController {
 
   private kill(task: Task, { attemptId }: Attempt): void {
     const graceSeconds = getKillGraceMs(task) / 1000;
-    this.deps.scheduler.kill({ value: attemptId }, { graceSeconds });
+    const requeues = task.chart.value === 'requeueing';
+    this.deps.scheduler.kill({ value: attemptId }, { graceSeconds, requeues });
   }
 }

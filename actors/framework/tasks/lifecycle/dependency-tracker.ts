@@ -2,7 +2,8 @@
 
 import { normalizeDependencies, SAME_ELEMENT } from '../../../../protocol/tasks/task-request.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import type { Condition } from '../model/condition.ts';
+import { type Condition, evaluateAll } from '../model/condition.ts';
+import { recordChanges } from '../model/request.ts';
 import type { Task, TransitionDetails } from '../model/task.ts';
 import { resolveConditions } from '../store/dependencies.ts';
 import type { TaskStore } from '../store/task-store.ts';
@@ -28,20 +29,21 @@ export class DependencyTracker {
 
   /** Evaluates a blocked task's dependencies: fails it, unblocks it, or leaves it waiting. */
   track(task: Task, details: TransitionDetails): void {
+    this.release(task);
     const conditions = resolveConditions(this.deps.taskStore, task.request);
-    const never = conditions.find((condition) => condition.evaluate() === 'never');
-    if (never !== undefined) {
-      this.fail(task, never.describeFailure());
+    const { verdict, open, never } = evaluateAll(conditions, task.request.dependsOnAny);
+    if (verdict === 'never') {
+      this.fail(task, never[0]!.describeFailure());
       return;
     }
     this.pin(task, conditions);
-    for (const condition of conditions) {
-      if (condition.evaluate() === 'met') continue;
-      condition.on.dependents ??= new Map();
-      condition.on.dependents.set(condition, task);
-      task.openDependencies += 1;
-    }
-    if (task.openDependencies === 0) this.deps.lifecycle.unblock(task, details);
+    task.openDependencies = open.length;
+    if (verdict === 'met') this.unblock(task, details);
+    else
+      for (const condition of open) {
+        condition.on.dependents ??= new Map();
+        condition.on.dependents.set(condition, task);
+      }
   }
 
   /** Resumes tracking a recovered task. `unreadable` has the ids of tasks with corrupt znodes. */
@@ -59,7 +61,7 @@ export class DependencyTracker {
     else this.fail(task, `the record of the dependency ${corrupt.taskId} cannot be read`);
   }
 
-  /** Schedules the dependents of a task, or of an array's elements, for the next `propagate`. */
+  /** Schedules the dependents of a task that has started or ended, or of an array's elements, for the next `propagate`. */
   markEnded(task: Task): void {
     if (task.dependents !== undefined) this.worklist.push(task);
   }
@@ -79,21 +81,44 @@ export class DependencyTracker {
 
   /** Releases the pins of a task that is no longer blocked. Element-wise dependencies and artifact producers stay pinned until it ends. */
   unpin(task: Task): void {
+    const conditions = this.release(task);
+    if (conditions !== undefined && !task.chart.isFinal)
+      this.pin(task, conditions.filter(isNeededLater));
+  }
+
+  /** Stops watching and pinning the task's dependencies, and returns them. */
+  private release(task: Task): readonly Condition[] | undefined {
     const conditions = this.pinned.get(task);
-    if (conditions === undefined) return;
+    if (conditions === undefined) return undefined;
     this.pinned.delete(task);
-    for (const { on } of conditions) on.pins -= 1;
-    if (!task.chart.isFinal) this.pin(task, conditions.filter(isNeededLater));
+    for (const condition of conditions) {
+      condition.on.pins -= 1;
+      condition.on.dependents?.delete(condition);
+    }
+    return conditions;
+  }
+
+  /** The delays of the satisfied dependencies become the task's begin time. */
+  private unblock(task: Task, details: TransitionDetails): void {
+    const { dependsOnAny, beginAtMs = 0 } = task.request;
+    const conditions = this.pinned.get(task);
+    if (conditions?.some(({ dependency }) => dependency.delaySeconds)) {
+      const times = evaluateAll(conditions).met.map((one) => one.getReadyAtMs(details.atMs));
+      const readyAtMs = Math.ceil(dependsOnAny ? Math.min(...times) : Math.max(...times));
+      if (readyAtMs > beginAtMs) task.request = recordChanges(task, { beginAtMs: readyAtMs });
+    }
+    this.deps.lifecycle.unblock(task, details);
   }
 
   /** Returns false if the task still waits for this condition. */
   private resolve(task: Task, condition: Condition): boolean {
-    const { lifecycle, clock } = this.deps;
     if (task.chart.value !== 'blocked') return true;
     const verdict = condition.evaluate();
     if (verdict === 'open') return false;
+    const isDecisive = verdict === (task.request.dependsOnAny ? 'met' : 'never');
+    if (--task.openDependencies > 0 && !isDecisive) return true;
     if (verdict === 'never') this.fail(task, condition.describeFailure());
-    else if (--task.openDependencies === 0) lifecycle.unblock(task, { atMs: clock.wallMs() });
+    else this.unblock(task, { atMs: this.deps.clock.wallMs() });
     return true;
   }
 

@@ -111,7 +111,8 @@ export class GangController {
 
   private kill(task: Task, { attemptId }: Rank): void {
     const graceSeconds = getKillGraceMs(task) / 1000;
-    this.deps.scheduler.kill({ value: attemptId }, { graceSeconds });
+    const requeues = task.chart.value === 'requeueing';
+    this.deps.scheduler.kill({ value: attemptId }, { graceSeconds, requeues });
   }
 }
 

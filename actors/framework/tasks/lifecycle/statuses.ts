@@ -34,7 +34,7 @@ export function toTaskEvent(
   if (state === 'TASK_LOST' && (isRejected || reason === 'REASON_TASK_UNKNOWN'))
     return 'ATTEMPT_REFUSED';
   const isEvicted = reason === 'REASON_AGENT_DRAINING' || reason === 'REASON_CONTAINER_PREEMPTED';
-  if (state === 'TASK_KILLED' && isEvicted) return 'ATTEMPT_DRAINED';
+  if (state === 'TASK_KILLED' && isEvicted && request.requeue !== false) return 'ATTEMPT_DRAINED';
   // Mesos reports a failed health check as TASK_KILLED. Treat it as a failure, so that the task can
   // be retried.
   if (state === 'TASK_KILLED' && reason === HEALTH_REASON) return 'ATTEMPT_FAILED';

@@ -6,6 +6,7 @@
 import { taskMachine } from '../../../../machines/scheduling/task.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
 import type { TaskState } from '../../../../protocol/tasks/task-states.ts';
+import { withMemoryKill } from '../../../../protocol/tasks/text/format-result.ts';
 import { formatTaskNumber } from '../../../../protocol/tasks/text/task-label.ts';
 import { InspectedCollection } from '../../../core/inspected-collection.ts';
 import type { Clock } from '../../../ports/actor.ts';
@@ -110,7 +111,12 @@ export class TaskLifecycle {
     this.deps.taskStore.changed(task, before.state);
     this.inspected?.changed(task, event);
     if (next.value !== 'blocked') this.dependencies.unpin(task);
+    if (event === 'LAUNCHED') this.dependencies.markEnded(task);
     for (const action of actions) this.runAction(action, task, event);
+    if (task.element !== undefined && next.context.held && !next.isActive && !next.isFinal) {
+      this.arrays.park(task);
+      this.arrays.advance(task.element.array);
+    }
     this.dependencies.propagate();
   }
 
@@ -152,15 +158,22 @@ export class TaskLifecycle {
   /** Replaces the request of a task that has not ended. */
   change(task: Task, request: TaskRequest): void {
     const { metrics, taskStore, clock } = this.deps;
-    const before = task.request.queue;
+    const before = task.request;
     task.request = request;
-    metrics.onMoved(task, before);
+    metrics.onMoved(task, before.queue);
     taskStore.changed(task, task.chart.state);
     this.armTimers(task);
     const { value } = task.chart;
     const details = { atMs: clock.wallMs() };
-    if (task.chart.isActive || value === 'blocked') return;
-    if (isEarly(task, details)) this.send(task, 'POSTPONED', details);
+    if (task.chart.isActive) {
+      if (request.timeoutSeconds !== before.timeoutSeconds) this.attempts.amend(task);
+    } else if (
+      request.dependsOn !== before.dependsOn ||
+      request.dependsOnAny !== before.dependsOnAny
+    )
+      this.blockAgain(task, details);
+    else if (value === 'blocked') return;
+    else if (isEarly(task, details)) this.send(task, 'POSTPONED', details);
     else if (value === 'scheduled') this.send(task, 'BEGIN_REACHED', details);
     else if (value === 'queued') this.enqueue(task);
   }
@@ -208,6 +221,12 @@ export class TaskLifecycle {
     this.retries.fireDue(clock.monotonicMs(), (task) => this.send(task, 'RETRY_DUE', { atMs }));
   }
 
+  private blockAgain(task: Task, details: TransitionDetails): void {
+    this.send(task, 'DEPENDENCIES_CHANGED', details);
+    for (const element of task.array?.live.values() ?? []) this.arrays.park(element);
+    this.dependencies.track(task, details);
+  }
+
   private armTimers(task: Task): void {
     const { beginAtMs, deadlineAtMs } = task.chart.isFinal ? {} : task.request;
     this.begins.set(task, beginAtMs);
@@ -222,7 +241,12 @@ export class TaskLifecycle {
   ): TransitionDetails {
     if (before.value === 'requeueing') return { atMs: details.atMs, reason: 'REASON_REQUEUED' };
     const isLate = (request.deadlineAtMs ?? Number.POSITIVE_INFINITY) <= this.deps.clock.wallMs();
-    return chart.value === 'killed' && isLate ? { ...details, ...PAST_DEADLINE } : details;
+    if (chart.value !== 'killed' || !isLate) return details;
+    return {
+      ...details,
+      ...PAST_DEADLINE,
+      message: withMemoryKill(PAST_DEADLINE.message, details.message),
+    };
   }
 
   private runAction(action: TaskAction, task: Task, event?: TaskEventType): void {
@@ -267,8 +291,9 @@ export class TaskLifecycle {
 
   /** Requests resources for a task. An array instead creates elements, which are enqueued in turn. */
   private enqueue(task: Task): void {
-    if (task.array === undefined) this.deps.requests.enqueue(task);
-    else this.arrays.advance(task);
+    if (task.array !== undefined) this.arrays.advance(task);
+    else if (task.element?.array.array?.parked.has(task)) this.arrays.advance(task.element.array);
+    else this.deps.requests.enqueue(task);
   }
 
   private shortenKill(task: Task, graceMs: number): void {

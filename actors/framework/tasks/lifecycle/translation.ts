@@ -21,7 +21,14 @@ import type { RequestInput, TaskInfoInput } from '../../sdk/scheduler.ts';
 import { taskInfo } from '../../sdk/task-info.ts';
 import { resolveOutputFiles } from '../files/file-names.ts';
 import { declareArtifacts } from '../files/files.ts';
-import { type Attempt, type Gang, getSubmittedTask, isGang, type Task } from '../model/task.ts';
+import {
+  type Attempt,
+  type Gang,
+  getElementNumber,
+  getSubmittedTask,
+  isGang,
+  type Task,
+} from '../model/task.ts';
 
 /**
  * Builds the `TaskInfo` for one rank of an attempt. `inputs` is true if the task receives artifacts
@@ -39,7 +46,8 @@ export function toTaskInfo(
   // Only rank 0 of a gang gets the client's input.
   const { stdin, terminal } = rank === 0 ? request : {};
   const { sealed, secretsId } = getSubmittedTask(task).payload ?? {};
-  const run = { number: task.order, request, attempt, rank };
+  const elementNumber = getElementNumber(task);
+  const run = { number: task.order, elementNumber, request, attempt, rank };
   return taskInfo({
     // The execution fields pass through unchanged, except for those overridden below.
     ...request,
@@ -58,10 +66,30 @@ export function toTaskInfo(
     env: {
       ...request.env,
       MESOZOO_TASK_NUMBER: String(task.order),
+      ...(elementNumber && { MESOZOO_ELEMENT_NUMBER: String(elementNumber) }),
+      ...buildChangeVariables(task),
       ...(task.attempts > 1 && { MESOZOO_RESTARTS: String(task.attempts - 1) }),
       ...(isGang(attempt) && buildGangVariables(attempt, rank)),
     },
   });
+}
+
+/** Tells a command that was built for the submitted request which values were changed since. */
+function buildChangeVariables(task: Task): Readonly<Record<string, string>> | undefined {
+  const from = getSubmittedTask(task).changed?.from ?? task.changed?.from;
+  if (from === undefined) return undefined;
+  const select = ({ name, queue, resources: { cpus, mem } }: TaskRequest) => ({
+    NAME: name,
+    QUEUE: queue,
+    CPUS: cpus,
+    MEM: mem,
+  });
+  const before: Readonly<Record<string, unknown>> = select(from);
+  return Object.fromEntries(
+    Object.entries(select(task.request))
+      .filter(([field, value]) => value !== before[field])
+      .map(([field, value]) => [`MESOZOO_CHANGED_${field}`, String(value)]),
+  );
 }
 
 /** If the request does not specify memory, a default amount is allocated but not enforced. */

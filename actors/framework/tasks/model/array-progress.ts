@@ -34,6 +34,13 @@ export class ArrayProgress {
   readonly unsuccessful: IndexSet;
   /** The elements that have been created and have not ended, by position. */
   readonly live = new Map<number, Task>();
+  /** Positions of the elements that were created ahead of their turn. */
+  readonly early: IndexSet;
+  /**
+   * Live elements that do not count toward `atOnce`, and request no resources: those that are held,
+   * and those that wait for their turn after a hold or an early creation.
+   */
+  readonly parked = new Set<Task>();
   /** The number of live elements that have been launched at least once. */
   started = 0;
   /** The number of unsuccessful elements that failed by themselves, for `maxFails`. */
@@ -60,6 +67,7 @@ export class ArrayProgress {
     this.used = stored?.used;
     this.next = stored?.next ?? 0;
     this.failures = stored?.failures ?? 0;
+    this.early = IndexSet.parse(stored?.early ?? '');
     this.unsuccessful = IndexSet.parse(stored?.unsuccessful ?? '');
   }
 
@@ -67,7 +75,18 @@ export class ArrayProgress {
   hasFinished(index: number): boolean | undefined {
     const position = this.elements.positionOf(index);
     if (position === undefined || this.unsuccessful.has(position)) return false;
-    return position >= this.next || this.live.has(position) ? undefined : true;
+    return this.isUncreated(position) || this.live.has(position) ? undefined : true;
+  }
+
+  /** Whether the element with this index has been launched, or has ended without a launch. */
+  hasStarted(index: number): boolean {
+    const attempts = this.live.get(this.elements.positionOf(index) ?? -1)?.attempts ?? 0;
+    return attempts > 0 || this.hasFinished(index) !== undefined;
+  }
+
+  /** Whether the element is waiting, and is not a task yet. */
+  isUncreated(position: number): boolean {
+    return position >= this.next && !this.early.has(position) && !this.unsuccessful.has(position);
   }
 }
 
@@ -75,6 +94,7 @@ export class ArrayProgress {
 export interface ArrayNode {
   readonly held?: boolean | undefined;
   readonly next: number;
+  readonly early?: string | undefined;
   readonly unsuccessful: string;
   readonly failures?: number | undefined;
   readonly artifacts?: ArrayArtifacts | undefined;
@@ -82,18 +102,23 @@ export interface ArrayNode {
 }
 
 /** Counts the waiting elements that have not been created yet. */
-export function countUncreated({ elements, next, unsuccessful }: ArrayProgress): number {
-  return elements.count - next - (unsuccessful.size - unsuccessful.countBelow(next));
+export function countUncreated({ elements, next, early, unsuccessful }: ArrayProgress): number {
+  let count = elements.count - next - (unsuccessful.size - unsuccessful.countBelow(next));
+  for (const [first, last] of early.ranges())
+    for (let position = Math.max(first, next); position <= last; position++)
+      if (!unsuccessful.has(position)) count -= 1;
+  return count;
 }
 
 export function toArrayView(progress: ArrayProgress): ArrayView {
   const { next, live, started, unsuccessful, elements } = progress;
   // Elements that were cancelled before creation also count as ended.
-  const ended = next - live.size + unsuccessful.size - unsuccessful.countBelow(next);
+  const ended = elements.count - countUncreated(progress) - live.size;
   return {
     elements: elements.count,
     waiting: elements.count - ended - started,
     expanded: next,
+    ...(progress.early.size > 0 && { earlyPositions: progress.early.pack() }),
     running: started,
     finished: ended - unsuccessful.size,
     unsuccessful: unsuccessful.size,

@@ -1,6 +1,7 @@
 /** Evaluates one dependency of a task. */
 import { type Indices, parseIndices } from '../../../../protocol/tasks/arrays/index-ranges.ts';
 import { type Dependency, SAME_ELEMENT } from '../../../../protocol/tasks/task-request.ts';
+import { countUncreated } from './array-progress.ts';
 import type { Task } from './task.ts';
 
 /** One entry of `dependsOn`, resolved to the task that it refers to. */
@@ -8,15 +9,18 @@ export class Condition {
   readonly on: Task;
   readonly dependency: Dependency;
   private readonly elements: Indices | undefined;
-  /** The number of elements known to have ended, so that each is examined only once. */
+  /** The number of elements known to have ended or started, so that each is examined only once. */
   private ended = 0;
   private unsuccessfulIndex: number | undefined;
 
   constructor(on: Task, dependency: Dependency) {
     this.on = on;
     this.dependency = dependency;
-    this.elements =
+    const elements =
       dependency.elements === undefined ? undefined : parseIndices(dependency.elements);
+    const lacksCounterpart =
+      dependency.partial && elements && on.array?.elements.positionOf(elements.at(0)) === undefined;
+    this.elements = lacksCounterpart ? undefined : elements;
   }
 
   /**
@@ -27,9 +31,18 @@ export class Condition {
     const { when, elements } = this.dependency;
     // The array does not wait for an element-wise dependency; each of its elements does.
     if (elements === SAME_ELEMENT) return 'met';
+    if (when === 'started') return this.hasStarted() ? 'met' : 'open';
     const hasFinished = this.hasFinished();
     if (hasFinished === undefined) return 'open';
     return when === 'ended' || hasFinished === (when === 'finished') ? 'met' : 'never';
+  }
+
+  /** For a satisfied condition: when its delay is over. Elements count as satisfied just now. */
+  getReadyAtMs(nowMs: number): number {
+    const { when, delaySeconds = 0 } = this.dependency;
+    const { attempt, endedAtMs } = this.on;
+    const startedAtMs = when === 'started' ? attempt?.stagedAtMs : undefined;
+    return (startedAtMs ?? endedAtMs ?? nowMs) + delaySeconds * 1000;
   }
 
   get name(): string {
@@ -46,6 +59,17 @@ export class Condition {
       : `the dependency ${on.id}_${unsuccessfulIndex} did not finish`;
   }
 
+  /** As in Slurm, a task that was killed while it waited counts as started. */
+  private hasStarted(): boolean {
+    const { elements } = this;
+    const { chart, array, attempts } = this.on;
+    if (chart.isFinal || array === undefined) return chart.isFinal || attempts > 0;
+    if (elements === undefined)
+      return array.live.size === array.started && countUncreated(array) === 0;
+    while (this.ended < elements.count && array.hasStarted(elements.at(this.ended))) this.ended++;
+    return this.ended === elements.count;
+  }
+
   /** Undefined until the dependency has ended. */
   private hasFinished(): boolean | undefined {
     const { elements } = this;
@@ -60,4 +84,16 @@ export class Condition {
     }
     return this.unsuccessfulIndex === undefined;
   }
+}
+
+/** Groups the conditions by their verdict, and combines the verdicts: all must be met, or any. */
+export function evaluateAll(conditions: readonly Condition[], isAny = false) {
+  const groups: Record<ReturnType<Condition['evaluate']>, Condition[]> = {
+    open: [],
+    met: [],
+    never: [],
+  };
+  for (const condition of conditions) groups[condition.evaluate()].push(condition);
+  const precedence = isAny ? (['met', 'open', 'never'] as const) : (['never', 'open'] as const);
+  return { verdict: precedence.find((name) => groups[name].length > 0) ?? 'met', ...groups };
 }

@@ -22,6 +22,7 @@ export function applyChanges(request: TaskRequest, changes: TaskChanges): TaskRe
       Object.entries(fields).map(([name, value]) => [name, value ?? undefined]),
     ),
     resources: { ...request.resources, ...resources },
+    ...(fields.labels && { labels: { ...request.labels, ...fields.labels } }),
     ...(request.array && {
       array: {
         ...request.array,
@@ -30,6 +31,15 @@ export function applyChanges(request: TaskRequest, changes: TaskChanges): TaskRe
       },
     }),
   };
+}
+
+/** Adds the changes to those that are stored with the task, and returns its new request. */
+export function recordChanges(task: Task, changes: TaskChanges): TaskRequest {
+  const { from = task.request, changes: before } = task.changed ?? {};
+  const resources = { ...before?.resources, ...changes.resources };
+  const labels = changes.labels && { labels: { ...before?.labels, ...changes.labels } };
+  task.changed = { from, changes: { ...before, ...changes, resources, ...labels } };
+  return applyChanges(task.request, changes);
 }
 
 /** Throws BAD_REQUEST if the changes do not suit the request of the task `id`. */

@@ -14,7 +14,7 @@ import { type ArrayNode, ArrayProgress } from './array-progress.ts';
 import { type TaskPhase, taskChart } from './chart.ts';
 import { applyChanges, buildElementRequest } from './request.ts';
 import type { SealedPayload } from './submission.ts';
-import type { Attempt, EarlierAttempts, Task } from './task.ts';
+import type { ArrayElement, Attempt, EarlierAttempts, Task } from './task.ts';
 
 /** The data of `/mesozoo/tasks/<bucket>/<id>`, written once. */
 export interface TaskNode {
@@ -24,7 +24,7 @@ export interface TaskNode {
   readonly request?: TaskRequest;
   /** Omitted for the user `local`. */
   readonly owner?: string | undefined;
-  readonly element?: { readonly array: TaskId; readonly position: number };
+  readonly element?: Omit<ArrayElement, 'array'> & { readonly array: TaskId };
   readonly payload?: SealedPayload;
   /** As found at submission. A new leader searches for further agents itself. */
   readonly directoryAgents?: readonly AgentId[];
@@ -71,8 +71,7 @@ export function toTaskNode(task: Task): TaskNode {
   const owner = task.owner === LOCAL_USER ? undefined : task.owner;
   if (element === undefined)
     return { order, submittedAtMs, request, owner, payload, directoryAgents };
-  const { array, position } = element;
-  return { order, submittedAtMs, element: { array: array.id, position } };
+  return { order, submittedAtMs, element: { ...element, array: element.array.id } };
 }
 
 function encodeTaskState(task: Task): Uint8Array {
@@ -104,6 +103,7 @@ export function toStateNode(task: Task): TaskStateNode {
     array: task.array && {
       ...(task.array.held && { held: true }),
       next: task.array.next,
+      early: task.array.early.pack() || undefined,
       failures: task.array.failures,
       artifacts: task.array.artifacts,
       used: task.array.used,
@@ -146,7 +146,7 @@ export function restoreTask(
     request: stored.changes ? applyChanges(request, stored.changes) : request,
     changed: stored.changes && { from: request, changes: stored.changes },
     array: request.array && new ArrayProgress(request, stored.array),
-    element: array && { array, position: element!.position },
+    element: array && { ...element!, array },
     payload,
     directoryAgents,
     chart: taskChart.restore({ value, context: { attemptsLeft, killRequested, held } }),

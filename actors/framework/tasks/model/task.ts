@@ -27,6 +27,8 @@ export interface Attempt extends AttemptView {
   signal?: string;
   used?: Used | undefined;
   report?: string | undefined;
+  suspendedAtMs?: number | undefined;
+  suspendedMs?: number | undefined;
   /** The grace period of a requested kill. */
   killGraceMs?: number;
   /** For a gang: its tasks, by rank. */
@@ -100,6 +102,16 @@ export function getSubmittedTask(task: Task): Task {
   return task.element?.array ?? task;
 }
 
+/** Returns the task's own number if it is an element of a `numbered` array. */
+export function getElementNumber({ order, element }: Task): number | undefined {
+  return element?.array.request.array?.numbered ? order + 1 + element.position : undefined;
+}
+
+/** Returns the highest task number that the task and its elements use. */
+export function getLastNumber({ order, request, array }: Task): number {
+  return request.array?.numbered ? order + array!.elements.count : order;
+}
+
 /** The time and cause of a state transition. */
 export interface TransitionDetails {
   readonly atMs: number;
@@ -136,6 +148,8 @@ export function isGang(attempt: Attempt): attempt is Gang {
 export interface ArrayElement {
   readonly array: Task;
   readonly position: number;
+  /** The element was created ahead of its turn, in order to hold or change it. */
+  readonly isEarly?: true | undefined;
 }
 
 export interface EarlierAttempts {

@@ -136,6 +136,7 @@ export function redactRequest(request: TaskRequest): TaskRequest {
     exclusive,
     gang,
     dependsOn,
+    dependsOnAny: request.dependsOnAny,
     beginAtMs,
     deadlineAtMs,
     held,
@@ -148,6 +149,7 @@ export function redactRequest(request: TaskRequest): TaskRequest {
     array: array && {
       indices: array.indices ?? `1-${array.values!.length}`,
       atOnce: array.atOnce,
+      numbered: array.numbered,
       maxFails: array.maxFails,
     },
     env: {},

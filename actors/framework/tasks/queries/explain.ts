@@ -172,7 +172,7 @@ function explainState(deps: ExplainDeps, task: Task): Explanation {
       };
     case 'running':
       return {
-        summary: `${where} is running${mayControl ? formatChecks(task) : ''}`,
+        summary: `${where} is ${attempt?.suspendedAtMs === undefined ? 'running' : 'suspended'}${mayControl ? formatChecks(task) : ''}`,
         waitingFor: 'end',
       };
     case 'killing':

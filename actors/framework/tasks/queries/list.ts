@@ -73,8 +73,14 @@ function listArchived(taskStore: TaskStore, query: HistoryQuery): readonly ListP
   }
 }
 
-function resolveCursor(taskStore: TaskStore, { after, order }: Filter): ListPosition | undefined {
-  if (after === undefined) return undefined;
+function resolveCursor(
+  taskStore: TaskStore,
+  { after, order, fromNumber }: Filter,
+): ListPosition | undefined {
+  if (fromNumber !== undefined && order !== 'newest')
+    throw new MesozooError('BAD_REQUEST', 'fromNumber: requires the order "newest"');
+  if (after === undefined)
+    return fromNumber === undefined ? undefined : { id: '', number: fromNumber + 1, position: 0 };
   // In id order, the cursor is valid even if the task does not exist.
   if (order === 'id') return { id: after, number: 0, position: 0 };
   const last = taskStore.find(after as TaskId);

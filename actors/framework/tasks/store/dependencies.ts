@@ -9,8 +9,9 @@ import {
   type TaskRequest,
 } from '../../../../protocol/tasks/task-request.ts';
 import type { ExplainReply } from '../../../../protocol/tasks/task-views.ts';
-import { Condition } from '../model/condition.ts';
+import { Condition, evaluateAll } from '../model/condition.ts';
 import { getElementDependencies } from '../model/request.ts';
+import type { Task } from '../model/task.ts';
 import type { TaskStore } from './task-store.ts';
 
 /** Resolves a request's dependencies, skipping tasks that no longer exist. */
@@ -33,7 +34,7 @@ const ELEMENTS_MAX = 4_000_000;
  */
 export function validateDependencies(taskStore: TaskStore, request: TaskRequest): void {
   let count = 0;
-  for (const { taskId, elements } of normalizeDependencies(request)) {
+  for (const { taskId, elements, partial } of normalizeDependencies(request)) {
     const task = taskStore.find(taskId as TaskId);
     if (task === undefined)
       throw new MesozooError('NO_DEPENDENCY', `dependsOn: there is no task ${taskId}`);
@@ -49,6 +50,12 @@ export function validateDependencies(taskStore: TaskStore, request: TaskRequest)
         : parseIndices(elements);
     if (indices === undefined)
       throw new MesozooError('BAD_REQUEST', 'dependsOn: only an array can wait element by element');
+    if (elements === SAME_ELEMENT && request.dependsOnAny)
+      throw new MesozooError(
+        'BAD_REQUEST',
+        'dependsOnAny: cannot be combined with element-wise dependencies',
+      );
+    if (elements === SAME_ELEMENT && partial) continue;
     count += indices.count;
     if (count > ELEMENTS_MAX)
       throw new MesozooError(
@@ -62,6 +69,27 @@ export function validateDependencies(taskStore: TaskStore, request: TaskRequest)
           `dependsOn: task ${taskId} has no element ${index}`,
         );
   }
+}
+
+/** Throws DEPENDENCY_CYCLE if the task would wait for itself with the dependencies of `request`. */
+export function validateAcyclic(taskStore: TaskStore, task: Task, request: TaskRequest): void {
+  const requests = [request];
+  const seen = new Set<Task>();
+  for (const each of requests)
+    for (const { taskId, elements = '' } of normalizeDependencies(each)) {
+      const on = taskStore.get(taskId as TaskId);
+      if (on === undefined || on.chart.isFinal) continue;
+      const indices = parseIndices(elements);
+      const selected = [...(on.array?.live ?? [])].flatMap(([position, element]) =>
+        indices && indices.positionOf(on.array!.elements.at(position)) === undefined ? [] : element,
+      );
+      for (const awaited of [on, on.element?.array ?? on, ...selected]) {
+        if (awaited === task)
+          throw new MesozooError('DEPENDENCY_CYCLE', `the task ${task.id} would depend on itself`);
+        if (!seen.has(awaited)) requests.push(awaited.request);
+        seen.add(awaited);
+      }
+    }
 }
 
 /**
@@ -80,7 +108,10 @@ export function createRunnableFilter(
     others.every(
       ({ array, when }) =>
         array !== undefined &&
-        (when === 'ended' || array.hasFinished(index) !== (when === 'failed')),
+        (when === 'ended' ||
+          when === 'started' ||
+          array.elements.positionOf(index) === undefined ||
+          array.hasFinished(index) !== (when === 'failed')),
     );
 }
 
@@ -90,6 +121,7 @@ const requirement: Readonly<Record<DependencyEnd, string>> = {
   finished: 'must finish',
   failed: 'must fail',
   ended: 'must end',
+  started: 'must start',
 };
 
 export interface DependencySummary {
@@ -106,21 +138,19 @@ export function summarizeDependencies(
   taskStore: TaskStore,
   request: TaskRequest,
 ): DependencySummary {
-  const {
-    open = [],
-    met = [],
-    never = [],
-  } = Object.groupBy(resolveConditions(taskStore, request), (condition) => condition.evaluate());
+  const conditions = resolveConditions(taskStore, request);
+  const { verdict, open, met, never } = evaluateAll(conditions, request.dependsOnAny);
   const [first] = open;
-  const rest = open.length <= 1 ? '' : ` and ${open.length - 1} more`;
+  const rest =
+    open.length <= 1 ? '' : ` ${request.dependsOnAny ? 'or' : 'and'} ${open.length - 1} more`;
   const description =
     first && `${first.name}${rest}, which ${requirement[first.dependency.when]} first`;
   return {
     dependencies: [...open, ...never, ...met]
       .slice(0, LISTED_MAX)
       .map(({ dependency, on }) => ({ ...dependency, state: on.chart.state })),
-    open: open.length,
+    open: verdict === 'open' ? open.length : 0,
     summary: `it depends on ${description ?? 'tasks that have ended'}`,
-    impossibleReason: never[0]?.describeFailure(),
+    impossibleReason: verdict === 'never' ? never[0]!.describeFailure() : undefined,
   };
 }

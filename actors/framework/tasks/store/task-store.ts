@@ -9,7 +9,7 @@ import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
 import type { WriteGroup } from '../../../client/system/bundled-framework.ts';
 import { countUncreated } from '../model/array-progress.ts';
 import { withoutContent } from '../model/submission.ts';
-import type { Task } from '../model/task.ts';
+import { getLastNumber, type Task } from '../model/task.ts';
 import {
   buildCreateWrites,
   buildDeleteWrites,
@@ -162,7 +162,7 @@ export class TaskStore {
   private insert(task: Task): void {
     assert(!this.tasks.has(task.id), `task ${task.id} is already in the store`);
     this.tasks.set(task.id, task);
-    this.lastNumber = Math.max(this.lastNumber, task.order);
+    this.lastNumber = Math.max(this.lastNumber, getLastNumber(task));
     this.adjustCount(task, task.chart.state, 1);
     if (task.array !== undefined) this.liveArrays.add(task);
     if (task.element !== undefined) task.element.array.array!.storedElements += 1;

@@ -163,6 +163,9 @@ export class CallHandler {
       case 'KILL':
         this.kill(framework, call);
         break;
+      case 'AMEND':
+        this.amend(framework, call);
+        break;
       case 'SHUTDOWN':
         this.deps.executors.shutDown(framework, call.shutdown);
         break;
@@ -202,6 +205,7 @@ export class CallHandler {
     }
     // The framework's own kill takes precedence over a drain or preemption as the reported reason.
     launch.evictionReason = undefined;
+    launch.isRequeued = kill.requeues;
     const graceMs = getPolicyGraceMs(kill.kill_policy);
     if (graceMs !== undefined) {
       if (!launch.chart.context.killRequested) launch.killGraceMs = graceMs;
@@ -212,6 +216,15 @@ export class CallHandler {
         atMs: clock.wallMs(),
         reason: 'REASON_TASK_KILLED',
       });
+  }
+
+  /** Another framework could extend its tasks at will, and so delay reserved requests. */
+  private amend(framework: Framework, { amend }: CallOf<'AMEND'>): void {
+    if (!framework.isBundled)
+      throw new MesozooError('BAD_REQUEST', 'AMEND: only for submitted tasks (mz.task.change)');
+    const launch = framework.launches.get(amend.task_id.value);
+    if (launch?.chart.isActive)
+      this.deps.launchLifecycle.amend(launch, amend.max_completion_time, amend.suspended);
   }
 
   private acknowledge(framework: Framework, { acknowledge }: CallOf<'ACKNOWLEDGE'>): void {

@@ -1,0 +1,25 @@
+import { expect, test } from 'vitest';
+import { formatFailure } from '../../../protocol/tasks/text/format-result.ts';
+import { toTerminalStatus } from './attempt.ts';
+
+const limitation = {
+  reason: 'REASON_CONTAINER_LIMITATION_MEMORY',
+  message: 'Memory limit exceeded: limit 50 MiB',
+} as const;
+
+test.each([
+  [undefined, false, 'TASK_FINISHED', 'a process was killed: '],
+  [undefined, true, 'TASK_FAILED', ''],
+  ['timedOut', true, 'TASK_FAILED', 'timed out; a process was killed: '],
+  ['requested', false, 'TASK_KILLED', 'exit code 0; a process was killed: '],
+] as const)(
+  'a kill for memory is named after the stop %s, failsOnOom %s',
+  (cause, fails, state, prefix) => {
+    const end = { kind: 'exited', exitCode: 0, limitation } as const;
+    const status = toTerminalStatus(end, cause && { cause, graceMs: 0 }, 0, fails);
+    expect(status.state).toBe(state);
+    expect(formatFailure({ taskId: 't', number: 1, name: 't', attempts: 1, ...status })).toBe(
+      prefix + limitation.message,
+    );
+  },
+);
