@@ -167,6 +167,27 @@ const rows: readonly Row[] = [
     checker: 'work-conserving',
   },
   {
+    bug: 'reservation-withholds-nothing',
+    profile: 'backfill',
+    seeds: 10,
+    knownSeed: 1,
+    checker: 'reservation-not-delayed',
+  },
+  {
+    bug: 'reservation-withholds-agent',
+    profile: 'backfill',
+    seeds: 10,
+    knownSeed: 1,
+    checker: 'waiting-explained',
+  },
+  {
+    bug: 'backfill-ignores-time-limits',
+    profile: 'backfill',
+    seeds: 10,
+    knownSeed: 1,
+    checker: 'waiting-explained',
+  },
+  {
     bug: 'offer-not-returned',
     profile: 'frameworks',
     seeds: 20,

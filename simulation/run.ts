@@ -17,6 +17,7 @@ import type { Message } from './network/server.ts';
 import { type CoordNode, getCoordStatus, makeCoordNode } from './nodes/coord.ts';
 import { CLUSTER, type ClusterNode } from './nodes/node.ts';
 import { LogOracle } from './oracles/log-oracle.ts';
+import { BackfillWorkload } from './workload/backfill.ts';
 import { FrameworkWorkload } from './workload/frameworks/frameworks.ts';
 import { ServiceWorkload } from './workload/frameworks/service.ts';
 import { OperatorsWorkload } from './workload/operators.ts';
@@ -68,7 +69,7 @@ class Simulation {
   private readonly nodes: readonly ClusterNode[];
   private readonly injector: FaultInjector;
   private readonly znodes: ZnodeWorkload;
-  private readonly tasks: TaskWorkload | undefined;
+  private readonly tasks: Pick<TaskWorkload, 'records'> | undefined;
   private readonly framework: FrameworkWorkload | undefined;
 
   constructor(options: RunOptions) {
@@ -163,16 +164,19 @@ class Simulation {
             agentTotal: AGENT,
           });
     if (operators !== undefined) this.workloads.push(operators);
+    const backfill = profile.backfill && new BackfillWorkload(world, profile, injectedBugs);
+    if (backfill) this.workloads.push(backfill);
     this.nodes = [
       ...this.coords,
       ...this.znodes.nodes,
       ...(locks?.nodes ?? []),
       ...(scheduling?.nodes ?? []),
+      ...(backfill ? backfill.nodes : []),
       ...(framework?.nodes ?? []),
       ...(service === undefined ? [] : [service.node]),
       ...(operators === undefined ? [] : [operators.node]),
     ];
-    this.tasks = scheduling;
+    this.tasks = backfill || scheduling;
     this.framework = framework;
     this.injector = new FaultInjector({
       world,

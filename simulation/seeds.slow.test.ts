@@ -26,7 +26,7 @@ test(`${SEEDS} seeds find nothing`, async () => {
 
 /**
  * Lock violations have narrow time windows and need more seeds than the rotation gives them. `day`,
- * `restarts`, `busy` and `bursts` are not in the rotation.
+ * `restarts`, `busy`, `backfill` and `bursts` are not in the rotation.
  */
 test.each([
   { profile: 'locks', seeds: 200 },
@@ -34,6 +34,7 @@ test.each([
   { profile: 'day', seeds: 6 },
   { profile: 'restarts', seeds: 5 },
   { profile: 'busy', seeds: 2 },
+  { profile: 'backfill', seeds: 4 },
   { profile: 'bursts', seeds: 3 },
 ] as const)('$seeds seeds of $profile find nothing', async (options) => {
   const { failed } = await campaign({ from: 1, ...options });

@@ -23,6 +23,9 @@ export type InjectedBug =
   | 'operators-not-recovered'
   | 'class-not-notified'
   | 'capacity-not-notified'
+  | 'reservation-withholds-nothing'
+  | 'reservation-withholds-agent'
+  | 'backfill-ignores-time-limits'
   | 'event-after-answer'
   | 'read-overtakes-write'
   | 'session-confirmed-without-majority';

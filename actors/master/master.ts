@@ -156,6 +156,15 @@ export class MasterActor implements Actor, LeadershipOwner {
     return this.leadership?.kernel.epoch;
   }
 
+  /** For the simulation: the backfill reservations, oldest first. */
+  listReservations() {
+    return (this.leadership?.kernel.allocator.reservations.all ?? []).map(({ request, plan }) => ({
+      requestId: request.requestId,
+      startsInMs: plan.startMs - this.ports.clock.wallMs(),
+      hostnames: Array.from(plan.claims.keys(), ({ agent }) => agent?.hostname ?? ''),
+    }));
+  }
+
   /** Throws InvariantError if an invariant is violated. */
   invariants(): void {
     this.leadership?.invariants();

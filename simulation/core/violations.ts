@@ -32,6 +32,10 @@ export type CheckerName =
   /** No task waits for long while it fits on an agent. */
   | 'work-conserving'
   | 'guarantee-met'
+  /** No backfilled task with a time limit delays a reservation. */
+  | 'reservation-not-delayed'
+  /** A task waits beside idle resources only for a true reason, which `explain` gives. */
+  | 'waiting-explained'
   | 'operator-commands-durable'
   | 'liveness'
   /** An actor stopped with an exception that no fault explains, such as a failed assertion. */

@@ -48,6 +48,8 @@ export interface Profile {
   readonly taskClients: number;
   /** The task clients submit bursts of equal, mostly short tasks, which are prefetched. */
   readonly bursts?: boolean;
+  /** Instead of task clients, one user submits tasks with time limits, gangs and GPUs. */
+  readonly backfill?: boolean;
   /** Adds an external framework. */
   readonly framework?: boolean;
   /** Adds a framework that keeps a service at a number of instances. */
@@ -92,4 +94,5 @@ export type ProfileName =
   | 'locks'
   | 'long-sessions'
   | 'busy'
+  | 'backfill'
   | 'day';

@@ -138,6 +138,7 @@ export function addStateLayer(
   const allocator = new Allocator(ledger, policy, {
     nowMs: () => clock.wallMs(),
     minAllocatable: settings.minAllocatable,
+    injectedBugs: below.injectedBugs,
   });
   const maintenance = new MaintenanceStore(log);
   const agents = new AgentRegistry(clock, ledger, maintenance);

@@ -10,6 +10,7 @@
 
 import { assert } from '../../../../protocol/core/errors.ts';
 import type { FrameworkId, RequestId } from '../../../../protocol/core/ids.ts';
+import type { InjectedBugs } from '../../../core/injected-bugs.ts';
 import { BackfillReservations } from '../backfill/reservations.ts';
 import { RunTimePredictor } from '../backfill/run-times.ts';
 import type { Allocation, Ledger, LedgerListener, ResourcePool } from '../ledger/ledger.ts';
@@ -57,6 +58,7 @@ export interface AllocatorOptions {
   /** Returns the wall time. Without it, no time passes. */
   readonly nowMs?: () => number;
   readonly minAllocatable?: typeof defaultMinAllocatable | undefined;
+  readonly injectedBugs?: InjectedBugs;
 }
 
 export class Allocator implements LedgerListener {
@@ -114,6 +116,7 @@ export class Allocator implements LedgerListener {
       runTimes: this.runTimes,
       nowMs,
       isBelowGuarantee: (role) => this.policy.isBelowGuarantee?.(ledger.roles.find(role)!) === true,
+      injectedBugs: options.injectedBugs,
       onLost: ({ requestId }) => this.backfiller.suspend(requestId),
       onReleased: (pool) => this.onCapacityIncreased(pool),
     });

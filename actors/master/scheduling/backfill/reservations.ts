@@ -8,11 +8,13 @@ import { inUnits, type Quantities } from '../../../../protocol/resources/quantit
 import {
   countPorts,
   getAmount,
+  NOTHING,
   type ResourceRequest,
   type Resources,
   subtractResources,
   takeRequested,
 } from '../../../../protocol/resources/resources.ts';
+import type { InjectedBugs } from '../../../core/injected-bugs.ts';
 import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import type { Candidates } from '../placement/search.ts';
@@ -58,6 +60,7 @@ export interface BackfillReservationsDeps {
   readonly onLost: (request: PendingRequest) => void;
   /** Less than before may be withheld in the pool. */
   readonly onReleased: (pool: ResourcePool) => void;
+  readonly injectedBugs?: InjectedBugs | undefined;
 }
 
 export class BackfillReservations {
@@ -94,8 +97,11 @@ export class BackfillReservations {
    */
   getAvailable(pool: ResourcePool, request?: PendingRequest): Resources {
     if (!this.byPool.has(pool)) return pool.free;
+    const { injectedBugs } = this.deps;
+    if (injectedBugs?.has('reservation-withholds-nothing')) return pool.free;
     const taken: ResourceRequest = { cpus: 0, mem: 0, disk: 0, gpus: 0, ports: 0 };
     for (const { plan } of this.listBlocking(pool, request)) {
+      if (injectedBugs?.has('reservation-withholds-agent')) return NOTHING;
       const { withheld } = plan.claims.get(pool)!;
       for (const name in withheld) {
         const free = name === 'ports' ? countPorts(pool.free.ports) : getAmount(pool.free, name);
@@ -113,6 +119,7 @@ export class BackfillReservations {
     return inPool.filter((reservation) => {
       if (own >= 0 && this.reservations.indexOf(reservation) >= own) return false;
       if (this.yieldsTo(reservation, request)) return false;
+      if (this.deps.injectedBugs?.has('backfill-ignores-time-limits')) return true;
       const runMs = trustsPredictions(reservation)
         ? this.deps.runTimes.estimateMs(request)
         : getLimitMs(request);
