@@ -17,6 +17,8 @@ import { formatHelp, readOptions } from '../slurm/getopt.ts';
 const commands: Readonly<Record<string, () => Promise<SlurmCommand>>> = {
   sbatch: async () => (await import('../slurm/commands/sbatch.ts')).sbatch,
   srun: async () => (await import('../slurm/commands/srun.ts')).srun,
+  salloc: async () => (await import('../slurm/commands/salloc.ts')).salloc,
+  sstat: async () => (await import('../slurm/commands/sstat.ts')).sstat,
   squeue: async () => (await import('../slurm/commands/squeue.ts')).squeue,
   sacct: async () => (await import('../slurm/commands/sacct.ts')).sacct,
   scancel: async () => (await import('../slurm/commands/scancel.ts')).scancel,

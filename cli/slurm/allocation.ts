@@ -117,7 +117,7 @@ function selectGpuTypes(
 }
 
 /** Reads the last of the options: a host list, or the path of a file with host lists. */
-function readHosts(options: Options, ...names: string[]): string[] | undefined {
+export function readHosts(options: Options, ...names: string[]): string[] | undefined {
   const option = options.last(...names);
   if (!option?.value) return undefined;
   if (option.name !== 'nodefile' && !option.value.includes('/'))
@@ -223,12 +223,12 @@ function resolveAgents(
   });
 }
 
-const gpuCount: Reader<number> = {
+export const gpuCount: Reader<number> = {
   expected: 'a number',
   read: (text) => (/^([^:,]+:)?\d+$/.test(text) ? Number(text.split(':').at(-1)) : undefined),
 };
 
-const genericResources: Reader<Record<string, number>> = {
+export const genericResources: Reader<Record<string, number>> = {
   expected: 'gpu:2, or NAME:COUNT',
   read(text) {
     const amounts: Record<string, number> = {};

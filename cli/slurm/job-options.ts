@@ -10,13 +10,12 @@ export const JOB_OPTIONS = `A|account= b|begin= D|chdir= comment= C|constraint= 
   d|dependency= e|error= x|exclude= exclusive? export= G|gpus= gpus-per-node= gpus-per-task= gres= H|hold i|input=
   J|job-name= mem= mem-per-cpu= mem-per-gpu= mincpus= nice? w|nodelist= N|nodes= n|ntasks= ntasks-per-node=
   tasks-per-node= open-mode= o|output= O|overcommit p|partition= priority= Q|quiet signal= test-only t|time= tmp= wckey=
-  M|clusters= cluster= F|nodefile= ntasks-per-gpu= use-min-nodes`;
+  M|clusters= cluster= F|nodefile= ntasks-per-gpu= use-min-nodes m|distribution= gpu-bind= propagate?`;
 
 /** Notifications, tuning and preferences: a job computes the same without them. */
-export const IGNORED_JOB_OPTIONS = `acctg-freq= contiguous cpu-freq= delay-boot= m|distribution= gpu-bind= gpu-freq=
+export const IGNORED_JOB_OPTIONS = `acctg-freq= contiguous cpu-freq= delay-boot= gpu-freq=
   gres-flags= hint= mail-type= mail-user= mem-bind= network= k|no-kill? ntasks-per-core= ntasks-per-socket=
-  s|oversubscribe power= prefer= profile= q|qos= spread-job switches= threads-per-core= time-min= v|verbose
-  propagate?`;
+  s|oversubscribe power= prefer= profile= q|qos= spread-job switches= threads-per-core= time-min= v|verbose`;
 
 export const REFUSED_JOB_OPTIONS: Syntax['refused'] = {
   'bb= bbf=': 'there are no burst buffers; copy the files in the script',
@@ -33,8 +32,7 @@ export const REFUSED_JOB_OPTIONS: Syntax['refused'] = {
 };
 
 /** Ignored options that request the default behaviour, and so need no warning. */
-const DEFAULT_BEHAVIOUR =
-  /^(cpu.bind=(q|quiet|no|none)|mpi=none|kill-on-invalid-dep=yes|mail-type=none)$/i;
+const DEFAULT_BEHAVIOUR = /^(cpu.bind=(q|quiet|no|none)|kill-on-invalid-dep=yes|mail-type=none)$/i;
 
 /** The words of which the values of these options consist. */
 const keywordsByOption: Readonly<Record<string, string>> = {

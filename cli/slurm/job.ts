@@ -94,7 +94,13 @@ export const DISPLAYED_OPTIONS = [
   ] as const),
   ...(['nice', 'time-min', 'input'] as const),
 ];
-type LabelName = (typeof DISPLAYED_OPTIONS)[number] | 'name' | 'command' | 'ntasks' | 'submit-line';
+type LabelName =
+  | (typeof DISPLAYED_OPTIONS)[number]
+  | 'name'
+  | 'kind'
+  | 'command'
+  | 'ntasks'
+  | 'submit-line';
 
 let account: string | undefined;
 export const getOwnUser = () => (account ??= getCurrentAccount());

@@ -4,7 +4,7 @@
  * encrypted, with the batch script, to a directory in the sandbox.
  */
 
-import { hostname } from 'node:os';
+import { getPriority, hostname } from 'node:os';
 import { quoteShellWord } from '../../protocol/core/shell-quote.ts';
 import { parseIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
 import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
@@ -12,6 +12,8 @@ import { readRandomBytes } from '../../runtime/basics/entropy.ts';
 import { type Allocation, distributeTasks, getTasksPerNode } from './allocation.ts';
 import { commandsDirectory, DEFAULT_PARTITION } from './command.ts';
 import type { Options } from './getopt.ts';
+import { buildLimitLines, type ResourceLimits } from './resource-limits.ts';
+import { distributionSize, gpuBinding } from './task-binding.ts';
 import { arrayIndices, count, formatCounts, mebibytes } from './values.ts';
 
 /**
@@ -21,15 +23,35 @@ import { arrayIndices, count, formatCounts, mebibytes } from './values.ts';
 export const JOB_DIRECTORY_VARIABLE = 'MESOZOO_SLURM_JOB';
 export const SCRIPT_PATH = 'slurm/slurm_script';
 export const JOB_INFO_FILE = 'job.json';
+/** The ids of the job's GPUs on this node. Unlike CUDA_VISIBLE_DEVICES, no step narrows it. */
+export const GPUS_VARIABLE = 'MESOZOO_SLURM_GPUS';
+/** The pid of the agent's wrapper, which has the node's own resource limits. */
+export const WRAPPER_VARIABLE = 'MESOZOO_SLURM_WRAPPER';
+/** If this is set, the prologue runs its arguments instead of the job. */
+export const ENTER_VARIABLE = 'MESOZOO_SLURM_ENTER';
+const RUN_PROLOGUE = '. "$MESOZOO_SANDBOX/slurm/prologue"';
+
+/**
+ * What the job's own process is. `batch`: sbatch's script. `command`: srun's program, as step 0.
+ * `step`: an srun that starts step 0. `allocation`: a process that waits for salloc.
+ */
+export type JobKind = 'batch' | 'command' | 'step' | 'allocation';
+type Variables = Readonly<Record<string, string | undefined>>;
 
 /** The job's parameters that srun needs inside the job. */
 export interface JobInfo {
+  readonly kind: JobKind;
   readonly name: string;
   /** Set only if the job specified them. */
   readonly tasks?: number | undefined;
   readonly tasksPerNode?: number | undefined;
   readonly cpusPerTask: number;
   readonly cpusPerNode: number;
+  readonly gpusPerNode: number;
+  /** Set only if the job requests memory. */
+  readonly memMiBPerNode?: number | undefined;
+  /** The SLURM_* variables that were known at submission. */
+  readonly variables: Variables;
   readonly overcommits: boolean;
   readonly appends: boolean;
   /** The shared secret with which srun and the job's other nodes authenticate each other. */
@@ -37,6 +59,7 @@ export interface JobInfo {
 }
 
 export interface JobStart {
+  readonly kind: JobKind;
   readonly name: string;
   readonly options: Options;
   readonly allocation: Allocation;
@@ -45,16 +68,20 @@ export interface JobStart {
   /** The script's arguments or, without a script, a program and its arguments. */
   readonly words: readonly string[];
   readonly script?: Uint8Array | undefined;
-  readonly variables?: Readonly<Record<string, string>> | undefined;
+  readonly variables?: Variables | undefined;
+  readonly limits: ResourceLimits;
   /** True if a variable has a name that /bin/sh would drop, such as an exported bash function. */
   readonly needsBash: boolean;
 }
 
-export function buildLaunchFields(job: JobStart): Pick<SubmitInput, 'argv' | 'files'> {
+export function buildLaunchFields(
+  job: JobStart,
+): Pick<SubmitInput, 'argv' | 'files' | 'keepsReport'> {
   const { script, words, name } = job;
   const shell = job.needsBash ? ['/bin/bash', '-p'] : ['/bin/sh'];
   return {
-    argv: [...shell, '-c', '. "$MESOZOO_SANDBOX/slurm/prologue"', name, ...words],
+    argv: [...shell, '-c', RUN_PROLOGUE, name, ...words],
+    keepsReport: true,
     files: [
       { path: 'slurm/prologue', data: buildPrologue(job) },
       { path: `slurm/${JOB_INFO_FILE}`, data: JSON.stringify(buildJobInfo(job)) },
@@ -71,10 +98,19 @@ export function buildLaunchFields(job: JobStart): Pick<SubmitInput, 'argv' | 'fi
   };
 }
 
+/** Returns the `mz.task.exec` request that runs a program with the job's variables. */
+export function buildEntryRequest(taskId: string, argv: readonly string[], value = '1') {
+  return {
+    taskId,
+    argv: ['/bin/sh', '-c', RUN_PROLOGUE, 'sh', ...argv],
+    env: { [ENTER_VARIABLE]: value },
+  };
+}
+
 function buildPrologue(job: JobStart): string {
   const { options, script } = job;
   const known = Object.entries(buildVariables(job)).flatMap(([name, value]) =>
-    value === undefined ? [] : [`export ${name}=${quoteShellWord(String(value))}`],
+    value === undefined ? [] : [`export ${name}=${quoteShellWord(value)}`],
   );
   const input = quoteShellWord(options.get('input') ?? '')
     .replaceAll('%j', `'"$SLURM_JOB_ID"'`)
@@ -92,10 +128,20 @@ export SLURM_JOBID="$SLURM_JOB_ID" SLURM_NODELIST="$SLURM_JOB_NODELIST" SLURM_JO
 [ -z "$MESOZOO_INDEX" ] || export SLURM_ARRAY_JOB_ID="$MESOZOO_TASK_NUMBER" SLURM_ARRAY_TASK_ID="$MESOZOO_INDEX"
 [ -z "$MESOZOO_RESTARTS" ] || export SLURM_RESTART_COUNT="$MESOZOO_RESTARTS"
 ${buildUpdateLines(job.allocation.nodes)}
+export SLURM_TOPOLOGY_ADDR="$HOSTNAME" ${WRAPPER_VARIABLE}=$PPID
+while read -r mesozoo_field mesozoo_id mesozoo_rest; do
+  case $mesozoo_field in
+    Uid:) export SLURM_JOB_UID=$mesozoo_id ;;
+    Gid:) export SLURM_JOB_GID=$mesozoo_id && break ;;
+  esac
+done </proc/self/status
+${buildGpuLine(job)}
 mesozoo_commands=${quoteShellWord(commandsDirectory)}
 [ -d "$mesozoo_commands" ] || mesozoo_commands=$(mesozoo slurm path 2>/dev/null)
 PATH="\${mesozoo_commands:+$mesozoo_commands:}$PATH"
+[ -z "$${ENTER_VARIABLE}" ] || exec "$@"
 [ "\${MESOZOO_RANK:-0}" = 0 ] || exec srun --serve-steps
+${buildLimitLines(job.limits, job.needsBash).join('\n')}
 exec ${command}
 `;
 }
@@ -109,18 +155,61 @@ function buildUpdateLines(nodes: number): string {
 [ -z "$MESOZOO_CHANGED_CPUS" ] || export SLURM_CPUS_ON_NODE="$MESOZOO_CHANGED_CPUS" SLURM_JOB_CPUS_PER_NODE="$MESOZOO_CHANGED_CPUS${times}"`;
 }
 
+function buildGpuLine({ kind, allocation }: JobStart): string {
+  const names = [
+    GPUS_VARIABLE,
+    'SLURM_JOB_GPUS',
+    ...(kind === 'command' ? ['SLURM_STEP_GPUS'] : []),
+  ];
+  const assignments = names.map((name) => `${name}="$CUDA_VISIBLE_DEVICES"`);
+  return allocation.resources.gpus > 0 ? `export ${assignments.join(' ')}` : '';
+}
+
+/**
+ * Returns the variables that repeat an option of a job or a step. srun reads most of them as its
+ * defaults. Throws BAD_ARGUMENT.
+ */
+export function buildOptionVariables(options: Options): Variables {
+  options.read('distribution', distributionSize);
+  options.read('gpu-bind', gpuBinding);
+  const names =
+    `cpus-per-task cpus-per-gpu gpus gpus-per-node gpus-per-task gpu-bind distribution ntasks-per-core
+    ntasks-per-gpu ntasks-per-socket threads-per-core mem-per-cpu mem-per-gpu overcommit`.split(
+      /\s+/,
+    );
+  return Object.fromEntries(
+    names
+      .filter((name) => options.has(name))
+      .map((name) => [
+        `SLURM_${name.toUpperCase().replaceAll('-', '_')}`,
+        name.startsWith('mem') ? String(options.read(name, mebibytes)) : options.get(name) || '1',
+      ]),
+  );
+}
+
 /**
  * The variables that are known at submission. As in Slurm, some are set only if their option was
  * given.
  */
-function buildVariables(job: JobStart): Record<string, string | number | undefined> {
+function buildVariables(job: JobStart): Variables {
   const { options, allocation } = job;
   const { nodes, tasks, resources } = allocation;
   const tasksPerNode = getTasksPerNode(options);
-  const namedTasks = options.has('ntasks') || tasksPerNode !== undefined ? tasks : undefined;
+  const namedTasks = options.last('ntasks', 'ntasks-per-gpu') || tasksPerNode ? tasks : undefined;
   const array = options.read('array', arrayIndices);
   const indices = array && parseIndices(array.indices);
-  return {
+  const exported = options.get('export') ?? 'ALL';
+  const variables = {
+    ...buildOptionVariables(options),
+    ...(job.kind === 'batch' && {
+      ENVIRONMENT: 'BATCH',
+      SLURM_OPEN_MODE: options.get('open-mode')?.[0],
+      SLURM_EXPORT_ENV: exported.toUpperCase() === 'ALL' ? undefined : exported,
+    }),
+    SLURM_JOB_QOS: options.get('qos') ?? 'normal',
+    SLURM_NODE_ALIASES: '(null)',
+    SLURM_PRIO_PROCESS: getPriority(),
+    SLURM_TOPOLOGY_ADDR_PATTERN: 'node',
     SLURM_JOB_NAME: job.name,
     SLURM_JOB_PARTITION: getPartition(options),
     SLURM_JOB_ACCOUNT: options.get('account'),
@@ -137,13 +226,9 @@ function buildVariables(job: JobStart): Record<string, string | number | undefin
     SLURM_GTIDS: 0,
     SLURM_NTASKS_PER_NODE: tasksPerNode,
     SLURM_TASKS_PER_NODE: formatCounts(distributeTasks(tasks, nodes)),
-    SLURM_CPUS_PER_TASK: options.get('cpus-per-task'),
     SLURM_CPUS_ON_NODE: resources.cpus,
     SLURM_JOB_CPUS_PER_NODE: formatCounts(distributeTasks(resources.cpus * nodes, nodes)),
     SLURM_MEM_PER_NODE: options.has('mem') ? resources.mem : undefined,
-    SLURM_MEM_PER_CPU: options.read('mem-per-cpu', mebibytes),
-    SLURM_GPUS: options.get('gpus'),
-    SLURM_GPUS_PER_NODE: options.get('gpus-per-node'),
     SLURM_GPUS_ON_NODE: resources.gpus || undefined,
     SLURM_JOB_DEPENDENCY: options.get('dependency'),
     SLURM_ARRAY_TASK_COUNT: indices?.count,
@@ -152,6 +237,9 @@ function buildVariables(job: JobStart): Record<string, string | number | undefin
     SLURM_ARRAY_TASK_STEP: array && (/:(\d+)/.exec(array.indices)?.[1] ?? 1),
     ...job.variables,
   };
+  return Object.fromEntries(
+    Object.entries(variables).map(([name, value]) => [name, value?.toString()]),
+  );
 }
 
 /** If several partitions are listed, the first is used. */
@@ -159,15 +247,20 @@ export function getPartition(options: Options): string {
   return options.get('partition')?.split(',')[0] || DEFAULT_PARTITION;
 }
 
-function buildJobInfo({ name, options, allocation }: JobStart): JobInfo {
+function buildJobInfo(job: JobStart): JobInfo {
+  const { kind, name, options, allocation } = job;
   return {
+    kind,
     name,
     tasks: options.read('ntasks', count),
     tasksPerNode: getTasksPerNode(options),
     cpusPerTask: options.read('cpus-per-task', count) ?? 1,
     cpusPerNode: allocation.resources.cpus,
+    gpusPerNode: allocation.resources.gpus,
+    memMiBPerNode: allocation.resources.mem,
+    variables: buildVariables(job),
     overcommits: options.has('overcommit'),
-    appends: options.get('open-mode') === 'append',
+    appends: options.get('open-mode')?.[0] === 'a',
     secret: Buffer.from(readRandomBytes(16)).toString('hex'),
   };
 }

@@ -5,7 +5,7 @@ import type { PlanReply, TaskView } from '../../protocol/tasks/task-views.ts';
 import { listAgents } from '../core/agent-lookup.ts';
 import { submitTask } from '../tasks/jobs/run.ts';
 import { createSubmitEnvironment, selectExported } from '../tasks/options/submit-environment.ts';
-import { computeAllocation } from './allocation.ts';
+import { type Allocation, computeAllocation } from './allocation.ts';
 import { failUsage, requestTask, type SlurmContext } from './command.ts';
 import type { Options, Reader } from './getopt.ts';
 import { DISPLAYED_OPTIONS } from './job.ts';
@@ -13,6 +13,7 @@ import { readOptionFile } from './job-options.ts';
 import { toTaskName } from './jobs.ts';
 import { buildLaunchFields, getPartition, type JobStart } from './prologue.ts';
 import { buildDependencies } from './request/dependencies.ts';
+import { readOwnLimits, selectPropagated } from './resource-limits.ts';
 import {
   createTimeReader,
   formatSlurmTime,
@@ -21,6 +22,7 @@ import {
   priority,
   signalName,
 } from './values.ts';
+
 
 /** Slurm's default KillWait. Job scripts rely on this time to clean up. */
 export const KILL_WAIT_SECONDS = 30;
@@ -36,13 +38,18 @@ const SUBMIT_LINE_LENGTH_MAX = 512;
 /** Variables that describe the submitting job, which a nested job must not inherit. */
 const PARENT_JOB_VARIABLES =
   /^SLURM_(JOB|ARRAY_|STEP|NTASKS|NPROCS|CPUS_|MEM_PER_|GPUS|RESTART_COUNT|LAUNCH_NODE)/;
+/** Variables that a job or a step sets, but that a user may also set as defaults for srun. */
+const PARENT_OPTION_VARIABLES =
+  /^SLURM_(NNODES|DISTRIBUTION|GPU_BIND|OVERCOMMIT|OPEN_MODE|EXPORT_ENV|LABELIO|UNBUFFEREDIO|THREADS_PER_CORE)$/;
 
 export interface Submission
-  extends Pick<JobStart, 'name' | 'options' | 'words' | 'script' | 'variables'> {
+  extends Pick<JobStart, 'kind' | 'name' | 'options' | 'words' | 'script' | 'variables'> {
   /** The script or program, for display. */
   readonly command: string;
   /** Request fields that are specific to sbatch or to srun. */
   readonly fields: Partial<SubmitInput>;
+  /** Throws BAD_ARGUMENT to refuse the job, once its size is known. */
+  validate?(allocation: Allocation): unknown;
 }
 
 /** Returns undefined for `--test-only`. Rejects with MesozooError if the job is not submitted. */
@@ -80,6 +87,7 @@ async function buildRequest(call: SlurmContext, submission: Submission): Promise
   const allocation = computeAllocation(options, await listAgents(connection), (text) =>
     call.report(`warning: ${text}`),
   );
+  submission.validate?.(allocation);
   const { nodes, resources, constraints, tasks } = allocation;
   if (nodes > 1 && (options.get('no-kill') ?? 'off') !== 'off')
     failUsage("option '--no-kill' is not supported: a job ends when one of its nodes fails");
@@ -95,6 +103,7 @@ async function buildRequest(call: SlurmContext, submission: Submission): Promise
     ...buildLaunchFields({
       ...submission,
       allocation,
+      limits: selectPropagated(readOwnLimits(call.platform.env), options),
       cluster: connection.cluster,
       submitDirectory: call.platform.workingDirectory!().directory(),
       needsBash: Object.keys(sealedEnv).some((variable) => /\W/.test(variable)),
@@ -112,6 +121,7 @@ async function buildRequest(call: SlurmContext, submission: Submission): Promise
       (await buildDependencies(call, options.get('dependency')!, options.has('array')))),
     failsOnOom: true,
     labels: {
+      'slurm.kind': submission.kind,
       'slurm.name': name,
       'slurm.command': command,
       'slurm.submit-line': formatSubmitLine(call.commandLine),
@@ -135,6 +145,13 @@ function formatSubmitLine(words: readonly string[]): string {
     .slice(0, SUBMIT_LINE_LENGTH_MAX);
 }
 
+/** Returns the environment without what it has from the job that this command runs in, if any. */
+export function omitParentVariables(env: SlurmContext['platform']['env']): typeof env {
+  const isOfParent = (name: string) =>
+    PARENT_JOB_VARIABLES.test(name) || (env.SLURM_JOB_ID && PARENT_OPTION_VARIABLES.test(name));
+  return Object.fromEntries(Object.entries(env).filter(([name]) => !isOfParent(name)));
+}
+
 /** Even with `--export=NONE`, Slurm sets the variables of a login. */
 function buildEnvironment(
   { platform: { env }, clusterVariables }: SlurmContext,
@@ -142,7 +159,9 @@ function buildEnvironment(
 ): Record<string, string> {
   const file = options.last('export-file');
   const chosen = [
-    ...Object.entries(selectExported(env, options.get('export') ?? (file && 'NONE'))),
+    ...Object.entries(
+      selectExported(omitParentVariables(env), options.get('export') ?? (file && 'NONE')),
+    ),
     ...[...(file ? readOptionFile(file) : '').matchAll(/([^=\0]+)=([^\0]*)/g)].map(
       ([, name, value]) => [name!, value!] as const,
     ),

@@ -47,7 +47,7 @@ const partitionAwareStates: Readonly<Partial<Record<TaskReason, string>>> = {
 const AGENT_REASONS = /^REASON_(CONTAINER|EXECUTOR|RESOURCES|AGENT_RESTARTED|TASK_KILLED_DURING)/;
 
 /** Signal descriptions from strsignal(3). */
-const signalTexts: Readonly<Record<string, string>> = {
+export const signalTexts: Readonly<Record<string, string>> = {
   SIGHUP: 'Hangup',
   SIGINT: 'Interrupt',
   SIGQUIT: 'Quit',

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { globSync } from 'node:fs';
 import { expect, test } from 'vitest';
 
-const scripts = globSync('**/*.pl', { cwd: import.meta.dirname });
+const scripts = globSync(['**/*.pl', '../../cli/**/*.pl'], { cwd: import.meta.dirname });
 
 test('finds the scripts', () => expect(scripts).not.toEqual([]));
 

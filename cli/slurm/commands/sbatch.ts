@@ -44,6 +44,7 @@ export const sbatch: SlurmCommand = {
       options.get('job-name') || basename(path ?? (commandLine.has('wrap') ? 'wrap' : 'sbatch'));
     const command = path === undefined ? '(null)' : resolve(path);
     const task = await submitJob(call, {
+      kind: 'batch',
       name,
       options,
       script,

@@ -1,22 +1,25 @@
 /** scancel(1): cancels or signals jobs. */
 import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
 import { failUsage, requestTask, type SlurmCommand, type SlurmContext } from '../command.ts';
 import type { Options } from '../getopt.ts';
 import { createJobFilter, Job } from '../job.ts';
 import { findJobs, findTasksByNumber, parseJobIds, resolveJobIds } from '../jobs.ts';
+import { findRunningSteps, isStepId, splitIds } from '../records/job-steps.ts';
 import { signalName } from '../values.ts';
 
 const FILTERS = ['account', 'name', 'jobname', 'me', 'nodelist', 'partition', 'state', 'user'];
 const REQUESTS_AT_ONCE = 128;
 
 export const scancel: SlurmCommand = {
-  usage: 'scancel [OPTIONS] [JOB[_INDEX]...]',
+  usage: 'scancel [OPTIONS] [JOB[_INDEX][.STEP]...]',
   options:
     'A|account= b|batch f|full n|name= jobname= me w|nodelist= p|partition= Q|quiet s|signal= t|state= u|user=',
   ignored: 'M|clusters= ctld H|hurry v|verbose',
-  async run(call, options, operands) {
-    if (operands.length === 0 && !options.last(...FILTERS))
-      failUsage('No job identification provided');
+  async run(call, options, words) {
+    const all = splitIds(words);
+    const [stepIds, operands] = [all.filter(isStepId), all.filter((id) => !isStepId(id))];
+    if (all.length === 0 && !options.last(...FILTERS)) failUsage('No job identification provided');
     const signal = options.read('signal', signalName);
     const to = options.has('full') ? 'all' : options.has('batch') ? 'command' : 'steps';
     const cancels = signal === undefined || (signal === 'SIGKILL' && to !== 'command');
@@ -50,6 +53,9 @@ export const scancel: SlurmCommand = {
         else if (error.code !== 'TASK_ENDED') throw error;
       }
     };
+    for (const id of stepIds)
+      if (!(await signalStep(call, id, signal ?? 'SIGKILL'))) fail(id, 'Invalid job id specified');
+    if (stepIds.length > 0 && operands.length === 0) return exitCode;
     const jobs = await selectJobs(call, options, operands, (number) =>
       fail(number, 'Invalid job id specified'),
     );
@@ -59,6 +65,22 @@ export const scancel: SlurmCommand = {
     return exitCode;
   },
 };
+
+/** Resolves with false if no such step is running. */
+async function signalStep(call: SlurmContext, id: string, signal: TaskSignal): Promise<boolean> {
+  const steps = await findRunningSteps(call, [id]);
+  let isSignalled = false;
+  for (const { task, step } of steps)
+    try {
+      const to = step === 'batch' ? 'command' : step;
+      await requestTask(call, 'signal', { taskId: task.taskId, signal, to });
+      isSignalled = true;
+    } catch (error) {
+      if (!(error instanceof MesozooError && /^(NOT_RUNNING|TASK_ENDED)$/.test(error.code)))
+        throw error;
+    }
+  return isSignalled;
+}
 
 async function selectJobs(
   call: SlurmContext,

@@ -1,8 +1,11 @@
 /**
- * srun(1). Inside a job it runs a step on the job's resources; outside, it submits a one-step job
- * and waits for it.
+ * srun(1). Inside a job it runs a step on the job's resources. Outside, it enters the job of
+ * `--jobid` or SLURM_JOB_ID, or submits a one-step job and waits for it.
  */
-import { basename } from 'node:path';
+import { constants } from 'node:os';
+import { basename, resolve } from 'node:path';
+import { STEP_VARIABLE } from '../../../protocol/tasks/spec/signals.ts';
+import type { TaskView } from '../../../protocol/tasks/task-views.ts';
 import { formatFailure } from '../../../protocol/tasks/text/format-result.ts';
 import { createContext } from '../../core/context.ts';
 import { signalToExitCode } from '../../core/exit-codes.ts';
@@ -10,78 +13,184 @@ import { withInput } from '../../tasks/attached/requested-input.ts';
 import { runSession } from '../../tasks/attached/session.ts';
 import { taskToExitCode } from '../../tasks/task-end.ts';
 import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
-import type { Options } from '../getopt.ts';
+import { Options } from '../getopt.ts';
+import { readStepRequest, runStepInJob } from '../interactive/enter-job.ts';
+import { readJobVariables, readStepVariables } from '../interactive/input-variables.ts';
+import { waitForStart } from '../interactive/wait-for-start.ts';
 import { toJobState } from '../job.ts';
 import {
   IGNORED_JOB_OPTIONS,
   JOB_OPTIONS,
   REFUSED_JOB_OPTIONS,
+  refuseHeterogeneousJob,
   warnAboutIgnored,
 } from '../job-options.ts';
 import { JOB_DIRECTORY_VARIABLE } from '../prologue.ts';
-import { buildStepVariables } from '../steps/layout.ts';
-import { submitJob } from '../submission.ts';
+import { readOwnLimits } from '../resource-limits.ts';
+import { type CurrentJob, readCurrentJob } from '../steps/current-job.ts';
+import { formatEnd } from '../steps/run-tasks.ts';
+import { type Caller, runStep } from '../steps/step.ts';
+import { planCommands, validateStepOptions } from '../steps/step-options.ts';
+import { buildStepVariables, LOOPBACK_ADDRESS } from '../steps/step-variables.ts';
+import { omitParentVariables, submitJob } from '../submission.ts';
 
-/** Options that are passed on to the srun that runs inside the new job. */
-const STEP_OPTIONS = ['label', 'input', 'output', 'error', 'kill-on-bad-exit', 'unbuffered'];
-const MULTI_TASK_OPTIONS = ['ntasks', 'nodes', 'ntasks-per-node', 'tasks-per-node', 'nodelist'];
+const split = (names: string) => names.split(/\s+/);
+/** Options that need an srun inside the new job, and are passed on to it. */
+const STEP_OPTIONS =
+  split(`label input output error kill-on-bad-exit unbuffered multi-prog wait prolog epilog
+  task-prolog task-epilog gpu-bind`);
+const MULTI_TASK_OPTIONS = split(
+  'ntasks nodes ntasks-per-node tasks-per-node ntasks-per-gpu nodelist nodefile',
+);
+/** Options that only a new job can have. Slurm, too, runs a step that has them. */
+const JOB_ONLY_OPTIONS =
+  split(`account begin comment constraint deadline dependency hold mincpus nice partition
+  priority signal tmp wckey use-min-nodes`);
 
 export const srun: SlurmCommand = {
   usage: 'srun [OPTIONS] PROGRAM [ARGUMENTS]',
-  options: `${JOB_OPTIONS} exact jobid= K|kill-on-bad-exit? l|label overlap pty r|relative= u|unbuffered`,
-  // `serve-steps` is not a Slurm option; only the prologue uses it.
-  ignored: `${IGNORED_JOB_OPTIONS} accel-bind= bcast? compress? cpu-bind= cpu_bind= X|disable-status epilog= I|immediate?
-    mpi= msg-timeout= E|preserve-env prolog= quit-on-interrupt resv-ports? slurmd-debug= task-epilog= task-prolog=
-    T|threads= W|wait= x11? serve-steps`,
-  refused: REFUSED_JOB_OPTIONS,
+  // Every signal is passed to the tasks at once, as --disable-status and --quit-on-interrupt request.
+  options: `${JOB_OPTIONS} X|disable-status epilog= exact I|immediate? jobid= K|kill-on-bad-exit? l|label mpi= multi-prog
+    overlap E|preserve-env prolog= pty quit-on-interrupt r|relative= task-epilog= task-prolog= u|unbuffered W|wait=`,
+  // The last two are not Slurm's: the prologue and enter-job.ts use them.
+  ignored: `${IGNORED_JOB_OPTIONS} accel-bind= cpu-bind= cpu_bind= msg-timeout= slurmd-debug= T|threads= serve-steps
+    run-request`,
+  refused: {
+    ...REFUSED_JOB_OPTIONS,
+    'bcast? bcast-exclude= compress? send-libs?':
+      'programs are not copied to the nodes; put them on a shared file system',
+    'het-group=': 'there are no heterogeneous jobs; use --multi-prog, or one srun for each part',
+    'Z|no-allocate': 'every step belongs to a job; use --nodelist',
+    'resv-ports?': 'no ports are reserved for steps; let the program choose free ones',
+    'x11?': 'X11 is not forwarded; use ssh -X to the node',
+  },
   endsAtOperand: true,
   async run(call, options, words) {
-    const { env } = call.platform;
-    const isInJob = env[JOB_DIRECTORY_VARIABLE] !== undefined;
-    if (isInJob && options.has('serve-steps'))
+    const { env, workingDirectory } = call.platform;
+    const job = env[JOB_DIRECTORY_VARIABLE] === undefined ? undefined : readCurrentJob(env);
+    if (job && options.has('serve-steps'))
       return (await import('../steps/server.ts')).serveSteps(env);
+    if (job && options.has('run-request')) {
+      const request = readStepRequest(env);
+      return runStepHere(call, job, request.options, request.words, request.caller);
+    }
+    if (options.get('mpi') === 'list') {
+      call.print(['MPI plugin types are...', '\tnone']);
+      return 0;
+    }
     if (words.length === 0) failUsage('No command given to execute, for example: srun hostname');
-    if (options.has('jobid') && !(isInJob && options.get('jobid') === env.SLURM_JOB_ID))
-      failUsage('--jobid: a step can only be started from inside its job');
-    warnAboutIgnored(call, options);
-    return isInJob
-      ? (await import('../steps/step.ts')).runStep(call, options, words)
-      : runJob(call, options, words);
+    // Slurm reads a colon, even among the program's arguments, as the start of another component.
+    refuseHeterogeneousJob(words.includes(':') ? [':'] : []);
+    const { directory, umask } = workingDirectory!();
+    const caller = { env, cwd: directory(), umask, limits: readOwnLimits(env) };
+    const jobId = options.get('jobid') ?? (job ? job.id : await findAllocation(call));
+    if (jobId === undefined) return runJob(call, options, words, caller);
+    if (jobId === job?.id) return runStepHere(call, job, options, words, caller);
+    return runStepInJob(call, jobId, options, words, caller);
   },
 };
 
+/** Returns the job of salloc. Variables from a job of another cluster, or of Slurm, do not count. */
+async function findAllocation(call: SlurmContext): Promise<string | undefined> {
+  const { SLURM_JOB_ID, SLURM_JOBID, SLURM_CLUSTER_NAME } = call.platform.env;
+  const { cluster } = await call.connect();
+  return (SLURM_CLUSTER_NAME ?? cluster) === cluster
+    ? SLURM_JOB_ID || SLURM_JOBID || undefined
+    : undefined;
+}
+
+function runStepHere(
+  call: SlurmContext,
+  job: CurrentJob,
+  commandLine: Options,
+  words: readonly string[],
+  caller: Caller,
+): Promise<number> {
+  const inherited = readStepVariables(caller.env, job.variables, srun);
+  const options = new Options([...inherited, ...commandLine.all]);
+  validateStepOptions(options);
+  if (options.has('test-only')) failUsage('--test-only applies to a new job, not to a step');
+  warnAboutIgnored(call, options);
+  const unused = JOB_ONLY_OPTIONS.filter((name) => options.has(name));
+  if (unused.length > 0)
+    call.report(`warning: ignored, because job ${job.id} already runs: --${unused.join(', --')}`);
+  return runStep(call, job, options, words, caller);
+}
+
 async function runJob(
   call: SlurmContext,
-  options: Options,
+  commandLine: Options,
   words: readonly string[],
+  { env, cwd, umask }: Caller,
 ): Promise<number> {
+  const inherited = readJobVariables(env.SLURM_JOB_ID ? omitParentVariables(env) : env, srun);
+  const given = new Options([...inherited, ...commandLine.all]);
+  validateStepOptions(given);
+  if (given.has('relative')) failUsage('--relative applies to a step inside a job');
+  warnAboutIgnored(call, given);
+  const { options, expand } = planCommands(given, words, cwd);
   const context = createContext(call.platform, await call.connect(), false);
   const name = options.get('job-name') || basename(words[0]!);
   const pty = options.has('pty') && context.terminal !== undefined;
   const { name: _, ...input } = withInput(context, { name }, { pty });
   const passed = options.all.filter((option) => STEP_OPTIONS.includes(option.name));
-  // A single task without step options runs directly as the job's process.
+  // A single task without step options runs directly as the job's process. So does a terminal's.
   const isPlain =
-    pty ||
-    (passed.length === 0 &&
-      MULTI_TASK_OPTIONS.every((option) => (options.get(option) ?? '1') === '1'));
-  const flags = passed.map((option) => `--${option.name}${option.value && `=${option.value}`}`);
+    passed.length === 0 &&
+    (pty || MULTI_TASK_OPTIONS.every((option) => (options.get(option) ?? '1') === '1')) &&
+    (pty || !options.has('ntasks-per-gpu'));
+  const flags = [
+    ...passed,
+    { name: 'job-name', value: name },
+    ...(pty ? [{ name: 'pty', value: '' }] : []),
+  ].map((option) => `--${option.name}${option.value && `=${option.value}`}`);
+  // The inner srun starts in the directory of --chdir.
+  const first = options.has('multi-prog') ? resolve(cwd, words[0]!) : words[0]!;
+  const step = { id: 0, counts: [1], umask, address: LOOPBACK_ADDRESS };
   const submitted = await submitJob(call, {
+    kind: isPlain ? 'command' : 'step',
     name,
     options,
     command: words[0]!,
-    words: isPlain ? words : ['srun', ...flags, '--', ...words],
-    variables: isPlain && !pty ? buildStepVariables(0, [1]) : undefined,
+    words: isPlain ? words : ['srun', ...flags, '--', first, ...words.slice(1)],
+    variables: isPlain ? buildPlainVariables(step, options, pty) : undefined,
     fields: { ...input, requeue: false },
+    validate: ({ tasks }) => expand(tasks),
   });
   if (submitted === undefined) return 0;
+  if (options.has('immediate')) await waitForStart(call, submitted, options);
   const task = await runSession(context, submitted, {
     ranks: [0],
     input: input.stdin && context.piped,
     isTerminal: pty,
   });
   if (task === 'detached') return signalToExitCode('SIGINT');
-  if (task.state !== 'TASK_FINISHED')
-    call.report(`error: job ${task.number} ${toJobState(task)}: ${formatFailure(task)}`);
+  reportEnd(call, task, isPlain);
   return taskToExitCode(task);
+}
+
+/** A shell in a terminal keeps the job's sizes, and the steps that it starts divide the job. */
+function buildPlainVariables(
+  step: Parameters<typeof buildStepVariables>[0],
+  options: Options,
+  pty: boolean,
+) {
+  if (!pty) return buildStepVariables(step, options);
+  const preserving = new Options([...options.all, { name: 'preserve-env', value: '' }]);
+  const variables = buildStepVariables(step, preserving);
+  return {
+    ...variables,
+    [STEP_VARIABLE]: undefined,
+    SLURM_DISTRIBUTION: options.get('distribution'),
+  };
+}
+
+function reportEnd(call: SlurmContext, task: TaskView, isPlain: boolean): void {
+  const { state, exitCode = 0, signal, attempt } = task;
+  if (state === 'TASK_FINISHED') return;
+  const status = constants.signals[signal as NodeJS.Signals] ?? exitCode << 8;
+  if (toJobState(task) !== 'FAILED' || status === 0)
+    call.report(`error: job ${task.number} ${toJobState(task)}: ${formatFailure(task)}`);
+  // Otherwise the srun inside the job has reported its tasks.
+  else if (isPlain) call.report(`error: ${attempt?.hostname}: task 0: ${formatEnd({ status })}`);
 }

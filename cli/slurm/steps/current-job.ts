@@ -12,6 +12,8 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 export interface CurrentJob extends JobInfo {
   readonly directory: string;
   readonly taskId: string;
+  /** SLURM_JOB_ID, which the script may have unset. */
+  readonly id: string;
   readonly number: number;
   /** The array index, if the job is an array element. */
   readonly index: number | undefined;
@@ -29,11 +31,17 @@ export interface CurrentJob extends JobInfo {
 
 export function readCurrentJob(env: Environment): CurrentJob {
   const directory = env[JOB_DIRECTORY_VARIABLE]!;
+  const info = JSON.parse(readFileSync(join(directory, JOB_INFO_FILE), 'utf8')) as JobInfo;
   return {
-    ...(JSON.parse(readFileSync(join(directory, JOB_INFO_FILE), 'utf8')) as JobInfo),
+    ...info,
+    ...(env.MESOZOO_CHANGED_MEM && {
+      memMiBPerNode: Number(env.MESOZOO_CHANGED_MEM),
+      variables: { ...info.variables, SLURM_MEM_PER_NODE: env.MESOZOO_CHANGED_MEM },
+    }),
     ...(env.MESOZOO_CHANGED_CPUS && { cpusPerNode: Math.ceil(Number(env.MESOZOO_CHANGED_CPUS)) }),
     directory,
     taskId: env.MESOZOO_TASK_ID!,
+    id: env.MESOZOO_ELEMENT_NUMBER || [env.MESOZOO_TASK_NUMBER, env.MESOZOO_INDEX ?? []].flat().join('_'),
     number: Number(env.MESOZOO_TASK_NUMBER),
     index: env.MESOZOO_INDEX === undefined ? undefined : Number(env.MESOZOO_INDEX),
     elementNumber: Number(env.MESOZOO_ELEMENT_NUMBER) || undefined,

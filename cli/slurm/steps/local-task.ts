@@ -6,10 +6,14 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, constants, openSync, rmSync } from 'node:fs';
 import { Socket } from 'node:net';
+import { constants as os } from 'node:os';
 import { join } from 'node:path';
 import type { Writable } from 'node:stream';
+import { sendSignal } from '../../../runtime/agent/linux/signals.ts';
+import { getKernelNumbers } from '../../../runtime/agent/wrapper/kernel-numbers.ts';
 import type { Stream } from '../../tasks/stream.ts';
-import { JOB_DIRECTORY_VARIABLE } from '../prologue.ts';
+import { GPUS_VARIABLE, JOB_DIRECTORY_VARIABLE, WRAPPER_VARIABLE } from '../prologue.ts';
+import { type ResourceLimits, readLimits } from '../resource-limits.ts';
 import type { Environment } from './current-job.ts';
 
 /**
@@ -29,15 +33,31 @@ export const PASSED_SIGNALS = [
   'SIGXCPU',
 ] as const;
 
+/** The wait status of a task that srun could not start or follow. */
+export const FAILED_STATUS = 1 << 8;
+const LAUNCHER = join(import.meta.dirname, 'launch-task.pl');
+
 export interface TaskSpec {
   readonly argv: readonly string[];
   readonly env: Environment;
   readonly cwd: string;
+  readonly umask: number;
+  /** A limit that is empty here gets the node's own value. */
+  readonly limits: ResourceLimits;
+  /** Programs that run before and after the task; empty for none. */
+  readonly prolog: string;
+  readonly epilog: string;
+  /** The positions of the task's GPUs among the job's on its node. Absent if the job has none. */
+  readonly gpus?: readonly number[];
 }
 
-export type TaskEnd =
-  | { readonly exitCode: number; readonly error?: string }
-  | { readonly signal: string };
+export interface TaskEnd {
+  /** As from wait(2): the exit code times 256, or the signal. */
+  readonly status: number;
+  /** Why srun counts the task as failed. */
+  readonly error?: string;
+  readonly usage?: Readonly<Record<'userMs' | 'systemMs' | 'maxKiB', number>>;
+}
 
 export interface StepTask {
   /** Null if the task reads directly from a file descriptor. */
@@ -52,35 +72,69 @@ export type OutputHandler = (stream: Stream, bytes: Buffer) => Promise<unknown> 
 
 /** `descriptors` are used as the task's stdin, stdout and stderr instead of pipes. */
 export function startLocalTask(
-  { argv, env, cwd }: TaskSpec,
+  spec: TaskSpec,
   output: OutputHandler,
   descriptors?: readonly number[],
 ): StepTask {
+  const { env } = spec;
   const pipes = descriptors ? [] : createOutputPipes(env[JOB_DIRECTORY_VARIABLE]!);
-  const child = spawn(argv[0]!, argv.slice(1), {
-    env,
-    cwd,
-    stdio: descriptors ? [...descriptors] : ['pipe', ...pipes.map(({ writer }) => writer)],
+  const child = spawn('perl', [LAUNCHER, ...getKernelNumbers()], {
+    // The task's variables must not affect Perl.
+    env: { PATH: `/usr/bin:/bin:${env.PATH}` },
+    stdio: [...(descriptors ?? ['pipe' as const, ...pipes.map(({ writer }) => writer)]), 'pipe'],
   });
   // Ignore EPIPE: the task does not have to read its input.
   child.stdin?.on('error', () => undefined);
-  const exited = new Promise<TaskEnd>((resolve) => {
-    child.on('error', ({ code, errno = -1 }: NodeJS.ErrnoException) =>
-      resolve({
-        exitCode: -errno,
-        error: `execve(): ${argv[0]} in ${cwd}: ${code === 'ENOENT' ? 'No such file or directory' : code}`,
-      }),
-    );
-    child.on('exit', (exitCode, signal) =>
-      resolve(signal === null ? { exitCode: exitCode! } : { signal }),
-    );
+  const launcher = (child.stdio[3] as Socket).on('error', () => undefined).end(encodeRequest(spec));
+  const { promise: exited, resolve: end } = Promise.withResolvers<TaskEnd>();
+  const { promise: started, resolve: start } = Promise.withResolvers<number>();
+  let hasEnded = false;
+  let replies = '';
+  launcher.on('data', (bytes: Buffer) => {
+    replies += bytes.toString();
+    const [, pid, result] = /^(\d+)\n(?:(.*)\n)?/.exec(replies) ?? [];
+    if (pid !== undefined) start(Number(pid));
+    if (result === undefined) return;
+    const [status = 0, userUs = 0, systemUs = 0, maxKiB = 0] = result.split(' ').map(Number);
+    hasEnded = true;
+    // Without the flag for a core dump.
+    end({
+      status: status & ~0x80,
+      usage: { userMs: userUs / 1000, systemMs: systemUs / 1000, maxKiB },
+    });
+  });
+  child.on('error', ({ message }) => end({ status: FAILED_STATUS, error: message }));
+  child.on('close', (exitCode, signal) => {
+    hasEnded = true;
+    end({ status: signal === null ? exitCode! << 8 : os.signals[signal] });
   });
   const reading = pipes.map(({ stream, reader, writer }) => {
     closeSync(writer);
     return readAll(reader, (bytes) => output(stream, bytes), exited);
   });
-  const ended = Promise.all(reading).then(() => exited);
-  return { stdin: child.stdin, ended, signal: (signal) => child.kill(signal) };
+  return {
+    stdin: child.stdin,
+    ended: Promise.all(reading).then(() => exited),
+    signal: (signal) => void started.then((pid) => hasEnded || sendSignal(pid, signal)),
+  };
+}
+
+/** Returns the fields that launch-task.pl reads. */
+function encodeRequest({ argv, env, cwd, umask, limits, prolog, epilog, gpus }: TaskSpec): string {
+  const nodeLimits = limits.includes('') ? readLimits(env[WRAPPER_VARIABLE]) : [];
+  const ids = gpus?.map((position) => env[GPUS_VARIABLE]?.split(',')[position]).join();
+  const gpuVariables = ids !== undefined && {
+    CUDA_VISIBLE_DEVICES: ids,
+    NVIDIA_VISIBLE_DEVICES: ids || 'void',
+    SLURM_STEP_GPUS: ids || undefined,
+  };
+  const variables = Object.entries({ ...env, ...gpuVariables }).filter(
+    ([, value]) => value !== undefined,
+  );
+  const allLimits = limits.map((value, resource) => value || nodeLimits[resource]).join();
+  return [cwd, umask, allLimits, prolog, epilog, argv.length, ...argv, ...variables.flat()]
+    .map((field) => `${field}\0`)
+    .join('');
 }
 
 /** Creates FIFOs, because Node's own pipes are sockets, which `echo >/dev/stderr` cannot open. */

@@ -13,7 +13,13 @@ import { PortForwarder } from '../../tasks/attached/forwarding.ts';
 import { requestTask, type SlurmContext } from '../command.ts';
 import { type CurrentJob, deriveToken } from './current-job.ts';
 import { connectDirectly } from './direct.ts';
-import type { OutputHandler, StepTask, TaskEnd, TaskSpec } from './local-task.ts';
+import {
+  FAILED_STATUS,
+  type OutputHandler,
+  type StepTask,
+  type TaskEnd,
+  type TaskSpec,
+} from './local-task.ts';
 import { onMessage, sendMessage, verifyToken } from './wire.ts';
 
 /** The batch script may start before the step servers of the other nodes. */
@@ -106,7 +112,7 @@ export function startRemoteTask(socket: Socket, spec: TaskSpec, output: OutputHa
     },
   }).on('finish', () => void sendMessage(socket, { type: 'input' }));
   const ended = new Promise<TaskEnd>((resolve) => {
-    const lost = () => resolve({ exitCode: 1, error: 'lost the connection to its node' });
+    const lost = () => resolve({ status: FAILED_STATUS, error: 'lost the connection to its node' });
     if (socket.destroyed) lost();
     socket.on('close', lost);
     onMessage(socket, (message) => {

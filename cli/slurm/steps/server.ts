@@ -3,15 +3,18 @@
  * srun requests, until the job ends.
  */
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { MesozooError } from '../../../protocol/core/errors.ts';
+import { OPEN_FILES_VARIABLE } from '../resource-limits.ts';
 import { type CurrentJob, deriveToken, type Environment, readCurrentJob } from './current-job.ts';
 import { createDirectServer } from './direct.ts';
 import { PASSED_SIGNALS, type StepTask, startLocalTask } from './local-task.ts';
 import { onMessage, sendMessage, verifyToken } from './wire.ts';
 
 /** Variables that keep the value from this node's agent instead of the one from srun's node. */
-const NODE_VARIABLES = /^(MESOZOO_|MESOS_SANDBOX$|HOSTNAME$|PORT\d+$|CUDA_VISIBLE_DEVICES$)/;
+const NODE_VARIABLES =
+  /^(MESOZOO_|MESOS_SANDBOX$|HOSTNAME$|PORT\d+$|(CUDA|NVIDIA)_VISIBLE_DEVICES$|SLURM_JOB_GPUS$)/;
 
 /**
  * Resolves with 0 after SIGTERM; the process then exits once its tasks have ended. Rejects with
@@ -23,7 +26,9 @@ export async function serveSteps(env: Environment): Promise<number> {
   const terminated = once(process, 'SIGTERM');
   const job = readCurrentJob(env);
   const nodeEnv = Object.fromEntries(
-    Object.entries(env).filter(([name]) => NODE_VARIABLES.test(name)),
+    Object.entries(env).filter(
+      ([name]) => NODE_VARIABLES.test(name) && name !== OPEN_FILES_VARIABLE,
+    ),
   );
   const isDirect = job.directPorts !== undefined;
   const onConnection = (socket: Socket) => void serve(socket, job, nodeEnv);
@@ -61,8 +66,12 @@ async function serve(socket: Socket, job: CurrentJob, nodeEnv: Environment): Pro
         );
     } else if (message.type === 'start') {
       const { spec } = message;
-      task = startLocalTask({ ...spec, env: { ...spec.env, ...nodeEnv } }, (stream, bytes) =>
-        sendMessage(socket, { type: 'output', stream, dataBase64: bytes.toString('base64') }),
+      // The temporary directory in the sandbox of srun's node does not exist here.
+      const TMPDIR = existsSync(spec.env.TMPDIR ?? '') ? spec.env.TMPDIR : process.env.TMPDIR;
+      task = startLocalTask(
+        { ...spec, env: { ...spec.env, ...nodeEnv, TMPDIR } },
+        (stream, bytes) =>
+          sendMessage(socket, { type: 'output', stream, dataBase64: bytes.toString('base64') }),
       );
       await sendMessage(socket, { type: 'ended', end: await task.ended });
       // srun closes the socket after it has read everything.

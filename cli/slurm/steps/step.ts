@@ -2,203 +2,190 @@
  * srun inside a job: runs the tasks of one step on the job's resources, and exits with their
  * highest exit code.
  */
-import { mkdirSync, readdirSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
 import type { Socket } from 'node:net';
-import { join, resolve } from 'node:path';
+import { basename, resolve } from 'node:path';
 import { patternValues } from '../../../protocol/tasks/spec/file-patterns.ts';
 import { STEP_VARIABLE } from '../../../protocol/tasks/spec/signals.ts';
-import { signalToExitCode } from '../../core/exit-codes.ts';
 import { selectExported } from '../../tasks/options/submit-environment.ts';
-import type { SlurmContext } from '../command.ts';
+import { failUsage, type SlurmContext } from '../command.ts';
 import type { Options } from '../getopt.ts';
 import { getOwnUser } from '../job.ts';
-import { KILL_WAIT_SECONDS } from '../submission.ts';
+import { ENTER_VARIABLE } from '../prologue.ts';
+import { OPEN_FILES_VARIABLE, type ResourceLimits, selectPropagated } from '../resource-limits.ts';
 import { limitSeconds } from '../values.ts';
-import { acquireCpus } from './cpus.ts';
-import { type CurrentJob, type Environment, readCurrentJob } from './current-job.ts';
-import { buildStepVariables, computeLayout } from './layout.ts';
-import {
-  PASSED_SIGNALS,
-  type StepTask,
-  startLocalTask,
-  type TaskEnd,
-  type TaskSpec,
-} from './local-task.ts';
-import { RemoteNodes, startRemoteTask } from './remote-nodes.ts';
-import { type Descriptors, openInput, StepFiles, TaskOutput } from './streams.ts';
+import type { CurrentJob, Environment } from './current-job.ts';
+import { computeLayout, type Layout, refuseStep } from './layout.ts';
+import { FAILED_STATUS } from './local-task.ts';
+import { acquireResources, type Placement, placeOverlapping } from './locks.ts';
+import { recordEnd, recordStart } from './recorder.ts';
+import { RemoteNodes } from './remote-nodes.ts';
+import { type PlannedTask, runTasks, toExitCode } from './run-tasks.ts';
+import { planCommands, readImmediateMs } from './step-options.ts';
+import { buildStepVariables, findOwnAddress } from './step-variables.ts';
+import { StepFiles } from './streams.ts';
 
-/** The maximum delay of setTimeout. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
+/** What the tasks inherit from the srun that the user called. */
+export interface Caller {
+  readonly env: Environment;
+  readonly cwd: string;
+  readonly umask: number;
+  readonly limits: ResourceLimits;
+}
 
 interface Step {
   readonly job: CurrentJob;
   readonly options: Options;
-  readonly argv: readonly string[];
-  /**
-   * Three parallel lists with one entry per node of the step: its index in the job, its task count,
-   * and its connections (none for the local node).
-   */
-  readonly nodes: readonly number[];
-  readonly counts: readonly number[];
+  readonly caller: Caller;
+  readonly layout: Layout;
+  /** By rank. */
+  readonly commands: readonly (readonly string[])[];
+  /** These two have an entry for each share of the layout. The local node has no connections. */
+  readonly placements: readonly Placement[];
   readonly sockets: readonly (readonly Socket[])[];
-}
-
-interface PlannedTask {
-  readonly hostname: string;
-  readonly spec: TaskSpec;
-  readonly descriptors: Descriptors;
-  readonly socket: Socket | undefined;
 }
 
 /** No task starts until all nodes are connected and all files are open. */
 export async function runStep(
   call: SlurmContext,
-  options: Options,
-  argv: readonly string[],
+  job: CurrentJob,
+  given: Options,
+  words: readonly string[],
+  caller: Caller,
 ): Promise<number> {
-  const { env } = call.platform;
-  const job = readCurrentJob(env);
+  const { options, expand } = planCommands(given, words, caller.cwd, job.tasks !== undefined);
   const layout = computeLayout(job, options);
-  const { counts, candidates } = layout;
-  // A nested step must not wait for the CPUs that its parent step holds.
-  const overlaps = options.has('overlap') || env[STEP_VARIABLE] !== undefined;
-  const nodes = overlaps ? candidates.slice(0, counts.length) : await acquireCpus(job, layout);
+  const commands = expand(layout.tasks);
+  const placements = await place(job, options, layout, caller);
   const remoteNodes = new RemoteNodes(call, job);
   try {
     const sockets = await Promise.all(
-      nodes.map((node, at) => (node === job.node ? [] : remoteNodes.connect(node, counts[at]!))),
+      placements.map(({ node }, at) =>
+        node === job.node ? [] : remoteNodes.connect(node, layout.shares[at]!.ranks.length),
+      ),
     );
-    return await runTasks(
-      call,
-      options,
-      planTasks({ job, options, argv, nodes, counts, sockets }, env),
-    );
+    const step = { job, options, caller, layout, commands, placements, sockets };
+    return await runRecorded(call, step, options.get('job-name') || basename(words[0]!));
   } finally {
     remoteNodes.close();
   }
 }
 
-/** Returns the tasks in rank order. */
-function planTasks(
-  { job, options, argv, nodes, counts, sockets }: Step,
-  env: Environment,
-): PlannedTask[] {
-  const stepId = claimStepId(job);
-  const cwd = resolve(options.get('chdir') ?? '');
-  const files = new StepFiles(
-    options,
-    cwd,
-    options.has('open-mode') ? options.get('open-mode') === 'append' : job.appends,
+async function place(
+  job: CurrentJob,
+  options: Options,
+  layout: Layout,
+  { env }: Caller,
+): Promise<Placement[]> {
+  if (options.has('pty') && process.stdin.isTTY) {
+    if (!layout.candidates.includes(job.node))
+      refuseStep(
+        job,
+        `--pty needs task 0 on ${job.hostnames[job.node]}; for a terminal on another node, run: mesozoo exec -it --rank ${layout.candidates[0]} ${job.number} bash`,
+      );
+    if (layout.shares.length === 1) layout = { ...layout, candidates: [job.node] };
+  }
+  // A nested step must not wait for the resources that its parent step holds.
+  if (options.has('overlap') || env[STEP_VARIABLE] !== undefined) return placeOverlapping(layout);
+  return (
+    (await acquireResources(job, layout, readImmediateMs(options))) ??
+    refuseStep(job, 'Requested nodes are busy')
   );
-  const jobId = String(patternValues({ ...job, rank: 0 }).j);
-  const common = {
-    ...Object.fromEntries(
-      Object.entries(env).filter(([name]) => /^(SLURM|MESOZOO_|PATH$|HOSTNAME$)/.test(name)),
-    ),
-    ...selectExported(env, options.get('export')),
-    ...buildStepVariables(stepId, counts),
-    ...(options.has('cpus-per-task') && { SLURM_CPUS_PER_TASK: options.get('cpus-per-task') }),
-    SLURM_JOB_ID: jobId,
-    SLURM_STEP_NODELIST: nodes.map((node) => job.hostnames[node]).join(),
-    SLURM_TASK_PID: undefined,
-  };
+}
+
+async function runRecorded(call: SlurmContext, step: Step, name: string): Promise<number> {
+  const { job, options, layout, placements } = step;
+  const record = await recordStart(job, {
+    name,
+    nodes: placements.map(({ node }) => node),
+    shares: layout.shares,
+    limitSeconds: options.read('time', limitSeconds) ?? 0,
+  });
+  let result = { ends: [{ status: FAILED_STATUS }], timedOut: false };
+  try {
+    const tasks = planTasks(step, record.id);
+    runHook(step, 'prolog', tasks[0]!);
+    result = await runTasks(call, options, tasks, `${job.id}.${record.id}`);
+    runHook(step, 'epilog', tasks[0]!);
+    return Math.max(...result.ends.map(toExitCode));
+  } finally {
+    await recordEnd(job, record, result.ends, result.timedOut).catch(({ message }: Error) =>
+      call.report(`warning: the end of step ${record.id} is not recorded: ${message}`),
+    );
+  }
+}
+
+/** Runs the program of `--prolog` or `--epilog` with the step's command as its arguments. */
+function runHook(
+  { options, caller }: Step,
+  name: 'prolog' | 'epilog',
+  { spec }: PlannedTask,
+): void {
+  const program = options.get(name) ?? 'none';
+  if (program === 'none') return;
+  const { cwd } = caller;
+  const { error } = spawnSync(program, spec.argv, { cwd, env: spec.env, stdio: 'inherit' });
+  if (error !== undefined) failUsage(`--${name}: ${error.message}`);
+}
+
+/** Returns the tasks in rank order. */
+function planTasks(step: Step, id: number): PlannedTask[] {
+  const { job, options, caller, layout, placements } = step;
+  const cwd = resolve(caller.cwd, options.get('chdir') ?? '');
+  const files = new StepFiles(options, cwd, job.appends);
+  const env = buildEnvironment(step, id);
+  const [prolog = '', epilog = ''] = [options.get('task-prolog'), options.get('task-epilog')];
+  const limits = selectPropagated(caller.limits, options);
   const tasks: PlannedTask[] = [];
-  for (const [at, node] of nodes.entries()) {
+  for (const [at, { node, gpus }] of placements.entries()) {
+    const { ranks, cpus, gpusByTask } = layout.shares[at]!;
     const hostname = job.hostnames[node]!;
-    const ranks = Array.from({ length: counts[at]! }, (_, local) => tasks.length + local);
     const values = {
       ...patternValues({ ...job, rank: node }),
-      J: `${jobId}.${stepId}`,
-      s: stepId,
+      J: `${job.id}.${id}`,
+      s: id,
       n: at,
       u: getOwnUser(),
       '%': '%',
     };
-    for (const [local, rank] of ranks.entries()) {
-      const rankVariables = {
+    // Slurm gives a step all of the job's CPUs unless it asks for an exact number.
+    const isExact = options.last('exact', 'exclusive', 'cpus-per-task') !== undefined;
+    for (const [localId, rank] of ranks.entries()) {
+      const ownVariables = {
         SLURM_PROCID: String(rank),
-        SLURM_LOCALID: String(local),
+        SLURM_LOCALID: String(localId),
         SLURM_NODEID: String(at),
         SLURM_GTIDS: ranks.join(),
         SLURMD_NODENAME: hostname,
+        SLURM_TOPOLOGY_ADDR: hostname,
+        SLURM_CPUS_ON_NODE: String(Math.min(isExact ? cpus : Infinity, job.cpusPerNode)),
+        SLURM_GPUS_ON_NODE: gpus.length > 0 ? String(gpus.length) : undefined,
       };
-      tasks.push({
-        hostname,
-        spec: { argv, cwd, env: { ...common, ...rankVariables } },
-        descriptors: files.open({ ...values, t: rank }),
-        socket: sockets[at]![local],
-      });
+      const spec = {
+        ...{ cwd, umask: caller.umask, limits, prolog, epilog },
+        argv: step.commands[rank]!,
+        env: { ...env, ...ownVariables },
+        ...(job.gpusPerNode > 0 && { gpus: gpusByTask[localId]!.map((each) => gpus[each]!) }),
+      };
+      const descriptors = files.open({ ...values, t: rank });
+      tasks[rank] = { hostname, spec, descriptors, socket: step.sockets[at]![localId] };
     }
   }
   return tasks;
 }
 
-async function runTasks(
-  call: SlurmContext,
-  options: Options,
-  planned: readonly PlannedTask[],
-): Promise<number> {
-  const limitMs = (options.read('time', limitSeconds) ?? 0) * 1000;
-  const tasks: StepTask[] = [];
-  const signalAll = (signal: NodeJS.Signals) => {
-    for (const task of tasks) task.signal(signal);
+function buildEnvironment(step: Step, id: number): Environment {
+  const { job, options, caller, layout, placements } = step;
+  const { env, umask } = caller;
+  const counts = layout.shares.map(({ ranks }) => ranks.length);
+  const always = /^(SLURM|MESOZOO_|(PATH|HOSTNAME|TMPDIR|(CUDA|NVIDIA)_VISIBLE_DEVICES)$)/;
+  return {
+    ...Object.fromEntries(Object.entries(env).filter(([name]) => always.test(name))),
+    ...selectExported(env, options.get('export')),
+    ...buildStepVariables({ id, counts, umask, address: findOwnAddress(job.hostnames) }, options),
+    SLURM_JOB_ID: job.id,
+    SLURM_STEP_NODELIST: placements.map(({ node }) => job.hostnames[node]).join(),
+    [OPEN_FILES_VARIABLE]: undefined,
+    [ENTER_VARIABLE]: undefined,
   };
-  const terminate = () => {
-    signalAll('SIGTERM');
-    setTimeout(signalAll, KILL_WAIT_SECONDS * 1000, 'SIGKILL').unref();
-  };
-  for (const signal of PASSED_SIGNALS) process.on(signal, () => signalAll(signal));
-  process.on('exit', () => signalAll('SIGKILL'));
-  if (limitMs > 0 && limitMs < TIMER_MS_MAX) setTimeout(terminate, limitMs).unref();
-  for (const [rank, task] of planned.entries())
-    tasks.push(startTask(task, rank, planned.length, options));
-  const inputs = tasks.map(({ stdin }, rank) => {
-    const input = stdin && openInput(planned[rank]!.descriptors);
-    // A read error counts as the end of input.
-    if (stdin) input?.on('error', () => stdin.end()).pipe(stdin);
-    return input;
-  });
-  const exitCodes = await Promise.all(
-    tasks.map(async ({ ended }, rank) => {
-      const end = await ended;
-      const exitCode = 'signal' in end ? signalToExitCode(end.signal) : end.exitCode;
-      if (exitCode === 0) return 0;
-      call.report(`error: ${planned[rank]!.hostname}: task ${rank}: ${formatEnd(end)}`);
-      if ((options.get('kill-on-bad-exit') ?? '0') !== '0') terminate();
-      return exitCode;
-    }),
-  );
-  for (const input of inputs) input?.destroy();
-  return Math.max(...exitCodes);
-}
-
-function startTask(
-  { spec, descriptors, socket }: PlannedTask,
-  rank: number,
-  tasks: number,
-  options: Options,
-): StepTask {
-  const label = options.has('label') ? `${String(rank).padStart(String(tasks - 1).length)}: ` : '';
-  const output = new TaskOutput(descriptors, label, options.has('unbuffered'));
-  const task = socket
-    ? startRemoteTask(socket, spec, output.onOutput)
-    : startLocalTask(spec, output.onOutput, tasks === 1 && label === '' ? descriptors : undefined);
-  const ended = task.ended.then((end) => {
-    output.end();
-    return output.error === undefined ? end : { exitCode: 1, error: output.error };
-  });
-  return { ...task, ended };
-}
-
-function formatEnd(end: TaskEnd): string {
-  if ('signal' in end) return `Ended by ${end.signal}`;
-  return end.error ?? `Exited with exit code ${end.exitCode}`;
-}
-
-/** Claims a step id atomically by creating its directory. */
-function claimStepId({ directory }: CurrentJob): number {
-  const steps = join(directory, 'steps');
-  mkdirSync(steps, { recursive: true });
-  for (let id = readdirSync(steps).length; ; id++)
-    if (mkdirSync(join(steps, String(id)), { recursive: true }) !== undefined) return id;
 }

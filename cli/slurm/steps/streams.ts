@@ -21,7 +21,8 @@ export class StepFiles {
   private readonly flags: number;
   private readonly written = new Map<string, number>();
 
-  constructor(options: Options, cwd: string, appends: boolean) {
+  constructor(options: Options, cwd: string, jobAppends: boolean) {
+    const appends = options.get('open-mode')?.startsWith('a') ?? jobAppends;
     const { O_WRONLY, O_CREAT, O_APPEND, O_TRUNC } = constants;
     this.options = options;
     this.cwd = cwd;
@@ -41,7 +42,8 @@ export class StepFiles {
         ? '/dev/null'
         : resolve(this.cwd, fillPattern(pattern, values));
     };
-    const input = resolvePattern(options.get('input'));
+    // Only task 0 reads from the terminal of `--pty`.
+    const input = resolvePattern(options.get('input') ?? (options.has('pty') ? '0' : undefined));
     const output = resolvePattern(options.get('output'));
     const error = resolvePattern(options.get('error') ?? options.get('output'));
     return [

@@ -13,7 +13,7 @@ describe("Slurm's commands", { timeout: 300_000 }, () => {
         'module load $1' 'echo $SLURM_JOB_NAME $SLURM_CPUS_PER_TASK >&2' 'echo $SLURM_JOB_ID >id' 'exit 3' >job.sh
       sbatch --wait -c 2 job.sh gcc || echo "ends with $?"
       cat 'logs/my job.out'
-      sacct -P -j $(cat id) -o jobname,state,exit,alloccpus
+      sacct -XP -j $(cat id) -o jobname,state,exit,alloccpus
       sbatch -c 3 --wrap true || ls -A`);
     expect(lines).toEqual([
       ...[has('--qos'), expect.stringMatching(/^Submitted batch job \d+$/), 'ends with 3'],
@@ -29,7 +29,7 @@ describe("Slurm's commands", { timeout: 300_000 }, () => {
       b=$(sbatch --parsable --wrap "$take")
       await is $a OUT_OF_MEMORY
       await is $b COMPLETED
-      sacct -nP -j $a -o state,exit`);
+      sacct -XnP -j $a -o state,exit`);
     expect(lines).toEqual(['OUT_OF_MEMORY|0:125']);
   });
 
@@ -43,7 +43,7 @@ describe("Slurm's commands", { timeout: 300_000 }, () => {
       scontrol release $a
       await is $b COMPLETED
       cat all
-      sacct -nP -j $a -o JobID,State | cut -d_ -f2`);
+      sacct -XnP -j $a -o JobID,State | cut -d_ -f2`);
     expect(lines).toEqual([
       ...['0,3-4%2 PD UNLIMITED (JobHeldUser)', 'N/A PD 1-02:00:00 (Dependency)'],
       ...[

@@ -9,7 +9,7 @@ import { startCluster, type TestCluster } from '../harness.ts';
 
 const FUNCTIONS = `set -e -o pipefail; exec 2>&1
 await() { until "$@" 2>/dev/null; do sleep 0.2; done; }
-is() { [ "$(sacct -nP -o State -j "$1")" = "$2" ]; }
+is() { [ "$(sacct -XnP -o State -j "$1")" = "$2" ]; }
 `;
 /** Shorter than the test timeout, so that a hanging script's output is still shown. */
 const SCRIPT_SECONDS = 280;
@@ -20,8 +20,10 @@ const SCRIPT_SECONDS = 280;
  */
 export function createSlurmShell({
   cpusPerNode,
+  gpusPerNode = 0,
 }: {
   cpusPerNode: number;
+  gpusPerNode?: number;
 }): (script: string) => Promise<string[]> {
   let cluster: TestCluster;
   const shell = async (script: string) => {
@@ -49,7 +51,11 @@ export function createSlurmShell({
       coords: 1,
       masters: 1,
       agents: 2,
-      env: { MESOZOO_CPUS: String(cpusPerNode), MESOZOO_MEM: '8192' },
+      env: {
+        MESOZOO_CPUS: String(cpusPerNode),
+        MESOZOO_GPUS: String(gpusPerNode),
+        MESOZOO_MEM: '8192',
+      },
     });
     await shell('sinfo');
   }, 180_000);

@@ -1,0 +1,96 @@
+/**
+ * Runs a command inside a running job from outside, as `mesozoo exec` does, but with the job's
+ * SLURM_* variables. `srun --jobid` and the srun under salloc start a second srun this way.
+ */
+import { gunzipSync, gzipSync } from 'node:zlib';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import { createContext } from '../../core/context.ts';
+import { requestExec, runExecSession } from '../../tasks/attached/exec.ts';
+import { commandsDirectory, failUsage, type SlurmContext } from '../command.ts';
+import { type Option, Options } from '../getopt.ts';
+import type { Job } from '../job.ts';
+import { findJobs, parseJobId } from '../jobs.ts';
+import { buildEntryRequest, ENTER_VARIABLE } from '../prologue.ts';
+import type { Environment } from '../steps/current-job.ts';
+import type { Caller } from '../steps/step.ts';
+
+interface StepRequest {
+  readonly options: readonly Option[];
+  readonly words: readonly string[];
+  readonly caller: Caller;
+}
+
+/** Variables that describe the job's node, and replace the caller's. */
+const NODE_VARIABLES =
+  /^(MESOZOO_|MESOS_SANDBOX$|HOSTNAME$|TMPDIR$|PORT\d+$|(CUDA|NVIDIA)_VISIBLE_DEVICES$)/;
+/** Leaves room for the other fields of the request. */
+const REQUEST_CHARACTERS_MAX = limits.taskRequestBytes - 2048;
+
+/** Runs the step in the job, and resolves with its exit code. Rejects with MesozooError. */
+export async function runStepInJob(
+  call: SlurmContext,
+  jobId: string,
+  options: Options,
+  words: readonly string[],
+  caller: Caller,
+): Promise<number> {
+  const { task } = await findRunningJob(call, jobId);
+  const isOtherJob = (caller.env.SLURM_JOB_ID ?? jobId) !== jobId;
+  const env = filterVariables(
+    caller.env,
+    (name) => !NODE_VARIABLES.test(name) && !(isOtherJob && name.startsWith('SLURM')),
+  );
+  const step: StepRequest = { options: options.all, words, caller: { ...caller, env } };
+  const packed = gzipSync(JSON.stringify(step)).toString('base64');
+  if (packed.length > REQUEST_CHARACTERS_MAX)
+    failUsage('the command and its environment are too large: unset some variables');
+  const context = createContext(call.platform, await call.connect(), false);
+  const size = options.has('pty') ? context.terminal?.size() : undefined;
+  const target = await requestExec(context, {
+    ...buildEntryRequest(task.taskId, ['srun', '--run-request'], packed),
+    stream: true,
+    terminal: size,
+  });
+  const { exitCode = 1, failure } = await runExecSession(context, target, {
+    interactive: size !== undefined || context.piped !== undefined,
+    size,
+    forwardsInterrupt: true,
+  });
+  if (failure === undefined) return exitCode;
+  throw new MesozooError('LAUNCH_FAILED', `Job step aborted in job ${jobId}: ${failure}`);
+}
+
+/** Inside the job: returns what `runStepInJob` sent, with the variables of the job and its node. */
+export function readStepRequest(env: Environment): Omit<StepRequest, 'options'> & {
+  readonly options: Options;
+} {
+  const text = gunzipSync(Buffer.from(env[ENTER_VARIABLE]!, 'base64')).toString();
+  const { options, words, caller } = JSON.parse(text) as StepRequest;
+  const merged = {
+    ...filterVariables(env, (name) => name.startsWith('SLURM')),
+    ...caller.env,
+    ...filterVariables(env, (name) => NODE_VARIABLES.test(name)),
+    PATH: `${commandsDirectory}:${caller.env.PATH ?? env.PATH}`,
+  };
+  return { options: new Options(options), words, caller: { ...caller, env: merged } };
+}
+
+async function findRunningJob(call: SlurmContext, id: string): Promise<Job> {
+  const [job, ...others] = await findJobs(call, { ids: [parseJobId(id)], sinceMs: 0 });
+  const refuse = (reason: string) =>
+    failUsage(`Unable to confirm allocation for job ${id}: ${reason}`);
+  const remedy = 'check --jobid and the variable SLURM_JOB_ID';
+  if (job === undefined) return refuse(`Invalid job id specified; ${remedy}`);
+  if (others.length > 0) refuse('it is an array; name one element');
+  if (job.hasEnded) failUsage(`Slurm job ${id} has expired; ${remedy}`);
+  if (job.state === 'PENDING') refuse('Job is pending execution');
+  if (job.task.redacted) refuse(`Access/permission denied: it belongs to ${job.user}`);
+  if (job.label('kind') === undefined)
+    refuse(`no Slurm command submitted it; run: mesozoo exec ${id} -- COMMAND`);
+  return job;
+}
+
+function filterVariables(env: Environment, isKept: (name: string) => boolean): Environment {
+  return Object.fromEntries(Object.entries(env).filter(([name]) => isKept(name)));
+}

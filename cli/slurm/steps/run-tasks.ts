@@ -1,0 +1,115 @@
+/** Starts the tasks of a step, connects their streams, and passes signals to them until all end. */
+import type { Socket } from 'node:net';
+import { signalTexts } from '../../../protocol/mesos/status-format.ts';
+import { getSignalName } from '../../../runtime/agent/linux/signals.ts';
+import type { SlurmContext } from '../command.ts';
+import type { Options } from '../getopt.ts';
+import { KILL_WAIT_SECONDS } from '../submission.ts';
+import { integer, limitSeconds } from '../values.ts';
+import {
+  FAILED_STATUS,
+  PASSED_SIGNALS,
+  type StepTask,
+  startLocalTask,
+  type TaskEnd,
+  type TaskSpec,
+} from './local-task.ts';
+import { startRemoteTask } from './remote-nodes.ts';
+import { type Descriptors, openInput, TaskOutput } from './streams.ts';
+
+/** The maximum delay of setTimeout. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+export interface PlannedTask {
+  readonly hostname: string;
+  readonly spec: TaskSpec;
+  readonly descriptors: Descriptors;
+  /** Undefined on the local node. */
+  readonly socket: Socket | undefined;
+}
+
+/** `planned` and the resulting `ends` are in rank order. `label` is the step's id: `12.0`. */
+export async function runTasks(
+  call: SlurmContext,
+  options: Options,
+  planned: readonly PlannedTask[],
+  label: string,
+): Promise<{ ends: TaskEnd[]; timedOut: boolean }> {
+  const tasks: StepTask[] = [];
+  let timedOut = false;
+  const signalAll = (signal: NodeJS.Signals) => {
+    for (const task of tasks) task.signal(signal);
+  };
+  const terminate = () => {
+    signalAll('SIGTERM');
+    startTimer(KILL_WAIT_SECONDS, () => signalAll('SIGKILL'));
+  };
+  for (const signal of PASSED_SIGNALS) process.on(signal, () => signalAll(signal));
+  const limit = startTimer(options.read('time', limitSeconds), () => {
+    timedOut = true;
+    call.report(`error: *** STEP ${label} CANCELLED DUE TO TIME LIMIT ***`);
+    terminate();
+  });
+  for (const [rank, task] of planned.entries())
+    tasks.push(startTask(task, rank, planned.length, options));
+  const inputs = tasks.map(({ stdin }, rank) => {
+    const input = stdin && openInput(planned[rank]!.descriptors);
+    // A read error counts as the end of input.
+    if (stdin) input?.on('error', () => stdin.end()).pipe(stdin);
+    return input;
+  });
+  const waitSeconds = options.read('wait', integer);
+  let waiting: NodeJS.Timeout | undefined;
+  const ends = await Promise.all(
+    tasks.map(async ({ ended }, rank) => {
+      const end = await ended;
+      waiting ??= startTimer(waitSeconds, () => {
+        call.report(`First task exited ${waitSeconds}s ago`);
+        signalAll('SIGKILL');
+      });
+      if (end.status === 0) return end;
+      call.report(`error: ${planned[rank]!.hostname}: task ${rank}: ${formatEnd(end)}`);
+      if ((options.get('kill-on-bad-exit') ?? '0') !== '0') terminate();
+      return end;
+    }),
+  );
+  for (const timer of [limit, waiting]) clearTimeout(timer);
+  for (const input of inputs) input?.destroy();
+  return { ends, timedOut };
+}
+
+/** Zero seconds, like none, mean never. */
+function startTimer(seconds: number | undefined, due: () => void): NodeJS.Timeout | undefined {
+  const delayMs = (seconds ?? 0) * 1000;
+  return delayMs > 0 && delayMs < TIMER_MS_MAX ? setTimeout(due, delayMs).unref() : undefined;
+}
+
+function startTask(
+  { spec, descriptors, socket }: PlannedTask,
+  rank: number,
+  tasks: number,
+  options: Options,
+): StepTask {
+  const label = options.has('label') ? `${String(rank).padStart(String(tasks - 1).length)}: ` : '';
+  const output = new TaskOutput(descriptors, label, options.has('unbuffered'));
+  const isDirect = (tasks === 1 && label === '') || (rank === 0 && options.has('pty'));
+  const task = socket
+    ? startRemoteTask(socket, spec, output.onOutput)
+    : startLocalTask(spec, output.onOutput, isDirect ? descriptors : undefined);
+  const ended = task.ended.then((end) => {
+    output.end();
+    return output.error === undefined ? end : { status: FAILED_STATUS, error: output.error };
+  });
+  return { ...task, ended };
+}
+
+/** As the shell does: 128 + n for signal n. */
+export function toExitCode({ status }: TaskEnd): number {
+  return status & 0x7f ? 128 + (status & 0x7f) : status >> 8;
+}
+
+export function formatEnd({ status, error }: TaskEnd): string {
+  const signal = status & 0x7f;
+  if (signal === 0) return error ?? `Exited with exit code ${status >> 8}`;
+  return signalTexts[getSignalName(signal) ?? ''] ?? `Signal ${signal}`;
+}

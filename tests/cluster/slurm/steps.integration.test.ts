@@ -1,0 +1,102 @@
+/** Job steps on a real cluster. Unless a comment says otherwise, Slurm 22.05.8 prints the same. */
+import { describe, expect, it } from 'vitest';
+import { createSlurmShell } from './shell.ts';
+
+const shell = createSlurmShell({ cpusPerNode: 12, gpusPerNode: 2 });
+const has = (text: string) => expect.stringContaining(text);
+
+describe.concurrent('steps', { timeout: 300_000 }, () => {
+  it("divide the job's GPUs among tasks and among concurrent steps", async () => {
+    const lines = await shell(`
+      srun -N2 -n4 --gpus-per-task=1 -m cyclic -l sh -c 'echo $SLURM_NODEID $CUDA_VISIBLE_DEVICES' 2>/dev/null | sort
+      sbatch -QW -n3 --gres=gpu:2 -o out <<'END' || echo failed
+#!/bin/bash
+for i in 1 2; do
+  srun --exact -n1 --gres=gpu:1 sh -c 'touch gpu$CUDA_VISIBLE_DEVICES; until [ -e end ]; do sleep 0.1; done' &
+done
+until [ -e gpu0 -a -e gpu1 ]; do sleep 0.1; done
+srun -n1 -G1 --immediate=0 true
+srun -n1 sh -c 'echo $SLURM_JOB_GPUS $SLURM_STEP_GPUS $CUDA_VISIBLE_DEVICES; touch end'
+wait
+END
+      cat out`);
+    expect(lines).toEqual([
+      ...['0: 0 0', '1: 1 0', '2: 0 1', '3: 1 1'],
+      ...[has('Requested nodes are busy'), '0,1 0,1 0,1'],
+    ]);
+  });
+
+  it('run in the job of salloc or --jobid, which sstat measures', async () => {
+    const lines = await shell(`cat >script <<'END'
+echo $SLURM_JOB_ID >id; echo $SLURM_JOB_NAME $SLURM_JOB_NUM_NODES \${SLURM_PROCID-none}
+mkdir sub; cd sub
+echo in | X=1 srun -l sh -c 'echo $X \${PWD##*/} $(cat)' | sort
+srun -n1 sh -c 'trap "kill \\$!; exit 9" INT; sleep 600 & touch ../ready; wait' 2>/dev/null &
+until [ -e ../ready ]; do sleep 0.1; done
+sstat -nP -j $SLURM_JOB_ID -o JobID,NTasks,MaxRSS | cut -d. -f2
+kill $!; wait $!; echo $?
+exit 3
+END
+      salloc -N2 bash script 2>err || echo $?
+      grep -v 'queued\\|has been allocated' err
+      sacct -XnP -j $(cat id) -o State,ExitCode
+      srun --jobid $(cat id) true || :
+      id=$(sbatch --parsable --wrap 'touch started; sleep 600'); await test -e started
+      srun --jobid=$id --overlap sh -c "test \\$SLURM_JOB_ID = $id && echo inside"
+      sstat -nP -j $id.batch -o MaxRSS; scancel $id`);
+    expect(lines).toEqual([
+      ...['interactive 2 none', '0: 1 sub in', '1: 1 sub in'],
+      // Slurm's srun would send SIGKILL to its tasks.
+      ...[expect.stringMatching(/^1\|1\|[1-9]\d*K$/), '9', '3'],
+      ...[has('Granted job allocation'), has('Relinquishing job allocation'), 'FAILED|3:0'],
+      ...[has('has expired'), 'inside', expect.stringMatching(/^[1-9]\d*K$/)],
+    ]);
+  });
+
+  it("get Slurm's variables, and srun reads its own", async () => {
+    const lines = await shell(`sbatch -QW -n4 -o out <<'END' || echo failed
+#!/bin/bash
+SLURM_NTASKS=2 SRUN_CPUS_PER_TASK=2 srun sh -c 'echo $SLURM_CPUS_PER_TASK'
+srun -n1 bash -c 'echo $SLURM_JOB_UID $SLURM_JOB_GID $((SLURM_TASK_PID - $$)); echo \${!SLURM*} \${!SRUN*} $ENVIRONMENT'
+END
+      cat out`);
+    expect(lines.slice(0, 3)).toEqual(['2', '2', `${process.getuid!()} ${process.getgid!()} 0`]);
+    const names =
+      `CLUSTER_NAME CPUS_ON_NODE DISTRIBUTION GTIDS JOBID JOB_CPUS_PER_NODE JOB_GID JOB_ID JOB_NAME
+      JOB_NODELIST JOB_NUM_NODES JOB_PARTITION JOB_QOS JOB_UID JOB_USER LAUNCH_NODE_IPADDR LOCALID NNODES NODEID
+      NODELIST NODE_ALIASES NPROCS NTASKS PRIO_PROCESS PROCID SRUN_COMM_HOST STEPID STEP_ID STEP_NODELIST
+      STEP_NUM_NODES STEP_NUM_TASKS STEP_TASKS_PER_NODE SUBMIT_DIR SUBMIT_HOST TASKS_PER_NODE TASK_PID TOPOLOGY_ADDR
+      TOPOLOGY_ADDR_PATTERN UMASK`.split(/\s+/);
+    expect(lines[3]!.split(' ').sort()).toEqual(
+      [...names.map((name) => `SLURM_${name}`), 'SLURMD_NODENAME', 'SRUN_DEBUG', 'BATCH'].sort(),
+    );
+  });
+
+  it('have the limits of the submitting shell, as far as --propagate names them', async () => {
+    const lines = await shell(`stack=$(ulimit -Ss); ulimit -S -s 5000 -n 300 -f 70000 -u 4000
+      export show='echo $(ulimit -Ss) $(ulimit -Sn) $(ulimit -Sf) $(ulimit -Su)'
+      srun bash -c "$show" 2>/dev/null
+      f() { :; }; export -f f
+      sbatch -QW -N2 --propagate=nofile,FSIZE,NPROC -o out <<'END' || echo failed
+#!/bin/bash
+eval "$show"; ulimit -S -s 6000 -n 200
+srun bash -c "$show"
+srun --propagate=NONE bash -c 'ulimit -Ss'
+END
+      sed "s/^$stack\\b/node/" out`);
+    expect(lines).toEqual([
+      ...['5000 300 70000 4000', 'node 300 70000 4000'],
+      ...['6000 200 70000 4000', '6000 200 70000 4000', 'node', 'node'],
+    ]);
+  });
+
+  it('run the programs of --multi-prog after a task prolog, and refuse PMI', async () => {
+    const lines = await shell(`
+      printf '%s\\n' '0 printenv P' '1,2 echo %t %o' >programs
+      printf '%s\\n' '#!/bin/sh' 'echo export P=set' >prolog; chmod +x prolog
+      srun -l --task-prolog=./prolog --multi-prog programs 2>/dev/null | sort
+      srun -n2 --mpi=pmi2 true || echo $?`);
+    // Slurm has PMI.
+    expect(lines).toEqual(['0: set', '1: 1 0', '2: 2 1', has('with mpirun'), '1']);
+  });
+});
