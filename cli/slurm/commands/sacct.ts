@@ -1,4 +1,4 @@
-/** sacct(1): accounting for active and ended jobs. One row per job; steps are not recorded. */
+/** sacct(1): accounting for active and ended jobs. Each job's row is followed by those of its steps. */
 import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
 import { createAccountingFields, laterAccountingFields } from '../fields/accounting-fields.ts';
 import {
@@ -16,6 +16,7 @@ import { ACCOUNTING_OPTIONS, createAccountingTable } from '../formats.ts';
 import type { Options } from '../getopt.ts';
 import { explainWaiting, Job } from '../job.ts';
 import { findJobs, parseJobIds } from '../jobs.ts';
+import { isNamedBy, type JobStep, listSteps, parseStepId, readReports, splitIds } from '../records/job-steps.ts';
 
 const formats: Readonly<Record<string, string>> = {
   usual: 'JobID,JobName,Partition,Account,AllocCPUS,State,ExitCode',
@@ -53,14 +54,11 @@ export const sacct: SlurmCommand = {
       options,
     );
     const jobs = await selectJobs(call, options, requested);
-    if (options.last('batch-script', 'env-vars')) call.print(formatStoredTexts(options, jobs));
-    else if (!wantsDocument(options)) call.print(table(jobs));
-    else
-      call.print(
-        await formatDocument(options, 'database', {
-          jobs: jobs.map((job) => describeAccountedJob(job, cluster)),
-        }),
-      );
+    if (options.last('batch-script', 'env-vars')) return call.print(formatStoredTexts(options, jobs));
+    const steps = options.has('allocations') ? undefined : await findSteps(call, jobs);
+    if (!wantsDocument(options)) return call.print(table(steps ? selectRows(options, jobs, steps) : jobs));
+    const described = jobs.map((job, at) => describeAccountedJob(job, cluster, steps?.[at]));
+    call.print(await formatDocument(options, 'database', { jobs: described }));
   },
 };
 
@@ -79,9 +77,9 @@ async function selectJobs(
 ): Promise<Job[]> {
   const window = readTimeWindow(options);
   const matches = createAccountingFilter(options, window);
-  const named = options.list('jobs')?.filter((id) => !/\.(\d+|extern)$/.test(id));
+  const named = options.has('jobs') ? listNamed(options) : undefined;
   const found = await findJobs(call, {
-    ids: named && parseJobIds(named.map((id) => id.replace(/\.batch$/, ''))),
+    ids: named && parseJobIds(named.map(({ job }) => job)),
     names: options.list('name'),
     sinceMs: window.fromMs,
     // JobIDRaw is never a range: Snakemake looks up each element.
@@ -100,6 +98,32 @@ async function selectJobs(
   const { owner } = await call.connect();
   const selected = jobs.filter((job) => matches(job, owner));
   return options.has('truncate') ? selected.map((job) => truncate(job, window)) : selected;
+}
+
+function listNamed(options: Options): ReturnType<typeof parseStepId>[] {
+  return splitIds(options.list('jobs') ?? []).map(parseStepId);
+}
+
+/** Returns the steps of each job. */
+async function findSteps(call: SlurmContext, jobs: readonly Job[]): Promise<JobStep[][]> {
+  const reports = await readReports(call, jobs);
+  return jobs.map((job, at) => {
+    const { count, steps } = reports[at]!;
+    const missing = count - steps.length - Number(count > 0 && job.label('kind') === 'command');
+    if (missing > 0) call.report(`warning: ${missing} of the ${count} steps of job ${job.id} are not kept`);
+    return listSteps(job, reports[at]!);
+  });
+}
+
+/** If `--jobs` names a job only through some of its steps, only their rows are shown. */
+function selectRows(options: Options, jobs: readonly Job[], steps: readonly JobStep[][]): Job[] {
+  const named = listNamed(options);
+  const hasSteps = named.some(({ step }) => step !== undefined);
+  return jobs.flatMap((job, at) => {
+    const own = hasSteps ? named.filter((id) => isNamedBy(job, id.job)) : [];
+    if (own.length === 0 || own.some(({ step }) => step === undefined)) return [job, ...steps[at]!];
+    return steps[at]!.filter((row) => own.some(({ step }) => step === String(row.step)));
+  });
 }
 
 /** Accounting has no COMPLETING state: a job counts as cancelled as soon as that is requested. */

@@ -13,6 +13,8 @@ import { writeBatchScript } from '../control/batch-script.ts';
 import { findTargets } from '../control/targets.ts';
 import { updateJobs } from '../control/update.ts';
 import type { Options } from '../getopt.ts';
+import { describeStep } from '../fields/step-fields.ts';
+import { findRunningSteps, listRunningSteps } from '../records/job-steps.ts';
 import { explainWaiting, type Job } from '../job.ts';
 import { findJobs, parseJobIds } from '../jobs.ts';
 import { listNodes, listPartitions, sumNodes } from '../nodes.ts';
@@ -24,7 +26,7 @@ import { MIN_JOB_AGE_SECONDS } from './squeue.ts';
 type Description = readonly Readonly<Record<string, string | number | undefined>>[];
 
 export const scontrol: SlurmCommand = {
-  usage: `scontrol show job|node|partition|hostnames|config [NAME]
+  usage: `scontrol show job|step|node|partition|hostnames|config [NAME]
        scontrol hold|release|requeue|requeuehold|suspend|resume JOB...
        scontrol write batch_script JOB [FILE]
        scontrol update JobId=JOB NAME=VALUE...
@@ -108,8 +110,12 @@ async function show(
   if (is('configuration')) return describeConfiguration((await call.connect()).cluster);
   if (is('nodes')) return lines(await describeNodes(call, name));
   if (is('partitions')) return lines(await describePartitions(call, name));
+  if (is('steps')) {
+    const steps = name ? findRunningSteps(call, [name]) : listRunningSteps(call, await findJobs(call, {}));
+    return lines((await steps).map(describeStep));
+  }
   if (!is('jobs', 'jobid'))
-    failUsage(`invalid entity "${entity}"; supported: job, node, partition, hostnames and config`);
+    failUsage(`invalid entity "${entity}"; supported: job, step, node, partition, hostnames and config`);
   const jobs = await findJobs(
     call,
     name === undefined

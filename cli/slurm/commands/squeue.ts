@@ -1,4 +1,4 @@
-/** squeue(1): lists pending and running jobs. */
+/** squeue(1): lists pending and running jobs, or running steps. */
 import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
 import {
   DOCUMENT_OPTIONS,
@@ -7,10 +7,12 @@ import {
   wantsDocument,
 } from '../fields/documents.ts';
 import { createQueueFields } from '../fields/queue-fields.ts';
-import { createComparator, formatRows, listFields, parseFormat } from '../formats.ts';
+import { createStepQueueFields } from '../fields/step-fields.ts';
+import { createComparator, type Field, formatRows, listFields, parseFormat } from '../formats.ts';
 import type { Options } from '../getopt.ts';
 import { createJobFilter, explainWaiting, type Job } from '../job.ts';
 import { findJobs, parseJobIds, resolveJobIds } from '../jobs.ts';
+import { isNamedBy, type JobStep, listRunningSteps, parseStepId, splitIds } from '../records/job-steps.ts';
 import { formatSlurmMemory } from '../values.ts';
 import { addVariables, printListing } from './listing.ts';
 
@@ -21,6 +23,7 @@ const formats: Readonly<Record<string, string>> = {
   usual: '%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R',
   long: '%.18i %.9P %.8j %.8u %.8T %.10M %.9l %.6D %R',
   start: '%.18i %.9P %.8j %.8u %.2t %.19S %.6D %20Y %R',
+  steps: '%.15i %.8j %.9P %.8u %.9M %N',
 };
 
 const optionsByVariable = {
@@ -40,7 +43,7 @@ const optionsByVariable = {
 export const squeue: SlurmCommand = {
   usage: 'squeue [OPTIONS]',
   options: `A|account= r|array array-unique o|format= O|Format= i|iterate= j|jobs? L|licenses= l|long me n|name=
-    noconvert w|nodelist= h|noheader p|partition= q|qos= R|reservation= S|sort= start t|states= u|user= users=
+    noconvert w|nodelist= h|noheader p|partition= q|qos= R|reservation= S|sort= start s|steps? t|states= u|user= users=
     ${DOCUMENT_OPTIONS}`,
   ignored: 'a|all M|clusters= federation hide local P|priority sibling v|verbose',
   run(call, commandLine, operands) {
@@ -59,6 +62,7 @@ async function list(
     cluster,
     options.has('noconvert') ? (memMiB) => `${memMiB}M` : formatSlurmMemory,
   );
+  if (options.has('steps')) return listSteps(call, options, operands, createStepQueueFields(fields));
   const format = parseFormat(
     fields,
     options,
@@ -76,6 +80,27 @@ async function list(
         jobs: jobs.map((job) => describeQueuedJob(job, cluster)),
       })
     : formatRows(format, jobs.sort(order), options);
+}
+
+async function listSteps(
+  call: SlurmContext,
+  options: Options,
+  operands: readonly string[],
+  fields: readonly Field<JobStep>[],
+): Promise<string[]> {
+  if (wantsDocument(options)) failUsage('--steps has no JSON or YAML form; use sacct --json');
+  const format = parseFormat(fields, options, formats.steps!);
+  const order = createComparator(fields, options.list('sort') ?? ['P', 'i']);
+  const named = splitIds([...options.list('steps')!, ...operands]).map(parseStepId);
+  const jobs = await selectJobs(call, options, named.map(({ job }) => job));
+  const isNamed = (row: JobStep) =>
+    named.every(({ step }) => step === undefined) ||
+    named.some(
+      ({ job, step = String(row.step) }) =>
+        step === String(row.step) && isNamedBy(row.job, job),
+    );
+  const steps = (await listRunningSteps(call, jobs)).filter(isNamed);
+  return formatRows(format, steps.sort(order), options);
 }
 
 async function selectJobs(

@@ -2,6 +2,7 @@
 import type { AccountingFields } from '../formats.ts';
 import type { Options } from '../getopt.ts';
 import type { Job } from '../job.ts';
+import { getDerivedExitCode } from '../records/job-steps.ts';
 import { formatSlurmDuration, formatSlurmMemory, formatSlurmTime } from '../values.ts';
 import {
   formatTrackedResources,
@@ -10,6 +11,7 @@ import {
   getUnixAccount,
   listTrackedResources,
 } from './job-values.ts';
+import { withStepValues } from './step-fields.ts';
 import { getPriority } from './queue-fields.ts';
 
 /** Fields that have no counterpart here, as `NAME:WIDTH`, or `NAME:WIDTH:VALUE` unless empty. */
@@ -54,7 +56,7 @@ export function createAccountingFields(options: Options, cluster: string): Accou
     WorkDir: [20, (job) => job.task.request.cwd],
     State: [10, (job) => job.state],
     ExitCode: [8, (job) => job.exitCode],
-    DerivedExitCode: [15, (job) => job.exitCode],
+    DerivedExitCode: [15, getDerivedExitCode],
     Reason: [22, (job) => (job.state === 'PENDING' || !job.attempt ? job.reason : 'None')],
     Priority: [10, getPriority],
     NodeList: [15, (job) => job.nodeList || 'None assigned'],
@@ -90,11 +92,13 @@ export function createAccountingFields(options: Options, cluster: string): Accou
   const constants = [...CONSTANTS.matchAll(/(\w+):(\d+):?(\S*)/g)].map(
     ([, name, width, value]) => [name!, [Number(width), () => value]] as const,
   );
-  return Object.fromEntries(
+  const sorted = Object.fromEntries(
     [...Object.entries(fields), ...constants].sort(([a], [b]) =>
       a.toLowerCase() < b.toLowerCase() ? -1 : 1,
     ),
   );
+  const formatUsed = (memMiB: number) => formatSize(memMiB, unit ?? 'K');
+  return withStepValues(sorted, { formatMemory, formatUsed, formatCpuTime });
 }
 
 /** Fields of later Slurm releases. `--format=all` and `--helpformat` leave them out. */

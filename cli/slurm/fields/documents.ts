@@ -1,4 +1,6 @@
 /** What `--json` and `--yaml` print: the objects of Slurm's REST API, version 0.0.38. */
+import { getDerivedExitCode, type JobStep } from '../records/job-steps.ts';
+import { getLayout, listStepResources } from './step-fields.ts';
 import { SLURM_VERSION } from '../command.ts';
 import type { Options } from '../getopt.ts';
 import type { Job } from '../job.ts';
@@ -167,24 +169,17 @@ function describeAllocation(job: Job): object {
 }
 
 /** A job as sacct describes it. */
-export function describeAccountedJob(job: Job, cluster: string): object {
+export function describeAccountedJob(job: Job, cluster: string, steps: readonly JobStep[] = []): object {
   const { request, number, submittedAtMs } = job.task;
   const account = job.label('account') ?? null;
   const index = getIndex(job);
-  const resources = listTrackedResources(job).map(([resource, count]) => {
-    const [type, name = null] = resource.split('/');
-    return { type, name, id: resourceIds[resource], count };
-  });
-  const cpuTime = (seconds = 0) => ({
-    seconds: Math.floor(seconds),
-    microseconds: Math.floor((seconds % 1) * 1e6),
-  });
+  const resources = describeResources(listTrackedResources(job));
   return {
     job_id: Number(job.rawId) || number,
     name: job.name,
     state: { current: job.state, reason: job.attempt ? 'None' : job.reason },
     exit_code: describeExit(job.exitCode),
-    derived_exit_code: describeExit(job.exitCode),
+    derived_exit_code: describeExit(getDerivedExitCode(job)),
     array: {
       job_id: job.elements === undefined ? 0 : number,
       limits: { max: { running: { tasks: request.array?.atOnce ?? 0 } } },
@@ -215,17 +210,51 @@ export function describeAccountedJob(job: Job, cluster: string): object {
       elapsed: job.elapsedSeconds,
       suspended: 0,
       limit: getLimitMinutes(job),
-      total: cpuTime(job.attempt?.used?.cpuSeconds),
-      user: cpuTime(),
-      system: cpuTime(),
+      total: describeCpuTime(job.attempt?.used?.cpuSeconds),
+      user: describeCpuTime(),
+      system: describeCpuTime(),
     },
-    steps: [],
+    steps: steps.map(describeAccountedStep),
     flags: [],
     het: { job_id: 0, job_offset: null },
     mcs: { label: '' },
     reservation: { id: 0, name: 0 },
     ...fill(null, 'container kill_request_user'),
   };
+}
+
+function describeAccountedStep(step: JobStep): object {
+  const { record, agents } = step;
+  return {
+    step: { job_id: step.task.number, het: { component: null }, id: step.step, name: step.name },
+    state: step.state,
+    exit_code: describeExit(step.exitCode),
+    nodes: { list: agents.map(({ hostname }) => hostname), count: step.nodes, range: step.nodeList },
+    tasks: { count: getTasks(step) },
+    task: { distribution: getLayout(step) },
+    tres: { allocated: describeResources(listStepResources(step)) },
+    time: {
+      start: toSeconds(step.startMs),
+      end: toSeconds(step.endMs),
+      elapsed: step.elapsedSeconds,
+      suspended: 0,
+      total: describeCpuTime(step.attempt?.used?.cpuSeconds),
+      user: describeCpuTime((record?.userMs ?? 0) / 1000),
+      system: describeCpuTime((record?.systemMs ?? 0) / 1000),
+    },
+    ...fill(null, 'pid kill_request_user'),
+  };
+}
+
+function describeResources(resources: readonly [name: string, amount: number][]): object[] {
+  return resources.map(([resource, count]) => {
+    const [type, name = null] = resource.split('/');
+    return { type, name, id: resourceIds[resource], count };
+  });
+}
+
+function describeCpuTime(seconds = 0): object {
+  return { seconds: Math.floor(seconds), microseconds: Math.floor((seconds % 1) * 1e6) };
 }
 
 function describeExit(exitCode: string): object {

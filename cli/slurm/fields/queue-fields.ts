@@ -1,6 +1,7 @@
 /** The fields of squeue(1) for jobs. */
 import { type Field, parseConstantFields } from '../formats.ts';
 import { type Job, stateCodes } from '../job.ts';
+import { getDerivedExitCode } from '../records/job-steps.ts';
 import { formatShortDuration, formatSlurmTime } from '../values.ts';
 import {
   type FormatMemory,
@@ -89,7 +90,7 @@ export function createQueueFields(cluster: string, formatMemory: FormatMemory): 
     ['', 'Requeue', 'REQUEUE', (job) => Number(job.task.request.requeue !== false)],
     ['', 'RestartCnt', 'RESTART_COUNT', getRestarts],
     ['', 'exit_code', 'EXIT_CODE', (job) => getWaitStatus(job.exitCode)],
-    ['', 'DerivedEC', 'DERIVED_EC', () => 0],
+    ['', 'DerivedEC', 'DERIVED_EC', (job) => getWaitStatus(getDerivedExitCode(job))],
     ...createResourceFields(formatMemory),
     ...timeFields,
     ...parseConstantFields<Job>(CONSTANTS),

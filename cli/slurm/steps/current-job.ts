@@ -41,7 +41,7 @@ export function readCurrentJob(env: Environment): CurrentJob {
     ...(env.MESOZOO_CHANGED_CPUS && { cpusPerNode: Math.ceil(Number(env.MESOZOO_CHANGED_CPUS)) }),
     directory,
     taskId: env.MESOZOO_TASK_ID!,
-    id: env.MESOZOO_ELEMENT_NUMBER || [env.MESOZOO_TASK_NUMBER, env.MESOZOO_INDEX ?? []].flat().join('_'),
+    id: env.MESOZOO_ELEMENT_NUMBER || env.MESOZOO_TASK_NUMBER!,
     number: Number(env.MESOZOO_TASK_NUMBER),
     index: env.MESOZOO_INDEX === undefined ? undefined : Number(env.MESOZOO_INDEX),
     elementNumber: Number(env.MESOZOO_ELEMENT_NUMBER) || undefined,

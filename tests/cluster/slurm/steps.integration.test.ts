@@ -26,6 +26,27 @@ END
     ]);
   });
 
+  it('are listed while they run, can be cancelled, and are accounted for afterwards', async () => {
+    const lines = await shell(`id=$(sbatch --parsable -W -N2 -o out <<'END'
+#!/bin/bash
+srun -J ok true; srun -N1 -n1 -r1 false 2>/dev/null
+srun sh -c 'touch ready$SLURM_PROCID; exec sleep 600' 2>/dev/null &
+until [ -e ready0 -a -e ready1 ]; do sleep 0.1; done
+squeue -hs -j $SLURM_JOB_ID -o '%i %j %A'
+scancel $SLURM_JOB_ID.1 $SLURM_JOB_ID.2; wait $!; echo $?
+END
+      )
+      { cat out
+        sacct -nP -j $id -o JobID,JobName,State,ExitCode,DerivedExitCode,NTasks,NNodes
+        sacct -nP -j $id.0 -o JobID,MaxRSS; } | sed -E "s/(^|id )$id([.|])/\\1J\\2/"`);
+    expect(lines).toEqual([
+      ...['J.2 sh 2', 'J.batch batch 1', has('J.1: Invalid job id specified'), '137'],
+      ...['J|sbatch|COMPLETED|0:0|1:0||2', 'J.batch|batch|COMPLETED|0:0||1|1'],
+      ...['J.0|ok|COMPLETED|0:0||2|2', 'J.1|false|FAILED|1:0||1|1', 'J.2|sh|CANCELLED|0:9||2|2'],
+      expect.stringMatching(/^J\.0\|[1-9]\d*K$/),
+    ]);
+  });
+
   it('run in the job of salloc or --jobid, which sstat measures', async () => {
     const lines = await shell(`cat >script <<'END'
 echo $SLURM_JOB_ID >id; echo $SLURM_JOB_NAME $SLURM_JOB_NUM_NODES \${SLURM_PROCID-none}
@@ -39,7 +60,7 @@ exit 3
 END
       salloc -N2 bash script 2>err || echo $?
       grep -v 'queued\\|has been allocated' err
-      sacct -XnP -j $(cat id) -o State,ExitCode
+      sacct -nP -j $(cat id) -o State,ExitCode
       srun --jobid $(cat id) true || :
       id=$(sbatch --parsable --wrap 'touch started; sleep 600'); await test -e started
       srun --jobid=$id --overlap sh -c "test \\$SLURM_JOB_ID = $id && echo inside"
@@ -49,6 +70,7 @@ END
       // Slurm's srun would send SIGKILL to its tasks.
       ...[expect.stringMatching(/^1\|1\|[1-9]\d*K$/), '9', '3'],
       ...[has('Granted job allocation'), has('Relinquishing job allocation'), 'FAILED|3:0'],
+      ...['COMPLETED|0:0', 'FAILED|9:0'],
       ...[has('has expired'), 'inside', expect.stringMatching(/^[1-9]\d*K$/)],
     ]);
   });
