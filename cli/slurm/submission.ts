@@ -23,7 +23,6 @@ import {
   signalName,
 } from './values.ts';
 
-
 /** Slurm's default KillWait. Job scripts rely on this time to clean up. */
 export const KILL_WAIT_SECONDS = 30;
 /**

@@ -54,9 +54,11 @@ export const sacct: SlurmCommand = {
       options,
     );
     const jobs = await selectJobs(call, options, requested);
-    if (options.last('batch-script', 'env-vars')) return call.print(formatStoredTexts(options, jobs));
+    if (options.last('batch-script', 'env-vars'))
+      return call.print(formatStoredTexts(options, jobs));
     const steps = options.has('allocations') ? undefined : await findSteps(call, jobs);
-    if (!wantsDocument(options)) return call.print(table(steps ? selectRows(options, jobs, steps) : jobs));
+    if (!wantsDocument(options))
+      return call.print(table(steps ? selectRows(options, jobs, steps) : jobs));
     const described = jobs.map((job, at) => describeAccountedJob(job, cluster, steps?.[at]));
     call.print(await formatDocument(options, 'database', { jobs: described }));
   },
@@ -110,7 +112,8 @@ async function findSteps(call: SlurmContext, jobs: readonly Job[]): Promise<JobS
   return jobs.map((job, at) => {
     const { count, steps } = reports[at]!;
     const missing = count - steps.length - Number(count > 0 && job.label('kind') === 'command');
-    if (missing > 0) call.report(`warning: ${missing} of the ${count} steps of job ${job.id} are not kept`);
+    if (missing > 0)
+      call.report(`warning: ${missing} of the ${count} steps of job ${job.id} are not kept`);
     return listSteps(job, reports[at]!);
   });
 }

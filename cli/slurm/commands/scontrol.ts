@@ -14,10 +14,10 @@ import { findTargets } from '../control/targets.ts';
 import { updateJobs } from '../control/update.ts';
 import type { Options } from '../getopt.ts';
 import { describeStep } from '../fields/step-fields.ts';
-import { findRunningSteps, listRunningSteps } from '../records/job-steps.ts';
 import { explainWaiting, type Job } from '../job.ts';
 import { findJobs, parseJobIds } from '../jobs.ts';
 import { listNodes, listPartitions, sumNodes } from '../nodes.ts';
+import { findRunningSteps, listRunningSteps } from '../records/job-steps.ts';
 import { KILL_WAIT_SECONDS } from '../submission.ts';
 import { formatSlurmDuration, formatSlurmMemory, formatSlurmTime, hostList } from '../values.ts';
 import { MIN_JOB_AGE_SECONDS } from './squeue.ts';
@@ -111,11 +111,15 @@ async function show(
   if (is('nodes')) return lines(await describeNodes(call, name));
   if (is('partitions')) return lines(await describePartitions(call, name));
   if (is('steps')) {
-    const steps = name ? findRunningSteps(call, [name]) : listRunningSteps(call, await findJobs(call, {}));
+    const steps = name
+      ? findRunningSteps(call, [name])
+      : listRunningSteps(call, await findJobs(call, {}));
     return lines((await steps).map(describeStep));
   }
   if (!is('jobs', 'jobid'))
-    failUsage(`invalid entity "${entity}"; supported: job, step, node, partition, hostnames and config`);
+    failUsage(
+      `invalid entity "${entity}"; supported: job, step, node, partition, hostnames and config`,
+    );
   const jobs = await findJobs(
     call,
     name === undefined

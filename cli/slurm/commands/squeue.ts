@@ -62,7 +62,8 @@ async function list(
     cluster,
     options.has('noconvert') ? (memMiB) => `${memMiB}M` : formatSlurmMemory,
   );
-  if (options.has('steps')) return listSteps(call, options, operands, createStepQueueFields(fields));
+  if (options.has('steps'))
+    return listSteps(call, options, operands, createStepQueueFields(fields));
   const format = parseFormat(
     fields,
     options,
@@ -92,7 +93,11 @@ async function listSteps(
   const format = parseFormat(fields, options, formats.steps!);
   const order = createComparator(fields, options.list('sort') ?? ['P', 'i']);
   const named = splitIds([...options.list('steps')!, ...operands]).map(parseStepId);
-  const jobs = await selectJobs(call, options, named.map(({ job }) => job));
+  const jobs = await selectJobs(
+    call,
+    options,
+    named.map(({ job }) => job),
+  );
   const isNamed = (row: JobStep) =>
     named.every(({ step }) => step === undefined) ||
     named.some(

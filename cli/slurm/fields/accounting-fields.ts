@@ -11,8 +11,8 @@ import {
   getUnixAccount,
   listTrackedResources,
 } from './job-values.ts';
-import { withStepValues } from './step-fields.ts';
 import { getPriority } from './queue-fields.ts';
+import { withStepValues } from './step-fields.ts';
 
 /** Fields that have no counterpart here, as `NAME:WIDTH`, or `NAME:WIDTH:VALUE` unless empty. */
 const CONSTANTS = `AdminComment:15 AssocID:7:0 AveCPU:10 AveCPUFreq:10 AveDiskRead:14 AveDiskWrite:14 AvePages:10

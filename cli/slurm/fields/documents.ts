@@ -1,10 +1,10 @@
 /** What `--json` and `--yaml` print: the objects of Slurm's REST API, version 0.0.38. */
-import { getDerivedExitCode, type JobStep } from '../records/job-steps.ts';
-import { getLayout, listStepResources } from './step-fields.ts';
+
 import { SLURM_VERSION } from '../command.ts';
 import type { Options } from '../getopt.ts';
 import type { Job } from '../job.ts';
 import type { Node } from '../nodes.ts';
+import { getDerivedExitCode, type JobStep } from '../records/job-steps.ts';
 import {
   formatGenericResources,
   formatTrackedResources,
@@ -29,6 +29,7 @@ import {
   getRestarts,
   getTasksPerNode,
 } from './queue-fields.ts';
+import { getLayout, listStepResources } from './step-fields.ts';
 
 export const DOCUMENT_OPTIONS = 'json yaml';
 const resourceIds: Readonly<Record<string, number>> = {
@@ -169,7 +170,11 @@ function describeAllocation(job: Job): object {
 }
 
 /** A job as sacct describes it. */
-export function describeAccountedJob(job: Job, cluster: string, steps: readonly JobStep[] = []): object {
+export function describeAccountedJob(
+  job: Job,
+  cluster: string,
+  steps: readonly JobStep[] = [],
+): object {
   const { request, number, submittedAtMs } = job.task;
   const account = job.label('account') ?? null;
   const index = getIndex(job);
@@ -229,7 +234,11 @@ function describeAccountedStep(step: JobStep): object {
     step: { job_id: step.task.number, het: { component: null }, id: step.step, name: step.name },
     state: step.state,
     exit_code: describeExit(step.exitCode),
-    nodes: { list: agents.map(({ hostname }) => hostname), count: step.nodes, range: step.nodeList },
+    nodes: {
+      list: agents.map(({ hostname }) => hostname),
+      count: step.nodes,
+      range: step.nodeList,
+    },
     tasks: { count: getTasks(step) },
     task: { distribution: getLayout(step) },
     tres: { allocated: describeResources(listStepResources(step)) },

@@ -12,7 +12,8 @@ import {
 } from './job-values.ts';
 
 /** Fields of sacct that are empty for a step. */
-const JOB_ONLY = `Comment Constraints DerivedExitCode GID Group Partition Priority QOS QOSRAW Reason ReqMem
+const JOB_ONLY =
+  `Comment Constraints DerivedExitCode GID Group Partition Priority QOS QOSRAW Reason ReqMem
   ReqTRES Reserved ResvCPU ResvCPURAW SubmitLine Timelimit TimelimitRaw UID User WCKey WCKeyID
   WorkDir`.split(/\s+/);
 /** Fields of sacct that are empty for a job that has steps. */
@@ -77,7 +78,8 @@ export function getLayout(step: JobStep): string {
 
 /** Most fields of `squeue --steps` are those of jobs. */
 export function createStepQueueFields(jobFields: readonly Field<Job>[]): Field<JobStep>[] {
-  const shared = `Name TimeLimit UserName UserID TimeUsed NodeList Partition StartTime Cluster ArrayJobID ArrayTaskID
+  const shared =
+    `Name TimeLimit UserName UserID TimeUsed NodeList Partition StartTime Cluster ArrayJobID ArrayTaskID
     NumCPUs`.split(/\s+/);
   return [
     ['i', 'StepID', 'STEPID', (step) => step.id, getOrder],

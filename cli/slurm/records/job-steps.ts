@@ -185,7 +185,10 @@ function toRecordedStep(job: Job, record: StepRecord): JobStep {
       ...{ suspendedMs: 0, suspendedAtMs: undefined },
       startedAtMs: startSeconds * 1000,
       resources: { ...attempt.resources, cpus, gpus, mem },
-      used: { cpuSeconds: (record.userMs + record.systemMs) / 1000, memMiB: record.maxKiB / 1024 || undefined },
+      used: {
+        cpuSeconds: (record.userMs + record.systemMs) / 1000,
+        memMiB: record.maxKiB / 1024 || undefined,
+      },
     },
   };
   return new JobStep(job, id, facts, record);
