@@ -16,7 +16,14 @@ import { ACCOUNTING_OPTIONS, createAccountingTable } from '../formats.ts';
 import type { Options } from '../getopt.ts';
 import { explainWaiting, Job } from '../job.ts';
 import { findJobs, parseJobIds } from '../jobs.ts';
-import { isNamedBy, type JobStep, listSteps, parseStepId, readReports, splitIds } from '../records/job-steps.ts';
+import {
+  isNamedBy,
+  type JobStep,
+  listSteps,
+  parseStepId,
+  readReports,
+  splitIds,
+} from '../records/job-steps.ts';
 
 const formats: Readonly<Record<string, string>> = {
   usual: 'JobID,JobName,Partition,Account,AllocCPUS,State,ExitCode',

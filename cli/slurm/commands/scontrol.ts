@@ -12,8 +12,8 @@ import {
 import { writeBatchScript } from '../control/batch-script.ts';
 import { findTargets } from '../control/targets.ts';
 import { updateJobs } from '../control/update.ts';
-import type { Options } from '../getopt.ts';
 import { describeStep } from '../fields/step-fields.ts';
+import type { Options } from '../getopt.ts';
 import { explainWaiting, type Job } from '../job.ts';
 import { findJobs, parseJobIds } from '../jobs.ts';
 import { listNodes, listPartitions, sumNodes } from '../nodes.ts';

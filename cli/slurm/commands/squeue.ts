@@ -12,7 +12,13 @@ import { createComparator, type Field, formatRows, listFields, parseFormat } fro
 import type { Options } from '../getopt.ts';
 import { createJobFilter, explainWaiting, type Job } from '../job.ts';
 import { findJobs, parseJobIds, resolveJobIds } from '../jobs.ts';
-import { isNamedBy, type JobStep, listRunningSteps, parseStepId, splitIds } from '../records/job-steps.ts';
+import {
+  isNamedBy,
+  type JobStep,
+  listRunningSteps,
+  parseStepId,
+  splitIds,
+} from '../records/job-steps.ts';
 import { formatSlurmMemory } from '../values.ts';
 import { addVariables, printListing } from './listing.ts';
 
@@ -101,8 +107,7 @@ async function listSteps(
   const isNamed = (row: JobStep) =>
     named.every(({ step }) => step === undefined) ||
     named.some(
-      ({ job, step = String(row.step) }) =>
-        step === String(row.step) && isNamedBy(row.job, job),
+      ({ job, step = String(row.step) }) => step === String(row.step) && isNamedBy(row.job, job),
     );
   const steps = (await listRunningSteps(call, jobs)).filter(isNamed);
   return formatRows(format, steps.sort(order), options);
