@@ -1,5 +1,6 @@
 /** Cron schedules, across master failovers. */
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import type { TaskId } from '../../protocol/core/ids.ts';
 import type { ScheduleView } from '../../protocol/tasks/cron-api.ts';
 import type { TaskView } from '../../protocol/tasks/task-views.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
@@ -119,6 +120,7 @@ test.each([
   [{ schedule: '@reboot' }, /not valid/],
   [{ schedule: ' ' }, /not valid/],
   [{ schedule: '2030-01-01T00:00:00' }, /--begin/],
+  [{ task: undefined }, /either task or job/],
   [{ timeZone: 'Mars/Olympus' }, /no time zone/],
   [{ task: { ...task, dependsOn: ['x'] } }, /task.dependsOn/],
   [{ task: { ...task, sealedEnv: { A: 'hush\0' } } }, /without NUL$/],
@@ -128,4 +130,85 @@ test.each([
     message: expect.stringMatching(message),
   });
   expect(cluster.ask('cron.list', {}).schedules).toEqual([]);
+});
+
+test('a manual run works during a pause, does not overlap, and replaces no scheduled run', () => {
+  const { nextAtMs } = add({ schedule: '*/5 * * * *' });
+  const path = treePaths.scheduleState('n');
+  const { data } = cluster.coord.nodes.get(path)!;
+  expect(cluster.ask('cron.run', { name: 'n' }).tasks).toMatchObject([{ name: 'n', number: 1 }]);
+  cluster.run(1000);
+  cluster.coord.write('set', { path, data });
+  cluster.failOver(master);
+  expect(shown()).toMatchObject({ runs: 1, nextAtMs, lastRun: { state: 'TASK_FINISHED' } });
+  cluster.run(2 * MINUTE_MS);
+  cluster.ask('cron.pause', { name: 'n' });
+  agent.onLaunch = ({ attemptId }) => agent.run(attemptId);
+  cluster.ask('cron.run', { name: 'n' });
+  expect(cluster.refusal('cron.run', { name: 'n' }).message).toContain('is still');
+  expect(dueTimes()).toEqual(['22:13', '22:15', '22:15']);
+  expect(shown().nextAtMs).toBeUndefined();
+});
+
+describe('a job', () => {
+  const step = (name: string, dependsOn: unknown[] = [], more = {}) => ({
+    task: { ...task, name, ...more },
+    dependsOn,
+  });
+  const addJob = (...job: object[]) => add({ name: 'n', task: undefined, job });
+  const states = () => tasks().map(({ name, state }) => `${name} ${state}`);
+
+  test('runs in dependency order, blocks the next run until all has ended, and shows its first failure', () => {
+    agent.onLaunch = ({ attemptId }) => agent.run(attemptId);
+    const job = [step('a'), step('b', ['a']), step('tidy', [{ task: 'b', when: 'ended' }])];
+    expect(addJob(...job)).toEqual(addJob(...job));
+    expect(addJob(step('a'), step('b'), job[2]!).error).toMatchObject({ code: 'SCHEDULE_EXISTS' });
+    cluster.run(MINUTE_MS);
+    expect(states()).toEqual(['a TASK_RUNNING', 'b TASK_BLOCKED', 'tidy TASK_BLOCKED']);
+    const [a, b, tidy] = tasks().map(({ taskId }) => taskId) as [string, string, string];
+    agent.finish(cluster.attempt(a));
+    cluster.run(100);
+    agent.status(cluster.attempt(b), 'TASK_FAILED', { exitCode: 1 });
+    cluster.run(MINUTE_MS);
+    expect(shown()).toMatchObject({ runs: 1, lastRun: { taskId: tidy, state: 'TASK_RUNNING' } });
+    agent.finish(cluster.attempt(tidy));
+    cluster.run(100);
+    cluster.failOver(master);
+    expect(shown().lastRun).toMatchObject({ taskId: b, state: 'TASK_FAILED' });
+    cluster.run(MINUTE_MS);
+    expect(states().slice(3)).toEqual(['a TASK_RUNNING', 'b TASK_BLOCKED', 'tidy TASK_BLOCKED']);
+  });
+
+  test.each([0, 1])('is completed by the next leader if its task %i was not written', (lost) => {
+    addJob(step('a', [], { held: true }), step('b', ['a']));
+    const path = treePaths.scheduleState('n');
+    const { data } = cluster.coord.nodes.get(path)!;
+    cluster.run(MINUTE_MS);
+    const id = tasks()[lost]!.taskId as TaskId;
+    cluster.coord.write('set', { path, data });
+    for (const each of [treePaths.taskState(id), treePaths.task(id)])
+      cluster.coord.write('delete', { path: each });
+    cluster.failOver(master);
+    expect(states().sort()).toEqual(['a TASK_BLOCKED', 'b TASK_BLOCKED']);
+    expect(shown().runs).toBe(1);
+  });
+
+  test('is killed as a whole if one of its tasks is rejected', () => {
+    addJob(step('a'), step('b', [{ task: 'a', elements: '1' }]));
+    cluster.run(2 * MINUTE_MS);
+    expect(states()).toEqual(['a TASK_KILLED', 'a TASK_KILLED']);
+    expect(shown().lastSkipped?.reason).toContain('is not an array');
+    expect(agent.started).toEqual([]);
+  });
+
+  test.each([
+    [[step('a', ['b']), step('b')], 'not an earlier task'],
+    [[step('a'), step('a')], 'two tasks have this name'],
+    [
+      [step('a'), step('b', [], { idempotencyKey: 'k' })],
+      '"b": idempotencyKey applies to a single run',
+    ],
+  ])('%j is rejected', (job, message) => {
+    expect(addJob(...job).error).toMatchObject({ message: expect.stringContaining(message) });
+  });
 });

@@ -270,6 +270,11 @@ class Cluster:
             request = {"schedule": expression, "timeZone": time_zone, "task": full_request}
             return await self.request("cron.add", request, idempotent=True)
 
+    async def run_schedule(self, name: str) -> list[str]:
+        """Runs a schedule now, in addition to its due times. Returns the ids of its tasks."""
+        reply = await self.request("cron.run", {"name": name})
+        return [task["taskId"] for task in reply["tasks"]]
+
     async def request(
         self, subject: str, request: Mapping[str, object], *, idempotent: bool = False
     ) -> dict[str, Any]:

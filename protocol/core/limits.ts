@@ -217,6 +217,8 @@ export const limits = {
   waits: 10_000,
   /** Each schedule is checked four times a second and holds a whole submission. */
   schedules: 1000,
+  /** Tasks of a job that a schedule runs; all are stored in one znode. */
+  tasksPerSchedule: 100,
   /** Tasks that one request retries; all are submitted in one turn. */
   retriesPerRequest: 5_000,
   /** Elements of one array. Each becomes a task when it runs. */

@@ -1,4 +1,4 @@
-/** The public endpoints `mz.cron.<name>`. A schedule submits the same task request periodically. */
+/** The public endpoints `mz.cron.<name>`. A schedule submits the same task or job periodically. */
 import { z } from 'zod';
 import { parseQualifiedName } from '../auth/owned-names.ts';
 import {
@@ -9,6 +9,7 @@ import {
   requestSchemas,
 } from '../core/endpoint.ts';
 import { limits } from '../core/limits.ts';
+import { jobDependencies } from './job-file.ts';
 import { submitRequest, type TaskRequest } from './task-request.ts';
 import type { TaskState } from './task-states.ts';
 import type { PayloadView } from './task-views.ts';
@@ -33,11 +34,14 @@ const SINGLE_RUN_FIELDS = [
   'deadlineAtMs',
 ];
 
+const jobTask = z.strictObject({ task: submitRequest, dependsOn: jobDependencies });
+export type ScheduledJobTask = z.output<typeof jobTask>;
+
 const add = z
   .strictObject({
     name: name
       .optional()
-      .describe("The schedule's name, unique per owner; default: the task's name"),
+      .describe("The schedule's name, unique per owner; default: the (first) task's name"),
     schedule: z
       .string()
       .min(1)
@@ -62,25 +66,62 @@ const add = z
         'Lets a run start while the previous one is still running; otherwise it is skipped',
       ),
     replace: z.boolean().default(false).describe('Replaces an existing schedule of this name'),
-    task: submitRequest.describe(`As for \`task.submit\`, without ${SINGLE_RUN_FIELDS.join(', ')}`),
+    task: submitRequest
+      .optional()
+      .describe(`As for \`task.submit\`, without ${SINGLE_RUN_FIELDS.join(', ')}`),
+    job: z
+      .array(jobTask)
+      .min(1)
+      .max(limits.tasksPerSchedule)
+      .optional()
+      .describe(
+        'Instead of `task`: several `{task, dependsOn}`, where `dependsOn` names earlier tasks, as in a job file',
+      ),
   })
-  .superRefine(({ task }, context) => {
-    for (const [field, value] of Object.entries(task))
-      if (SINGLE_RUN_FIELDS.includes(field) && [value ?? []].flat().length > 0)
-        context.addIssue({
-          code: 'custom',
-          message: `task.${field} applies to a single run and cannot be used in a schedule: remove it`,
-        });
+  .superRefine((request, context) => {
+    const message = validateTasks(request);
+    if (message !== undefined) context.addIssue({ code: 'custom', message });
   });
 export type ScheduleRequest = z.output<typeof add>;
 export type ScheduleInput = z.input<typeof add>;
 
+type Tasks = {
+  readonly task?: TaskRequest | undefined;
+  readonly job?: readonly ScheduledJobTask[] | undefined;
+};
+
+/** Returns the tasks of a schedule. A single task is a job of one. */
+export function listJobTasks({ task, job }: Tasks): readonly ScheduledJobTask[] {
+  return job ?? [{ task: task!, dependsOn: [] }];
+}
+
+/** Returns an error message, or undefined if the tasks can run periodically. */
+function validateTasks(request: Tasks): string | undefined {
+  if ((request.task === undefined) === (request.job === undefined))
+    return 'give either task or job';
+  const earlier = new Set<string>();
+  for (const { task, dependsOn } of listJobTasks(request)) {
+    const where = request.job === undefined ? 'task.' : `job: "${task.name}": `;
+    for (const [field, value] of Object.entries(task))
+      if (SINGLE_RUN_FIELDS.includes(field) && [value ?? []].flat().length > 0)
+        return `${where}${field} applies to a single run and cannot be used in a schedule: remove it`;
+    const unknown = dependsOn
+      .map((one) => (typeof one === 'string' ? one : one.task))
+      .find((other) => !earlier.has(other));
+    if (unknown !== undefined)
+      return `${where}it depends on "${unknown}", which is not an earlier task: list that task first`;
+    if (earlier.has(task.name)) return `${where}two tasks have this name: rename one`;
+    earlier.add(task.name);
+  }
+  return undefined;
+}
+
 export const cronEndpoints = {
   'cron.add': defineEndpoint({
-    description: 'Adds a schedule, which submits a task whenever it is due.',
+    description: 'Adds a schedule, which submits a task or a job whenever it is due.',
     request: add,
     reply: replyType<ScheduleView>(),
-    permission: ({ task }) => ({ right: 'submit', role: task.queue }),
+    permission: (request) => ({ right: 'submit', role: listJobTasks(request)[0]!.task.queue }),
     audit: auditName,
     webUi: false,
     maxBytes: limits.submissionBytes,
@@ -108,6 +149,19 @@ export const cronEndpoints = {
     reply: replyType<{ schedules: ScheduleView[]; more: boolean }>(),
     permission: 'user',
     audit: 'none',
+    webUi: false,
+    maxBytes: limits.submissionBytes,
+  }),
+  /** Fails with BAD_REQUEST if the previous run has not ended and may not be overlapped. */
+  'cron.run': defineEndpoint({
+    description: 'Runs a schedule now, even if it is paused; its next due time stays the same.',
+    request: z.strictObject({ name: id }),
+    /** The submitted tasks, in the order of the job. */
+    reply: replyType<{
+      tasks: { taskId: string; number: number; name: string; state: TaskState }[];
+    }>(),
+    permission: 'object',
+    audit: (request) => auditName(request, {}),
     webUi: false,
     maxBytes: limits.submissionBytes,
   }),
@@ -152,7 +206,10 @@ export interface ScheduleView
   readonly id: string;
   readonly name: string;
   readonly owner: string;
+  /** For a job: its first task. */
   readonly task: TaskRequest;
+  /** Set if the schedule runs several tasks. */
+  readonly job?: readonly ScheduledJobTask[];
   /** Set for another user's schedule: `task` has only the scheduling fields. */
   readonly redacted?: true;
   readonly payload?: PayloadView;
@@ -160,12 +217,15 @@ export interface ScheduleView
   readonly paused: boolean;
   /** Absent while the schedule is paused, or if it will never be due again. */
   readonly nextAtMs?: number;
-  /** The number of tasks submitted so far. */
+  /** The number of runs so far. */
   readonly runs: number;
   readonly lastRun?: {
     readonly dueAtMs: number;
+    /** For a job: a task that has not ended, or else the first that did not finish, or else the last. */
     readonly taskId: string;
     readonly state: TaskState;
+    /** For a job: all its tasks. */
+    readonly taskIds?: readonly string[];
   };
   readonly lastSkipped?: { readonly dueAtMs: number; readonly reason: string };
 }

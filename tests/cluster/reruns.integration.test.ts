@@ -60,6 +60,17 @@ describe.concurrent('the command line', { timeout: 240_000 }, () => {
     expect(output).toMatch(/^1\n2\n3\nmesozoo: .*more than 2 failed.*\nchanged\n$/s);
   });
 
+  it('runs the job file of a schedule on request', async () => {
+    const output = await runScript(`
+      echo '{"tasks": [
+        {"name": "second", "command": "cat fetched", "dependsOn": ["first"], "resources": {"cpus": 0.1}},
+        {"name": "first", "command": "echo $MESOZOO_SCHEDULE >fetched", "resources": {"cpus": 0.1}}]}' >pipeline.json
+      mesozoo cron add '0 0 29 2 *' -f pipeline.json >/dev/null
+      mesozoo cron run pipeline
+      mesozoo logs -f second`);
+    expect(output).toMatch(/^\d+ first \w+\n\d+ second blocked\npipeline\n$/);
+  });
+
   it("copies a file from a task's volume", async () => {
     const output = await runScript(`
       mesozoo volume create v --size 1 >/dev/null

@@ -87,6 +87,7 @@ const rows: readonly Row[] = [
   ['cron.add', 'submitters', { schedule: '@yearly', task: request({ name: 'nightly' }) }],
   ['cron.get', 'everybody', { name: 'nightly@ada' }],
   ['cron.list', 'everybody', {}],
+  ['cron.run', 'owner', { name: 'nightly@ada' }],
   ['cron.pause', 'owner', { name: 'nightly@ada' }],
   ['cron.resume', 'owner', { name: 'nightly@ada' }],
   ['cron.remove', 'owner', { name: 'nightly@ada' }],

@@ -37,6 +37,7 @@ import type { TaskServices } from './api/services.ts';
 import { NotificationController } from './completion/notifications.ts';
 import { WaitRegistry } from './completion/waits.ts';
 import { CronScheduler } from './cron/schedules.ts';
+import { listScheduledTasks } from './cron/store.ts';
 import { Archiver } from './history/archiver.ts';
 import { HistoryHealth } from './history/health.ts';
 import { MemoryHistory } from './history/memory-store.ts';
@@ -175,6 +176,7 @@ export class TasksFramework implements BundledFramework, TaskServices, TaskObser
         authorizeSubmission(deps, taskStore, submission);
         return submit(submission);
       },
+      kill: (task) => this.lifecycle.kill(task, undefined),
     });
     this.notifications = new NotificationController(taskStore, submit);
     this.waits = new WaitRegistry(clock, taskStore);
@@ -307,7 +309,7 @@ export class TasksFramework implements BundledFramework, TaskServices, TaskObser
     const schedules = [...this.schedules.store.byName.values()];
     return collectSecretIds([
       ...tasks,
-      ...schedules.map(({ definition }) => definition.submission),
+      ...schedules.flatMap(({ definition }) => listScheduledTasks(definition)),
     ]);
   }
 

@@ -1,8 +1,11 @@
 /** `mesozoo cron`: manages schedules, from which the master submits tasks periodically. */
 
+import { parse } from 'node:path';
 import { Command, Option } from 'commander';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { CronReplies, ScheduleInput, ScheduleView } from '../../../protocol/tasks/cron-api.ts';
+import { deriveTaskName } from '../../../protocol/tasks/text/parse-values.ts';
+import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
 import { abbreviateTaskIds } from '../../core/abbreviate.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
@@ -13,8 +16,12 @@ import { sanitize } from '../../format/sanitize.ts';
 import { formatPairs, formatTable } from '../../format/table.ts';
 import { truncate } from '../../format/text-width.ts';
 import { formatLocalTime } from '../../format/times.ts';
-import { createSubmitEnvironment } from '../../tasks/options/submit-environment.ts';
+import {
+  createSubmitEnvironment,
+  type SubmitEnvironment,
+} from '../../tasks/options/submit-environment.ts';
 import { addSubmit, buildRequest, type SubmitOptions } from './submit.ts';
+import { rejectTaskOptions } from './submit-job.ts';
 
 interface AddOptions extends SubmitOptions, Pick<ScheduleInput, 'missed' | 'overlap' | 'replace'> {
   readonly tz?: string;
@@ -22,7 +29,6 @@ interface AddOptions extends SubmitOptions, Pick<ScheduleInput, 'missed' | 'over
 
 /** Options of `submit` that apply only to a single run, and so not to a schedule. */
 const SINGLE_RUN_OPTIONS = [
-  'file',
   'detach',
   'pty',
   'dry-run',
@@ -32,6 +38,8 @@ const SINGLE_RUN_OPTIONS = [
   'deadline',
   'hold',
 ];
+/** Options of the schedule itself, which are also allowed with --file. */
+const SCHEDULE_OPTIONS = ['name', 'tz', 'missed', 'overlap', 'replace'];
 const COMMAND_WIDTH = 40;
 
 export function addCron(program: Command, deps: CommandDeps): void {
@@ -42,6 +50,7 @@ export function addCron(program: Command, deps: CommandDeps): void {
       `
 Examples:
   mesozoo cron add '30 2 * * *' --name backup -- ./backup.sh
+  mesozoo cron run backup
   mesozoo cron ls
   mesozoo cron pause backup`,
     );
@@ -50,15 +59,19 @@ Examples:
     .alias('list')
     .description('list schedules with their next and last runs, in your time zone');
   ls.action(() => runWithCluster(deps, ls, listSchedules));
+  const addWithName = (word: string) =>
+    addClusterOptions(cron.command(word)).argument(
+      '<schedule>',
+      "schedule name (NAME@USER for another user's)",
+    );
+  const run = addWithName('run').description('run a schedule now, in addition to its due times');
+  run.action((name: string) => runWithCluster(deps, run, (context) => runNow(context, name)));
   const addNamed = (
     word: string,
     request: 'get' | 'remove' | 'pause' | 'resume',
     text: (view: ScheduleView) => string,
   ) => {
-    const command = addClusterOptions(cron.command(word)).argument(
-      '<schedule>',
-      "schedule name (NAME@USER for another user's)",
-    );
+    const command = addWithName(word);
     return command.action((name: string) =>
       runWithCluster(deps, command, async (context) => {
         const { request: send, subjects } = context.connection;
@@ -86,7 +99,7 @@ Examples:
 function addAdd(cron: Command, deps: CommandDeps): void {
   const command = cron
     .command('add')
-    .description('schedule a command, with the current directory and environment')
+    .description('schedule a command or a job file, with the current directory and environment')
     .argument(
       '<expression>',
       'quoted cron expression (minute hour day month weekday), or @hourly, @daily, …',
@@ -111,11 +124,13 @@ function addAdd(cron: Command, deps: CommandDeps): void {
     .addHelpText(
       'after',
       `
-The tasks have the schedule's name, so mesozoo logs NAME prints the output of the latest run.
+A command's tasks have the schedule's name, so mesozoo logs NAME prints the output of the latest run. A job file is read
+now; after editing it, add it again with --replace.
 
 Examples:
   mesozoo cron add '30 2 * * mon-fri' --name backup --timeout 2h -- ./backup.sh
-  mesozoo cron add @daily --tz UTC --missed skip -- sh report.sh`,
+  mesozoo cron add @daily --tz UTC --missed skip -- sh report.sh
+  mesozoo cron add @daily --name pipeline -f job.json`,
     );
   for (const option of getSubmitOptions(deps))
     if (!SINGLE_RUN_OPTIONS.includes(option.name())) command.addOption(option);
@@ -125,21 +140,30 @@ Examples:
     const { operands: words, unknown } = command.parseOptions(rest);
     if (unknown[0] === '--help' || unknown[0] === '-h') command.help();
     if (unknown.length > 0) command.error(`error: unknown option '${unknown[0]}'`);
-    if ((words.length === 0 && command.opts().image === undefined) || !/^@|\s/.test(schedule))
+    const options = command.opts<AddOptions>();
+    const { file, image } = options;
+    if ((words.length === 0 && (file ?? image) === undefined) || !/^@|\s/.test(schedule))
       command.error(
         "error: specify a quoted schedule and a command, for example: mesozoo cron add '30 2 * * *' -- ./backup.sh",
       );
-    const options = command.opts<AddOptions>();
+    if (file !== undefined) {
+      if (words.length > 0) command.error('error: specify a command or --file, not both');
+      rejectTaskOptions(command, SCHEDULE_OPTIONS);
+    }
     const { tz: timeZone = getLocalTimeZone(), missed, overlap, replace } = options;
     await runWithCluster(deps, command, async (context) => {
       const { request: send, subjects } = context.connection;
-      const baseRequest = await buildRequest(context.connection, words, options);
       const submitEnvironment = createSubmitEnvironment(context, options);
-      const task = submitEnvironment.apply(baseRequest);
+      const tasks =
+        file === undefined
+          ? {
+              task: submitEnvironment.apply(await buildRequest(context.connection, words, options)),
+            }
+          : await readScheduledJob(context, file, options, submitEnvironment);
       const request: ScheduleInput = {
         schedule,
         timeZone,
-        task,
+        ...tasks,
         ...(missed && { missed }),
         ...(overlap && { overlap }),
         ...(replace && { replace }),
@@ -148,6 +172,33 @@ Examples:
       return printSchedule(context, await adding.finally(submitEnvironment.cleanUp), formatStatus);
     });
   });
+}
+
+/** Validates a job file as `submit --file` does. The schedule is named after the file by default. */
+async function readScheduledJob(
+  { connection }: Context,
+  file: string,
+  { name = deriveTaskName([parse(file).name]), notify }: AddOptions,
+  submitEnvironment: SubmitEnvironment,
+): Promise<Pick<ScheduleInput, 'name' | 'job'>> {
+  // Loaded lazily: these modules need the request schemas, which the other commands do not.
+  const { readJob } = await import('../../tasks/jobs/job.ts');
+  const { prepareJob } = await import('../../tasks/jobs/check.ts');
+  const { tasks } = await prepareJob(connection, readJob(file), submitEnvironment, notify);
+  return {
+    name,
+    job: tasks.map(({ request, dependsOn }) => ({ task: request, dependsOn: [...dependsOn] })),
+  };
+}
+
+async function runNow(context: Context, name: string): Promise<number> {
+  const { request: send, subjects } = context.connection;
+  const { tasks } = await send<CronReplies['run']>(subjects.cron('run'), { name });
+  if (context.json) context.printJson(tasks);
+  else
+    for (const task of tasks)
+      context.print(`${formatTaskNumber(task)} ${task.name} ${formatState(task.state)}\n`);
+  return exitCodes.ok;
 }
 
 /**
@@ -250,7 +301,8 @@ function formatNextRun({ paused, nextAtMs }: ScheduleView): string {
   return nextAtMs === undefined ? 'never' : formatLocalTime(nextAtMs);
 }
 
-function formatCommand({ task, redacted, owner }: ScheduleView): string {
+function formatCommand({ task, job, redacted, owner }: ScheduleView): string {
   if (redacted) return `(${owner}'s)`;
+  if (job !== undefined) return `job: ${job.map((one) => one.task.name).join(', ')}`;
   return task.command ?? task.argv?.join(' ') ?? task.image!;
 }

@@ -25,21 +25,26 @@ const JOB_FILE_OPTIONS = [
   ...['nats', 'cluster', 'context', 'config', 'json'],
 ];
 
+/** Fails the command if it has an option for a single task, other than those in `allowed`. */
+export function rejectTaskOptions(command: Command, allowed: readonly string[] = []): void {
+  const unsupported = command.options.find(
+    (option) =>
+      command.getOptionValueSource(option.attributeName()) === 'cli' &&
+      ![...JOB_FILE_OPTIONS, ...allowed].includes(option.attributeName()),
+  );
+  if (unsupported !== undefined)
+    command.error(
+      `error: ${unsupported.long ?? unsupported.short} cannot be used with --file; set it for each task in the file`,
+    );
+}
+
 export async function submitFile(
   deps: CommandDeps,
   command: Command,
   file: string,
   options: JobOptions,
 ): Promise<void> {
-  const unsupported = command.options.find(
-    (option) =>
-      command.getOptionValueSource(option.attributeName()) === 'cli' &&
-      !JOB_FILE_OPTIONS.includes(option.attributeName()),
-  );
-  if (unsupported !== undefined)
-    command.error(
-      `error: ${unsupported.long ?? unsupported.short} cannot be used with --file; set it for each task in the file`,
-    );
+  rejectTaskOptions(command);
   // Loaded lazily: these modules need the request schemas, which a plain `submit` does not.
   const { readJob } = await import('../../tasks/jobs/job.ts');
   const { prepareJob } = await import('../../tasks/jobs/check.ts');

@@ -1,10 +1,12 @@
 /** The handlers of the endpoints `mz.cron.*`. */
+import { listJobTasks } from '../../../../protocol/tasks/cron-api.ts';
 import type { EndpointHandlers, EndpointsIn } from '../../../shared/scheduler/handlers.ts';
+import type { ScheduledTask } from '../cron/store.ts';
 import type { SealedRequest } from '../model/submission.ts';
 import { authorizeSubmission } from '../queries/authorization.ts';
 import { requireDirectoryFound } from '../submit/directories.ts';
 import { sealRequest } from '../submit/secrets.ts';
-import { validateSize } from '../submit/size.ts';
+import { validateJobSize, validateSize } from '../submit/size.ts';
 import type { TaskServices } from './services.ts';
 
 export function createCronHandlers({
@@ -16,24 +18,39 @@ export function createCronHandlers({
   return {
     'cron.add': {
       handle: (request, { caller, respond, refuse }) => {
-        const submission = { request: request.task, owner: caller.name };
-        authorizeSubmission(deps, taskStore, submission);
-        directories.findAgents(
-          submission,
-          (directoryAgents, ...search) => {
-            requireDirectoryFound(request.task.cwd, directoryAgents, ...search);
-            const add = (sealed: SealedRequest) => {
-              validateSize({ ...submission, ...sealed, directoryAgents });
-              respond(schedules.add(request, { ...sealed, directoryAgents }, caller));
-            };
-            sealRequest(deps, submission, add, refuse);
-          },
-          refuse,
-        );
+        const owner = caller.name;
+        const job = listJobTasks(request);
+        for (const { task } of job) authorizeSubmission(deps, taskStore, { request: task, owner });
+        const prepared: ScheduledTask[] = [];
+        // Finding a task's directory and storing its secrets may each complete later.
+        const prepareNext = () => {
+          const next = job[prepared.length];
+          if (next === undefined) {
+            validateJobSize(prepared);
+            respond(schedules.add(request, prepared, caller));
+            return;
+          }
+          const submission = { request: next.task, owner };
+          directories.findAgents(
+            submission,
+            (directoryAgents, ...search) => {
+              requireDirectoryFound(next.task.cwd, directoryAgents, ...search);
+              const onSealed = (sealed: SealedRequest) => {
+                validateSize({ ...submission, ...sealed, directoryAgents });
+                prepared.push({ ...sealed, directoryAgents, dependsOn: next.dependsOn });
+                prepareNext();
+              };
+              sealRequest(deps, submission, onSealed, refuse);
+            },
+            refuse,
+          );
+        };
+        prepareNext();
       },
     },
     'cron.get': ({ name }, caller) => schedules.get(name, caller),
     'cron.list': ({ after = '', limit }, caller) => schedules.list(after, limit, caller),
+    'cron.run': ({ name }, caller) => schedules.runNow(name, caller),
     'cron.remove': ({ name }, caller) => schedules.remove(name, caller),
     'cron.pause': ({ name }, caller) => schedules.setPaused(name, true, caller),
     'cron.resume': ({ name }, caller) => schedules.setPaused(name, false, caller),

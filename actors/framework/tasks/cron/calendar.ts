@@ -7,6 +7,15 @@ import { MesozooError } from '../../../../protocol/core/errors.ts';
 const EXPECTED =
   'expected minute, hour, day, month and weekday, such as "30 2 * * mon-fri", or @hourly, @daily, @weekly, @monthly';
 
+/** The first and last value of the minute, hour, day, month and weekday. */
+const FIELD_RANGES = [
+  [0, 59],
+  [0, 23],
+  [1, 31],
+  [1, 12],
+  [0, 7],
+] as const;
+
 export class Calendar {
   private readonly cron: Cron;
 
@@ -20,8 +29,13 @@ export class Calendar {
       );
     // Croner would parse this as a date.
     if (expression.includes(':')) throw invalid('use submit --begin to run a task once');
+    const words = expression.trim().split(/\s+/);
+    const seconds = words.splice(0, words.length > FIELD_RANGES.length ? 1 : 0);
+    const fields = words.map((word, at) => normalizeField(word, FIELD_RANGES[at]));
     try {
-      this.cron = new Cron(expression.trim(), {
+      this.cron = new Cron([...seconds, ...fields].join(' '), {
+        // As in Vixie cron, day and weekday are alternatives only if neither begins with "*".
+        domAndDow: [fields[2], fields[4]].some((field) => field?.startsWith('*')),
         timezone: timeZone,
         // As in Vixie cron, "30 2,14 * * *" runs only once in the night of a daylight saving
         // change.
@@ -36,6 +50,31 @@ export class Calendar {
   after(wallMs: number): number | undefined {
     return this.cron.nextRun(new Date(wallMs))?.getTime();
   }
+}
+
+/**
+ * Rewrites a field so that Croner reads it as Vixie cron does (tests/cron/). There, only a leading
+ * "*" makes a field a wildcard, and a step may exceed the range. Croner rejects invalid terms.
+ */
+function normalizeField(field: string, range: readonly [number, number] | undefined): string {
+  if (range === undefined) return field;
+  const [min, max] = range;
+  const normalizeTerm = (term: string, at: number) => {
+    const match = /^(?:\*|(\d+)-(\d+))(?:\/(\d+))?$/.exec(term);
+    if (match === null) return term;
+    const [first, last, step] = [match[1] ?? min, match[2] ?? max, match[3] ?? 1].map(Number) as [
+      number,
+      number,
+      number,
+    ];
+    if (step === 0 || first < min || first > last || last > max) return term;
+    // The weekdays 0 and 7 are the same day.
+    const count = max === 7 ? 7 : max - min + 1;
+    if (at === 0 && term.startsWith('*')) return step > count ? `*/${count}` : term;
+    const length = Math.floor((last - first) / step) + 1;
+    return Array.from({ length }, (_, index) => first + index * step).join();
+  };
+  return field.split(',').map(normalizeTerm).join();
 }
 
 function validateZone(timeZone: string): void {

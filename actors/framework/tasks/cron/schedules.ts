@@ -17,26 +17,36 @@ import type {
   ScheduleRequest,
   ScheduleView,
 } from '../../../../protocol/tasks/cron-api.ts';
+import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import type { TreeReaderDeps } from '../../../client/tree-reader.ts';
 import { type Caller, requireManagePermission } from '../../../shared/auth/caller.ts';
-import { deriveTaskId, isSameRequest, toCanonicalJson } from '../model/identity.ts';
+import { hashRequest, toCanonicalJson } from '../model/identity.ts';
 import { type Submission, toPayloadView } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
 import { mayControlTask, redactRequest } from '../queries/authorization.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { Calendar } from './calendar.ts';
-import { type Definition, type Schedule, ScheduleStore } from './store.ts';
+import { buildRun, getOwner, listNextTaskIds } from './runs.ts';
+import {
+  type Definition,
+  listScheduledTasks,
+  type Schedule,
+  type ScheduledTask,
+  ScheduleStore,
+} from './store.ts';
 
 export interface CronSchedulerDeps extends TreeReaderDeps {
   readonly taskStore: TaskStore;
   /** Throws MesozooError. */
   readonly submit: (submission: Submission) => Task;
+  /** Ignores a task that has ended. */
+  readonly kill: (task: Task) => void;
 }
 
 /** A run that is overdue by less than this is late, not missed. A failover takes seconds. */
 const LATE_MS = 60_000;
 /** Keeps a turn short when many schedules are due at once, for example at midnight. */
-const RUNS_PER_TICK = 50;
+const TASKS_PER_TICK = 50;
 const PAGE_BYTES = limits.natsPayloadBytes / 2;
 
 export class CronScheduler {
@@ -54,26 +64,33 @@ export class CronScheduler {
    */
   onRecovered(): void {
     for (const schedule of this.store.byName.values()) {
-      const { nextAtMs } = schedule.progress;
-      const unrecorded = this.deps.taskStore.get(
-        deriveTaskId(buildRunKey(schedule), getOwner(schedule)),
-      );
+      const [unrecorded] = this.findTasks(listNextTaskIds(schedule));
+      // Only some tasks of a job may have been written, so the run is completed here.
       if (unrecorded !== undefined)
-        this.recordRun(schedule, nextAtMs ?? unrecorded.submittedAtMs, unrecorded);
-      const last = this.lastTask(schedule);
-      if (last?.chart.isFinal) this.onTaskEnded(last);
+        this.startRun(
+          schedule,
+          Date.parse(unrecorded.request.env.MESOZOO_DUE_AT!),
+          unrecorded.submittedAtMs,
+        );
+      this.recordEndedTasks(schedule);
     }
   }
 
   /** Idempotent. Throws BAD_REQUEST, SCHEDULE_EXISTS or TOO_MANY_SCHEDULES. */
   add(
     request: ScheduleRequest,
-    submission: Definition['submission'],
+    [first, ...rest]: readonly ScheduledTask[],
     caller: Caller,
   ): ScheduleView {
-    const { task, name: requestedName = task.name, replace, ...when } = request;
+    const submission = first!;
+    const { task, job, name: requestedName = submission.request.name, replace, ...when } = request;
     const name = qualifyName(requestedName, caller.name);
-    const definition = { ...when, submission, addedAtMs: this.deps.clock.wallMs() };
+    const definition = {
+      ...when,
+      submission,
+      others: rest.length > 0 ? rest : undefined,
+      addedAtMs: this.deps.clock.wallMs(),
+    };
     const calendar = new Calendar(when.schedule, when.timeZone);
     const before = this.store.byName.get(name);
     const progress = before?.progress ?? { paused: false, runs: 0 };
@@ -101,7 +118,7 @@ export class CronScheduler {
     return this.toView(schedule, caller);
   }
 
-  /** Throws NO_SCHEDULE. `remove` and `setPaused` also throw NOT_ALLOWED. */
+  /** Throws NO_SCHEDULE. `remove`, `setPaused` and `runNow` also throw NOT_ALLOWED. */
   get(id: string, caller: Caller): ScheduleView {
     return this.toView(this.find(id, caller), caller);
   }
@@ -121,6 +138,27 @@ export class CronScheduler {
         nextAtMs: paused ? undefined : this.nextFromNow(schedule),
       });
     return this.toView(schedule, caller);
+  }
+
+  /** Throws BAD_REQUEST if the previous run prevents it, or the error of a rejected task. */
+  runNow(id: string, caller: Caller): CronReplies['run'] {
+    const schedule = this.findControllable(id, caller);
+    const blocking = this.findBlockingTask(schedule);
+    if (blocking !== undefined)
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `the previous run of ${id}, ${blocking.id}, is still ${blocking.chart.state}: wait for it, or kill it`,
+      );
+    const nowMs = this.deps.clock.wallMs();
+    const error = this.startRun(schedule, Math.floor(nowMs), nowMs);
+    if (error !== undefined) throw error;
+    const tasks = this.findTasks(listLastTaskIds(schedule)).map((task) => ({
+      taskId: task.id,
+      number: task.order,
+      name: task.request.name,
+      state: task.chart.state,
+    }));
+    return { tasks };
   }
 
   /** Lists schedules in id order. A page is cut short if it would not fit into one message. */
@@ -144,51 +182,89 @@ export class CronScheduler {
     const nowMs = this.deps.clock.wallMs();
     const dueAt = ({ progress }: Schedule) => progress.nextAtMs ?? Number.POSITIVE_INFINITY;
     const due = [...this.store.byName.values()].filter((schedule) => dueAt(schedule) <= nowMs);
-    for (const schedule of due.sort((a, b) => dueAt(a) - dueAt(b)).slice(0, RUNS_PER_TICK))
-      this.run(schedule, dueAt(schedule), nowMs);
+    let budget = TASKS_PER_TICK;
+    for (const schedule of due.sort((a, b) => dueAt(a) - dueAt(b))) {
+      if (budget <= 0) break;
+      budget -= listScheduledTasks(schedule.definition).length;
+      this.runIfAllowed(schedule, dueAt(schedule), nowMs);
+    }
   }
 
   /**
    * Called for every task that ends. A schedule stores the result of its last run, because the task
-   * is archived eventually.
+   * is archived eventually. For a job, the first task that did not finish determines it.
    */
-  onTaskEnded({ id, owner, request, chart }: Task): void {
+  onTaskEnded({ id, owner, request, chart: { state } }: Task): void {
     const schedule = this.store.byName.get(qualifyName(request.env.MESOZOO_SCHEDULE ?? '', owner));
-    const lastRun = schedule?.progress.lastRun;
-    if (schedule !== undefined && lastRun?.taskId === id && lastRun.state !== chart.state)
-      this.store.update(schedule, { lastRun: { ...lastRun, state: chart.state } });
+    if (schedule === undefined || !listLastTaskIds(schedule).includes(id)) return;
+    const lastRun = schedule.progress.lastRun!;
+    const hasFailed = isFinal(lastRun.state) && lastRun.state !== 'TASK_FINISHED';
+    if (lastRun.state !== state && (lastRun.taskId === id || !hasFailed))
+      this.store.update(schedule, { lastRun: { ...lastRun, taskId: id, state } });
   }
 
-  private run(schedule: Schedule, dueAtMs: number, nowMs: number): void {
-    const { missed, overlap } = schedule.definition;
+  private runIfAllowed(schedule: Schedule, dueAtMs: number, nowMs: number): void {
     const skip = (reason: string, untilMs = nowMs) => {
       this.deps.log.info('scheduled run skipped', { name: schedule.name, reason });
       const nextAtMs = schedule.calendar.after(untilMs);
       this.store.update(schedule, { nextAtMs, lastSkipped: { dueAtMs, reason } });
     };
-    const last = this.lastTask(schedule);
-    if (missed === 'skip' && nowMs - dueAtMs > LATE_MS)
+    const blocking = this.findBlockingTask(schedule);
+    if (schedule.definition.missed === 'skip' && nowMs - dueAtMs > LATE_MS)
       skip('there was no leading master at that time', nowMs - LATE_MS);
-    // Even if overlap is allowed, runs must not pile up behind one that is still waiting for
-    // resources.
-    else if (last?.chart.isFinal === false && !(overlap && last.chart.isActive))
-      skip(`the previous run, ${last.id}, was still ${last.chart.state}`);
-    else
-      try {
-        this.recordRun(schedule, dueAtMs, this.deps.submit(buildRun(schedule, dueAtMs)));
-      } catch (error) {
-        if (!(error instanceof MesozooError)) throw error;
-        skip(error.message);
-      }
+    else if (blocking !== undefined)
+      skip(`the previous run, ${blocking.id}, was still ${blocking.chart.state}`);
+    else {
+      const error = this.startRun(schedule, dueAtMs, nowMs);
+      if (error !== undefined) skip(error.message);
+    }
   }
 
-  private recordRun(schedule: Schedule, dueAtMs: number, { id, chart, submittedAtMs }: Task): void {
+  /**
+   * Submits the missing tasks of a run, and records it. If a task is rejected, kills the job's other tasks and returns the
+   * error. Such a run counts too, because it has used its idempotency keys.
+   */
+  private startRun(schedule: Schedule, dueAtMs: number, atMs: number): MesozooError | undefined {
     const { calendar, progress } = schedule;
+    const ids = listNextTaskIds(schedule);
+    let rejection: MesozooError | undefined;
+    try {
+      for (const [at, submission] of buildRun(schedule, dueAtMs).entries())
+        if (this.deps.taskStore.get(ids[at]!) === undefined) this.deps.submit(submission);
+    } catch (error) {
+      if (!(error instanceof MesozooError)) throw error;
+      rejection = error;
+    }
+    const tasks = this.findTasks(ids);
+    const [first] = tasks;
+    if (first === undefined) return rejection;
+    if (rejection !== undefined) for (const task of tasks.toReversed()) this.deps.kill(task);
+    const taskIds = tasks.length > 1 ? tasks.map(({ id }) => id) : undefined;
     this.store.update(schedule, {
       runs: progress.runs + 1,
-      lastRun: { dueAtMs, taskId: id, state: chart.state },
-      nextAtMs: progress.paused ? undefined : calendar.after(Math.max(dueAtMs, submittedAtMs)),
+      lastRun: { dueAtMs, taskId: first.id, state: first.chart.state, taskIds },
+      // A manual run does not replace a scheduled one.
+      ...(dueAtMs === progress.nextAtMs && { nextAtMs: calendar.after(Math.max(dueAtMs, atMs)) }),
     });
+    this.recordEndedTasks(schedule);
+    return rejection;
+  }
+
+  private recordEndedTasks(schedule: Schedule): void {
+    for (const task of this.findTasks(listLastTaskIds(schedule)))
+      if (task.chart.isFinal) this.onTaskEnded(task);
+  }
+
+  /** Even if overlap is allowed, runs must not pile up behind one that is still waiting. */
+  private findBlockingTask(schedule: Schedule): Task | undefined {
+    const live = this.findLiveTask(schedule);
+    return schedule.definition.overlap && live?.chart.isActive ? undefined : live;
+  }
+
+  /** Returns a task of the last run that has not ended, preferably one that has started. */
+  private findLiveTask(schedule: Schedule): Task | undefined {
+    const live = this.findTasks(listLastTaskIds(schedule)).filter(({ chart }) => !chart.isFinal);
+    return live.find(({ chart }) => chart.isActive) ?? live[0];
   }
 
   /** This leader's clock may be behind the clock of the leader that submitted the last run. */
@@ -196,8 +272,8 @@ export class CronScheduler {
     return calendar.after(Math.max(this.deps.clock.wallMs(), progress.lastRun?.dueAtMs ?? 0));
   }
 
-  private lastTask({ progress: { lastRun } }: Schedule): Task | undefined {
-    return lastRun && this.deps.taskStore.get(lastRun.taskId as TaskId);
+  private findTasks(ids: readonly string[]): Task[] {
+    return ids.flatMap((id) => this.deps.taskStore.get(id as TaskId) ?? []);
   }
 
   private find(id: string, caller: Caller): Schedule {
@@ -208,40 +284,38 @@ export class CronScheduler {
 
   private findControllable(id: string, caller: Caller): Schedule {
     const schedule = this.find(id, caller);
-    const { queue } = schedule.definition.submission.request;
-    requireManagePermission(caller, getOwner(schedule), queue, `the schedule ${id}`);
+    for (const { request } of listScheduledTasks(schedule.definition))
+      requireManagePermission(caller, getOwner(schedule), request.queue, `the schedule ${id}`);
     return schedule;
   }
 
   private toView(schedule: Schedule, caller: Caller): ScheduleView {
     const { definition, progress } = schedule;
     const { name, owner } = parseQualifiedName(schedule.name);
-    const { submission, ...when } = definition;
-    const { request, payload } = submission;
+    const { submission, others, ...when } = definition;
+    const tasks = listScheduledTasks(definition);
     const { lastRun } = progress;
-    const view = {
+    const live = this.findLiveTask(schedule);
+    const mayControl = tasks.every(({ request }) => mayControlTask(caller, { owner, request }));
+    const show = ({ request }: ScheduledTask) => (mayControl ? request : redactRequest(request));
+    return {
       id: getPublicId(schedule, caller),
       name,
       owner,
       ...when,
       ...progress,
-      lastRun: lastRun && {
-        ...lastRun,
-        state: this.lastTask(schedule)?.chart.state ?? lastRun.state,
-      },
-    };
-    if (!mayControlTask(caller, { owner, request }))
-      return { ...view, lastSkipped: undefined, redacted: true, task: redactRequest(request) };
-    return {
-      ...view,
-      task: request,
-      payload: payload && toPayloadView(payload),
+      lastRun: lastRun && { ...lastRun, ...(live && { taskId: live.id, state: live.chart.state }) },
+      task: show(submission),
+      job: others && tasks.map((one) => ({ task: show(one), dependsOn: one.dependsOn ?? [] })),
+      ...(mayControl
+        ? { payload: submission.payload && toPayloadView(submission.payload) }
+        : { lastSkipped: undefined, redacted: true }),
     };
   }
 }
 
-function getOwner({ name }: Schedule): string {
-  return parseQualifiedName(name).owner;
+function listLastTaskIds({ progress: { lastRun } }: Schedule): readonly string[] {
+  return lastRun === undefined ? [] : (lastRun.taskIds ?? [lastRun.taskId]);
 }
 
 function getPublicId(schedule: Schedule, caller: Caller): string {
@@ -249,33 +323,20 @@ function getPublicId(schedule: Schedule, caller: Caller): string {
   return qualifyName(name, owner, caller.name);
 }
 
-function buildRunKey({ name, definition, progress }: Schedule): string {
-  return `cron/${name}/${definition.addedAtMs}/${progress.runs + 1}`;
-}
-
-function buildRun(schedule: Schedule, dueAtMs: number): Submission {
-  const { submission } = schedule.definition;
-  const { name, owner } = parseQualifiedName(schedule.name);
-  const env = {
-    ...submission.request.env,
-    MESOZOO_SCHEDULE: name,
-    MESOZOO_DUE_AT: new Date(dueAtMs).toISOString(),
-  };
-  const idempotencyKey = buildRunKey(schedule);
-  return { ...submission, owner, request: { ...submission.request, env, idempotencyKey } };
-}
-
 /**
- * Ignores the encrypted payload, as idempotency keys do, but treats changed secrets as a
+ * Ignores the encrypted payloads, as idempotency keys do, but treats changed secrets as a
  * difference.
  */
 function isSameDefinition(a: Definition, b: Definition): boolean {
-  const rest = ({ submission: { payload }, addedAtMs, ...when }: Definition) =>
-    toCanonicalJson([
-      when,
-      payload?.files ?? [],
+  const serialize = (definition: Definition) => {
+    const { submission, others, addedAtMs, ...when } = definition;
+    const tasks = listScheduledTasks(definition).map(({ request, payload, dependsOn = [] }) => [
+      hashRequest({ request, payload }),
+      dependsOn,
       payload?.notify !== undefined,
       payload?.secretsId,
     ]);
-  return rest(a) === rest(b) && isSameRequest(a.submission.request, b.submission.request);
+    return toCanonicalJson([when, tasks]);
+  };
+  return serialize(a) === serialize(b);
 }

@@ -1,5 +1,5 @@
 /** Holds the cron schedules in the leader's memory and persists them as znodes. */
-import type { ScheduleView } from '../../../../protocol/tasks/cron-api.ts';
+import type { ScheduledJobTask, ScheduleView } from '../../../../protocol/tasks/cron-api.ts';
 import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
 import type { Write, WriteGroup } from '../../../client/system/bundled-framework.ts';
@@ -10,8 +10,18 @@ import { Calendar } from './calendar.ts';
 /** The data of `/mesozoo/cron/<name>`, written when the schedule is added or replaced. */
 export interface Definition
   extends Pick<ScheduleView, 'schedule' | 'timeZone' | 'missed' | 'overlap' | 'addedAtMs'> {
-  /** The owner is encoded in the znode's name. */
-  readonly submission: Omit<Submission, 'owner'>;
+  /** The only task, or the first task of a job. */
+  readonly submission: ScheduledTask;
+  /** The other tasks of a job, each after its dependencies. */
+  readonly others?: readonly ScheduledTask[] | undefined;
+}
+
+/** The owner is encoded in the znode's name. */
+export type ScheduledTask = Omit<Submission, 'owner'> &
+  Partial<Pick<ScheduledJobTask, 'dependsOn'>>;
+
+export function listScheduledTasks({ submission, others = [] }: Definition): ScheduledTask[] {
+  return [submission, ...others];
 }
 
 /** The data of `/mesozoo/cron/<name>/state`, rewritten at each run. */

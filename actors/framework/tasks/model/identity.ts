@@ -65,14 +65,6 @@ export function buildRankId(attemptId: AttemptId, rank: number): AttemptId {
   return `${attemptId}r${rank}` as AttemptId;
 }
 
-/**
- * Compares two requests with their defaults applied. Ignores the order of fields, and the fields
- * that depend on where and when a request was made ("in two hours" differs on each repetition).
- */
-export function isSameRequest(a: TaskRequest, b: TaskRequest): boolean {
-  return serializeComparable(a) === serializeComparable(b);
-}
-
 /** Hashes everything that an idempotency key compares: the request as submitted, and its files. */
 export function hashRequest({
   request,
@@ -83,6 +75,10 @@ export function hashRequest({
   return createHash('sha256').update(all).digest('base64url').slice(0, 22);
 }
 
+/**
+ * Ignores the order of fields, and the fields that depend on where and when a request was made ("in
+ * two hours" differs on each repetition).
+ */
 function serializeComparable(request: TaskRequest): string {
   return toCanonicalJson({
     ...request,

@@ -30,6 +30,16 @@ export function validateSize(submission: Submission): void {
   validateValues(request);
 }
 
+/** Checks the tasks of a schedule, which share one znode. Throws PAYLOAD_TOO_LARGE. */
+export function validateJobSize(tasks: readonly object[]): void {
+  const bytes = measureJson(tasks);
+  if (bytes > limits.storedTaskBytes)
+    throw new MesozooError(
+      'PAYLOAD_TOO_LARGE',
+      `the schedule would be stored in ${bytes} bytes, more than ${limits.storedTaskBytes}: send fewer tasks, files or variables`,
+    );
+}
+
 function validateCopies(request: TaskRequest, bytes: number): void {
   if (Object.keys(request.env).length > limits.copiedVariables)
     throw new MesozooError(

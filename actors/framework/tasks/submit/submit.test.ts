@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { type SubmitInput, submitRequest } from '../../../../protocol/tasks/task-request.ts';
-import { deriveTaskId, isSameRequest } from '../model/identity.ts';
+import { deriveTaskId, hashRequest } from '../model/identity.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { type SubmitDeps, submitTask } from './submit.ts';
 
@@ -33,7 +33,7 @@ test.each([
     const command = 'argv' in more ? undefined : 'true';
     return submitRequest.parse({ name: 'n', command, ...more });
   };
-  expect(isSameRequest(parsed(a), parsed(b))).toBe(same);
+  expect(hashRequest({ request: parsed(a) }) === hashRequest({ request: parsed(b) })).toBe(same);
 });
 
 test('a key gives a short, stable id that differs from that of other keys and owners', () => {

@@ -1,0 +1,45 @@
+/** Builds the submissions of a schedule's next run. Every leader derives the same task ids. */
+import { parseQualifiedName } from '../../../../protocol/auth/owned-names.ts';
+import type { TaskId } from '../../../../protocol/core/ids.ts';
+import { deriveTaskId } from '../model/identity.ts';
+import type { Submission } from '../model/submission.ts';
+import { listScheduledTasks, type Schedule } from './store.ts';
+
+export function getOwner({ name }: Schedule): string {
+  return parseQualifiedName(name).owner;
+}
+
+/** Returns the ids that the tasks of the next run will have. */
+export function listNextTaskIds(schedule: Schedule): TaskId[] {
+  return listScheduledTasks(schedule.definition).map((_, at) =>
+    deriveTaskId(buildKey(schedule, at), getOwner(schedule)),
+  );
+}
+
+/** Returns the submissions in dependency order. */
+export function buildRun(schedule: Schedule, dueAtMs: number): Submission[] {
+  const { name, owner } = parseQualifiedName(schedule.name);
+  const tasks = listScheduledTasks(schedule.definition);
+  const ids = listNextTaskIds(schedule);
+  const getId = (other: string) => ids[tasks.findIndex(({ request }) => request.name === other)]!;
+  const variables = { MESOZOO_SCHEDULE: name, MESOZOO_DUE_AT: new Date(dueAtMs).toISOString() };
+  return tasks.map(({ request, dependsOn = [], ...rest }, at) => ({
+    ...rest,
+    owner,
+    request: {
+      ...request,
+      env: { ...request.env, ...variables },
+      dependsOn: dependsOn.map((one) =>
+        typeof one === 'string'
+          ? getId(one)
+          : { taskId: getId(one.task), when: one.when, elements: one.elements },
+      ),
+      idempotencyKey: buildKey(schedule, at),
+    },
+  }));
+}
+
+function buildKey({ name, definition, progress }: Schedule, position: number): string {
+  const key = `cron/${name}/${definition.addedAtMs}/${progress.runs + 1}`;
+  return position === 0 ? key : `${key}/${position}`;
+}
