@@ -244,6 +244,10 @@ export const taskEndpoints = {
     request: z.strictObject({
       taskId,
       held: z.boolean().optional().describe('The task then waits until it is released'),
+      evenIfEnded: z
+        .boolean()
+        .optional()
+        .describe('Also runs a task again that has ended and is not yet archived'),
     }),
     reply: replyType<{ taskId: string; state: TaskState }>(),
     permission: 'object',

@@ -35,4 +35,6 @@ export const attributes = z
         return [name.trim(), content.trim()];
       }),
     ),
-  );
+  )
+  // MessagePack decoding would rename it.
+  .refine((all) => !Object.hasOwn(all, '__proto__'), 'the name __proto__ is reserved');

@@ -83,6 +83,7 @@ describe('process options', () => {
     ['MESOZOO_COORD_SECRET', 'coord', ['--member', '1', '--data', '/d'], {}],
     ['--cpus', 'agent', ['--data', '/d', '--cpus', '-1'], secrets],
     ['--cpus', 'agent', ['--data', '/d', '--cpus', 'NaN'], secrets],
+    ['__proto__ is reserved', 'agent', ['--data', '/d', '--attributes', '__proto__:x'], secrets],
     ['--ports', 'agent', ['--data', '/d', '--ports', '5-1'], secrets],
     ['must not overlap', 'agent', ['--data', '/d', '--ports', '10-20,30-40,20-25'], secrets],
     ['--ip', 'master', ['--id', 'm', '--ip', 'x'], secrets],

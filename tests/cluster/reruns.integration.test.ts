@@ -60,6 +60,13 @@ describe.concurrent('the command line', { timeout: 240_000 }, () => {
     expect(output).toMatch(/^1\n2\n3\nmesozoo: .*more than 2 failed.*\nchanged\n$/s);
   });
 
+  it('requeues a failed Slurm job under its id', async () => {
+    const output = await runScript(`
+      id=$(sbatch --parsable -W -J again -o again --wrap 'echo "$SLURM_JOB_ID:$SLURM_RESTART_COUNT"; [ "$SLURM_RESTART_COUNT" ]')
+      scontrol requeue $id && mesozoo wait $id >/dev/null && sed "s/^$id:/restart /" again`);
+    expect(output).toBe('restart 1\n');
+  });
+
   it('runs the job file of a schedule on request', async () => {
     const output = await runScript(`
       echo '{"tasks": [

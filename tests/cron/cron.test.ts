@@ -56,7 +56,8 @@ function listRuns(period: Period, expression: string): string {
     const calendar = new Calendar(expression, period.timeZone);
     const timesMs: number[] = [];
     let atMs = calendar.after(period.fromMs);
-    for (; atMs !== undefined && atMs < period.untilMs; atMs = calendar.after(atMs)) timesMs.push(atMs);
+    for (; atMs !== undefined && atMs < period.untilMs; atMs = calendar.after(atMs))
+      timesMs.push(atMs);
     return formatRuns(period, timesMs);
   } catch (error) {
     if (error instanceof MesozooError) return 'refused';
@@ -74,7 +75,9 @@ test.each(periods)('schedules run when cron does: $name', (period) => {
   const getExpected = (expression: string) =>
     ownResults[`${period.name}: ${expression}`] ??
     ownResults[expression] ??
-    (rejectedOnlyHere.includes(expression) ? 'refused' : mergeSimultaneous(recorded[equivalents[expression] ?? expression]!));
+    (rejectedOnlyHere.includes(expression)
+      ? 'refused'
+      : mergeSimultaneous(recorded[equivalents[expression] ?? expression]!));
   const tabulate = (get: (expression: string) => string) =>
     Object.fromEntries(period.expressions.map((expression) => [expression, get(expression)]));
   expect(tabulate((expression) => listRuns(period, expression))).toEqual(tabulate(getExpected));

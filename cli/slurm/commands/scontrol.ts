@@ -56,9 +56,8 @@ export const scontrol: SlurmCommand = {
 };
 
 async function requeue(call: SlurmContext, words: readonly string[], held: boolean): Promise<void> {
-  const jobs = await findJobs(call, { ids: parseJobIds(words) });
-  if (jobs.length === 0)
-    failUsage('Invalid job id specified, or the job has ended; to run it again, use mesozoo retry');
+  const jobs = await findJobs(call, { ids: parseJobIds(words), sinceMs: 0 });
+  if (jobs.length === 0) failUsage('Invalid job id specified');
   const pinned = jobs.find(({ task }) => task.request.requeue === false);
   if (pinned !== undefined)
     failUsage(
@@ -67,8 +66,14 @@ async function requeue(call: SlurmContext, words: readonly string[], held: boole
   // Ignore signals from here on: a job that requeues itself gets SIGTERM, and submitit would treat
   // this process's death as a failure.
   call.platform.onInterrupt(() => undefined);
-  for (const { task, attempt } of jobs)
-    if (attempt !== undefined) await requestTask(call, 'requeue', { taskId: task.taskId, held });
+  for (const { task, attempt, hasEnded } of jobs)
+    if (task.array === undefined && (hasEnded || attempt !== undefined))
+      await requestTask(call, 'requeue', { taskId: task.taskId, held, evenIfEnded: true });
+  const uncreated = jobs.find(({ task, hasEnded }) => hasEnded && task.array !== undefined);
+  if (uncreated !== undefined)
+    failUsage(
+      `job ${uncreated.id} was cancelled before it was queued; to run it, use mesozoo retry`,
+    );
 }
 
 async function suspend(

@@ -138,8 +138,7 @@ export class IndexSet {
 
   add(index: number): void {
     const { lower, upper } = this;
-    while (lower.length > 0 && lower.at(-1)![0] > index) upper.push(lower.pop()!);
-    while (upper.length > 0 && upper.at(-1)![0] <= index) lower.push(upper.pop()!);
+    this.moveGap(index);
     const before = lower.at(-1);
     if (before !== undefined && index <= before[1]) return;
     this.size += 1;
@@ -147,6 +146,16 @@ export class IndexSet {
     const last = upper.at(-1)?.[0] === index + 1 ? upper.pop()![1] : index;
     if (before?.[1] === index - 1) before[1] = last;
     else lower.push([index, last]);
+  }
+
+  delete(index: number): void {
+    if (!this.has(index)) return;
+    this.moveGap(index);
+    const [first, last] = this.lower.pop()!;
+    if (first < index) this.lower.push([first, index - 1]);
+    if (index < last) this.upper.push([index + 1, last]);
+    this.size -= 1;
+    this.packed = undefined;
   }
 
   countBelow(index: number): number {
@@ -190,6 +199,13 @@ export class IndexSet {
     const bits = Buffer.alloc((greatest >> 3) + 1);
     for (const index of this) bits[index >> 3]! |= 1 << (index & 7);
     return BITS + bits.toString('base64');
+  }
+
+  /** Afterwards, `lower` has exactly the ranges that begin at or before `index`. */
+  private moveGap(index: number): void {
+    const { lower, upper } = this;
+    while (lower.length > 0 && lower.at(-1)![0] > index) upper.push(lower.pop()!);
+    while (upper.length > 0 && upper.at(-1)![0] <= index) lower.push(upper.pop()!);
   }
 
   private get rangeCount(): number {

@@ -17,6 +17,7 @@ import { runBulkAction, scopeToCaller } from '../actions/bulk.ts';
 import { changeTask } from '../actions/change.ts';
 import { holdTask } from '../actions/hold.ts';
 import { killTask, requeueTask } from '../actions/kill.ts';
+import { reopenTask } from '../actions/reopen.ts';
 import { loadPayloads, type RetryDeps, retryBulk, retryTask } from '../actions/retry.ts';
 import { signalTask } from '../actions/signal.ts';
 import { suspendTask } from '../actions/suspend.ts';
@@ -231,9 +232,20 @@ export function createTaskHandlers(
         changeTask({ ...actionDeps, caller }, findChangeable(caller, taskId), changes),
       );
     },
-    'task.requeue': ({ taskId, held }, caller) => {
-      const task = requeueTask(actionDeps, findControllable(caller, taskId));
-      return toStateReply(held ? holdTask(actionDeps, task, true) : task);
+    'task.requeue': {
+      handle: ({ taskId, held, evenIfEnded }, { caller, respond, refuse }) => {
+        const task = findControllable(caller, taskId);
+        const holdAndRespond = () =>
+          respond(toStateReply(held && !task.chart.isFinal ? holdTask(actionDeps, task, true) : task));
+        if (evenIfEnded && task.chart.isFinal) {
+          authorizeSubmission(deps, taskStore, task);
+          const reopenDeps = { ...actionDeps, taskStore, archiver, client: deps.client, refuse };
+          reopenTask(reopenDeps, task, holdAndRespond);
+        } else {
+          requeueTask(actionDeps, task);
+          holdAndRespond();
+        }
+      },
     },
     'task.suspend': ({ taskId, suspended }, caller) =>
       toStateReply(

@@ -86,7 +86,8 @@ export class NotificationController {
     // The sender was killed by an agent shutdown, not by a user.
     const wasInterrupted = end?.state === 'TASK_KILLED' && !end.context.killRequested;
     const state = end?.state === 'TASK_FINISHED' ? 'delivered' : 'failed';
-    if (wasInterrupted && senders < SENDERS_MAX) this.scheduleSender(task, senders + 1);
+    if (wasInterrupted && task.chart.isFinal && senders < SENDERS_MAX)
+      this.scheduleSender(task, senders + 1);
     else task.notification = { state, taskId, senders };
     this.taskStore.changed(task, task.chart.state);
   }

@@ -31,7 +31,7 @@ export interface ArchiverDeps {
 }
 
 interface Batch {
-  readonly tasks: readonly Task[];
+  tasks: readonly Task[];
   /** Whether more tasks are due. */
   readonly more: boolean;
   /** Set once the batch is on the leader's disk. `atMs` is monotonic. */
@@ -60,6 +60,12 @@ export class Archiver {
   tick(): void {
     this.isDropDue = this.deps.replica.writeError !== undefined;
     if (this.batch === undefined && this.nowMs >= this.nextAtMs) this.startBatch();
+  }
+
+  /** Takes a task that is about to run again out of the current batch, whose record would be stale. */
+  exclude(task: Task): void {
+    const { batch } = this;
+    if (batch !== undefined) batch.tasks = batch.tasks.filter((other) => other !== task);
   }
 
   /**

@@ -65,6 +65,9 @@ export class ArrayController {
     if (isEarly) progress.early.add(position);
     else progress.next = Math.max(progress.next, position + 1);
     recordArtifactLocation(task);
+    // The element may have been reopened since the array was written.
+    if (!task.chart.isFinal || task.chart.state === 'TASK_FINISHED')
+      progress.unsuccessful.delete(position);
     if (!task.chart.isFinal) {
       progress.live.set(position, task);
       if (task.attempts > 0) progress.started += 1;
@@ -99,6 +102,31 @@ export class ArrayController {
       };
     this.deps.taskStore.changed(array, array.chart.state);
     this.advance(array);
+  }
+
+  /** Reverts `onElementEnded` and reopens the element, and its array if that has ended too. */
+  reopenElement(task: Task): void {
+    const { lifecycle, taskStore } = this.deps;
+    const { array, position } = task.element!;
+    const progress = array.array!;
+    progress.live.set(position, task);
+    progress.parked.add(task);
+    progress.unsuccessful.delete(position);
+    if (task.attempts > 0) progress.started += 1;
+    if (hasFailed(task)) progress.failures = Math.max(0, progress.failures - 1);
+    if (task.attempt?.used !== undefined && progress.used !== undefined)
+      progress.used = {
+        ...progress.used,
+        cpuSeconds: progress.used.cpuSeconds - sumSpent(task).cpuSeconds,
+      };
+    if (array.chart.isFinal) {
+      progress.failures = 0;
+      this.aborting.delete(array);
+      lifecycle.reopen(array);
+    }
+    if (task.attempts > 0) this.markRunning(array);
+    taskStore.changed(array, array.chart.state);
+    lifecycle.reopen(task);
   }
 
   /** Kills the live elements with `kill`, and cancels those that have not been created. */

@@ -12,7 +12,13 @@ import { InspectedCollection } from '../../../core/inspected-collection.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { Inspection } from '../../../ports/inspection.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
-import { type TaskAction, type TaskChart, type TaskEventType, taskChart } from '../model/chart.ts';
+import {
+  createTaskChart,
+  type TaskAction,
+  type TaskChart,
+  type TaskEventType,
+  taskChart,
+} from '../model/chart.ts';
 import { addHistory, getKillGraceMs, type Task, type TransitionDetails } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { ArrayController } from './arrays.ts';
@@ -128,6 +134,25 @@ export class TaskLifecycle {
     this.armTimers(task);
     this.dependencies.track(task, details);
     if (task.history.length === 0) this.recordState(task, details);
+  }
+
+  /** Starts a new statechart for an ended task, with all of its retries. A hold is kept. */
+  reopen(task: Task): void {
+    const { taskStore, metrics, clock } = this.deps;
+    const { chart: before, array, request } = task;
+    this.inspected?.removed(task);
+    task.chart = createTaskChart(array ? 1 : request.retry.attempts, before.context.held);
+    task.endedAtMs = task.exitCode = task.signal = task.losses = undefined;
+    task.openDependencies = 0;
+    taskStore.reopened(task, before.state);
+    metrics.onStateChanged(task, before.state);
+    this.inspected?.added(task);
+    this.armTimers(task);
+    const details = { atMs: clock.wallMs(), reason: 'REASON_REQUEUED' } as const;
+    // An array that has elements has already waited for its dependencies.
+    if (array === undefined) this.dependencies.track(task, details);
+    else this.unblock(task, details);
+    if (task.chart.state === 'TASK_BLOCKED') this.recordState(task, details);
   }
 
   /** Called when all dependencies of a blocked task are satisfied. */

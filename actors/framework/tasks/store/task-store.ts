@@ -20,8 +20,9 @@ import type { ArchivedTasks } from './archived-tasks.ts';
 
 /**
  * `replaced`: a removed task's znodes still exist, and a new task with the same id overwrites them.
+ * `reopened`: an update of a task whose znodes say that it has ended.
  */
-type Change = 'created' | 'updated' | 'replaced' | 'removed';
+type Change = 'created' | 'updated' | 'reopened' | 'replaced' | 'removed';
 type Changes = Map<
   TaskId,
   { task: Task; kind: Exclude<Change, 'removed'> } | { task: Pick<Task, 'id'>; kind: 'removed' }
@@ -118,6 +119,14 @@ export class TaskStore {
     for (const listener of this.changeListeners) listener(task);
   }
 
+  /** Like `changed`, for an ended task that waits again. */
+  reopened(task: Task, before: TaskState): void {
+    this.endedTasks.delete(task);
+    if (task.array !== undefined) this.liveArrays.add(task);
+    if (!this.dirty.has(task.id)) this.dirty.set(task.id, { task, kind: 'reopened' });
+    this.changed(task, before);
+  }
+
   /**
    * Moves a launched task's write to the end of the turn. Its resources may have been freed in the
    * same turn, and this order ensures that no prefix of the writes allocates a resource twice.
@@ -186,14 +195,14 @@ export class TaskStore {
 
 /**
  * Writes arrays after their elements, so that every element that an array records as created
- * exists.
+ * exists. A reopened array goes first, so that no ended array has a live element.
  */
 function* encodeChanges(changes: Changes, acl: AclEntry[]): Generator<WriteGroup> {
   const arrays: WriteGroup[] = [];
   for (const change of changes.values()) {
     if (change.kind === 'removed') continue;
     const group = encodeChange(change.task, change.kind, acl);
-    if (change.task.array === undefined) yield group;
+    if (change.task.array === undefined || change.kind === 'reopened') yield group;
     else arrays.push(group);
   }
   yield* arrays;
@@ -203,7 +212,7 @@ function* encodeChanges(changes: Changes, acl: AclEntry[]): Generator<WriteGroup
 
 function encodeChange(task: Task, kind: Exclude<Change, 'removed'>, acl: AclEntry[]): WriteGroup {
   if (kind === 'created') return buildCreateWrites(task, acl);
-  return kind === 'updated' ? buildUpdateWrites(task) : buildReplaceWrites(task);
+  return kind === 'replaced' ? buildReplaceWrites(task) : buildUpdateWrites(task);
 }
 
 /** Looks up a task in memory or in the history. Throws NO_TASK or NO_HISTORY. */

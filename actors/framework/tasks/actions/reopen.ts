@@ -1,0 +1,46 @@
+/**
+ * Runs an ended task again under its id, as `scontrol requeue` does. Unlike a retry, this continues
+ * the task's attempts and history. Tasks that its end has already released or failed are not
+ * affected.
+ */
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import type { Archiver } from '../history/archiver.ts';
+import { validateTimes } from '../model/request.ts';
+import { getSubmittedTask, type Task } from '../model/task.ts';
+import type { ChangeDeps } from './change.ts';
+import { loadPayloads, type RetryDeps } from './retry.ts';
+
+export interface ReopenDeps extends ChangeDeps, Pick<RetryDeps, 'taskStore' | 'client' | 'refuse'> {
+  readonly archiver: Pick<Archiver, 'exclude'>;
+}
+
+/** Calls `done` once the task is waiting again. Fails with TASK_ENDED or BAD_REQUEST. */
+export function reopenTask(deps: ReopenDeps, task: Task, done: () => void): void {
+  validateReopening(deps, task);
+  loadPayloads(deps, [task], (payloads) => {
+    // The task may have been reopened or archived while its payload was read.
+    if (task.chart.isFinal) {
+      validateReopening(deps, task);
+      getSubmittedTask(task).payload = payloads.get(task);
+      deps.archiver.exclude(task);
+      if (task.element === undefined) deps.lifecycle.reopen(task);
+      else deps.lifecycle.arrays.reopenElement(task);
+    }
+    done();
+  });
+}
+
+function validateReopening({ taskStore, clock }: ReopenDeps, task: Task): void {
+  const { id, request, chart, element } = task;
+  if (task.array !== undefined)
+    throw new MesozooError('BAD_REQUEST', `task ${id} is an array: specify one of its elements`);
+  const createError = (reason: string) =>
+    new MesozooError(
+      'TASK_ENDED',
+      `task ${id} has ended as ${chart.state}, and ${reason}: use retry to run it as a new task`,
+    );
+  if (request.requeue === false) throw createError('was submitted with --no-requeue');
+  if (taskStore.get(id) !== task) throw createError('has been archived');
+  if (element?.array.chart.state === 'TASK_KILLING') throw createError('its array is being killed');
+  validateTimes(request, clock.wallMs());
+}
