@@ -69,7 +69,7 @@ export class CronScheduler {
       if (unrecorded !== undefined)
         this.startRun(
           schedule,
-          Date.parse(unrecorded.request.env.MESOZOO_DUE_AT!),
+          new Date(unrecorded.request.env.MESOZOO_DUE_AT!).getTime(),
           unrecorded.submittedAtMs,
         );
       this.recordEndedTasks(schedule);
