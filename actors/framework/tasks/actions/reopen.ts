@@ -10,7 +10,9 @@ import { getSubmittedTask, type Task } from '../model/task.ts';
 import type { ChangeDeps } from './change.ts';
 import { loadPayloads, type RetryDeps } from './retry.ts';
 
-export interface ReopenDeps extends ChangeDeps, Pick<RetryDeps, 'taskStore' | 'client' | 'refuse'> {
+export interface ReopenDeps
+  extends Pick<ChangeDeps, 'clock' | 'lifecycle'>,
+    Pick<RetryDeps, 'taskStore' | 'client' | 'refuse'> {
   readonly archiver: Pick<Archiver, 'exclude'>;
 }
 

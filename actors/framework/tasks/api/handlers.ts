@@ -236,7 +236,9 @@ export function createTaskHandlers(
       handle: ({ taskId, held, evenIfEnded }, { caller, respond, refuse }) => {
         const task = findControllable(caller, taskId);
         const holdAndRespond = () =>
-          respond(toStateReply(held && !task.chart.isFinal ? holdTask(actionDeps, task, true) : task));
+          respond(
+            toStateReply(held && !task.chart.isFinal ? holdTask(actionDeps, task, true) : task),
+          );
         if (evenIfEnded && task.chart.isFinal) {
           authorizeSubmission(deps, taskStore, task);
           const reopenDeps = { ...actionDeps, taskStore, archiver, client: deps.client, refuse };
