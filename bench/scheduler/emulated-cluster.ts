@@ -20,6 +20,8 @@ export interface ClusterSize {
   readonly agents: number;
   /** Each application queues its tasks in its own role. */
   readonly applications?: number;
+  /** The number of users who share each application's role. */
+  readonly users?: number;
   readonly waiting?: number;
   /** Number of offer-based frameworks without constraints. */
   readonly offerFrameworks?: number;
@@ -42,7 +44,9 @@ export class EmulatedCluster {
     const { policy, agents, applications = 0, waiting = 0, offerFrameworks = 0 } = size;
     const { roles } = this.ledger;
     this.size = size;
-    this.allocator = new Allocator(this.ledger, policies[policy]({ roles, isStrict: false }));
+    this.allocator = new Allocator(this.ledger, policies[policy]({ roles, isStrict: false }), {
+      nowMs: Date.now,
+    });
     for (let index = 0; index < agents; index++)
       this.ledger.open({
         agentId: `agent-${index}` as AgentId,
@@ -123,14 +127,14 @@ export class EmulatedCluster {
   }
 
   private submit(cpus = 1): void {
-    const { applications = 1 } = this.size;
+    const { applications = 1, users = 1 } = this.size;
     const index = this.submitted++;
     const application = index % applications;
     this.allocator.enqueue({
       requestId: `task-${index}` as RequestId,
       frameworkId: `app-${application}` as FrameworkId,
       role: `team-${application % 10}/app-${application}`,
-      user: 'local',
+      user: `user-${Math.floor(index / applications) % users}`,
       priority: 0,
       order: index,
       resources: { cpus, mem: 1024 * (1 + (application % 3)), disk: 0, gpus: 0, ports: 0 },

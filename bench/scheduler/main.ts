@@ -29,7 +29,7 @@ interface Row {
 const PLACED = 50_000;
 const CYCLES = 5;
 const createLargeCluster = (policy: PolicyName) =>
-  new EmulatedCluster({ policy, agents: 4_000, applications: 100, waiting: 100_000 });
+  new EmulatedCluster({ policy, agents: 4_000, applications: 100, users: 10, waiting: 100_000 });
 const measurePlacementRate = (cluster: EmulatedCluster) =>
   PLACED / (measureCpuMs(() => cluster.churn(PLACED)) / 1000);
 
@@ -71,7 +71,7 @@ function cycle(agents: number, frameworks: number, reference: string, goal: stri
 
 const rows: Readonly<Record<string, Row>> = {
   placements: {
-    what: 'placements per second: 4,000 agents, 100 applications, 100,000 queued',
+    what: 'placements per second: 4,000 agents, 100 applications of 10 users each, 100,000 queued',
     reference: "YARN's CapacityScheduler: 12,600",
     goal: '50,000',
     unit: '/s',
@@ -130,6 +130,7 @@ function warmUp(policy: PolicyName): void {
     policy,
     agents: 2_000,
     applications: 20,
+    users: 10,
     waiting: 10_000,
     offerFrameworks: 100,
   });

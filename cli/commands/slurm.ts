@@ -1,5 +1,6 @@
 /** `mesozoo slurm COMMAND`, which the scripts in cli/slurm/bin/ call. See docs/guides/slurm.md. */
 import type { Command } from 'commander';
+import { MesozooError } from '../../protocol/core/errors.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
 import { version } from '../../runtime/process/version.ts';
 import { exitCodes, formatError } from '../core/exit-codes.ts';
@@ -25,7 +26,8 @@ const commands: Readonly<Record<string, () => Promise<SlurmCommand>>> = {
   scontrol: async () => (await import('../slurm/commands/scontrol.ts')).scontrol,
   sinfo: async () => (await import('../slurm/commands/sinfo.ts')).sinfo,
   sacctmgr: async () => (await import('../slurm/commands/accounts.ts')).sacctmgr,
-  sshare: async () => (await import('../slurm/commands/accounts.ts')).sshare,
+  sshare: async () => (await import('../slurm/commands/shares.ts')).sshare,
+  sprio: async () => (await import('../slurm/commands/shares.ts')).sprio,
 };
 
 export function addSlurm(program: Command, deps: CommandDeps): void {
@@ -89,7 +91,7 @@ async function runSlurmCommand(
     }
     return exitCodes.ok;
   } catch (error) {
-    report(`error: ${formatError(error)}`);
+    report(`error: ${describeDenial(name, error)}${formatError(error)}`);
     return exitCodes.failed;
   } finally {
     // A failed connection has already been reported above.
@@ -103,6 +105,13 @@ async function requireOwnCluster(call: SlurmContext, names: string[] | undefined
   const { cluster } = await call.connect();
   if (!names.includes(cluster))
     failUsage(`No cluster '${names.join()}' known: this is ${cluster}; see mesozoo context`);
+}
+
+/** Slurm's wording for a refused priority or release, which goes before our reason. */
+function describeDenial(name: string, error: unknown): string {
+  if (!(error instanceof MesozooError) || error.code !== 'NOT_ALLOWED') return '';
+  if (name === 'scontrol') return 'Access/permission denied: ';
+  return error.message.startsWith('priority: ') ? 'Invalid --nice value: ' : '';
 }
 
 function getClusterVariables(

@@ -244,6 +244,7 @@ export class Job {
 
   get reason(): string {
     const { state, task, waitingFor } = this;
+    if (state === 'PENDING' && task.heldBy !== undefined) return 'JobHeldAdmin';
     if (state === 'PENDING') return (waitingFor && waitingReasons[waitingFor]) ?? 'None';
     if (task.reason === 'REASON_DEPENDENCY_FAILED') return 'DependencyNeverSatisfied';
     if (state === 'OUT_OF_MEMORY') return 'OutOfMemory';

@@ -11,11 +11,15 @@ import {
 import { limits } from '../core/limits.ts';
 import { canonicalRoleName } from '../resources/mesos-resources.ts';
 import { parseQuota, QUOTA_EXAMPLES } from '../resources/role-quota.ts';
+import type { UserShare } from '../resources/user-share.ts';
 import { treePaths, validatePath } from '../znodes/paths.ts';
 
 export const policyNames = ['fcfs', 'lrf', 'capacity', 'drf'] as const;
 export type PolicyName = (typeof policyNames)[number];
 
+export const DEFAULT_HALF_LIFE_SECONDS = 24 * 3600;
+const HALF_LIFE_SECONDS_MAX = 365 * 24 * 3600;
+const halfLifeExpected = 'expected a half-life from 1 second to 365 days';
 const WEIGHT_MIN = 0.001;
 const NUMBER_MAX = 1_000_000;
 const weightExpected = `expected a number from ${WEIGHT_MIN} to ${NUMBER_MAX}`;
@@ -100,7 +104,17 @@ export const policyEndpoints = {
         strict: z
           .boolean()
           .default(false)
-          .describe('fcfs only: no request overtakes the head of the queue'),
+          .describe(
+            'fcfs only: no request overtakes the head of the queue, and there is no fair share',
+          ),
+        halfLifeSeconds: z
+          .number(halfLifeExpected)
+          .min(1, halfLifeExpected)
+          .max(HALF_LIFE_SECONDS_MAX, halfLifeExpected)
+          .optional()
+          .describe(
+            "After this time, half of a user's usage counts for fair share; initially one day, and kept if omitted",
+          ),
       })
       .refine(({ policy, strict }) => policy === 'fcfs' || !strict, {
         path: ['strict'],
@@ -168,6 +182,25 @@ export const roleEndpoints = {
     permission: 'user',
     audit: 'none',
     webUi: true,
+  }),
+  'role.shares': defineEndpoint({
+    description: "Lists the fair-share usage and factors of each role's users, in pages.",
+    request: z.strictObject({
+      after: z
+        .strictObject({ role: z.string(), user: z.string() })
+        .optional()
+        .describe('The last row of the previous page'),
+    }),
+    /** `isEnabled` is false under strict fcfs, which records usage but ignores it. */
+    reply: replyType<{
+      readonly isEnabled: boolean;
+      readonly halfLifeSeconds: number;
+      readonly shares: readonly UserShare[];
+      readonly more: boolean;
+    }>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: false,
   }),
   'role.preview': defineEndpoint({
     description: 'Dry run of `role.apply`: returns the effect of the changes.',
@@ -240,4 +273,6 @@ export interface RoleForecast {
 export interface PolicySetting {
   readonly policy: PolicyName;
   readonly strict: boolean;
+  /** Absent until an operator has set it. */
+  readonly halfLifeSeconds?: number | undefined;
 }

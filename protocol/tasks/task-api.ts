@@ -212,7 +212,13 @@ export const taskEndpoints = {
   }),
   'task.hold': defineEndpoint({
     description: 'Keeps a waiting task from starting until it is released.',
-    request: z.strictObject({ taskId }),
+    request: z.strictObject({
+      taskId,
+      ownerMayRelease: z
+        .boolean()
+        .optional()
+        .describe("By default, only operators and role managers may release another user's hold"),
+    }),
     reply: replyType<{ taskId: string; state: TaskState }>(),
     permission: 'object',
     audit: auditTaskId,

@@ -215,7 +215,7 @@ export const submitRequest = z
       .min(-1_000_000)
       .max(1_000_000)
       .default(0)
-      .describe('Within a queue, higher priorities run first'),
+      .describe('Within a queue, higher priorities run first; above 0 only for its managers'),
     constraints: constraints.describe(
       "Conditions on the agent's attributes, hostname or agentId; all must hold",
     ),

@@ -1,6 +1,7 @@
 /** Tasks as the public API shows them: the reply types of task-api.ts, and task events. */
 
 import type { Resources } from '../resources/resources.ts';
+import type { UserShare } from '../resources/user-share.ts';
 import type { HealthView } from './check-results.ts';
 import type { NotificationView } from './task-completion.ts';
 import type { DependencyEnd, TaskRequest } from './task-request.ts';
@@ -103,6 +104,8 @@ export interface TaskView {
   readonly redacted?: true;
   /** The task does not start until it is released. For an array, see `array.held`. */
   readonly held?: true;
+  /** The operator or role manager who holds the task or array. Its owner cannot release it then. */
+  readonly heldBy?: string;
   readonly payload?: PayloadView;
   /** Set if the task was submitted with `notify`. */
   readonly notification?: NotificationView;
@@ -185,6 +188,10 @@ export interface ExplainReply {
   readonly waitsForUnknownEnd?: true;
   /** A human-readable hint on what would let the task run. */
   readonly remedy?: string;
+  /** What decides its place among the users of its role. Set if the role has several. */
+  readonly factors?: UserShare & { readonly priority: number };
+  /** If its role is below its guarantee: whether that is being reclaimed, or why it cannot be. */
+  readonly guarantee?: string;
   /** The required working directory, if any, and the agents known to have it. */
   readonly directory?: { readonly path: string; readonly agents: readonly string[] };
   /** The gang would not fit on the current agents even if they were idle. */

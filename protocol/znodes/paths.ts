@@ -18,6 +18,8 @@ export const treePaths = {
   maintenance: '/mesozoo/maintenance',
   /** Backfill reservations and the run times of recent tasks. Created on first use. */
   backfill: '/mesozoo/backfill',
+  /** The users' fair-share usage. Created on first use. */
+  fairShare: '/mesozoo/fair-share',
   /** Users, their permissions and the audit log. Each is created on first use. */
   users: '/mesozoo/users',
   grants: '/mesozoo/grants',

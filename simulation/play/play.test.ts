@@ -100,6 +100,17 @@ describe('cases that the recordings do not cover', () => {
     expect(listDifferences(play(JSON.stringify(scenario)))).toEqual([]);
   });
 
+  test('Mesos: the guarantee of a role without a framework rescinds offers', () => {
+    const scenario = {
+      name: 'idle',
+      agents: 12,
+      quotas: { idle: { guarantees: { cpus: 8, mem: 4096 } } },
+      frameworks: [{ name: 'f1', roles: ['b'] }],
+      sequence: Array(8).fill('f1:b'),
+    };
+    expect(listDifferences(play(JSON.stringify(scenario)))).toEqual([]);
+  });
+
   test('YARN: a rejected step changes nothing, -1 is unlimited, and sizes are rounded up', () => {
     const text = `{"name":"s","nodes":{"n":{"mem":6144,"cpus":8}},
       "queues":{"a":{"capacity":100,"maximum-capacity":-1,"user-limit-factor":-1}},

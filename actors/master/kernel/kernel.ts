@@ -59,4 +59,5 @@ export function tickKernel(kernel: Kernel): void {
   kernel.clusterMetrics.tick();
   kernel.offerBackoff.tick();
   kernel.backfillStore.tick();
+  kernel.usageStore.tick();
 }

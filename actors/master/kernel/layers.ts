@@ -50,6 +50,7 @@ import { AgentController } from '../operators/agent-controller.ts';
 import { MaintenanceController } from '../operators/maintenance-controller.ts';
 import { Operators } from '../operators/operators.ts';
 import { ReservationManager } from '../operators/reservation-manager.ts';
+import { UsageStore } from '../operators/usage-store.ts';
 import { WriteBatcher } from '../persistence/write-batcher.ts';
 import { CoordStatusCollector } from '../relay/coords.ts';
 import { DirectoryProber } from '../relay/directories.ts';
@@ -263,6 +264,7 @@ export function addOperatorLayer(below: ReturnType<typeof addFrameworkLayer>) {
       ...below,
       policy: { policy: allocator.policyName, strict: allocator.isStrict },
     }),
+    usageStore: new UsageStore(below),
     agentController,
     maintenanceController: new MaintenanceController({ ...below, agentController }),
     reservationManager: new ReservationManager(below),

@@ -1,7 +1,9 @@
 /** Preemption: roles below their guarantee regain it from roles above theirs. */
 import { expect, test } from 'vitest';
+import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
 import type { PolicyName } from '../scheduling/policies/contract.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
+import { withFramework } from '../testing/with-framework.ts';
 
 function full(policy: PolicyName) {
   const cluster = new SmallCluster();
@@ -68,4 +70,45 @@ test.each(['fcfs', 'lrf', 'drf'] as const)('under %s no task is preempted', (pol
   cluster.submit({ name: 'b', queue: 'b', resources: { cpus: 1 } });
   cluster.run(30_000);
   expect(agent.killed).toEqual([]);
+});
+
+test('a guarantee is reclaimed from one large task, and explain says when it cannot be', () => {
+  const cluster = new SmallCluster();
+  const master = cluster.master('m1');
+  cluster.lead(master);
+  const agent = cluster.agent('a1', master, { cpus: 2 });
+  cluster.run(100);
+  const large = cluster.submit({ name: 'large', queue: 'lo', resources: { cpus: 2 } });
+  cluster.run(500);
+  agent.run(cluster.attempt(large));
+  cluster.ask('role.set', { role: 'vip', guarantee: 'cpus=1' });
+  const tooLarge = cluster.submit({ name: 'wide', queue: 'vip', resources: { cpus: 2 } });
+  for (const [policy, reason] of [
+    ['fcfs', /"fcfs" ignores guarantees/],
+    ['drf', /"drf" preempts no running task/],
+    ['capacity', /cannot be reclaimed: the task needs more than is left of it/],
+  ] as const) {
+    cluster.ask('policy.set', { policy });
+    cluster.run(2_000);
+    expect(cluster.ask('task.explain', { taskId: tooLarge }).guarantee).toMatch(reason);
+  }
+  cluster.ask('task.kill', { taskId: tooLarge });
+  expect(agent.killed).toEqual([]);
+  const small = cluster.submit({ name: 'small', queue: 'vip' });
+  cluster.run(10_000);
+  expect(agent.killed).toEqual([cluster.attempt(large)]);
+  expect([large, small].map((id) => cluster.get(id).state)).toEqual([
+    'TASK_QUEUED',
+    'TASK_STAGING',
+  ]);
+});
+
+test('under drf, a new guarantee rescinds an open offer although its role is idle', () => {
+  const { cluster, offered, settle } = withFramework();
+  const countCpus = () => fromMesos(offered()).cpus;
+  const before = countCpus();
+  cluster.ask('policy.set', { policy: 'drf' });
+  cluster.ask('role.set', { role: 'idle', guarantee: 'cpus=1' });
+  settle();
+  expect(countCpus()).toBe(before - 1);
 });

@@ -1,13 +1,13 @@
 /**
  * Carries out preemption: rescinds the offers and kills the tasks that
- * scheduling/allocator/preemption.ts selects as victims.
+ * scheduling/preemption/victims.ts selects as victims.
  */
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { Launch } from '../model/launch.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
-import { selectVictims } from '../scheduling/allocator/preemption.ts';
 import type { Allocation, Ledger } from '../scheduling/ledger/ledger.ts';
+import { selectVictims } from '../scheduling/preemption/victims.ts';
 import type { LaunchStore } from '../state/launch-store.ts';
 import type { LaunchLifecycle } from './lifecycle.ts';
 
@@ -35,8 +35,9 @@ export class Preemptor {
     // The other policies have no guarantees.
     if (policy !== 'capacity' && policy !== 'drf') return;
     const demands = [...allocator.listBlockedDemands()];
-    if (demands.length === 0) return;
-    const byAllocation = this.mapLaunchesByAllocation();
+    // Without demands only offers can be victims, so the launches need not be scanned.
+    const byAllocation =
+      demands.length === 0 ? new Map<Allocation, Launch>() : this.mapLaunchesByAllocation();
     const ending: Allocation[] = [];
     for (const [allocation, launch] of byAllocation)
       if (launch.chart.context.killRequested) ending.push(allocation);

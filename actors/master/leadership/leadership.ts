@@ -160,6 +160,8 @@ export class Leadership implements ServingLeadership {
         this.kernel.operators,
         this.kernel.schedule,
         this.kernel.backfillStore,
+        // After the operators, whose half-life applies to the stored usage.
+        this.kernel.usageStore,
         users,
         audit,
         aclMigration,
@@ -313,6 +315,7 @@ export class Leadership implements ServingLeadership {
       kernel.operators.takeChanges(this.acl),
       kernel.schedule.takeChanges(this.acl),
       kernel.backfillStore.takeChanges(this.acl),
+      kernel.usageStore.takeChanges(this.acl),
       kernel.ledger.reservations.takeChanges(this.acl),
       ...this.bundled.map(({ framework }) => framework.takeChanges()),
       frameworks.records,

@@ -12,7 +12,7 @@ import type { Roles } from '../scheduling/roles/roles.ts';
 
 export interface PolicyStoreDeps {
   readonly roles: Roles;
-  readonly allocator: Pick<Allocator, 'usePolicy'>;
+  readonly allocator: Pick<Allocator, 'usePolicy' | 'fairShare'>;
   readonly log: Logger;
   /** The configured policy, with which the allocator was created. */
   readonly first: PolicySetting;
@@ -35,9 +35,10 @@ export class PolicyStore {
 
   /** Existing tasks, requests and offers are not affected. */
   set(setting: PolicySetting): PolicySetting {
-    this.apply(setting);
+    const { halfLifeSeconds = this.setting.halfLifeSeconds } = setting;
+    this.apply({ ...setting, ...(halfLifeSeconds !== undefined && { halfLifeSeconds }) });
     this.isDirty = true;
-    return setting;
+    return this.setting;
   }
 
   /** Loads the stored policy. If there is none, the initial one will be written. */
@@ -65,6 +66,8 @@ export class PolicyStore {
     // Recreating the same policy would reset its counts of how often each request was overtaken.
     if (policy !== this.setting.policy || strict !== this.setting.strict)
       allocator.usePolicy(policies[policy]({ roles, isStrict: strict }));
+    if (setting.halfLifeSeconds !== undefined)
+      allocator.fairShare.setHalfLife(setting.halfLifeSeconds * 1000);
     this.setting = setting;
   }
 

@@ -42,6 +42,23 @@ export function requirePermission(caller: Caller, right: Permission, role?: stri
 }
 
 /**
+ * Only operators and managers of the role may use a priority above `priorityMax`. Throws
+ * NOT_ALLOWED.
+ */
+export function requirePriority(
+  caller: Caller,
+  role: string,
+  priority: number,
+  priorityMax = 0,
+): void {
+  if (priority <= priorityMax || caller.may('manage', role)) return;
+  throw new MesozooError(
+    'NOT_ALLOWED',
+    `priority: ${caller.name} may not use ${priority} in the role "${role}", because only operators and its managers may raise a priority; use ${priorityMax} or less, and lower the priority of the tasks that can wait`,
+  );
+}
+
+/**
  * Whether the caller may inspect and control an object: as its owner, a manager of its role, or an
  * operator.
  */

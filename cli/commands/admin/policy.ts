@@ -1,12 +1,14 @@
 /** `mesozoo policy`: shows or changes the scheduling policy of a running cluster. */
 import { type Command, createArgument } from 'commander';
 import {
-  type PolicyReplies,
+  type PolicyName,
   type PolicySetting,
   policyNames,
   policyRequests,
 } from '../../../protocol/cluster/role-api.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
+import { formatDuration } from '../../../protocol/core/format.ts';
+import { parseSecondsOption } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
@@ -21,6 +23,11 @@ export function addPolicy(program: Command, deps: CommandDeps): void {
       ),
     )
     .option('--strict', 'with fcfs: no request may overtake the first waiting one')
+    .option(
+      '--half-life <time>',
+      "after this time, half of a user's usage counts for fair share (initially: 1d)",
+      parseSecondsOption,
+    )
     .addHelpText(
       'after',
       `
@@ -29,24 +36,37 @@ lrf       the request that needs the smallest share of the cluster goes first
 capacity  the role that has the smallest fraction of its guarantee goes first, as in YARN
 drf       the role with the smallest weighted dominant share goes first, as in Mesos
 
+Except under fcfs --strict, the users of a role take turns by what they hold and have used.
 Changing the policy keeps running tasks, waiting requests and outstanding offers.
 
 Examples:
   mesozoo policy
   mesozoo policy drf
-  mesozoo policy fcfs --strict`,
+  mesozoo policy fcfs --strict
+  mesozoo policy --half-life 7d`,
     );
   addClusterOptions(command).action(
-    async (policy: string | undefined, { strict = false }: { strict?: boolean }) => {
-      const request = policy === undefined ? undefined : { policy, strict };
-      validateRequest(request, strict);
+    async (policy: string | undefined, options: { strict?: boolean; halfLife?: number }) => {
+      const { strict = false, halfLife } = options;
+      const decay = halfLife === undefined ? {} : { halfLifeSeconds: halfLife };
+      if (strict && policy === undefined)
+        throw new MesozooError('BAD_ARGUMENT', '--strict needs a policy: policy fcfs --strict');
+      const { error } = policyRequests.set.safeParse({
+        policy: policy ?? 'fcfs',
+        strict,
+        ...decay,
+      });
+      if (error !== undefined) throw new MesozooError('BAD_ARGUMENT', error.issues[0]!.message);
       await runWithCluster(deps, command, async (context) => {
         const { subjects, request: send } = context.connection;
-        const options = { idempotent: true };
-        const reply =
-          request === undefined
-            ? await send<PolicyReplies['get']>(subjects.policy('get'), {}, options)
-            : await send<PolicyReplies['set']>(subjects.policy('set'), request, options);
+        const ask = (name: 'get' | 'set', request: object) =>
+          send<PolicySetting>(subjects.policy(name), request, { idempotent: true });
+        const base =
+          policy === undefined ? await ask('get', {}) : { policy: policy as PolicyName, strict };
+        const reply: PolicySetting =
+          (policy ?? halfLife) === undefined
+            ? base
+            : await ask('set', { policy: base.policy, strict: base.strict, ...decay });
         if (context.json) context.printJson(reply);
         else context.print(`${formatPolicy(reply)}\n`);
         return exitCodes.ok;
@@ -55,16 +75,7 @@ Examples:
   );
 }
 
-function validateRequest(request: object | undefined, strict: boolean): void {
-  if (request === undefined) {
-    if (strict)
-      throw new MesozooError('BAD_ARGUMENT', '--strict needs a policy: policy fcfs --strict');
-    return;
-  }
-  const { error } = policyRequests.set.safeParse(request);
-  if (error !== undefined) throw new MesozooError('BAD_ARGUMENT', error.issues[0]!.message);
-}
-
-function formatPolicy({ policy, strict }: PolicySetting): string {
-  return strict ? `${policy}, strict` : policy;
+function formatPolicy({ policy, strict, halfLifeSeconds }: PolicySetting): string {
+  const halfLife = halfLifeSeconds && `half-life ${formatDuration(halfLifeSeconds * 1000)}`;
+  return [policy, strict && 'strict', halfLife].filter(Boolean).join(', ');
 }

@@ -68,7 +68,11 @@ export function addChangeOptions(command: Command): Command {
   command
     .optionsGroup('Changes:')
     .option('--to-queue <queue>', 'move to this queue')
-    .option('--priority <number>', 'priority within the queue; higher goes first', parseInteger)
+    .option(
+      '--priority <number>',
+      'higher goes first in the queue; above 0 only for managers',
+      parseInteger,
+    )
     .option('-c, --cpus <number>', 'number of CPUs', parseNumber)
     .option('-m, --mem <size>', 'memory in MiB, or with a unit: 1.5g', parseSizeOption)
     .option('--disk <size>', 'disk in MiB, or with a unit', parseSizeOption)

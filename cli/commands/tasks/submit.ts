@@ -172,7 +172,11 @@ export function addSubmit(program: Command, deps: CommandDeps): void {
   addWaitOptions(command.optionsGroup('Scheduling and retries:'))
     .option('--singleton', 'never run at the same time as another task of this name')
     .option('-q, --queue <queue>', 'queue to submit to (default: "default")')
-    .option('--priority <number>', 'priority within the queue; higher goes first', parseInteger)
+    .option(
+      '--priority <number>',
+      'higher goes first in the queue; above 0 only for managers',
+      parseInteger,
+    )
     .option('--retry <attempts>', 'maximum number of attempts (default: 1)', parseInteger)
     .option('--no-requeue', 'count an attempt that is lost, drained or preempted against --retry')
     .option('--timeout <time>', 'time limit per attempt: 30, 90s, 5m, 1h', parseSecondsOption)

@@ -1,5 +1,5 @@
 /**
- * Minimal sacctmgr(1) and sshare(1), for tools that query a user's accounts. mesozoo has no
+ * Minimal sacctmgr(1), for tools that query a user's accounts. mesozoo has no
  * accounts, and a job may specify any. With an empty list Snakemake uses the account that it was
  * given; it would stop at a list without that account.
  */
@@ -15,15 +15,6 @@ export const sacctmgr: SlurmCommand = {
   ignored: 's|associations i|immediate Q|quiet r|readonly',
   async run(call, options, [verb]) {
     if (verb !== 'list' && verb !== 'show') failUsage(NO_ACCOUNTS);
-    if (!options.has('noheader')) call.report(NO_ACCOUNTS);
-  },
-};
-
-export const sshare: SlurmCommand = {
-  usage: 'sshare',
-  options: ACCOUNTING_OPTIONS,
-  ignored: 'A|accounts= a|all o|format= l|long u|users= U|Users',
-  async run(call, options) {
     if (!options.has('noheader')) call.report(NO_ACCOUNTS);
   },
 };

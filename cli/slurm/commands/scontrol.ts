@@ -44,7 +44,10 @@ export const scontrol: SlurmCommand = {
       await requeue(call, words, verb === 'requeuehold');
     else if (verb === 'hold' || verb === 'release')
       for (const { taskId } of await findTargets(call, words))
-        await requestTask(call, verb, { taskId });
+        await requestTask(call, verb, {
+          taskId,
+          ...(/^uhold$/i.test(input) && { ownerMayRelease: true }),
+        });
     else if (verb === 'ping') {
       await listPartitions(call);
       call.print([`Slurmctld(primary) at ${(await call.connect()).cluster} is UP`]);

@@ -26,6 +26,8 @@ export function formatExplanation(reply: Explanation, nowMs: number): readonly s
     const named = before.map(({ id, role }) => `${id} (${role})`);
     sentences.push(`Queue position ${ahead + 1}, behind ${formatTruncatedList(named, ahead)}.`);
   }
+  if (reply.factors !== undefined) sentences.push(formatFactors(reply.factors));
+  if (reply.guarantee !== undefined) sentences.push(`${reply.guarantee}.`);
   if (remedy !== undefined) sentences.push(`What would let it run: ${remedy}.`);
   if (agentsDrained !== undefined)
     sentences.push(`Drained agents, which were not considered: ${agentsDrained}.`);
@@ -40,6 +42,12 @@ export function formatExplanation(reply: Explanation, nowMs: number): readonly s
 /** `now` or `in 9m 57s` */
 export function formatExpectedStart(startMs: number, nowMs: number): string {
   return startMs - nowMs < 1_000 ? 'now' : `in ${formatDuration(startMs - nowMs)}`;
+}
+
+function formatFactors(factors: NonNullable<Explanation['factors']>): string {
+  const { priority, fairShare, age, user, users, role, heldShare, effectiveUsage } = factors;
+  const percent = (share: number) => `${Number((share * 100).toFixed(1))}%`;
+  return `Factors: priority ${priority}, fair share ${fairShare.toFixed(3)}, age ${age.toFixed(3)}; the highest sum goes first. User ${user} holds ${percent(heldShare)} of the cluster, and has ${percent(effectiveUsage)} of the present and recent usage of the ${users} users in role ${role}.`;
 }
 
 function formatTruncatedList(named: readonly string[], count: number): string {

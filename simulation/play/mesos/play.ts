@@ -5,10 +5,10 @@
  * each launches one task on its offer and returns the rest.
  */
 import { Allocator } from '../../../actors/master/scheduling/allocator/allocator.ts';
-import { selectVictims } from '../../../actors/master/scheduling/allocator/preemption.ts';
 import { type Allocation, Ledger } from '../../../actors/master/scheduling/ledger/ledger.ts';
 import type { Placement } from '../../../actors/master/scheduling/placement/request.ts';
 import { policies } from '../../../actors/master/scheduling/policies/policies.ts';
+import { selectVictims } from '../../../actors/master/scheduling/preemption/victims.ts';
 import { DEFAULT_SETTINGS } from '../../../actors/master/scheduling/roles/role.ts';
 import { Roles } from '../../../actors/master/scheduling/roles/roles.ts';
 import type { AgentId, FrameworkId } from '../../../protocol/core/ids.ts';

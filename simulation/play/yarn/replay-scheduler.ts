@@ -3,11 +3,11 @@
  * YARN's recorded state and returns our decisions.
  */
 import { Allocator } from '../../../actors/master/scheduling/allocator/allocator.ts';
-import { selectVictims } from '../../../actors/master/scheduling/allocator/preemption.ts';
 import { type Allocation, Ledger } from '../../../actors/master/scheduling/ledger/ledger.ts';
 import type { Placement } from '../../../actors/master/scheduling/placement/request.ts';
 import { computeFraction } from '../../../actors/master/scheduling/policies/capacity.ts';
 import { policies } from '../../../actors/master/scheduling/policies/policies.ts';
+import { selectVictims } from '../../../actors/master/scheduling/preemption/victims.ts';
 import { type Account, DEFAULT_SETTINGS } from '../../../actors/master/scheduling/roles/role.ts';
 import { Roles } from '../../../actors/master/scheduling/roles/roles.ts';
 import type { AgentId, FrameworkId, RequestId } from '../../../protocol/core/ids.ts';
@@ -70,7 +70,8 @@ export class ReplayScheduler {
   private readonly ledger = new Ledger(this.roles);
   private readonly allocator = new Allocator(
     this.ledger,
-    policies.capacity({ roles: this.roles, isStrict: false }),
+    // YARN serves the applications of a queue in order of submission, whoever their users are.
+    { ...policies.capacity({ roles: this.roles, isStrict: false }), ignoresUsers: true },
   );
   private readonly accounts = new Map<
     string,

@@ -9,9 +9,10 @@ import type { Task } from '../model/task.ts';
 import { requireControl } from '../queries/authorization.ts';
 import { createMatcher, toColumns } from '../store/filter.ts';
 import { findTask, type TaskStore } from '../store/task-store.ts';
-import { type ChangeDeps, changeTask } from './change.ts';
-import { holdTask } from './hold.ts';
+import type { ChangeDeps } from './change.ts';
+import { holdTask, releaseTask } from './hold.ts';
 import { killTask } from './kill.ts';
+import { changeTaskAs } from './priority.ts';
 
 export type BulkRequest = z.output<(typeof taskRequests)['bulk']>;
 
@@ -118,10 +119,10 @@ export function scopeToCaller(caller: Caller, request: BulkRequest): BulkRequest
   return mayIncludeOthers ? request : { ...request, owner: caller.name };
 }
 
-function applyAction(deps: ChangeDeps, task: Task, request: BulkRequest): Task {
+function applyAction(deps: BulkDeps, task: Task, request: BulkRequest): Task {
   if (request.do === 'kill') return killTask(deps, task, request.graceSeconds);
-  if (request.do === 'change') return changeTask(deps, task, request.changes!);
-  return holdTask(deps, task, request.do === 'hold');
+  if (request.do === 'change') return changeTaskAs(deps, task, request.changes!);
+  return request.do === 'hold' ? holdTask(deps, task) : releaseTask(deps, task);
 }
 
 /**

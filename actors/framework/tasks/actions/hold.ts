@@ -1,30 +1,80 @@
-/** Holds or releases a waiting task. A held array starts no further elements. */
+/**
+ * Holds or releases a waiting task. A held array starts no further elements. As in Slurm, the owner
+ * cannot release a hold that an operator or a manager of the role has placed.
+ */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { Clock } from '../../../ports/actor.ts';
+import type { Caller } from '../../../shared/auth/caller.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import type { Task } from '../model/task.ts';
+import type { TaskStore } from '../store/task-store.ts';
 
 export interface HoldDeps {
   readonly clock: Clock;
   readonly lifecycle: TaskLifecycle;
+  readonly taskStore: TaskStore;
+  readonly caller: Caller;
 }
 
-/** Idempotent. Throws TASK_ENDED, or BAD_REQUEST if the task is running. */
-export function holdTask(deps: HoldDeps, task: Task, isHeld: boolean): Task {
-  const { clock, lifecycle } = deps;
-  const { chart, array, id } = task;
-  if (chart.isFinal) throw new MesozooError('TASK_ENDED', `task ${id} has ended as ${chart.state}`);
-  if (array !== undefined) {
-    lifecycle.arrays.hold(task, isHeld, (element) => holdTask(deps, element, isHeld));
-    return task;
+/**
+ * Idempotent. With `ownerMayRelease`, a manager's hold counts as the owner's. Throws TASK_ENDED, or
+ * BAD_REQUEST if the task is running.
+ */
+export function holdTask(deps: HoldDeps, task: Task, ownerMayRelease = false): Task {
+  const { caller, lifecycle } = deps;
+  requireNotEnded(task);
+  if (task.array === undefined) setHeld(deps, task, true);
+  else lifecycle.arrays.hold(task, true, (element) => holdTask(deps, element, ownerMayRelease));
+  if (caller.name !== task.owner) setHeldBy(deps, task, ownerMayRelease ? undefined : caller.name);
+  return task;
+}
+
+/**
+ * Idempotent. Elements of an array that the caller may not release stay held. Throws TASK_ENDED, or
+ * NOT_ALLOWED if only a manager's hold is left to release.
+ */
+export function releaseTask(deps: HoldDeps, task: Task): Task {
+  const { caller, lifecycle } = deps;
+  const mayRelease = ({ heldBy, request }: Task) =>
+    heldBy === undefined || caller.may('manage', request.queue);
+  requireNotEnded(task);
+  const held =
+    task.array?.held === false
+      ? [...task.array.live.values()].filter(({ chart }) => chart.context.held)
+      : [task];
+  if (held.length > 0 && !held.some(mayRelease)) {
+    const { id, heldBy, request } = held[0]!;
+    throw new MesozooError(
+      'NOT_ALLOWED',
+      `task ${id} is held by ${heldBy}: only operators and managers of the role "${request.queue}" may release it`,
+    );
   }
-  if (chart.context.held === isHeld) return task;
+  setHeldBy(deps, task, undefined);
+  if (task.array === undefined) setHeld(deps, task, false);
+  else
+    lifecycle.arrays.hold(task, false, (element) => {
+      if (mayRelease(element)) releaseTask(deps, element);
+    });
+  return task;
+}
+
+function requireNotEnded({ id, chart }: Task): void {
+  if (chart.isFinal) throw new MesozooError('TASK_ENDED', `task ${id} has ended as ${chart.state}`);
+}
+
+function setHeld({ clock, lifecycle }: HoldDeps, task: Task, isHeld: boolean): void {
+  if (task.chart.context.held === isHeld) return;
   const event = isHeld ? 'HELD' : 'RELEASED';
   if (!lifecycle.accepts(task, event))
     throw new MesozooError(
       'BAD_REQUEST',
-      `task ${id} is already running: only waiting tasks can be held`,
+      `task ${task.id} is already running: only waiting tasks can be held`,
     );
   lifecycle.send(task, event, { atMs: clock.wallMs() });
-  return task;
+}
+
+function setHeldBy({ taskStore }: HoldDeps, task: Task, manager: string | undefined): void {
+  if (task.heldBy === manager) return;
+  task.heldBy = manager;
+  taskStore.changed(task, task.chart.state);
 }

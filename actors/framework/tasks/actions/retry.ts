@@ -34,6 +34,7 @@ import { selectPage } from '../queries/list.ts';
 import { resolveConditions } from '../store/dependencies.ts';
 import { findTask, type TaskStore } from '../store/task-store.ts';
 import { actOnEach, type BulkRequest, type Target } from './bulk.ts';
+import { inheritPriority } from './priority.ts';
 
 export interface RetryDeps {
   readonly taskStore: TaskStore;
@@ -187,7 +188,7 @@ export function loadPayloads(
 }
 
 function resubmit(
-  { taskStore, submit }: RetryDeps,
+  { taskStore, submit, caller }: RetryDeps,
   task: Task,
   options: RetryOptions,
   payloads: Payloads,
@@ -204,11 +205,14 @@ function resubmit(
   const isWhole =
     chart.isFinal &&
     (elements === undefined || array!.indices === listUnsuccessful(task).toString());
+  const { priority, priorityMax } = inheritPriority(caller, task, changes);
   return submit({
     owner: task.owner,
+    priorityMax,
     request: applyChanges(
       {
         ...request,
+        priority,
         held: undefined,
         beginAtMs: undefined,
         deadlineAtMs: undefined,

@@ -14,9 +14,9 @@ import type {
   EndpointsIn,
 } from '../../../shared/scheduler/handlers.ts';
 import { runBulkAction, scopeToCaller } from '../actions/bulk.ts';
-import { changeTask } from '../actions/change.ts';
-import { holdTask } from '../actions/hold.ts';
+import { holdTask, releaseTask } from '../actions/hold.ts';
 import { killTask, requeueTask } from '../actions/kill.ts';
+import { changeTaskAs } from '../actions/priority.ts';
 import { reopenTask } from '../actions/reopen.ts';
 import { loadPayloads, type RetryDeps, retryBulk, retryTask } from '../actions/retry.ts';
 import { signalTask } from '../actions/signal.ts';
@@ -209,7 +209,7 @@ export function createTaskHandlers(
       handle: (body, { caller, respond, refuse }) => {
         const request = scopeToCaller(caller, body);
         authorizeMove(caller, request.changes);
-        const bulkDeps = { ...actionDeps, taskStore, afterwards: deps.afterCommit, caller };
+        const bulkDeps = { ...actionDeps, afterwards: deps.afterCommit, caller };
         const isRetry = request.do === 'retry';
         if (isRetry) rejectIfOverloaded();
         if (request.search !== undefined) {
@@ -222,14 +222,16 @@ export function createTaskHandlers(
         else runBulkAction(bulkDeps, request, respond);
       },
     },
-    'task.hold': ({ taskId }, caller) =>
-      toStateReply(holdTask(actionDeps, findChangeable(caller, taskId), true)),
+    'task.hold': ({ taskId, ownerMayRelease }, caller) =>
+      toStateReply(
+        holdTask({ ...actionDeps, caller }, findChangeable(caller, taskId), ownerMayRelease),
+      ),
     'task.release': ({ taskId }, caller) =>
-      toStateReply(holdTask(actionDeps, findChangeable(caller, taskId), false)),
+      toStateReply(releaseTask({ ...actionDeps, caller }, findChangeable(caller, taskId))),
     'task.change': ({ taskId, changes }, caller) => {
       authorizeMove(caller, changes);
       return toStateReply(
-        changeTask({ ...actionDeps, caller }, findChangeable(caller, taskId), changes),
+        changeTaskAs({ ...actionDeps, caller }, findChangeable(caller, taskId), changes),
       );
     },
     'task.requeue': {
@@ -237,11 +239,13 @@ export function createTaskHandlers(
         const task = findControllable(caller, taskId);
         const holdAndRespond = () =>
           respond(
-            toStateReply(held && !task.chart.isFinal ? holdTask(actionDeps, task, true) : task),
+            toStateReply(
+              held && !task.chart.isFinal ? holdTask({ ...actionDeps, caller }, task) : task,
+            ),
           );
         if (evenIfEnded && task.chart.isFinal) {
           authorizeSubmission(deps, taskStore, task);
-          const reopenDeps = { ...actionDeps, taskStore, archiver, client: deps.client, refuse };
+          const reopenDeps = { ...actionDeps, archiver, client: deps.client, refuse };
           reopenTask(reopenDeps, task, holdAndRespond);
         } else {
           requeueTask(actionDeps, task);

@@ -247,6 +247,7 @@ export class ArrayController {
       request,
       element: { array, position, isEarly },
       chart: createTaskChart(request.retry.attempts, array.array!.held),
+      heldBy: array.heldBy,
       attempts: 0,
       history: [],
       openDependencies: 0,

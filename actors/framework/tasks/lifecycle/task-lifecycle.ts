@@ -337,6 +337,7 @@ export class TaskLifecycle {
   }
 
   private complete(task: Task): void {
+    task.heldBy = undefined;
     this.deps.metrics.onEnded(task);
     this.armTimers(task);
     if (task.element !== undefined) this.arrays.onElementEnded(task);

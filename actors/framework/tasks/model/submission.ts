@@ -30,6 +30,8 @@ export interface SealedRequest {
 
 export interface Submission extends SealedRequest {
   readonly owner: string;
+  /** For a retry: see `Task.priorityMax`. */
+  readonly priorityMax?: number | undefined;
   /** For the retry of an array: the inherited artifact locations. */
   readonly artifacts?: ArrayArtifacts | undefined;
   /** The agents that found the marker file; undefined if the task can run on any agent. */

@@ -42,6 +42,8 @@ export interface TaskStateNode {
   readonly attempts: number;
   readonly losses?: number;
   readonly changes?: TaskChanges;
+  readonly heldBy?: string | undefined;
+  readonly priorityMax?: number | undefined;
   readonly attempt?: Attempt;
   readonly earlier?: EarlierAttempts;
   readonly history: readonly HistoryEntry[];
@@ -90,6 +92,8 @@ export function toStateNode(task: Task): TaskStateNode {
     attempts: task.attempts,
     losses: task.losses,
     changes: task.changed?.changes,
+    heldBy: task.heldBy,
+    priorityMax: task.priorityMax,
     attempt: task.attempt,
     earlier: task.earlier,
     history: task.history,
@@ -152,6 +156,8 @@ export function restoreTask(
     chart: taskChart.restore({ value, context: { attemptsLeft, killRequested, held } }),
     attempts: stored.attempts,
     losses: stored.losses,
+    heldBy: stored.heldBy,
+    priorityMax: stored.priorityMax,
     attempt: stored.attempt,
     earlier: stored.earlier,
     history: [...stored.history],

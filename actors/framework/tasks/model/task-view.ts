@@ -15,6 +15,7 @@ export function toTaskView(task: Task): TaskView {
     state: task.chart.state,
     request: task.request,
     ...(task.chart.context.held && !task.chart.isFinal && !task.array && { held: true }),
+    ...(task.heldBy !== undefined && { heldBy: task.heldBy }),
     payload: task.payload && toPayloadView(task.payload),
     ...(task.payload?.notify !== undefined && {
       notification: task.chart.isFinal ? task.notification : { state: 'waiting' },

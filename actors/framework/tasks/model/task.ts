@@ -51,6 +51,10 @@ export interface Task {
    * original request.
    */
   changed?: { readonly from: TaskRequest; readonly changes: TaskChanges };
+  /** The operator or role manager who holds the task. Unset for a hold that the owner may release. */
+  heldBy?: string | undefined;
+  /** The highest priority that the owner may set, if a manager has decided it. The default is 0. */
+  priorityMax?: number | undefined;
   payload?: SealedPayload;
   /** The agents known to have the working directory; undefined if the task can run on any agent. */
   directoryAgents?: readonly AgentId[];

@@ -19,6 +19,7 @@ import {
   mayManage,
   requireManagePermission,
   requirePermission,
+  requirePriority,
 } from '../../../shared/auth/caller.ts';
 import type { Task } from '../model/task.ts';
 import { toTaskView } from '../model/task-view.ts';
@@ -57,11 +58,12 @@ export function requireProcessAccess(caller: Caller, task: Task): Task {
 export function authorizeSubmission(
   { getCaller, getAccount }: Pick<BundledDeps, 'getCaller' | 'getAccount'>,
   taskStore: TaskStore,
-  { owner, request }: Owned,
+  { owner, request, priorityMax }: Owned & Pick<Task, 'priorityMax'>,
 ): void {
   if (owner === LOCAL_USER) return;
   const caller = getCaller(owner);
   requirePermission(caller, 'submit', request.queue);
+  requirePriority(caller, request.queue, request.priority, priorityMax);
   const account = getAccount(owner)!;
   if ((request.user ?? account) !== account && !isRoot(account))
     throw new MesozooError(
@@ -95,7 +97,7 @@ export function toAuthorizedView(caller: Caller, task: Task): TaskView {
   const view = toTaskView(task);
   if (mayControlTask(caller, task)) return view;
   const { taskId, number, owner, name, state, submittedAtMs, endedAtMs } = view;
-  const { reason, exitCode, signal, attempts, array, held } = view;
+  const { reason, exitCode, signal, attempts, array, held, heldBy } = view;
   return {
     taskId,
     number,
@@ -110,6 +112,7 @@ export function toAuthorizedView(caller: Caller, task: Task): TaskView {
     attempts,
     array,
     held,
+    heldBy,
     redacted: true,
     request: redactRequest(view.request),
     attempt: view.attempt && withoutMessages(view.attempt),

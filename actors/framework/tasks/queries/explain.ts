@@ -78,7 +78,7 @@ function explainArray(
   if (array.array!.held)
     respond({
       ...common,
-      summary: `${counts}; it is held until it is released`,
+      summary: `${counts}; ${describeHold(array)}`,
       waitingFor: 'release',
     });
   else if (next === undefined) respond({ ...common, summary: counts, waitingFor: 'end' });
@@ -152,7 +152,7 @@ function explainState(deps: ExplainDeps, task: Task): Explanation {
         waitingFor: 'end',
       };
     case 'held':
-      return { summary: 'it is held until it is released', waitingFor: 'release' };
+      return { summary: describeHold(task), waitingFor: 'release' };
     case 'queued':
       return { summary: 'it waits for its turn', waitingFor: 'queue' };
     case 'retrying': {
@@ -187,6 +187,12 @@ function explainState(deps: ExplainDeps, task: Task): Explanation {
       return { summary: `it has ended${reason === undefined ? '' : `: ${reason}`}` };
     }
   }
+}
+
+export function describeHold({ heldBy }: Task): string {
+  return heldBy === undefined
+    ? 'it is held until it is released'
+    : `it is held by ${heldBy} until an operator or a manager of its role releases it`;
 }
 
 function explainBlocked({ taskStore }: ExplainDeps, { request }: Task): Explanation {

@@ -35,8 +35,8 @@ export function* applyToMatches(
   const forbidden = new ForbiddenCounter(caller);
   const findTargets = (task: Task) => {
     if (task.array !== undefined)
-      return findArrayTargets(taskStore, task, result.elements.get(task.id)!, request.do);
-    return isApplicable(request.do, task) ? [{ task, count: 1 }] : [];
+      return findArrayTargets(taskStore, task, result.elements.get(task.id)!, request.do, caller);
+    return isApplicable(request.do, task, caller) ? [{ task, count: 1 }] : [];
   };
   yield* result.matches.each((row) => {
     const task = isFinal(row.state) ? undefined : taskStore.get(row.id as TaskId);
@@ -59,13 +59,14 @@ function findArrayTargets(
   array: Task,
   { elements, uncreated: uncreatedCount }: MatchedElements,
   action: BulkRequest['do'],
+  caller: Caller,
 ): readonly Target[] {
   const progress = array.array!;
   const selected = elements
     .flatMap(({ id, state }) => (isFinal(state) ? [] : (taskStore.get(id as TaskId) ?? [])))
-    .filter((element) => isApplicable(action, element));
+    .filter((element) => isApplicable(action, element, caller));
   const includesUncreated =
-    action === 'hold' || action === 'release' ? progress.held === (action === 'release') : true;
+    action === 'hold' ? addsHold(caller, array) : action !== 'release' || progress.held;
   const uncreated = includesUncreated ? uncreatedCount : 0;
   const { waiting, running } = toArrayView(progress);
   const count = selected.length + uncreated;
@@ -76,10 +77,16 @@ function findArrayTargets(
   return uncreated === 0 ? each : [{ task: array, count: uncreated, onlyUncreated: true }, ...each];
 }
 
-function isApplicable(action: BulkRequest['do'], { chart }: Task): boolean {
+function isApplicable(action: BulkRequest['do'], task: Task, caller: Caller): boolean {
+  const { chart } = task;
   if (chart.isFinal) return false;
-  if (action === 'hold') return !chart.isActive && !chart.context.held;
+  if (action === 'hold') return !chart.isActive && addsHold(caller, task);
   return action === 'release' ? chart.context.held : true;
+}
+
+/** A manager's hold also applies to a task that its owner already holds. */
+function addsHold(caller: Caller, { array, chart, owner, heldBy }: Task): boolean {
+  return !(array?.held ?? chart.context.held) || (caller.name !== owner && heldBy === undefined);
 }
 
 /**

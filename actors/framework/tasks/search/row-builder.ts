@@ -1,4 +1,5 @@
 /** Builds the rows of a search reply, each with a short status text. */
+
 import { getAgentName } from '../../../../protocol/agents/agent-ids.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import type { TaskRow } from '../../../../protocol/tasks/task-search.ts';
@@ -7,7 +8,7 @@ import { toResourceRequest } from '../lifecycle/translation.ts';
 import { toArrayView } from '../model/array-progress.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import { mayControlTask } from '../queries/authorization.ts';
-import { type ExplainDeps, explainTask } from '../queries/explain.ts';
+import { describeHold, type ExplainDeps, explainTask } from '../queries/explain.ts';
 import { toColumns } from '../store/filter.ts';
 
 /** Each explanation examines all agents. */
@@ -66,7 +67,7 @@ export class RowBuilder {
   private describeArray(array: Task): string {
     const { chart } = array;
     if (chart.isFinal) return '';
-    if (array.array!.held) return 'it is held until it is released';
+    if (array.array!.held) return describeHold(array);
     if (!chart.isActive && chart.value !== 'queued' && array.array!.live.size === 0)
       return chart.value === 'blocked'
         ? this.explain(array)

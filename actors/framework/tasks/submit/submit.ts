@@ -42,7 +42,7 @@ export interface SubmitDeps {
  */
 export function submitTask(
   deps: SubmitDeps,
-  { owner, request, payload, directoryAgents, artifacts }: Submission,
+  { owner, request, payload, directoryAgents, artifacts, priorityMax }: Submission,
 ): Task {
   const { taskStore, clock, random, lifecycle } = deps;
   const id = assignTaskId(
@@ -78,6 +78,7 @@ export function submitTask(
     order: taskStore.nextNumber(),
     submittedAtMs: atMs,
     request,
+    priorityMax,
     payload,
     directoryAgents,
     // For an array, the retry limit applies to each element.

@@ -16,6 +16,7 @@ import {
   createRoleHandlers,
   createUserHandlers,
   createVolumeHandlers,
+  listShares,
 } from './operator-handlers.ts';
 
 export interface HandlerDeps {
@@ -44,6 +45,7 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
     'framework.call': createFrameworkCallHandler(kernel),
     'task.stats': (request) => listTaskStats(kernel.agents, request),
     'metrics.get': () => leadership.metrics(),
+    'role.shares': (request) => listShares(kernel.allocator, request),
     'role.preview': (changes) => preview(kernel, changes),
     'cluster.overview': () => buildOverview(kernel, agentRows, tasks),
     'cluster.search': (request) => agentRows.search(request),

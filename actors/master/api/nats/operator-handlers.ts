@@ -1,18 +1,21 @@
 /** Handlers for the endpoints that manage roles, the policy, agents, volumes and users. */
-import { policyNames } from '../../../../protocol/cluster/role-api.ts';
+import { policyNames, type RoleReplies } from '../../../../protocol/cluster/role-api.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import type { UserShare } from '../../../../protocol/resources/user-share.ts';
 import type { EndpointHandlers, EndpointsIn } from '../../../shared/scheduler/handlers.ts';
 import type { AuditLog } from '../../auth/audit-log.ts';
 import type { UserStore } from '../../auth/user-store.ts';
 import type { AgentController } from '../../operators/agent-controller.ts';
 import type { Operators } from '../../operators/operators.ts';
 import { listIgnoredSettings } from '../../operators/preview.ts';
+import type { Allocator } from '../../scheduling/allocator/allocator.ts';
 import type { VolumeController } from '../../volumes/volume-controller.ts';
 
 export function createRoleHandlers({
   roles,
   policy,
 }: Pick<Operators, 'roles' | 'policy'>): EndpointHandlers<
-  Exclude<EndpointsIn<'role' | 'policy'>, 'role.preview'>
+  Exclude<EndpointsIn<'role' | 'policy'>, 'role.preview' | 'role.shares'>
 > {
   return {
     'role.set': (request) => roles.set(request),
@@ -25,6 +28,30 @@ export function createRoleHandlers({
     },
     'policy.get': () => ({ ...policy.current, policies: policyNames }),
     'policy.set': (request) => policy.set(request),
+  };
+}
+
+/** Lists the users' shares, ordered by role and user. */
+export function listShares(
+  { fairShare, isStrict }: Allocator,
+  {
+    after = { role: '', user: '' },
+  }: { readonly after?: Pick<UserShare, 'role' | 'user'> | undefined },
+): RoleReplies['shares'] {
+  const shares: UserShare[] = [];
+  for (const role of fairShare.listRoles().toSorted()) {
+    if (role < after.role) continue;
+    const users = fairShare
+      .listShares(role)
+      .filter(({ user }) => role > after.role || user > after.user);
+    shares.push(...users.sort((a, b) => (a.user < b.user ? -1 : 1)));
+    if (shares.length > limits.listPage) break;
+  }
+  return {
+    isEnabled: !isStrict,
+    halfLifeSeconds: fairShare.halfLifeMs / 1000,
+    shares: shares.slice(0, limits.listPage),
+    more: shares.length > limits.listPage,
   };
 }
 

@@ -12,7 +12,7 @@ import { fromMesos } from '../../../../protocol/resources/mesos-resources.ts';
 import { DEFAULT_ROLE, normalizeRole } from '../../../../protocol/resources/role-names.ts';
 import { getPolicyGraceMs } from '../../../../protocol/tasks/spec/task-info.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import { requirePermission } from '../../../shared/auth/caller.ts';
+import { requirePermission, requirePriority } from '../../../shared/auth/caller.ts';
 import type { Respond } from '../../../shared/scheduler/handlers.ts';
 import type { UserStore } from '../../auth/user-store.ts';
 import type { ExecutorManager } from '../../launches/executors.ts';
@@ -243,8 +243,11 @@ export class CallHandler {
         'gang: only supported for submitted tasks (mz.task.submit); a framework should hold offers until it has enough',
       );
     const owner = this.deps.users.onBehalfOf(framework.owner);
-    for (const requested of requests)
-      if (requested.id !== undefined) requirePermission(owner, 'submit', getRequestRole(requested));
+    for (const requested of requests) {
+      if (requested.id === undefined) continue;
+      requirePermission(owner, 'submit', getRequestRole(requested));
+      requirePriority(owner, getRequestRole(requested), requested.priority ?? 0);
+    }
     const newRequests = requests.filter(
       ({ id }) => id !== undefined && !framework.requests.has(qualifyRequestId(framework, id)),
     );

@@ -7,6 +7,7 @@ import { MISSING_DIRECTORY } from '../../../client/system/bundled-framework.ts';
 import type { Framework } from '../../model/framework.ts';
 import { qualifyRequestId } from '../../model/framework.ts';
 import type { Allocator } from '../../scheduling/allocator/allocator.ts';
+import { getClassKey } from '../../scheduling/allocator/equivalence-class.ts';
 import type { QuotaViolation } from '../../scheduling/allocator/quota.ts';
 import type { StartForecast } from '../../scheduling/forecast/start-forecast.ts';
 import type { Ledger, ResourcePool } from '../../scheduling/ledger/ledger.ts';
@@ -18,6 +19,7 @@ import {
   TOO_NEAR,
 } from '../../scheduling/placement/reasons.ts';
 import type { PendingRequest } from '../../scheduling/placement/request.ts';
+import { explainGuarantee } from '../../scheduling/preemption/explain.ts';
 import type { AgentRegistry } from '../../state/agent-registry.ts';
 import type { LeaderStatus } from '../../state/leader-status.ts';
 
@@ -103,13 +105,34 @@ export class Explainer {
   private explainRequest(id: RequestId, request: PendingRequest): Explanation {
     const { count, first } = this.deps.allocator.getQueuePosition(id);
     const expectedStartMs = this.deps.forecast.getExpectedStartMs(id);
+    const cause = this.explainCause(id, request, count);
+    const guarantee = cause.waitingFor === 'resources' && this.explainGuarantee(request);
     return {
-      ...this.explainCause(id, request, count),
+      ...cause,
+      ...(guarantee && { guarantee }),
+      ...this.explainFactors(request),
       ...(expectedStartMs !== undefined && { expectedStartMs }),
       ...(this.deps.forecast.waitsForUnknownEnd(id) && { waitsForUnknownEnd: true }),
       ahead: count,
       ...(count > 0 && { before: first.map(({ requestId, role }) => ({ id: requestId, role })) }),
     };
+  }
+
+  private explainFactors({ role, user, priority }: PendingRequest): Explanation {
+    const { allocator, ledger } = this.deps;
+    const shares = ledger.fairShare.listShares(ledger.roles.getOrCreate(role).name);
+    const share = shares.find((one) => one.user === user)!;
+    return allocator.isStrict || shares.length === 1 ? {} : { factors: { ...share, priority } };
+  }
+
+  private explainGuarantee(request: PendingRequest): string | undefined {
+    const { allocator, ledger } = this.deps;
+    const [role, key] = [ledger.roles.getOrCreate(request.role), getClassKey(request)];
+    return explainGuarantee(ledger, allocator.policyName, request, () =>
+      allocator
+        .listBlockedDemands()
+        .find((one) => one.role === role && one.request && getClassKey(one.request) === key),
+    );
   }
 
   private explainCause(id: RequestId, request: PendingRequest, ahead?: number): Explanation {

@@ -13,12 +13,14 @@ import type { FrameworkId, RequestId } from '../../../../protocol/core/ids.ts';
 import type { InjectedBugs } from '../../../core/injected-bugs.ts';
 import { BackfillReservations } from '../backfill/reservations.ts';
 import { RunTimePredictor } from '../backfill/run-times.ts';
+import type { FairShare } from '../fair-share/fair-share.ts';
 import type { Allocation, Ledger, LedgerListener, ResourcePool } from '../ledger/ledger.ts';
 import { SINGLE_RANK } from '../placement/gang.ts';
 import { OfferableAgents } from '../placement/offerable-agents.ts';
 import type { OfferConsumer, PendingRequest, Placement } from '../placement/request.ts';
 import { Candidates } from '../placement/search.ts';
 import { isBefore, type Policy, type PolicyName } from '../policies/contract.ts';
+import type { BlockedDemand } from '../preemption/plan.ts';
 import type { Role } from '../roles/role.ts';
 import { Backfiller } from './backfiller.ts';
 import type { EquivalenceClass } from './equivalence-class.ts';
@@ -30,7 +32,6 @@ import {
 } from './min-allocatable.ts';
 import { OfferQueue } from './offer-queue.ts';
 import { getQueueKey, PendingRequests } from './pending-requests.ts';
-import type { BlockedDemand } from './preemption.ts';
 import {
   computeQueuePosition,
   isServedBefore,
@@ -133,6 +134,7 @@ export class Allocator implements LedgerListener {
     this.isAllocatable = compileMinAllocatable(minAllocatable);
     this.offerableAgents = new OfferableAgents(this.isAllocatable);
     ledger.listener = this;
+    ledger.fairShare.start(nowMs);
   }
 
   get policyName(): PolicyName {
@@ -141,6 +143,10 @@ export class Allocator implements LedgerListener {
 
   get isStrict(): boolean {
     return this.policy.isStrict;
+  }
+
+  get fairShare(): FairShare {
+    return this.ledger.fairShare;
   }
 
   get pendingCount(): number {
@@ -177,8 +183,11 @@ export class Allocator implements LedgerListener {
   deactivateFramework(frameworkId: FrameworkId): void {
     this.active.delete(frameworkId);
     this.reservations.remove(({ request }) => request.frameworkId === frameworkId);
-    for (const queue of this.activeQueues)
-      if (queue.account.frameworkId === frameworkId) this.activeQueues.delete(queue);
+    for (const queue of this.pending.queues.values()) {
+      if (queue.account.frameworkId !== frameworkId) continue;
+      this.activeQueues.delete(queue);
+      queue.setActive(false);
+    }
     this.resetOfferSearch(frameworkId);
   }
 
@@ -354,7 +363,8 @@ export class Allocator implements LedgerListener {
         // Requests with a spread constraint affect each other's placement, so they are handled one
         // at a time.
         const count = requestClass.kind === undefined ? size : 1;
-        yield { role: queue.account.role, request: first.request, count, isFeasible };
+        const nominate = (requests: number) => this.pending.nominate(group, requests);
+        yield { role: queue.account.role, request: first.request, count, isFeasible, nominate };
       }
     }
     for (const queue of this.offerQueues.values()) {
@@ -384,6 +394,7 @@ export class Allocator implements LedgerListener {
     if (this.hasSurplusGrown && this.headroom.isEnforced) this.settingsChanged();
     this.hasSurplusGrown = false;
     this.resortIfSharesChanged();
+    this.ledger.fairShare.refresh();
     const withOfferQueues = includeOfferQueues || this.pending.size > 0;
     let more = true;
     // Each round sorts again, because under `lrf` a long-waiting request may have moved to the
@@ -652,6 +663,7 @@ export class Allocator implements LedgerListener {
   private activateQueue(queue: RequestQueue): void {
     if (!this.isActive(queue)) return;
     this.activeQueues.add(queue);
+    queue.setActive(true);
     this.backfiller.requestPass();
     if (this.isInRound) this.sorter!.add(queue);
   }

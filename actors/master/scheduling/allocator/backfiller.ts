@@ -79,7 +79,9 @@ export class Backfiller {
 
   /** A victim's resources go to the role below its guarantee, not to an older reservation. */
   onPreempted({ pool }: Allocation): void {
-    this.deps.reservations.remove(({ plan }) => plan.claims.has(pool));
+    this.deps.reservations.remove(
+      ({ plan, demand }) => plan.claims.has(pool) || demand.fitsWhenFree(pool),
+    );
   }
 
   onEnqueued(entry: QueueEntry): void {

@@ -11,6 +11,10 @@ import type { Policy } from '../policies/contract.ts';
 import type { Role } from '../roles/role.ts';
 import { EquivalenceClass, type GetAvailable, getClassKey } from './equivalence-class.ts';
 import { QueueEntry, RequestGroup, RequestQueue } from './request-queue.ts';
+import { RoleUsers, UserQueue } from './user-queues.ts';
+
+/** Above every priority that a request can have. */
+const NOMINATED_PRIORITY = 2_000_000;
 
 export interface PendingRequestsDeps {
   readonly ledger: Ledger;
@@ -29,6 +33,7 @@ export class PendingRequests {
   readonly queues = new Map<string, RequestQueue>();
   readonly classes = new Map<string, EquivalenceClass>();
   private readonly deps: PendingRequestsDeps;
+  private readonly usersByRole = new Map<Role, RoleUsers>();
   private readonly entries = new Map<RequestId, QueueEntry>();
 
   constructor(deps: PendingRequestsDeps) {
@@ -68,6 +73,7 @@ export class PendingRequests {
     requestClass.groups.delete(group);
     this.deps.onGroupRemoved(group);
     this.count(group, -1);
+    if (--group.userQueue.groupCount === 0) this.removeUserQueue(group.userQueue);
     if (requestClass.groups.size === 0) {
       this.classes.delete(requestClass.key);
       this.deps.candidates.end(requestClass.search);
@@ -76,6 +82,21 @@ export class PendingRequests {
     this.queues.delete(getQueueKey(request.frameworkId, request.role));
     this.deps.onQueueRemoved(queue);
     this.deps.ledger.releaseAccount(queue.account);
+  }
+
+  /** Moves the group's first requests to the head of its queue. */
+  nominate(group: RequestGroup, count: number): void {
+    const requests: PendingRequest[] = [];
+    for (let entry = group.first; entry && requests.length < count; entry = group.first) {
+      requests.push(entry.request);
+      group.remove(entry);
+    }
+    for (const request of requests) {
+      const entry = new QueueEntry(request, group, NOMINATED_PRIORITY);
+      this.entries.set(request.requestId, entry);
+      group.add(entry);
+    }
+    group.queue.refresh(group);
   }
 
   /**
@@ -103,7 +124,10 @@ export class PendingRequests {
     let queue = this.queues.get(key);
     if (queue === undefined) {
       const { ledger, policy } = this.deps;
-      queue = new RequestQueue(ledger.acquireAccount(frameworkId, role), policy());
+      const account = ledger.acquireAccount(frameworkId, role);
+      const roleUsers = this.usersByRole.get(account.role) ?? new RoleUsers(policy());
+      this.usersByRole.set(account.role, roleUsers);
+      queue = new RequestQueue(account, roleUsers);
       this.queues.set(key, queue);
     }
     return queue;
@@ -128,12 +152,34 @@ export class PendingRequests {
     const key = `${user} ${requestClass.key}`;
     let group = queue.groups.get(key);
     if (group === undefined) {
-      group = new RequestGroup(queue, requestClass, key, user);
+      group = new RequestGroup(this.getOrCreateUserQueue(queue, user), requestClass, key);
+      group.userQueue.groupCount += 1;
       queue.groups.set(key, group);
       requestClass.groups.add(group);
       this.count(group, 1);
     }
     return group;
+  }
+
+  private getOrCreateUserQueue(queue: RequestQueue, user: string): UserQueue {
+    let userQueue = queue.users.get(user);
+    if (userQueue === undefined) {
+      userQueue = new UserQueue(queue, user, this.deps.ledger.fairShare);
+      queue.users.set(user, userQueue);
+      if (userQueue.usage.queues.length === 1) queue.roleUsers.count += 1;
+    }
+    return userQueue;
+  }
+
+  private removeUserQueue(userQueue: UserQueue): void {
+    const { queue, usage } = userQueue;
+    const { roleUsers } = queue;
+    queue.users.delete(usage.user);
+    this.deps.ledger.fairShare.removeQueue(usage, userQueue);
+    userQueue.invalidate();
+    roleUsers.flush();
+    if (usage.queues.length === 0) roleUsers.count -= 1;
+    if (roleUsers.count === 0) this.usersByRole.delete(queue.account.role);
   }
 
   private count({ queue, user }: RequestGroup, change: 1 | -1): void {

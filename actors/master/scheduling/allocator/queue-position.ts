@@ -1,9 +1,10 @@
-/** Computes the queue position of a pending request, for `explain`. */
+/** The order of pending requests across queues, and the queue position of one, for `explain`. */
 
 import type { PendingRequest } from '../placement/request.ts';
-import { byPriority, isBefore, isLess, type Policy } from '../policies/contract.ts';
+import { isBefore, isLess, type Policy, type Queued } from '../policies/contract.ts';
 import { Heap } from './heap.ts';
 import type { QueueEntry, RequestGroup, RequestQueue } from './request-queue.ts';
+import { isFairer, type ProjectedEntry, projectOrder } from './user-queues.ts';
 
 const LISTED_MAX = 5;
 
@@ -14,13 +15,22 @@ export interface QueuePosition {
 }
 
 export function isServedBefore(policy: Policy, a: QueueEntry, b: QueueEntry): boolean {
-  const [ofA, ofB] = [a.group.queue.account, b.group.queue.account];
-  return ofA === ofB ? policy.isEarlier(a, b) : isBefore(policy, [ofA, a], [ofB, b]);
+  const [ofA, ofB] = [a.group.queue, b.group.queue];
+  if (getScope(policy, ofA) !== getScope(policy, ofB))
+    return isBefore(policy, [ofA.account, a], [ofB.account, b]);
+  return a.group.user === b.group.user
+    ? policy.isEarlier(a, b)
+    : isFairer(policy, a, a.load, b, b.load);
+}
+
+/** Queues with the same scope are ordered by fair share, and others by the policy's ranks. */
+function getScope(policy: Policy, queue: RequestQueue): object {
+  return queue.roleUsers.isShared && policy.ranksFrameworks !== true ? queue.roleUsers : queue;
 }
 
 /**
  * Under a policy that ranks roles, each placement changes the ranks, so only the head of another
- * queue is certain to come first. Takes time linear in the number of pending requests.
+ * queue is certain to come first. Takes time about linear in the number of pending requests.
  */
 export function computeQueuePosition(
   entry: QueueEntry,
@@ -29,26 +39,32 @@ export function computeQueuePosition(
   isEligible: (group: RequestGroup) => boolean,
 ): QueuePosition {
   const own = entry.group.queue;
-  const rank = policy.rankQueue(own.account, entry);
+  const ownScope = getScope(policy, own);
+  const scopes = Map.groupBy(queues, (queue) => getScope(policy, queue));
+  const listGroups = (scope: object) =>
+    scopes.get(scope)!.flatMap(({ groups }) => [...groups.values()]);
+  const isCounted = (group: RequestGroup) => group === entry.group || isEligible(group);
+  const ahead = countAheadInScope(entry, policy, listGroups(ownScope).filter(isCounted));
+  const { heads, turn } = ahead;
+  let { count } = ahead;
+  const rank = policy.rankQueue(own.account, withoutTurn(turn));
   const inOrder = (a: QueueEntry, b: QueueEntry) => (isServedBefore(policy, a, b) ? -1 : 1);
-  const heads: QueueEntry[] = [];
-  let count = 0;
-  for (const queue of queues) {
-    const earlier = [...queue.groups.values()]
-      .filter((group) => isServedBefore(policy, group.first!, entry))
-      .filter((group) => group === entry.group || isEligible(group))
+  for (const scope of scopes.keys()) {
+    if (scope === ownScope) continue;
+    const isAhead = (other: QueueEntry) =>
+      policy.rankRole === undefined
+        ? isLess(policy.rankQueue(other.group.queue.account, withoutTurn(other)), rank)
+        : isServedBefore(policy, other, entry);
+    const earlier = listGroups(scope)
+      .filter((group) => isAhead(group.first!) && isEligible(group))
       .map((group) => group.first!)
       .sort(inOrder);
-    if (queue !== own && policy.rankRole !== undefined) {
+    if (policy.rankRole !== undefined) {
       count += Math.min(1, earlier.length);
       heads.push(...earlier.slice(0, 1));
       continue;
     }
     heads.push(...earlier.slice(0, LISTED_MAX));
-    const isAhead = (other: QueueEntry) =>
-      queue === own
-        ? policy.isEarlier(other, entry)
-        : isLess(policy.rankQueue(queue.account, other), rank);
     for (const { group } of earlier)
       for (const other of group.entries()) if (isAhead(other)) count++;
   }
@@ -56,17 +72,47 @@ export function computeQueuePosition(
   return { count, first: first.map(({ request }) => request) };
 }
 
-/** Lazily merges the groups' requests into the policy's current order. */
+/** `heads` are the first requests of the groups that are ahead. */
+function countAheadInScope(entry: QueueEntry, policy: Policy, groups: readonly RequestGroup[]) {
+  const heads: QueueEntry[] = [];
+  let count = 0;
+  const add = (other: QueueEntry) => {
+    count += 1;
+    if (other === other.group.first) heads.push(other);
+  };
+  if (entry.group.queue.roleUsers.isShared)
+    for (const next of projectOrder(groups, policy)) {
+      if (next.entry === entry) return { count, heads, turn: next.turn };
+      add(next.entry);
+    }
+  // One user's requests need no sorting.
+  for (const group of groups)
+    if (policy.isEarlier(group.first!, entry))
+      for (const other of group.entries()) if (policy.isEarlier(other, entry)) add(other);
+  return { count, heads, turn: entry };
+}
+
+function withoutTurn({ priority, order, share }: Queued): Queued {
+  return { priority, order, share };
+}
+
+/** Lazily merges the groups' requests into the order in which they would start if no task ended. */
 export function* listInOrder(
   groups: Iterable<RequestGroup>,
   policy: Policy,
 ): Generator<QueueEntry> {
-  // Each list is reversed, so that its next entry is the last.
-  const lists = new Heap<QueueEntry[]>((a, b) => isServedBefore(policy, a.at(-1)!, b.at(-1)!));
-  for (const group of groups)
-    lists.push([...group.entries()].sort((a, b) => (byPriority(a, b) ? 1 : -1)));
-  for (let list = lists.pop(); list !== undefined; list = lists.pop()) {
-    yield list.pop()!;
-    if (list.length > 0) lists.push(list);
+  type Cursor = { readonly next: ProjectedEntry; readonly rest: Iterator<ProjectedEntry> };
+  const toRanked = ({ next: { turn } }: Cursor) =>
+    [turn.group.queue.account, withoutTurn(turn)] as const;
+  const cursors = new Heap<Cursor>((a, b) => isBefore(policy, toRanked(a), toRanked(b)));
+  const advance = (rest: Cursor['rest']) => {
+    const { done, value } = rest.next();
+    if (done !== true) cursors.push({ next: value, rest });
+  };
+  for (const own of Map.groupBy(groups, ({ queue }) => getScope(policy, queue)).values())
+    advance(projectOrder(own, policy));
+  for (let cursor = cursors.pop(); cursor !== undefined; cursor = cursors.pop()) {
+    yield cursor.next.entry;
+    advance(cursor.rest);
   }
 }

@@ -1,15 +1,17 @@
 /**
  * The queue of one framework's pending requests in one role. Equivalent requests of one user form a
  * group: they fit on the same agents and are subject to the same quotas, so only a group's first
- * request needs to be examined.
+ * request needs to be examined. user-queues.ts orders the groups.
  */
 
+import type { IndexedHeap } from '../fair-share/indexed-heap.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import type { Policy, Queued } from '../policies/contract.ts';
 import { byPriority } from '../policies/contract.ts';
 import type { Account, Role } from '../roles/role.ts';
 import type { EquivalenceClass } from './equivalence-class.ts';
 import { Heap } from './heap.ts';
+import type { RoleUsers, UserQueue } from './user-queues.ts';
 
 export class QueueEntry implements Queued {
   readonly request: PendingRequest;
@@ -19,20 +21,31 @@ export class QueueEntry implements Queued {
   /** The request was placed or withdrawn. */
   isRemoved = false;
 
-  constructor(request: PendingRequest, group: RequestGroup) {
+  constructor(request: PendingRequest, group: RequestGroup, priority = request.priority) {
     this.request = request;
     this.group = group;
-    this.priority = request.priority;
+    this.priority = priority;
     this.order = request.order;
   }
 
   get share(): number {
     return this.group.requestClass.share;
   }
+
+  get load(): number {
+    const { queue, userQueue } = this.group;
+    return queue.roleUsers.isShared ? userQueue.usage.load : 0;
+  }
+
+  get turn(): QueueEntry | undefined {
+    const { queue } = this.group;
+    return queue.roleUsers.isShared && queue.first === this ? queue.roleUsers.turn : undefined;
+  }
 }
 
 export class RequestGroup {
   readonly queue: RequestQueue;
+  readonly userQueue: UserQueue;
   readonly requestClass: EquivalenceClass;
   /** Unique within the queue. */
   readonly key: string;
@@ -43,15 +56,16 @@ export class RequestGroup {
   mayUseReserved = true;
   /** The role whose quota blocks the group. */
   blockedBy: Role | undefined;
-  /** The group's entry in the queue's heap. */
+  /** The group's entry in the heap of its user's queue. */
   queued: QueueEntry | undefined;
   private heap = new Heap<QueueEntry>(byPriority);
 
-  constructor(queue: RequestQueue, requestClass: EquivalenceClass, key: string, user: string) {
-    this.queue = queue;
+  constructor(userQueue: UserQueue, requestClass: EquivalenceClass, key: string) {
+    this.queue = userQueue.queue;
+    this.userQueue = userQueue;
     this.requestClass = requestClass;
     this.key = key;
-    this.user = user;
+    this.user = userQueue.usage.user;
   }
 
   get first(): QueueEntry | undefined {
@@ -90,49 +104,46 @@ export class RequestGroup {
 export class RequestQueue {
   readonly account: Account;
   readonly groups = new Map<string, RequestGroup>();
+  readonly users = new Map<string, UserQueue>();
+  readonly roleUsers: RoleUsers;
+  /** The users who have a request that is not known to be blocked. */
+  readonly byLoad: IndexedHeap<UserQueue>;
   generation = 0;
-  /** The first entry of each group that was ready when it was pushed. Entries may be stale. */
-  private ready: Heap<QueueEntry>;
-  /** Cached head of the queue, which the policies read very often. */
-  private cachedFirst: QueueEntry | undefined;
+  /** Whether its framework is active. Use `setActive`. */
+  isActive = false;
 
-  constructor(account: Account, policy: Policy) {
+  constructor(account: Account, roleUsers: RoleUsers) {
     this.account = account;
-    this.ready = new Heap<QueueEntry>(policy.isEarlier);
+    this.roleUsers = roleUsers;
+    this.byLoad = roleUsers.createHeap();
   }
 
   /** Undefined if no request can be placed now. */
   get first(): QueueEntry | undefined {
-    const { cachedFirst } = this;
-    if (cachedFirst === undefined || cachedFirst.isRemoved || !cachedFirst.group.isReady)
-      this.cachedFirst = this.find();
-    return this.cachedFirst;
+    return this.roleUsers.findFirst(this.byLoad);
   }
 
-  private find(): QueueEntry | undefined {
-    const { ready } = this;
-    for (let entry = ready.first; entry !== undefined; entry = ready.first) {
-      const { group } = entry;
-      if (group.isReady && group.first === entry) return entry;
-      ready.pop();
-      if (group.queued === entry) group.queued = undefined;
-    }
-    return undefined;
+  setActive(isActive: boolean): void {
+    if (this.isActive === isActive) return;
+    this.isActive = isActive;
+    for (const userQueue of this.users.values()) userQueue.invalidate();
   }
 
   /** Call when the group has become ready or its first entry has changed. */
   refresh(group: RequestGroup): void {
     const first = group.isReady ? group.first : undefined;
-    if (first === undefined || group.queued === first) return;
+    if (first === undefined) return;
+    if (group.queued !== first) group.userQueue.push(first);
     group.queued = first;
-    this.cachedFirst = undefined;
-    this.ready.push(first);
   }
 
-  /** Rebuilds the heap in the policy's order. */
+  /** Rebuilds the heaps in the policy's order. Call it for all queues of the role. */
   reorder(policy: Policy): void {
-    this.ready = new Heap<QueueEntry>(policy.isEarlier);
-    this.cachedFirst = undefined;
+    this.roleUsers.policy = policy;
+    for (const userQueue of this.users.values()) {
+      this.roleUsers.withdraw(userQueue);
+      userQueue.clear(policy);
+    }
     for (const group of this.groups.values()) {
       group.queued = undefined;
       this.refresh(group);

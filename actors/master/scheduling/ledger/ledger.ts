@@ -22,6 +22,7 @@ import {
   type Resources,
   subtractResources,
 } from '../../../../protocol/resources/resources.ts';
+import { FairShare } from '../fair-share/fair-share.ts';
 import type { Account, Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
 import {
@@ -63,11 +64,12 @@ export interface LedgerListener {
 
 export class Ledger {
   readonly roles: Roles;
+  readonly fairShare: FairShare;
   readonly reservations = new Reservations();
   listener: LedgerListener | undefined;
   /** Keyed by agent id for unreserved resources, and by agent id and reservation otherwise. */
   private readonly pools = new Map<string, MutablePool>();
-  private readonly totals = new AllocationTotals(() => this.allocations());
+  private readonly totals: AllocationTotals;
   /** Pools that have changed since the last consistency check. */
   private readonly changed = new Set<MutablePool>();
   /** Sequence counter for accounts and allocations. */
@@ -80,6 +82,8 @@ export class Ledger {
 
   constructor(roles: Roles) {
     this.roles = roles;
+    this.fairShare = new FairShare(roles);
+    this.totals = new AllocationTotals(() => this.allocations(), this.fairShare);
   }
 
   /** Returns the agent's unreserved pool. */

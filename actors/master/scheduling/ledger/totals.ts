@@ -7,6 +7,7 @@ import {
   type Tally,
   tally,
 } from '../../../../protocol/resources/quantities.ts';
+import type { FairShare } from '../fair-share/fair-share.ts';
 import type { Role } from '../roles/role.ts';
 import type { Allocation, ResourcePool } from './allocation.ts';
 
@@ -25,8 +26,10 @@ export class AllocationTotals {
   /** Maintained only for roles for which it has been requested. */
   private readonly byUser = new Map<Role, Map<string, Tally>>();
   private readonly all: () => Iterable<Allocation>;
+  private readonly fairShare: FairShare;
 
-  constructor(all: () => Iterable<Allocation>) {
+  constructor(all: () => Iterable<Allocation>, fairShare: FairShare) {
+    this.fairShare = fairShare;
     this.all = all;
   }
 
@@ -59,6 +62,7 @@ export class AllocationTotals {
     const { role } = account;
     account.allocated.change(quantities, sign);
     role.own.change(quantities, sign);
+    this.fairShare.count(role.name, user, quantities, sign);
     for (const above of role.path) above.allocated.change(quantities, sign);
     if (this.byUser.size > 0) this.countForUser(role, user, quantities, sign);
     this.countTasks(allocation, sign * attempts);
@@ -94,8 +98,10 @@ export class AllocationTotals {
   merge(into: Allocation, other: Allocation): void {
     this.countTasks(other, -other.attempts);
     this.countTasks(into, other.attempts);
-    if (this.byUser.size === 0) return;
     const { role } = into.account;
+    this.fairShare.count(role.name, other.user, other.quantities, -1);
+    this.fairShare.count(role.name, into.user, other.quantities, 1);
+    if (this.byUser.size === 0) return;
     this.countForUser(role, other.user, other.quantities, -1);
     this.countForUser(role, into.user, other.quantities, 1);
   }

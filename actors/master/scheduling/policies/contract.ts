@@ -14,6 +14,10 @@ export interface Queued {
   readonly order: number;
   /** The dominant share of the cluster that it needs. */
   readonly share: number;
+  /** If several users wait in its role: the request whose place it takes towards other roles. */
+  readonly turn?: Queued | undefined;
+  /** If several users wait in its role: its user's fair-share load. The lowest goes first. */
+  readonly load?: number;
 }
 
 /** A sort key, compared lexicographically. The lowest is served first. */
@@ -27,6 +31,10 @@ export interface Policy {
    * The order within a queue depends on the cluster's size, so it changes when agents come or go.
    */
   readonly dependsOnShares: boolean;
+  /** Disables fair share between the users of a role. */
+  readonly ignoresUsers?: boolean;
+  /** The frameworks of a role are ranked by the policy, and only their own users by fair share. */
+  readonly ranksFrameworks?: true;
   /** The unused part of a role's guarantee is not allocated to other roles. */
   readonly keepsHeadroom?: true;
   /**
@@ -42,7 +50,7 @@ export interface Policy {
   rankQueue(account: Account, next: Queued): Rank;
   /** Whether the role has less than its guarantee. Undefined if the policy has no guarantees. */
   readonly isBelowGuarantee?: (role: Role) => boolean;
-  /** Orders two entries of one queue. */
+  /** Orders two entries of one user in one queue. */
   isEarlier(a: Queued, b: Queued): boolean;
   /** Called for each placed entry. */
   onServed(entry: Queued): void;

@@ -18,6 +18,7 @@ export function drf({ roles }: PolicyDeps): Policy {
     isStrict: false,
     dependsOnShares: false,
     keepsHeadroom: true,
+    ranksFrameworks: true,
     rankRole: (role, allocated) => {
       const isOwn = allocated === role.own;
       const share = getShare(allocated, isOwn ? 1 : role.settings.weight);

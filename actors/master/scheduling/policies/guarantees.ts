@@ -1,8 +1,13 @@
 /** How each policy interprets role guarantees, for preemption. */
-import { dominantShare, type Quantities } from '../../../../protocol/resources/quantities.ts';
+import {
+  dominantShare,
+  findExceeded,
+  isNothing,
+  type Quantities,
+} from '../../../../protocol/resources/quantities.ts';
 import type { Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
-import { computeFraction } from './capacity.ts';
+import { computeFraction, getComparedPart, getGuaranteedPart } from './capacity.ts';
 import { type PolicyName, roundShare } from './contract.ts';
 import { isBelowGuarantee } from './drf.ts';
 
@@ -16,6 +21,22 @@ export interface Guarantees {
   readonly onlyOffers: boolean;
 }
 
+/** Whether the guarantee applies to `part`, and includes all of `held`, to which `part` belongs. */
+export function isWithinGuarantee(
+  roles: Roles,
+  role: Role,
+  held: Quantities,
+  part: Quantities,
+): boolean {
+  const guarantee = roles.getGuarantee(role);
+  const counted = getGuaranteedPart(roles, role, held);
+  return (
+    !isNothing(getGuaranteedPart(roles, role, part)) &&
+    roundShare(computeFraction(counted, guarantee)) <= 1 &&
+    (counted === held || findExceeded({}, counted, guarantee) === undefined)
+  );
+}
+
 export const guaranteesByPolicy: Readonly<
   Record<PolicyName, ((roles: Roles) => Guarantees) | undefined>
 > = {
@@ -23,7 +44,9 @@ export const guaranteesByPolicy: Readonly<
   lrf: undefined,
   capacity: (roles) => {
     const getUsage = (role: Role, allocated: Quantities) =>
-      roundShare(computeFraction(allocated, roles.getGuarantee(role)));
+      roundShare(
+        computeFraction(getComparedPart(roles, role, allocated), roles.getGuarantee(role)),
+      );
     return {
       isBelow: (role, allocated) => getUsage(role, allocated) < 1,
       hasGuarantee: () => true,

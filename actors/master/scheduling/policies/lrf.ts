@@ -18,10 +18,13 @@ export function lrf(): Policy {
     isStrict: false,
     dependsOnShares: true,
     // Offer-based frameworks can tie; then the one with fewer allocations goes first.
-    rankQueue: ({ allocated }, next) =>
-      isStarved(next)
-        ? [0, next.order, allocated.allocationCount]
-        : [1, next.share, -next.priority, next.order, allocated.allocationCount],
+    rankQueue: ({ allocated }, next) => {
+      const { turn = next, priority, load = 0, order } = next;
+      const { allocationCount } = allocated;
+      return isStarved(turn)
+        ? [0, turn.order, -priority, load, order, allocationCount]
+        : [1, turn.share, -turn.priority, turn.order, -priority, load, order, allocationCount];
+    },
     // The same order without allocating rank arrays: a request that is too large stays queued and
     // is compared with every new one.
     isEarlier: (a, b) => {

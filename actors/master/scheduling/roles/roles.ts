@@ -9,7 +9,13 @@ import {
   tally,
 } from '../../../../protocol/resources/quantities.ts';
 import { DEFAULT_ROLE, validateRoleName } from '../../../../protocol/resources/role-names.ts';
-import { DEFAULT_SETTINGS, type Quota, Role, type RoleSettings } from './role.ts';
+import {
+  type AllocationTotal,
+  DEFAULT_SETTINGS,
+  type Quota,
+  Role,
+  type RoleSettings,
+} from './role.ts';
 
 export class Roles {
   readonly root = new Role('', undefined);
@@ -23,6 +29,11 @@ export class Roles {
   smallest: Quantities = {};
   /** Roles whose effective quota depends on the cluster's size. */
   readonly relative = new Set<Role>();
+  /**
+   * The totals of the roles for which tasks are being preempted, and of their ancestors. They are
+   * served first: the victim's role might otherwise take the resources again and be preempted again.
+   */
+  reclaiming: ReadonlySet<AllocationTotal> = new Set();
   private readonly usable: Tally = tally();
   /** Cache of effective guarantees for the current version. */
   private readonly guarantees = new Map<Role, Quantities>();

@@ -13,6 +13,8 @@ const createUserLimit = (factor: number, partMin: number) => ({
 /** Tasks of one cpu, each user's all at once, in a role that has half of 16 cpus. */
 function placed(factor: number, partMin: number, requested: object) {
   const master = new SmallMaster('capacity');
+  // Fair share would hide the limits, by dividing the role evenly.
+  master.allocator.usePolicy({ ...master.policy('capacity'), ignoresUsers: true });
   master.roles.set('r', createUserLimit(factor, partMin));
   for (const [user, count] of Object.entries(requested))
     for (let index = 0; index < count; index++)

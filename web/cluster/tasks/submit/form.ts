@@ -86,7 +86,12 @@ export const advancedFields: readonly Field[] = [
     ...asNumber,
   },
   { path: 'retry.attempts', label: 'Attempts', hint: 'Maximum; default: 1', ...asNumber },
-  { path: 'priority', label: 'Priority', hint: 'Higher runs first within the role', ...asNumber },
+  {
+    path: 'priority',
+    label: 'Priority',
+    hint: 'Higher runs first; above 0 only for managers',
+    ...asNumber,
+  },
   {
     path: 'dependsOn',
     label: 'Depends on',

@@ -166,7 +166,7 @@ export function conformsToPolicy(name: PolicyName, isStrict = false): void {
       const of = (id: string, user: string) =>
         createRequest(id, { cpus: 0.1 }, { role: 'r', user });
       master.enqueue(of('u1', 'u'), of('u2', 'u'), of('u3', 'u'), of('v1', 'v'), of('v2', 'v'));
-      expect(master.placed()).toEqual(['u1', 'u2', 'v1']);
+      expect(master.placed().toSorted()).toEqual(['u1', 'u2', 'v1']);
       master.end('u1');
       expect(master.placed()).toHaveLength(1);
     });

@@ -1,11 +1,9 @@
 /**
- * Preemption: selects the allocations to revoke so that a request of a role below its guarantee can
- * run. Outstanding offers are revoked first, then tasks of roles above their guarantee, ordered by
- * lowest role priority, largest excess, lowest request priority, newest framework and newest task.
- * No role is pushed below its guarantee, and only as much is revoked as lets the request run.
- *
- * Under DRF, as in Mesos, only offers are revoked, and only for explicit guarantees. `fcfs` and
- * `lrf` have no guarantees.
+ * Plans preemptions. Normally a role loses only what leaves it its guarantee. That alone would let
+ * one large task keep another role's guarantee forever. So as a last resort, a request that lies
+ * wholly within an explicit guarantee is *entitled* to more: to any allocation of a role that holds
+ * more than its guarantee, or that has no explicit one. The victim cannot retaliate, because what
+ * lies within a guarantee is never revoked.
  */
 
 import { resolveDefaults } from '../../../../protocol/resources/defaults.ts';
@@ -16,14 +14,15 @@ import {
   type Quantities,
   subtract,
   type Tally,
+  times,
   toQuantities,
 } from '../../../../protocol/resources/quantities.ts';
 import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';
 import { SINGLE_RANK } from '../placement/gang.ts';
 import type { PendingRequest } from '../placement/request.ts';
-import { isLess, type PolicyName, type Rank } from '../policies/contract.ts';
-import { type Guarantees, guaranteesByPolicy } from '../policies/guarantees.ts';
-import type { Role } from '../roles/role.ts';
+import { isLess, type Rank } from '../policies/contract.ts';
+import { type Guarantees, isWithinGuarantee } from '../policies/guarantees.ts';
+import type { AllocationTotal, Role } from '../roles/role.ts';
 
 /** A demand that is blocked only by a lack of free resources. */
 export interface BlockedDemand {
@@ -34,47 +33,8 @@ export interface BlockedDemand {
   readonly count: number;
   /** Whether the request could run on the agent if enough were free. */
   readonly isFeasible: (pool: ResourcePool) => boolean;
-}
-
-export interface PreemptionInput {
-  readonly ledger: Ledger;
-  readonly policy: PolicyName;
-  readonly demands: Iterable<BlockedDemand>;
-  /** Allocations of tasks that are already being killed. They count as free. */
-  readonly ending?: Iterable<Allocation>;
-}
-
-/**
- * Returns the allocations to revoke. Call again once they are released and reallocated, since there
- * may be more.
- */
-export function selectVictims({
-  ledger,
-  policy,
-  demands,
-  ending = [],
-}: PreemptionInput): readonly Allocation[] {
-  const guarantees = guaranteesByPolicy[policy]?.(ledger.roles);
-  if (guarantees === undefined) return [];
-  const plan = new PreemptionPlan(ledger, guarantees);
-  for (const allocation of ending) plan.confirmVictim(allocation);
-  const found: Allocation[] = [];
-  const waiting = [...demands]
-    .filter(({ role }) => plan.isStarved(role.path))
-    .map((demand) => ({ demand, left: demand.count }));
-  while (plan.examined < EXAMINED_MAX) {
-    const next = findMin(waiting, ({ demand, left }) =>
-      left > 0 && plan.isStarved(demand.role.path) ? plan.rankDemand(demand) : undefined,
-    );
-    if (next === undefined) break;
-    const victims = plan.serve(next.demand);
-    if (victims === undefined) next.left = 0;
-    else {
-      next.left -= 1;
-      found.push(...victims);
-    }
-  }
-  return found;
+  /** Lets this many of the requests go before all others of their queue. */
+  readonly nominate?: (count: number) => void;
 }
 
 /** The planned placement of one rank, and its victims. */
@@ -85,9 +45,12 @@ interface PlannedRank {
 }
 
 /** A simulation of the ledger after all planned preemptions and placements. */
-class PreemptionPlan {
+export class PreemptionPlan {
+  /** See `Roles.reclaiming`. */
+  readonly reclaiming = new Set<AllocationTotal>();
   /** Number of allocations examined, which bounds the cost of one call. */
-  examined = 0;
+  private examined = 0;
+  private isLastResort = false;
   private readonly ledger: Ledger;
   private readonly guarantees: Guarantees;
   private readonly ended = new Set<Allocation>();
@@ -102,12 +65,28 @@ class PreemptionPlan {
     this.guarantees = guarantees;
   }
 
+  /** The last resort has a budget of its own, since the first search may use up all of its. */
+  get isOverBudget(): boolean {
+    return this.examined >= (this.isLastResort ? 2 : 1) * EXAMINED_MAX;
+  }
+
   /**
-   * Whether the role or an ancestor is below its guarantee, as are all roles with a guarantee
-   * between the two.
+   * Whether the demand is entitled, or its role or an ancestor is below its guarantee, as are all
+   * roles with a guarantee between the two.
    */
-  isStarved(path: readonly Role[]): boolean {
-    return path.some((_, index) => this.isStarvedFrom(path.slice(index)));
+  hasClaim(demand: BlockedDemand): boolean {
+    const { path } = demand.role;
+    return (
+      path.some((_, index) => this.isStarvedFrom(path.slice(index))) || this.isEntitled(demand)
+    );
+  }
+
+  isEntitled(demand: BlockedDemand): boolean {
+    const { request } = demand;
+    const { path } = demand.role;
+    if (!path.some(hasExplicitGuarantee)) return false;
+    const need = request && times(toQuantities(request.resources), request.gang?.ranks ?? 1);
+    return path.some((_, index) => this.isEntitledFrom(path.slice(index), need));
   }
 
   rankDemand({ role, request }: BlockedDemand): Rank {
@@ -123,6 +102,19 @@ class PreemptionPlan {
    * fit.
    */
   serve(demand: BlockedDemand): readonly Allocation[] | undefined {
+    let victims = this.serveRanks(demand);
+    if (victims === undefined && this.isEntitled(demand)) {
+      this.isLastResort = true;
+      victims = this.serveRanks(demand);
+      this.isLastResort = false;
+    }
+    if (victims === undefined) return undefined;
+    this.reclaiming.add(demand.role.own);
+    for (const { allocated } of demand.role.path) this.reclaiming.add(allocated);
+    return victims;
+  }
+
+  private serveRanks(demand: BlockedDemand): readonly Allocation[] | undefined {
     const { ranks, perAgent } = demand.request?.gang ?? SINGLE_RANK;
     if (ranks === 1) return this.serveRank(demand)?.victims;
     const served: PlannedRank[] = [];
@@ -158,7 +150,7 @@ class PreemptionPlan {
     }
     const found: { pool: ResourcePool; victims: readonly Allocation[]; rank: Rank }[] = [];
     for (const pool of this.ledger.all()) {
-      if (this.examined >= EXAMINED_MAX || found.length === COMPARED_MAX) break;
+      if (this.isOverBudget || found.length === COMPARED_MAX) break;
       if (!demand.isFeasible(pool)) continue;
       const victims = this.findVictims(pool, role, needOn(pool));
       if (victims !== undefined) found.push({ pool, victims, rank: this.rankVictims(victims) });
@@ -197,7 +189,9 @@ class PreemptionPlan {
     const { onlyOffers } = this.guarantees;
     const candidates = [...pool.allocations]
       .filter((allocation) => isOffer(allocation) || (!onlyOffers && need !== undefined))
-      .filter((allocation) => !this.ended.has(allocation) && this.isPreemptible(allocation, role))
+      .filter(
+        (allocation) => !this.ended.has(allocation) && this.isPreemptible(allocation, role, need),
+      )
       .map((allocation) => ({ allocation, rank: this.rankVictim(allocation) }))
       .sort((a, b) => (isLess(a.rank, b.rank) ? -1 : 1));
     if (need === undefined)
@@ -210,7 +204,7 @@ class PreemptionPlan {
     const { clusterTotal } = this.ledger.roles;
     const getShare = ({ quantities }: Allocation) => dominantShare(quantities, clusterTotal);
     allocations.sort((a, b) => getShare(b) - getShare(a));
-    for (; allocations.length > 0 && this.examined < EXAMINED_MAX; allocations.shift()) {
+    for (; allocations.length > 0 && !this.isOverBudget; allocations.shift()) {
       this.examined += allocations.length;
       const others = this.findVictimsAmong(allocations, pool, role, need);
       if (others !== 'spared') return others;
@@ -232,7 +226,7 @@ class PreemptionPlan {
     let isSpared = false;
     for (const allocation of allocations) {
       if (this.fits(pool, role, need)) break;
-      if (!this.isPreemptible(allocation, role)) {
+      if (!this.isPreemptible(allocation, role, need)) {
         isSpared = true;
         continue;
       }
@@ -253,18 +247,43 @@ class PreemptionPlan {
   }
 
   /**
-   * Whether the allocation may be revoked for `role`: below the two roles' common ancestor, `role`
-   * must be under its guarantee and the victim's role must not fall under its own.
+   * Whether the allocation may be revoked for `role`. Only the roles below the two roles' common
+   * ancestor are compared. `need` is undefined for an offer-based framework.
    */
-  private isPreemptible({ account, quantities }: Allocation, role: Role): boolean {
+  private isPreemptible(
+    { account, quantities }: Allocation,
+    role: Role,
+    need: Quantities | undefined,
+  ): boolean {
     const { path } = account.role;
     let common = 0;
     while (common < path.length && path[common] === role.path[common]) common++;
-    if (!this.isStarvedFrom(role.path.slice(common))) return false;
-    return path.slice(common).every((above) => {
-      const left = { ...this.getAllocated(above) };
+    const [claimants, losers] = [role.path.slice(common), path.slice(common)];
+    const isProtected = (loser: Role) =>
+      this.guarantees.hasGuarantee(loser) &&
+      isWithinGuarantee(this.ledger.roles, loser, this.getAllocated(loser), quantities);
+    if (this.isLastResort) {
+      if (!this.isEntitledFrom(claimants, need)) return false;
+      const isOutranked = hasExplicitGuarantee(claimants[0]!) && !losers.some(hasExplicitGuarantee);
+      // An offer has no fixed size, so two roles with guarantees would take it from each other.
+      return isOutranked || (need !== undefined && !losers.some(isProtected));
+    }
+    if (!this.isStarvedFrom(claimants)) return false;
+    return losers.every((loser) => {
+      const left = { ...this.getAllocated(loser) };
       subtract(left, quantities);
-      return !this.guarantees.isBelow(above, left);
+      return !this.guarantees.isBelow(loser, left) && !isProtected(loser);
+    });
+  }
+
+  private isEntitledFrom(path: readonly Role[], need: Quantities | undefined): boolean {
+    if (!path.some(hasExplicitGuarantee)) return false;
+    if (need === undefined) return this.isStarvedFrom(path);
+    return path.every((role) => {
+      if (!this.guarantees.hasGuarantee(role)) return true;
+      const held = { ...this.getAllocated(role) };
+      add(held, need);
+      return isWithinGuarantee(this.ledger.roles, role, held, need);
     });
   }
 
@@ -354,11 +373,15 @@ const COMPARED_MAX = 64;
 /** Maximum number of allocations that one call examines, which takes a few milliseconds. */
 const EXAMINED_MAX = 20_000;
 
-function isOffer({ attempts }: Allocation): boolean {
+function hasExplicitGuarantee({ settings }: Role): boolean {
+  return settings.guarantee !== undefined;
+}
+
+export function isOffer({ attempts }: Allocation): boolean {
   return attempts === 0;
 }
 
-function findMin<Item>(
+export function findMin<Item>(
   items: Iterable<Item>,
   getRank: (item: Item) => Rank | undefined,
 ): Item | undefined {

@@ -5,14 +5,14 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { RequestId } from '../../../../protocol/core/ids.ts';
-import { subtract, toQuantities } from '../../../../protocol/resources/quantities.ts';
+import { fromAmounts, subtract, toQuantities } from '../../../../protocol/resources/quantities.ts';
 import { fits } from '../../../../protocol/resources/resources.ts';
+import { createAgent, createRequest, SmallMaster } from '../allocator/testing/small-master.ts';
 import type { Allocation, ResourcePool } from '../ledger/ledger.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import { computeFraction } from '../policies/capacity.ts';
-import { DEFAULT_SETTINGS, type Role } from '../roles/role.ts';
-import { selectVictims } from './preemption.ts';
-import { createAgent, createRequest, SmallMaster } from './testing/small-master.ts';
+import { DEFAULT_SETTINGS, type Quota, type Role } from '../roles/role.ts';
+import { selectVictims } from './victims.ts';
 
 const parts = { a: 0.25, b: 0.25, c: 0.5 } as const;
 
@@ -116,5 +116,51 @@ test('a request within its guarantee waits only if no preemption can satisfy it'
       },
     ),
     { numRuns: 200 },
+  );
+});
+
+test('preemption comes to rest although every victim is queued again', () => {
+  const guarantee = fc.constantFrom<Quota | undefined>(
+    undefined,
+    { fraction: 0.25 },
+    { amounts: fromAmounts({ cpus: 1 }) },
+    { amounts: fromAmounts({ cpus: 2 }) },
+    { amounts: fromAmounts({ mem: 1024 }) },
+  );
+  const task = fc.record({
+    role: fc.constantFrom('a', 'b', 'c', 'c/x'),
+    cpus: fc.integer({ min: 1, max: 4 }),
+    mem: fc.constantFrom(32, 1024, 3072),
+  });
+  fc.assert(
+    fc.property(
+      fc.integer({ min: 1, max: 3 }),
+      fc.record({ a: guarantee, b: guarantee, c: guarantee, 'c/x': guarantee }),
+      fc.array(task, { maxLength: 12, size: 'max' }),
+      (agents, guarantees, tasks) => {
+        const master = new SmallMaster('capacity');
+        const { ledger, allocator, roles } = master;
+        for (const [name, quota] of Object.entries(guarantees))
+          roles.set(name, { ...DEFAULT_SETTINGS, ...(quota && { guarantee: quota }) });
+        for (let number = 0; number < agents; number++) ledger.open(createAgent(`n${number}`));
+        const running = new Map<Allocation, PendingRequest>();
+        const place = () => {
+          for (const { allocation, request } of master.allocate())
+            running.set(allocation, request!);
+          const demands = allocator.listBlockedDemands();
+          return selectVictims({ ledger, policy: 'capacity', demands });
+        };
+        for (const [index, { role, ...resources }] of tasks.entries()) {
+          master.enqueue(createRequest(`t${index}`, resources, { role }));
+          for (let round = 0, victims = place(); victims.length > 0; victims = place()) {
+            expect(++round).toBeLessThan(20);
+            for (const victim of victims) allocator.backfiller.onPreempted(victim);
+            for (const victim of victims) ledger.release(victim);
+            master.enqueue(...victims.map((victim) => running.get(victim)!));
+          }
+        }
+      },
+    ),
+    { numRuns: 500 },
   );
 });

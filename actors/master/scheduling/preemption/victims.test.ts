@@ -3,12 +3,12 @@ import { describe, expect, test } from 'vitest';
 import type { AgentId, FrameworkId } from '../../../../protocol/core/ids.ts';
 import { fromAmounts } from '../../../../protocol/resources/quantities.ts';
 import { NOTHING } from '../../../../protocol/resources/resources.ts';
+import { createAgent, createRequest, SmallMaster } from '../allocator/testing/small-master.ts';
 import type { Allocation } from '../ledger/ledger.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import type { PolicyName } from '../policies/contract.ts';
 import { DEFAULT_SETTINGS, type RoleSettings } from '../roles/role.ts';
-import { selectVictims } from './preemption.ts';
-import { createAgent, createRequest, SmallMaster } from './testing/small-master.ts';
+import { selectVictims } from './victims.ts';
 
 const part = (share: number, more: Partial<RoleSettings> = {}) => ({
   ...DEFAULT_SETTINGS,
@@ -204,7 +204,92 @@ describe('capacity', () => {
   });
 });
 
+const amounts = (named: Record<string, number>) => ({
+  ...DEFAULT_SETTINGS,
+  guarantee: { amounts: fromAmounts(named) },
+});
+
+describe('capacity, with one large task', () => {
+  const large = (role: string, resources = {}) =>
+    createRequest('large', { cpus: 4, mem: 1024, ...resources }, { role });
+  const withLarge = (roles: Readonly<Record<string, RoleSettings>>, resources = {}) => {
+    const world = new World('capacity', roles, 1);
+    world.enqueue(large('lo', resources));
+    expect(world.placed()).toEqual(['large']);
+    return world;
+  };
+
+  test.each([
+    ['no guarantee', { vip: amounts({ cpus: 4 }) }],
+    ['no guarantee, and an unused remainder', { vip: amounts({ cpus: 1 }) }],
+    ['a smaller guarantee', { vip: part(0.25), lo: part(0.75) }],
+  ])('it is preempted if its role has %s, and does not get the room again', (_, roles) => {
+    const world = withLarge(roles);
+    world.waits('vip', 'v', 1);
+    expect(world.preempts()).toEqual(['large']);
+    world.enqueue(large('lo'));
+    expect(world.placed()).toEqual(['v1']);
+    expect(world.preempts()).toEqual([]);
+  });
+
+  test('it is preempted for the memory that a guarantee of cpus needs', () => {
+    const world = withLarge({ vip: amounts({ cpus: 2 }) }, { cpus: 1, mem: 4096 });
+    world.waits('vip', 'v', 1);
+    expect(world.preempts()).toEqual(['large']);
+  });
+
+  test.each([
+    ['no role has a guarantee', {}],
+    ['the request exceeds the guarantee', { vip: amounts({ cpus: 0.5 }), lo: part(0.5) }],
+    ['the guarantee is of another resource', { vip: amounts({ disk: 100 }) }],
+    ['it is within its own guarantee', { vip: amounts({ mem: 2048 }), lo: amounts({ cpus: 4 }) }],
+  ])('it stays if %s', (_, roles) => {
+    const world = withLarge(roles);
+    world.waits('vip', 'v', 1);
+    expect(world.preempts()).toEqual([]);
+  });
+
+  test('it stays if smaller victims suffice', () => {
+    const world = withLarge({ vip: amounts({ cpus: 1 }), lo: part(0.25), other: part(0.25) });
+    world.ledger.open(createAgent('n2'));
+    world.runs('other', 'o', 4);
+    world.waits('vip', 'v', 1);
+    expect(world.preempts()).toEqual(['o4']);
+  });
+});
+
+test('capacity: a guarantee of cpus alone is reclaimed in full, and then kept', () => {
+  const world = new World('capacity', { vip: amounts({ cpus: 4 }) }, 1);
+  world.runs('lo', 'l', 4);
+  world.waits('vip', 'v', 5);
+  expect(world.preempts()).toHaveLength(4);
+  world.enqueue(createRequest('again', {}, { role: 'lo' }));
+  expect(world.placed()).toEqual(['v1', 'v2', 'v3', 'v4']);
+  expect(world.preempts()).toEqual([]);
+});
+
+test.each(['capacity', 'drf'] as const)('%s: one large offer is revoked', (policy) => {
+  const world = new World(policy, {}, 1);
+  const offer = world.offer('lo', 'n1', 4);
+  world.roles.set('vip', amounts({ cpus: 1 }));
+  world.roles.set('lo', amounts({ cpus: 3 }));
+  world.waits('vip', 'v', 1);
+  expect(world.chosen()).toEqual([offer]);
+});
+
 describe('drf', () => {
+  test('revokes just enough offers to keep the guarantee of an idle role free', () => {
+    const world = new World('drf', {}, 4);
+    world.addOfferConsumer('f', 'b');
+    expect(world.allocate(true)).toHaveLength(4);
+    world.roles.set('idle', amounts({ cpus: 6 }));
+    const gone = world.chosen();
+    expect(gone).toHaveLength(2);
+    for (const offer of gone) world.ledger.release(offer);
+    expect(world.allocate(true)[0]!.allocation.resources.cpus).toBe(2);
+    expect(world.chosen()).toEqual([]);
+  });
+
   const guaranteed = {
     a: { ...DEFAULT_SETTINGS, guarantee: { amounts: fromAmounts({ cpus: 4 }) } },
   };

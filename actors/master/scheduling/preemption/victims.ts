@@ -1,0 +1,109 @@
+/**
+ * Preemption: selects the allocations to revoke so that a request of a role below its guarantee can
+ * run. Outstanding offers are revoked first, then tasks of roles above their guarantee, ordered by
+ * lowest role priority, largest excess, lowest request priority, newest framework and newest task.
+ * Only as much is revoked as lets the request run. plan.ts decides what may be revoked.
+ *
+ * Under DRF, as in Mesos, only offers are revoked, and only for explicit guarantees. `fcfs` and
+ * `lrf` have no guarantees.
+ */
+
+import {
+  add,
+  type Quantities,
+  subtract,
+  type Tally,
+  toQuantities,
+} from '../../../../protocol/resources/quantities.ts';
+import type { Allocation, Ledger } from '../ledger/ledger.ts';
+import type { PolicyName } from '../policies/contract.ts';
+import { guaranteesByPolicy } from '../policies/guarantees.ts';
+import type { Role } from '../roles/role.ts';
+import { type BlockedDemand, findMin, isOffer, PreemptionPlan } from './plan.ts';
+
+export interface PreemptionInput {
+  readonly ledger: Ledger;
+  readonly policy: PolicyName;
+  readonly demands: Iterable<BlockedDemand>;
+  /** Allocations of tasks that are already being killed. They count as free. */
+  readonly ending?: Iterable<Allocation>;
+}
+
+/**
+ * Returns the allocations to revoke, and records in `Roles.reclaiming` for whom. Call again once
+ * they are released and reallocated, since there may be more.
+ */
+export function selectVictims({
+  ledger,
+  policy,
+  demands,
+  ending = [],
+}: PreemptionInput): readonly Allocation[] {
+  const guarantees = guaranteesByPolicy[policy]?.(ledger.roles);
+  if (guarantees === undefined) return [];
+  const plan = new PreemptionPlan(ledger, guarantees);
+  for (const allocation of ending) plan.confirmVictim(allocation);
+  const found: Allocation[] = [];
+  const waiting = [...demands]
+    .filter((demand) => plan.hasClaim(demand))
+    .map((demand) => ({ demand, left: demand.count, served: 0 }));
+  while (!plan.isOverBudget) {
+    const next = findMin(waiting, ({ demand, left }) =>
+      left > 0 && plan.hasClaim(demand) ? plan.rankDemand(demand) : undefined,
+    );
+    if (next === undefined) break;
+    const victims = plan.serve(next.demand);
+    if (victims === undefined) next.left = 0;
+    else {
+      next.left -= 1;
+      next.served += 1;
+      found.push(...victims);
+    }
+  }
+  // Another request of the same role could otherwise take or reserve the room.
+  if (found.length > 0 && !guarantees.onlyOffers)
+    for (const { demand, served } of waiting) if (served > 0) demand.nominate?.(served);
+  ledger.roles.reclaiming = plan.reclaiming;
+  return found.length === 0 && guarantees.onlyOffers ? selectOffersInHeadroom(ledger) : found;
+}
+
+/**
+ * Returns the offers that hold what must stay free for unused guarantees, whether or not their
+ * roles are waiting. Such offers predate a guarantee or the loss of an agent.
+ */
+function selectOffersInHeadroom(ledger: Ledger): readonly Allocation[] {
+  const { roles } = ledger;
+  /** Negative amounts are the unused part of the guarantee. */
+  const excess = new Map<Role, Tally>();
+  const missing: Tally = {};
+  const unallocated = { ...roles.clusterTotal };
+  for (const role of roles.root.children.values()) {
+    const beyond: Tally = { ...role.allocated.quantities };
+    subtract(unallocated, beyond);
+    excess.set(role, beyond);
+    if (role.settings.guarantee === undefined) continue;
+    for (const [name, amount] of Object.entries(roles.getGuarantee(role))) {
+      beyond[name] = (beyond[name] ?? 0) - Math.floor(amount);
+      if (beyond[name] < 0) add(missing, { [name]: -beyond[name] });
+    }
+  }
+  // `unallocated` is a lower bound of what is free, which usually saves the scan of all agents.
+  if (Object.keys(missing).every((name) => missing[name]! <= unallocated[name]!)) return [];
+  for (const { free } of [...ledger.openAgents(), ...ledger.allReserved()])
+    subtract(missing, toQuantities(free));
+  const isNeeded = (offered: Quantities, beyond: Quantities) =>
+    Object.keys(offered).some(
+      (name) => offered[name]! > 0 && missing[name]! > 0 && beyond[name]! > 0,
+    );
+  const victims: Allocation[] = [];
+  for (const { allocations } of ledger.openAgents())
+    for (const allocation of allocations) {
+      const { account, quantities } = allocation;
+      const beyond = excess.get(account.role.path[0]!)!;
+      if (!isOffer(allocation) || !isNeeded(quantities, beyond)) continue;
+      subtract(missing, quantities);
+      subtract(beyond, quantities);
+      victims.push(allocation);
+    }
+  return victims;
+}
