@@ -136,6 +136,7 @@ while read -r mesozoo_field mesozoo_id mesozoo_rest; do
   esac
 done </proc/self/status
 ${buildGpuLine(job)}
+${job.kind === 'command' ? 'export SLURM_STEP_NODELIST="$HOSTNAME"' : ''}
 mesozoo_commands=${quoteShellWord(commandsDirectory)}
 [ -d "$mesozoo_commands" ] || mesozoo_commands=$(mesozoo slurm path 2>/dev/null)
 PATH="\${mesozoo_commands:+$mesozoo_commands:}$PATH"

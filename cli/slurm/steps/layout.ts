@@ -19,7 +19,10 @@ const TASKS_PER_NODE_MAX = 256;
 /** What a step has on one of its nodes. */
 export interface NodeShare {
   readonly ranks: readonly number[];
+  /** The CPUs that the step keeps from other steps. */
   readonly cpus: number;
+  /** As in Slurm: all of the job's CPUs, unless the step asks for an exact number. */
+  readonly reportedCpus: number;
   readonly gpus: number;
   /** Undefined unless the step requests memory. */
   readonly memMiB: number | undefined;
@@ -164,7 +167,9 @@ function computeShare(
       job,
       `--gpu-bind names a gpu that the step lacks: it has 0 to ${gpus - 1} on a node`,
     );
-  return { ranks, cpus, gpus, memMiB, gpusByTask };
+  const isExact = options.last('exact', 'exclusive', 'cpus-per-task') !== undefined;
+  const reportedCpus = Math.min(isExact ? cpus : Infinity, job.cpusPerNode);
+  return { ranks, cpus, reportedCpus, gpus, memMiB, gpusByTask };
 }
 
 function getDefaultBinding(options: Options) {

@@ -42,7 +42,7 @@ export async function recordStart(
     startSeconds: Math.floor(Date.now() / 1000),
     tasks: sum(({ ranks }) => ranks.length),
     nodes: indices.toString(),
-    cpus: sum(({ cpus }) => Math.min(cpus, job.cpusPerNode)),
+    cpus: sum(({ reportedCpus }) => reportedCpus),
     gpus: sum(({ gpus }) => gpus),
     memMiB: sum(({ memMiB }) => memMiB ?? 0),
     limitSeconds,

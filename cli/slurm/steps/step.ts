@@ -138,7 +138,7 @@ function planTasks(step: Step, id: number): PlannedTask[] {
   const limits = selectPropagated(caller.limits, options);
   const tasks: PlannedTask[] = [];
   for (const [at, { node, gpus }] of placements.entries()) {
-    const { ranks, cpus, gpusByTask } = layout.shares[at]!;
+    const { ranks, reportedCpus, gpusByTask } = layout.shares[at]!;
     const hostname = job.hostnames[node]!;
     const values = {
       ...patternValues({ ...job, rank: node }),
@@ -148,8 +148,6 @@ function planTasks(step: Step, id: number): PlannedTask[] {
       u: getOwnUser(),
       '%': '%',
     };
-    // Slurm gives a step all of the job's CPUs unless it asks for an exact number.
-    const isExact = options.last('exact', 'exclusive', 'cpus-per-task') !== undefined;
     for (const [localId, rank] of ranks.entries()) {
       const ownVariables = {
         SLURM_PROCID: String(rank),
@@ -158,7 +156,7 @@ function planTasks(step: Step, id: number): PlannedTask[] {
         SLURM_GTIDS: ranks.join(),
         SLURMD_NODENAME: hostname,
         SLURM_TOPOLOGY_ADDR: hostname,
-        SLURM_CPUS_ON_NODE: String(Math.min(isExact ? cpus : Infinity, job.cpusPerNode)),
+        SLURM_CPUS_ON_NODE: String(reportedCpus),
         SLURM_GPUS_ON_NODE: gpus.length > 0 ? String(gpus.length) : undefined,
       };
       const spec = {

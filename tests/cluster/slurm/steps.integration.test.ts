@@ -81,7 +81,7 @@ END
 SLURM_NTASKS=2 SRUN_CPUS_PER_TASK=2 srun sh -c 'echo $SLURM_CPUS_PER_TASK'
 srun -n1 bash -c 'echo $SLURM_JOB_UID $SLURM_JOB_GID $((SLURM_TASK_PID - $$)); echo \${!SLURM*} \${!SRUN*} $ENVIRONMENT'
 END
-      cat out`);
+      cat out; srun bash -c 'echo \${!SLURM*} \${!SRUN*}' 2>/dev/null`);
     expect(lines.slice(0, 3)).toEqual(['2', '2', `${process.getuid!()} ${process.getgid!()} 0`]);
     const names =
       `CLUSTER_NAME CPUS_ON_NODE DISTRIBUTION GTIDS JOBID JOB_CPUS_PER_NODE JOB_GID JOB_ID JOB_NAME
@@ -89,9 +89,10 @@ END
       NODELIST NODE_ALIASES NPROCS NTASKS PRIO_PROCESS PROCID SRUN_COMM_HOST STEPID STEP_ID STEP_NODELIST
       STEP_NUM_NODES STEP_NUM_TASKS STEP_TASKS_PER_NODE SUBMIT_DIR SUBMIT_HOST TASKS_PER_NODE TASK_PID TOPOLOGY_ADDR
       TOPOLOGY_ADDR_PATTERN UMASK`.split(/\s+/);
-    expect(lines[3]!.split(' ').sort()).toEqual(
-      [...names.map((name) => `SLURM_${name}`), 'SLURMD_NODENAME', 'SRUN_DEBUG', 'BATCH'].sort(),
-    );
+    const all = [...names.map((name) => `SLURM_${name}`), 'SLURMD_NODENAME', 'SRUN_DEBUG'];
+    expect(lines[3]!.split(' ').sort()).toEqual([...all, 'BATCH'].sort());
+    // For an srun outside of a job, Slurm leaves out SLURM_DISTRIBUTION and SLURM_NODE_ALIASES.
+    expect(lines[4]!.split(' ').sort()).toEqual(all.sort());
   });
 
   it('have the limits of the submitting shell, as far as --propagate names them', async () => {
