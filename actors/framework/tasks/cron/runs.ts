@@ -3,6 +3,7 @@ import { parseQualifiedName } from '../../../../protocol/auth/owned-names.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { deriveTaskId } from '../model/identity.ts';
 import type { Submission } from '../model/submission.ts';
+import type { Task } from '../model/task.ts';
 import { listScheduledTasks, type Schedule } from './store.ts';
 
 export function getOwner({ name }: Schedule): string {
@@ -29,14 +30,21 @@ export function buildRun(schedule: Schedule, dueAtMs: number): Submission[] {
     request: {
       ...request,
       env: { ...request.env, ...variables },
-      dependsOn: dependsOn.map((one) =>
-        typeof one === 'string'
-          ? getId(one)
-          : { taskId: getId(one.task), when: one.when, elements: one.elements },
-      ),
+      dependsOn: dependsOn.map((one) => {
+        if (typeof one === 'string') return getId(one);
+        const { task, ...condition } = one;
+        return { ...condition, taskId: getId(task) };
+      }),
       idempotencyKey: buildKey(schedule, at),
     },
   }));
+}
+
+/** Returns the due time of a task of the next run. A manual run is due when it is submitted. */
+export function getDueAtMs({ progress }: Schedule, { request, submittedAtMs }: Task): number {
+  const { nextAtMs = 0 } = progress;
+  const isScheduled = request.env.MESOZOO_DUE_AT === new Date(nextAtMs).toISOString();
+  return isScheduled ? nextAtMs : Math.floor(submittedAtMs);
 }
 
 function buildKey({ name, definition, progress }: Schedule, position: number): string {

@@ -26,7 +26,7 @@ import type { Task } from '../model/task.ts';
 import { mayControlTask, redactRequest } from '../queries/authorization.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { Calendar } from './calendar.ts';
-import { buildRun, getOwner, listNextTaskIds } from './runs.ts';
+import { buildRun, getDueAtMs, getOwner, listNextTaskIds } from './runs.ts';
 import {
   type Definition,
   listScheduledTasks,
@@ -67,11 +67,7 @@ export class CronScheduler {
       const [unrecorded] = this.findTasks(listNextTaskIds(schedule));
       // Only some tasks of a job may have been written, so the run is completed here.
       if (unrecorded !== undefined)
-        this.startRun(
-          schedule,
-          new Date(unrecorded.request.env.MESOZOO_DUE_AT!).getTime(),
-          unrecorded.submittedAtMs,
-        );
+        this.startRun(schedule, getDueAtMs(schedule, unrecorded), unrecorded.submittedAtMs);
       this.recordEndedTasks(schedule);
     }
   }
