@@ -53,8 +53,8 @@ class ClusterTest(unittest.IsolatedAsyncioTestCase):
         self.assertIn("nextAtMs", await self.cluster.schedule("@yearly", name="y", command="true"))
         [run] = await self.cluster.run_schedule("y")
         await self.cluster.wait(run)
-        again = await self.cluster.retry(run, priority=7)
-        self.assertEqual((await self.cluster.get(again))["request"]["priority"], 7)
+        again = await self.cluster.retry(run, priority=-7)
+        self.assertEqual((await self.cluster.get(again))["request"]["priority"], -7)
         await self.cluster.request("cron.remove", {"name": "y"})
         with self.assertRaisesRegex(mesozoo.MesozooError, "never due"):
             await self.cluster.schedule("0 0 30 2 *", name="never", command="true")
