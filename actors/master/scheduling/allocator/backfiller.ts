@@ -4,6 +4,7 @@
  */
 import { assert } from '../../../../protocol/core/errors.ts';
 import type { RequestId } from '../../../../protocol/core/ids.ts';
+import { AgeTracker } from '../backfill/aging.ts';
 import { UNKNOWN_TIME } from '../backfill/plan.ts';
 import {
   type BackfillReservations,
@@ -55,6 +56,12 @@ export class Backfiller {
   /** Requests that get their reservation back as soon as they can, with the wall time of expiry. */
   private readonly suspended = new Map<RequestId, number>();
 
+  private readonly ages = new AgeTracker<QueueEntry>(() =>
+    this.deps.pending.classes
+      .values()
+      .flatMap(({ groups }) => groups.values().map(({ first }) => first!)),
+  );
+
   constructor(deps: BackfillerDeps) {
     this.deps = deps;
   }
@@ -99,6 +106,34 @@ export class Backfiller {
 
   /** Brings the reservations up to date, and places the requests whose resources are free. */
   serveReservations(placements: Placement[]): void {
+    do this.serveHolders(placements);
+    while (this.reserveForAged());
+  }
+
+  /**
+   * Gives the oldest aged request a reservation, whatever its place in the policy's order, unless
+   * one with a higher priority waits. Returns whether it has.
+   */
+  private reserveForAged(): boolean {
+    const { reservations, quotas, policy, nowMs } = this.deps;
+    if (policy().isStrict || reservations.all.length >= RESERVATIONS_MAX) return false;
+    for (const entry of this.ages.list(nowMs())) {
+      const { request, group } = entry;
+      if (entry.isRemoved || reservations.isCompeting(group.requestClass)) continue;
+      if (!this.isEligible(group) || quotas.findBlockingRole(entry) !== undefined) continue;
+      const isOutranked = group.queue.groups
+        .values()
+        .some(
+          (other) => other.first!.priority > entry.priority && other.requestClass.lacksOnlyCapacity,
+        );
+      if (isOutranked || !reservations.add(request, group.requestClass)) continue;
+      this.isPassDue = true;
+      return true;
+    }
+    return false;
+  }
+
+  private serveHolders(placements: Placement[]): void {
     const { reservations, pending, quotas, place } = this.deps;
     this.resumeSuspended();
     // An outranked request gets its reservation back when another one would overtake it.
