@@ -28,7 +28,7 @@ const rows: readonly Row[] = [
     bug: 'promise-before-sync',
     profile: 'power',
     seeds: 40,
-    knownSeed: 2,
+    knownSeed: 3,
     checker: 'one-value-per-slot',
   },
   {
@@ -42,7 +42,7 @@ const rows: readonly Row[] = [
     bug: 'ballots-not-compared',
     profile: 'duel',
     seeds: 250,
-    knownSeed: 3,
+    knownSeed: 97,
     checker: 'actor-crash',
   },
   {
@@ -63,7 +63,7 @@ const rows: readonly Row[] = [
     bug: 'sequence-gap-skipped',
     profile: 'duel',
     seeds: 60,
-    knownSeed: 2,
+    knownSeed: 6,
     checker: 'session-order',
   },
   { bug: 'repeat-applied', profile: 'sessions', seeds: 20, knownSeed: 1, checker: 'session-order' },
@@ -85,7 +85,7 @@ const rows: readonly Row[] = [
     bug: 'stale-epoch-accepted',
     profile: 'late',
     seeds: 100,
-    knownSeed: 60,
+    knownSeed: 32,
     checker: 'epoch-fencing',
   },
   {
@@ -99,7 +99,7 @@ const rows: readonly Row[] = [
     bug: 'resource-freed-twice',
     profile: 'cluster',
     seeds: 10,
-    knownSeed: 1,
+    knownSeed: 2,
     checker: 'no-overcommit',
   },
   {

@@ -241,7 +241,10 @@ export class FaultInjector {
   private busyHost(): void {
     const { world, nodes } = this.options;
     const share = this.random.pick([0.5, 1]);
-    const processes = nodes.filter(() => this.random.chance(share)).map(({ process }) => process);
+    // A paused lock holder cannot be notified in time; only its fencing token protects it.
+    const processes = nodes
+      .filter((node) => node.lockSessionOwner === undefined && this.random.chance(share))
+      .map(({ process }) => process);
     const untilMs = world.nowMs + this.random.between(5000, 15_000);
     startBusyHost(world, this.random, processes, {
       usualPauseMs: this.random.pick([50, 300]),
