@@ -6,9 +6,9 @@ import type { AgentEntry } from '../../protocol/cluster/agent-api.ts';
 import { limits } from '../../protocol/core/limits.ts';
 import type { Constraint } from '../../protocol/resources/constraints.ts';
 import { failUsage } from './command.ts';
+import { featureExpression, hasFeature, toConstraint } from './features.ts';
 import type { Options, Reader } from './getopt.ts';
 import { readOptionFile } from './job-options.ts';
-import { featureExpression, hasFeature, toConstraint } from './request/features.ts';
 import { count, countRange, hostList, mebibytes } from './values.ts';
 
 export interface Allocation {

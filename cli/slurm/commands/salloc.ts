@@ -28,10 +28,10 @@ import {
   warnAboutIgnored,
 } from '../job-options.ts';
 import { buildEntryRequest, JOB_DIRECTORY_VARIABLE } from '../prologue.ts';
+import { omitParentVariables, submitJob } from '../request/submission.ts';
 import { buildLimitLines, OPEN_FILES_VARIABLE, readOwnLimits } from '../resource-limits.ts';
 import type { Environment } from '../steps/current-job.ts';
 import { validateStepOptions } from '../steps/step-options.ts';
-import { omitParentVariables, submitJob } from '../submission.ts';
 import { signalName } from '../values.ts';
 
 /** Either side may come first, so both create the pipe. */

@@ -19,7 +19,7 @@ import {
   warnAboutIgnored,
 } from '../job-options.ts';
 import { findJobs } from '../jobs.ts';
-import { submitJob } from '../submission.ts';
+import { submitJob } from '../request/submission.ts';
 import { arrayIndices } from '../values.ts';
 
 export const sbatch: SlurmCommand = {

@@ -18,7 +18,7 @@ import { explainWaiting, type Job } from '../job.ts';
 import { findJobs, parseJobIds } from '../jobs.ts';
 import { listNodes, listPartitions, sumNodes } from '../nodes.ts';
 import { findRunningSteps, listRunningSteps } from '../records/job-steps.ts';
-import { KILL_WAIT_SECONDS } from '../submission.ts';
+import { KILL_WAIT_SECONDS } from '../request/submission.ts';
 import { formatSlurmDuration, formatSlurmMemory, formatSlurmTime, hostList } from '../values.ts';
 import { MIN_JOB_AGE_SECONDS } from './squeue.ts';
 
@@ -70,7 +70,7 @@ async function requeue(call: SlurmContext, words: readonly string[], held: boole
   // this process's death as a failure.
   call.platform.onInterrupt(() => undefined);
   for (const { task, attempt, hasEnded } of jobs)
-    if (task.array === undefined && (hasEnded || attempt !== undefined))
+    if (task.array === undefined && (held || hasEnded || attempt !== undefined))
       await requestTask(call, 'requeue', { taskId: task.taskId, held, evenIfEnded: true });
   const uncreated = jobs.find(({ task, hasEnded }) => hasEnded && task.array !== undefined);
   if (uncreated !== undefined)

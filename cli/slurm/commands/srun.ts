@@ -26,13 +26,13 @@ import {
   warnAboutIgnored,
 } from '../job-options.ts';
 import { JOB_DIRECTORY_VARIABLE } from '../prologue.ts';
+import { omitParentVariables, submitJob } from '../request/submission.ts';
 import { readOwnLimits } from '../resource-limits.ts';
 import { type CurrentJob, readCurrentJob } from '../steps/current-job.ts';
 import { formatEnd } from '../steps/run-tasks.ts';
 import { type Caller, runStep } from '../steps/step.ts';
 import { planCommands, validateStepOptions } from '../steps/step-options.ts';
 import { buildStepVariables, LOOPBACK_ADDRESS } from '../steps/step-variables.ts';
-import { omitParentVariables, submitJob } from '../submission.ts';
 
 const split = (names: string) => names.split(/\s+/);
 /** Options that need an srun inside the new job, and are passed on to it. */

@@ -4,7 +4,7 @@ import { signalTexts } from '../../../protocol/mesos/status-format.ts';
 import { getSignalName } from '../../../runtime/agent/linux/signals.ts';
 import type { SlurmContext } from '../command.ts';
 import type { Options } from '../getopt.ts';
-import { KILL_WAIT_SECONDS } from '../submission.ts';
+import { KILL_WAIT_SECONDS } from '../request/submission.ts';
 import { integer, limitSeconds } from '../values.ts';
 import {
   FAILED_STATUS,

@@ -108,7 +108,9 @@ export const advancedFields: readonly Field[] = [
     expected: RULE_EXPECTED,
     write: (all: NonNullable<SubmitInput['constraints']>) => {
       const rules = all.flatMap(formatRules);
-      return rules.length < all.length || rules.some((rule) => /\s/.test(rule))
+      return all.some(({ or }) => or) ||
+        rules.length < all.length ||
+        rules.some((rule) => /\s/.test(rule))
         ? undefined
         : rules.join(' ');
     },

@@ -1,19 +1,18 @@
 /** Translates a job of sbatch or srun into a task request, and submits it. */
 import { resolve } from 'node:path';
-import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
-import type { PlanReply, TaskView } from '../../protocol/tasks/task-views.ts';
-import { listAgents } from '../core/agent-lookup.ts';
-import { submitTask } from '../tasks/jobs/run.ts';
-import { createSubmitEnvironment, selectExported } from '../tasks/options/submit-environment.ts';
-import { type Allocation, computeAllocation } from './allocation.ts';
-import { failUsage, requestTask, type SlurmContext } from './command.ts';
-import type { Options, Reader } from './getopt.ts';
-import { DISPLAYED_OPTIONS } from './job.ts';
-import { readOptionFile } from './job-options.ts';
-import { toTaskName } from './jobs.ts';
-import { buildLaunchFields, getPartition, type JobStart } from './prologue.ts';
-import { buildDependencies } from './request/dependencies.ts';
-import { readOwnLimits, selectPropagated } from './resource-limits.ts';
+import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import type { PlanReply, TaskView } from '../../../protocol/tasks/task-views.ts';
+import { listAgents } from '../../core/agent-lookup.ts';
+import { submitTask } from '../../tasks/jobs/run.ts';
+import { createSubmitEnvironment, selectExported } from '../../tasks/options/submit-environment.ts';
+import { type Allocation, computeAllocation } from '../allocation.ts';
+import { failUsage, requestTask, type SlurmContext } from '../command.ts';
+import type { Options, Reader } from '../getopt.ts';
+import { DISPLAYED_OPTIONS } from '../job.ts';
+import { readOptionFile } from '../job-options.ts';
+import { toTaskName } from '../jobs.ts';
+import { buildLaunchFields, getPartition, type JobStart } from '../prologue.ts';
+import { readOwnLimits, selectPropagated } from '../resource-limits.ts';
 import {
   createTimeReader,
   formatSlurmTime,
@@ -21,7 +20,8 @@ import {
   limitSeconds,
   priority,
   signalName,
-} from './values.ts';
+} from '../values.ts';
+import { buildDependencies } from './dependencies.ts';
 
 /** Slurm's default KillWait. Job scripts rely on this time to clean up. */
 export const KILL_WAIT_SECONDS = 30;

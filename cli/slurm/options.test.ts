@@ -1,14 +1,14 @@
 /** The options and values of sbatch that are honoured, refused or accepted with a warning. */
 import { describe, expect, test } from 'vitest';
-import type { AgentEntry } from '../../../protocol/cluster/agent-api.ts';
-import { selectExported } from '../../tasks/options/submit-environment.ts';
-import { computeAllocation } from '../allocation.ts';
-import type { SlurmContext } from '../command.ts';
-import { sbatch } from '../commands/sbatch.ts';
-import { readOptions } from '../getopt.ts';
-import { parseDirectives, readOptionVariables, warnAboutIgnored } from '../job-options.ts';
-import { arrayIndices, createTimeReader, formatSlurmTime } from '../values.ts';
+import type { AgentEntry } from '../../protocol/cluster/agent-api.ts';
+import { selectExported } from '../tasks/options/submit-environment.ts';
+import { computeAllocation } from './allocation.ts';
+import type { SlurmContext } from './command.ts';
+import { sbatch } from './commands/sbatch.ts';
 import { featureExpression } from './features.ts';
+import { readOptions } from './getopt.ts';
+import { parseDirectives, readOptionVariables, warnAboutIgnored } from './job-options.ts';
+import { arrayIndices, createTimeReader, formatSlurmTime } from './values.ts';
 
 const read = (line: string) => readOptions(line.split(' '), sbatch).options;
 
