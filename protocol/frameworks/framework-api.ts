@@ -304,6 +304,8 @@ export interface CallReplies {
   readonly EXPLAIN: Partial<Omit<ExplainReply, 'taskId' | 'state'>> & {
     /** Where a hypothetical request would be placed. */
     readonly would_run_on?: { readonly agentId: string; readonly hostname: string };
+    /** The hosts on which a hypothetical request would run, now or at its expected start. */
+    readonly expectedHosts?: readonly string[];
   };
   /**
    * Has `data` in MessagePack, and in JSON if the bytes are valid UTF-8; otherwise `dataBase64`.

@@ -68,6 +68,8 @@ export interface TaskRow {
   readonly statusText: string;
   readonly resources: TaskRequest['resources'];
   readonly submittedAtMs: number;
+  /** See `ExplainReply.expectedStartMs`. */
+  readonly expectedStartMs?: number | undefined;
   readonly startedAtMs?: number | undefined;
   readonly endedAtMs?: number | undefined;
   /** Set for an array. `found` is the number of elements that get rows when it is expanded. */

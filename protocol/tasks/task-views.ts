@@ -200,6 +200,10 @@ export interface ExplainReply {
 /** The result of a dry run: what would happen if the request were submitted now. */
 export interface PlanReply extends Omit<ExplainReply, 'taskId' | 'state'> {
   readonly runsNow: boolean;
+  /** The number that the task would get. A dry run does not use it up. */
+  readonly number: number;
+  /** The hosts on which it would run, now or at its expected start. */
+  readonly expectedHosts?: readonly string[];
   /** The agent on which the task would be placed. */
   readonly agentId?: string;
   readonly hostname?: string;

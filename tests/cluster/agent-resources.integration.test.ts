@@ -1,14 +1,17 @@
 /**
- * A real agent and its host's resources: restarts, fake GPUs, and GPUs and ports that other
- * programs use.
+ * A real agent and its host's resources: restarts, fake GPUs, GPUs and ports that other
+ * programs use, and backfill.
  */
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { commandsDirectory } from '../../cli/slurm/command.ts';
 import type { TaskView } from '../../protocol/tasks/task-views.ts';
 import { isGone, readStat } from '../../runtime/agent/linux/proc.ts';
 import { cleanUpTasks } from '../../supervisor/children/task-cleanup.ts';
@@ -57,6 +60,54 @@ async function submit(name: string, command: string, resources = {}) {
     (await requestJson(client, 'mz.task.get', { taskId }, 10_000)) as unknown as TaskView;
   return { taskId, view };
 }
+
+/** Runs a script with `mesozoo` and Slurm's commands on the PATH, and returns its lines. */
+async function runScript(script: string) {
+  const PATH = `${commandsDirectory}:${join(import.meta.dirname, '../../cli')}:/usr/bin:/bin`;
+  const env = { PATH, HOME: directory, TZ: 'UTC', MESOZOO_NATS: cluster.natsUrl };
+  const options = { cwd: directory, env };
+  const { stdout } = await promisify(execFile)('bash', ['-e', '-c', script], options);
+  return stdout.trimEnd().split('\n');
+}
+
+it('a task that waits for a GPU does not stop other work on its agent', async () => {
+  const lines = await runScript(`
+    first=$(mesozoo submit -d --cpus 0.25 --gpus 2 -- sleep 600)
+    second=$(mesozoo submit -d --cpus 0.25 --gpus 1 -- true)
+    mesozoo submit --cpus 0.25 -- echo third
+    mesozoo explain $second
+    mesozoo kill $first >/dev/null
+    mesozoo wait $second >/dev/null`);
+  expect(lines[0]).toBe('third');
+  expect(lines.join('\n')).toMatch(/gpus: 1 wanted, 0 available.*Expected start: unknown/s);
+});
+
+it('a short job fills the gap before a large one, whose start is forecast', async () => {
+  const [running, large, long, plan, ...rest] = await runScript(`
+    running=$(sbatch --parsable -c2 -t 10 --wrap 'sleep 500')
+    large=$(sbatch --parsable -c4 -t 5 --wrap true)
+    long=$(sbatch --parsable -t 20 --wrap true)
+    sbatch -QW -t 1 --wrap true
+    squeue -h -j $running -o %e
+    squeue -h --start -o '%T %r %S'
+    sbatch --test-only -c4 --wrap true 2>&1 >/dev/null
+    mesozoo ps
+    mesozoo explain $large
+    scancel $long $large $running`);
+  const [largeMs, longMs] = [large, long].map((line) => Date.parse(`${line!.split(' ')[2]}Z`));
+  const getMinutes = (ms: number) => Math.round((ms - largeMs!) / 60_000);
+  expect([large, long]).toEqual([
+    expect.stringMatching(/^PENDING Resources /),
+    expect.stringMatching(/^PENDING Priority /),
+  ]);
+  expect(Math.abs(getMinutes(Date.parse(`${running}Z`)))).toBeLessThanOrEqual(1);
+  expect(getMinutes(longMs!)).toBe(5);
+  const pattern =
+    /^sbatch: Job \d+ to start at (\S+) using 4 processors on nodes \S+ in partition default$/;
+  expect(plan).toMatch(pattern);
+  expect(getMinutes(Date.parse(`${pattern.exec(plan!)![1]}Z`))).toBe(25);
+  expect(rest.join('\n')).toMatch(/starts in \d+m.*Expected start: in \d+m/s);
+});
 
 it('a task outlives a stop of its agent, keeps its GPU, and ends with its own exit code', async () => {
   const command = 'echo $CUDA_VISIBLE_DEVICES > first; until [ -e go ]; do sleep 0.1; done; exit 7';

@@ -180,7 +180,13 @@ export class TasksFramework implements BundledFramework, TaskServices, TaskObser
     });
     this.notifications = new NotificationController(taskStore, submit);
     this.waits = new WaitRegistry(clock, taskStore);
-    this.searches = new SearchService({ taskStore, scheduler, clock, random: deps.ports.random });
+    this.searches = new SearchService({
+      taskStore,
+      scheduler,
+      clock,
+      random: deps.ports.random,
+      getExpectedStartMs: deps.getExpectedStartMs,
+    });
     this.handlers = { ...createTaskHandlers(this, this.subjects), ...createCronHandlers(this) };
   }
 

@@ -1,10 +1,11 @@
 /**
  * Checkpoints the part of backfill's state that a new leader cannot derive from the launches: which
- * requests have reservations, and the run times from which predictions are made. Both are written
- * periodically instead of once per task, so a failover loses the changes of the last few seconds.
+ * requests have reservations on which agents, and the run times from which predictions are made.
+ * Both are written periodically instead of once per task, so a failover loses the changes of the
+ * last few seconds.
  */
 import { z } from 'zod';
-import type { RequestId } from '../../../protocol/core/ids.ts';
+import type { AgentId, RequestId } from '../../../protocol/core/ids.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
@@ -17,8 +18,10 @@ const RESERVATIONS_INTERVAL_MS = 1_000;
 const RUN_TIMES_INTERVAL_MS = 10_000;
 /** With the longest names, this many profiles still fit in a znode. */
 const PROFILES_STORED_MAX = 1_000;
+/** For each reservation, so that all fit in a znode. A larger gang chooses its agents anew. */
+const AGENTS_STORED_MAX = 256;
 
-const storedReservations = z.array(z.string());
+const storedReservations = z.array(z.tuple([z.string(), z.array(z.string())]));
 const storedRunTimes = z.array(z.tuple([z.string(), z.number(), z.number()]));
 
 export interface BackfillStoreDeps {
@@ -46,9 +49,10 @@ export class BackfillStore {
       (id, record) => {
         if (id === 'run-times') allocator.runTimes.restore(storedRunTimes.parse(record));
         else {
-          const holders = storedReservations.parse(record) as RequestId[];
+          const holders = storedReservations.parse(record);
           this.storedHolders = holders.join();
-          for (const requestId of holders) allocator.backfiller.suspend(requestId);
+          for (const [requestId, agentIds] of holders)
+            allocator.backfiller.suspend(requestId as RequestId, agentIds as AgentId[]);
         }
       },
       (id, error) => log.error('cannot parse the stored backfill state', { id, error: `${error}` }),
@@ -56,14 +60,9 @@ export class BackfillStore {
   }
 
   tick(): void {
-    const { backfiller, runTimes } = this.deps.allocator;
+    const { runTimes } = this.deps.allocator;
     const nowMs = this.deps.clock.monotonicMs();
-    const holders = backfiller.listHolderIds();
-    if (nowMs >= this.reservationsDueMs && holders.join() !== this.storedHolders) {
-      this.reservationsDueMs = nowMs + RESERVATIONS_INTERVAL_MS;
-      this.storedHolders = holders.join();
-      this.records.set('reservations', holders);
-    }
+    if (nowMs >= this.reservationsDueMs) this.storeReservations(nowMs);
     if (nowMs >= this.runTimesDueMs && runTimes.version !== this.storedRunTimesVersion) {
       this.runTimesDueMs = nowMs + RUN_TIMES_INTERVAL_MS;
       this.storedRunTimesVersion = runTimes.version;
@@ -73,5 +72,15 @@ export class BackfillStore {
 
   takeChanges(acl: AclEntry[]): readonly WriteGroup[] {
     return this.records.takeChanges(acl);
+  }
+
+  private storeReservations(nowMs: number): void {
+    const holders = this.deps.allocator.backfiller
+      .listHolders()
+      .map(([requestId, agentIds]) => [requestId, agentIds.slice(0, AGENTS_STORED_MAX)]);
+    if (holders.join() === this.storedHolders) return;
+    this.reservationsDueMs = nowMs + RESERVATIONS_INTERVAL_MS;
+    this.storedHolders = holders.join();
+    this.records.set('reservations', holders);
   }
 }

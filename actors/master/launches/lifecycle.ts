@@ -188,18 +188,18 @@ export class LaunchLifecycle {
     const { agentId, attemptId, allocations, framework } = launch;
     framework.endedLaunches += 1;
     agents.unassign(agentId, attemptId);
+    // The allocation of a series has the name of its first task and the run time of them all.
+    const isAlone = launch.series === undefined;
     const next = leaveSeries(launch);
     if (next !== undefined) {
       passOnAllocations(ledger, launch, next, this.deps.clock.wallMs());
       return;
     }
     assert(allocations.length > 0, `attempt ${attemptId} must hold resources until it ends`);
-    const runMs = (launch.sinceMs ?? launch.stagedAtMs) - launch.stagedAtMs;
-    this.deps.allocator.runTimes.record(
-      allocations[0]!,
-      runMs,
-      launch.chart.state === 'TASK_FINISHED',
-    );
+    // The time of the agent's status is not used, because its clock may differ from the master's.
+    const runMs = this.deps.clock.wallMs() - launch.stagedAtMs;
+    const isComplete = launch.chart.state === 'TASK_FINISHED';
+    if (isAlone) this.deps.allocator.runTimes.record(allocations[0]!, runMs, isComplete);
     launch.allocations = [];
     for (const allocation of allocations) {
       if (injectedBugs.has('capacity-not-notified')) ledger.releaseSilently(allocation);

@@ -15,6 +15,7 @@ import { buildLaunchFields, getPartition, type JobStart } from '../prologue.ts';
 import { readOwnLimits, selectPropagated } from '../resource-limits.ts';
 import {
   createTimeReader,
+  formatHostList,
   formatSlurmTime,
   integer,
   limitSeconds,
@@ -69,7 +70,7 @@ export async function submitJob(
     // directory.
     const complete = submitEnvironment.apply({ ...submitEnvironment.apply({}), ...request });
     if (options.has('test-only')) {
-      call.report(formatPlan(await requestTask(call, 'plan', complete)));
+      call.report(formatPlan(await requestTask(call, 'plan', complete), request));
       return undefined;
     }
     const { taskId } = await submitTask(await call.connect(), complete);
@@ -204,9 +205,11 @@ const timeoutWarning: Reader<NonNullable<SubmitInput['timeoutWarning']>> = {
   },
 };
 
-/** Slurm also prints a job id, but a dry run uses up no task number here. */
-function formatPlan({ runsNow, hostname, summary, expectedStartMs }: PlanReply): string {
-  if (runsNow) return `Job would start now on ${hostname}`;
-  if (expectedStartMs === undefined) return `Job would wait: ${summary}`;
-  return `Job to start at ${formatSlurmTime(expectedStartMs)}: ${summary}`;
+/** Where the start is unknown, Slurm gives a time a year ahead. This gives the reason instead. */
+function formatPlan(plan: PlanReply, { resources, gang, queue }: SubmitInput): string {
+  const { runsNow, number, summary, expectedHosts } = plan;
+  const startMs = runsNow ? Date.now() : plan.expectedStartMs;
+  if (startMs === undefined || expectedHosts === undefined) return `Job would wait: ${summary}`;
+  const processors = Math.ceil((resources?.cpus ?? 1) * (gang?.ranks ?? 1));
+  return `Job ${number} to start at ${formatSlurmTime(startMs)} using ${processors} processors on nodes ${formatHostList(expectedHosts)} in partition ${queue}`;
 }

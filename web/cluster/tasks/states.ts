@@ -6,6 +6,7 @@ import { groupOfState, type StateGroup } from '../../../protocol/tasks/task-grou
 import type { TaskRow } from '../../../protocol/tasks/task-search.ts';
 import type { TaskState } from '../../../protocol/tasks/task-states.ts';
 import type { ArrayView } from '../../../protocol/tasks/task-views.ts';
+import { formatExpectedStart } from '../../../protocol/tasks/text/format-explanation.ts';
 import { formatStateName, formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
 import { type Content, html } from '../../ui/html.ts';
 import { formatNumber } from '../components/format.ts';
@@ -38,13 +39,17 @@ export function TaskStatus({ row }: { row: TaskRow }): VNode {
     </span>`;
   const took = startedAtMs && endedAtMs ? ` in ${formatDuration(endedAtMs - startedAtMs)}` : '';
   const namesAgent = groupOfState[state] === 'running' && state !== 'TASK_UNREACHABLE';
+  const { expectedStartMs } = row;
+  const start = expectedStartMs
+    ? `, starts ${formatExpectedStart(expectedStartMs, Date.now())}`
+    : '';
   const rest =
     statusText === ''
       ? state === 'TASK_FINISHED'
         ? took
         : ''
       : `${namesAgent ? '' : ':'} ${statusText}`;
-  return html`<span title=${statusText || undefined}><${StateLabel} state=${state} /><span class="reason">${rest}</span></span>`;
+  return html`<span title=${statusText || undefined}><${StateLabel} state=${state} /><span class="reason">${start}${rest}</span></span>`;
 }
 
 export function ProgressBar({ array }: { array: ArrayView }): VNode {

@@ -18,7 +18,7 @@ export function addExpectedStart({ deps, taskStore }: ExpectedStartDeps, view: T
 }
 
 /** The start of an array is that of its next element. */
-function getExpectedStartMs(
+export function getExpectedStartMs(
   task: Task,
   forecast: BundledDeps['getExpectedStartMs'],
 ): number | undefined {

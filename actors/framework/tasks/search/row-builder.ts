@@ -4,25 +4,29 @@ import { getAgentName } from '../../../../protocol/agents/agent-ids.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import type { TaskRow } from '../../../../protocol/tasks/task-search.ts';
 import { formatFailure } from '../../../../protocol/tasks/text/format-result.ts';
+import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';
 import { toArrayView } from '../model/array-progress.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import { mayControlTask } from '../queries/authorization.ts';
+import { getExpectedStartMs } from '../queries/expected-start.ts';
 import { describeHold, type ExplainDeps, explainTask } from '../queries/explain.ts';
 import { toColumns } from '../store/filter.ts';
 
 /** Each explanation examines all agents. */
 const KINDS_EXPLAINED_MAX = 32;
 
+export type RowBuilderDeps = ExplainDeps & Pick<BundledDeps, 'getExpectedStartMs'>;
+
 /**
  * Builds the rows of one reply. Tasks with equal requests wait for the same reason, which is
  * computed once.
  */
 export class RowBuilder {
-  private readonly deps: ExplainDeps;
+  private readonly deps: RowBuilderDeps;
   private readonly reasons = new Map<string, string>();
 
-  constructor(deps: ExplainDeps) {
+  constructor(deps: RowBuilderDeps) {
     this.deps = { ...deps, skipQueuePosition: true };
   }
 
@@ -39,6 +43,7 @@ export class RowBuilder {
       statusText: task.array === undefined ? this.describeStatus(task) : this.describeArray(task),
       resources: task.request.resources,
       submittedAtMs: task.submittedAtMs,
+      expectedStartMs: getExpectedStartMs(task, this.deps.getExpectedStartMs),
       startedAtMs: task.attempt?.startedAtMs,
       endedAtMs: task.endedAtMs,
       ...(task.array && { array: { ...toArrayView(task.array), found } }),

@@ -13,12 +13,11 @@ import { TimeSlicer } from '../../../core/time-slicer.ts';
 import type { Random, Timer } from '../../../ports/actor.ts';
 import type { Caller } from '../../../shared/auth/caller.ts';
 import { generateId } from '../model/identity.ts';
-import type { ExplainDeps } from '../queries/explain.ts';
 import { HistoryIndex } from './history-index.ts';
 import { LiveIndex } from './live-index.ts';
 import { parseQuery, type Query } from './query.ts';
 import { ResultList } from './result-list.ts';
-import { RowBuilder } from './row-builder.ts';
+import { RowBuilder, type RowBuilderDeps } from './row-builder.ts';
 import { type ScanResult, scan } from './scan.ts';
 
 /** How long cached counts are reused. A scrolling client sends many requests per second. */
@@ -40,7 +39,7 @@ interface CachedList {
 export class SearchService {
   private readonly historyIndex: HistoryIndex;
   private readonly liveIndex: LiveIndex;
-  private readonly deps: Omit<ExplainDeps, 'caller'> & { readonly random: Random };
+  private readonly deps: Omit<RowBuilderDeps, 'caller'> & { readonly random: Random };
   private readonly work: TimeSlicer;
   /** An LRU cache of result lists by id. */
   private readonly lists = new Map<string, CachedList>();

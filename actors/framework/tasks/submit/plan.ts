@@ -17,11 +17,13 @@ export interface PlanDeps {
 export function planTask(
   { taskStore, scheduler, clock }: PlanDeps,
   { request, owner }: Pick<Task, 'request' | 'owner'>,
-  respond: (reply: PlanReply) => void,
+  onPlanned: (reply: PlanReply) => void,
   directoryAgents?: readonly AgentId[],
 ): void {
   validateDependencies(taskStore, request);
   const { dependencies, open, impossibleReason } = summarizeDependencies(taskStore, request);
+  const respond = (reply: Omit<PlanReply, 'number'>) =>
+    onPlanned({ ...reply, number: taskStore.nextNumber() });
   scheduler.explain(
     { request: toResourceRequest({ request, owner }, directoryAgents) },
     (result) => {
@@ -47,6 +49,7 @@ export function planTask(
           runsNow: false,
           waitingFor: 'begin',
           expectedStartMs: Math.max(request.beginAtMs!, rest.expectedStartMs ?? 0),
+          ...(rest.expectedHosts && { expectedHosts: rest.expectedHosts }),
           summary: `it would wait for its begin time; now ${summary}`,
         });
       else if (request.held === true)

@@ -9,7 +9,7 @@ import { qualifyRequestId } from '../../model/framework.ts';
 import type { Allocator } from '../../scheduling/allocator/allocator.ts';
 import { getClassKey } from '../../scheduling/allocator/equivalence-class.ts';
 import type { QuotaViolation } from '../../scheduling/allocator/quota.ts';
-import type { StartForecast } from '../../scheduling/forecast/start-forecast.ts';
+import type { ExpectedStart, StartForecast } from '../../scheduling/forecast/start-forecast.ts';
 import type { Ledger, ResourcePool } from '../../scheduling/ledger/ledger.ts';
 import { SINGLE_RANK } from '../../scheduling/placement/gang.ts';
 import {
@@ -61,7 +61,7 @@ export class Explainer {
         throw new MesozooError('NO_REQUEST', `there is no pending request ${request_id}`);
       return skip_queue_position
         ? this.explainCause(requestId, request)
-        : this.explainRequest(requestId, request);
+        : this.explainRequest(requestId, request, this.deps.forecast.get(requestId));
     }
     if (task_id !== undefined) return this.explainTask(framework, task_id.value);
     throw new MesozooError('BAD_REQUEST', 'give either request_id or task_id');
@@ -72,21 +72,25 @@ export class Explainer {
     const { allocator } = this.deps;
     allocator.enqueue(request);
     const { requestId } = request;
-    const { explanation, placement } = allocator.withBackfillBefore(requestId, () => ({
-      explanation: this.explainRequest(requestId, request),
-      placement: allocator.findPlacement(requestId),
-    }));
+    const { explanation, placement, start } = allocator.withBackfillBefore(requestId, () => {
+      const start = this.deps.forecast.getUncached(requestId);
+      const explanation = this.explainRequest(requestId, request, start);
+      return { explanation, placement: allocator.findPlacement(requestId), start };
+    });
     allocator.dequeue(requestId);
     const mayPass = !allocator.isStrict || explanation.ahead === 0;
     if (explanation.waitingFor !== 'queue' || placement === undefined || !mayPass)
-      return explanation;
+      return start?.pools.length
+        ? { ...explanation, expectedHosts: listHosts(start.pools) }
+        : explanation;
     const { agentId, hostname } = placement[0]!.agent!;
-    const hosts = [...new Set(placement.map(({ agent }) => agent!.hostname))];
+    const hosts = listHosts(placement);
     const others = hosts.length > HOSTS_LISTED ? ` and ${hosts.length - HOSTS_LISTED} more` : '';
     const agent = placement.length === 1 ? ` (agent ${agentId})` : '';
     return {
       summary: `it would run now, on ${hosts.slice(0, HOSTS_LISTED).join(', ')}${others}${agent}`,
       would_run_on: { agentId, hostname },
+      expectedHosts: hosts,
     };
   }
 
@@ -102,17 +106,22 @@ export class Explainer {
     return {};
   }
 
-  private explainRequest(id: RequestId, request: PendingRequest): Explanation {
+  private explainRequest(
+    id: RequestId,
+    request: PendingRequest,
+    start: ExpectedStart | undefined,
+  ): Explanation {
     const { count, first } = this.deps.allocator.getQueuePosition(id);
-    const expectedStartMs = this.deps.forecast.getExpectedStartMs(id);
     const cause = this.explainCause(id, request, count);
     const guarantee = cause.waitingFor === 'resources' && this.explainGuarantee(request);
     return {
       ...cause,
       ...(guarantee && { guarantee }),
       ...this.explainFactors(request),
-      ...(expectedStartMs !== undefined && { expectedStartMs }),
-      ...(this.deps.forecast.waitsForUnknownEnd(id) && { waitsForUnknownEnd: true }),
+      ...(start &&
+        (Number.isFinite(start.startMs)
+          ? { expectedStartMs: start.startMs }
+          : { waitsForUnknownEnd: true })),
       ahead: count,
       ...(count > 0 && { before: first.map(({ requestId, role }) => ({ id: requestId, role })) }),
     };
@@ -233,6 +242,10 @@ export class Explainer {
       ...common,
     };
   }
+}
+
+function listHosts(pools: readonly ResourcePool[]): readonly string[] {
+  return [...new Set(pools.map(({ agent }) => agent!.hostname))];
 }
 
 function explainQuota({ role, description, setting, isTooLarge }: QuotaViolation): Explanation {

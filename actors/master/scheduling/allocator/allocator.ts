@@ -165,6 +165,7 @@ export class Allocator implements LedgerListener {
 
   /** Call after quotas or weights of roles have changed. */
   settingsChanged(): void {
+    this.backfiller.requestPass();
     for (const role of this.quotas.roles()) this.unblockRole(role);
     for (const offerQueue of this.offerQueues.values()) offerQueue.resetSearch();
     for (const queue of this.pending.queues.values()) this.activateQueue(queue);
@@ -175,6 +176,7 @@ export class Allocator implements LedgerListener {
   /** Only active frameworks are allocated resources. */
   activateFramework(frameworkId: FrameworkId): void {
     this.active.add(frameworkId);
+    this.backfiller.requestPass();
     for (const queue of this.pending.queues.values())
       if (queue.account.frameworkId === frameworkId) this.activateQueue(queue);
     this.resetOfferSearch(frameworkId);
@@ -561,6 +563,7 @@ export class Allocator implements LedgerListener {
     this.invalidateHeadroom(pool);
     if (pool.reservation === undefined) this.candidates.add(pool);
     else this.reserved.add(pool);
+    this.reservations.onOpened();
     this.onCapacityIncreased(pool);
     for (const role of this.ledger.roles.relative) {
       this.unblockRole(role);
@@ -596,10 +599,12 @@ export class Allocator implements LedgerListener {
       return;
     }
     this.version += 1;
-    this.backfiller.requestPass();
-    for (const requestClass of this.pending.classes.values())
-      if (requestClass.search.onCapacityIncreased(pool) && requestClass.isExhausted)
-        this.reactivateClass(requestClass);
+    for (const requestClass of this.pending.classes.values()) {
+      if (!requestClass.search.onCapacityIncreased(pool)) continue;
+      if (requestClass.isExhausted) this.reactivateClass(requestClass);
+      // Only a gang can backfill because of an agent that has no reservation.
+      if (requestClass.gang !== SINGLE_RANK) this.backfiller.requestPass();
+    }
     this.offerableAgents.onCapacityIncreased(pool);
   }
 
@@ -636,6 +641,7 @@ export class Allocator implements LedgerListener {
 
   private restartSearch(requestClass: EquivalenceClass): void {
     requestClass.search.reset();
+    this.backfiller.requestPass();
     if (requestClass.isExhausted) this.reactivateClass(requestClass);
   }
 
@@ -664,7 +670,6 @@ export class Allocator implements LedgerListener {
     if (!this.isActive(queue)) return;
     this.activeQueues.add(queue);
     queue.setActive(true);
-    this.backfiller.requestPass();
     if (this.isInRound) this.sorter!.add(queue);
   }
 
@@ -696,6 +701,7 @@ export class Allocator implements LedgerListener {
 
   private unblockRole(role: Role): void {
     for (const group of this.quotas.unblock(role)) {
+      this.backfiller.requestPass();
       group.queue.refresh(group);
       this.activateQueue(group.queue);
     }

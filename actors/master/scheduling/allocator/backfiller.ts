@@ -3,17 +3,13 @@
  * them as soon as they fit, and fills the time until then with requests that end before it.
  */
 import { assert } from '../../../../protocol/core/errors.ts';
-import type { RequestId } from '../../../../protocol/core/ids.ts';
+import type { AgentId, RequestId } from '../../../../protocol/core/ids.ts';
 import { AgeTracker } from '../backfill/aging.ts';
 import { UNKNOWN_TIME } from '../backfill/plan.ts';
-import {
-  type BackfillReservations,
-  RESERVATIONS_MAX,
-  type Reservation,
-} from '../backfill/reservations.ts';
+import { type BackfillReservations, outranks, RESERVATIONS_MAX } from '../backfill/reservations.ts';
 import type { RunTimePredictor } from '../backfill/run-times.ts';
 import type { Allocation, ResourcePool } from '../ledger/ledger.ts';
-import type { Placement } from '../placement/request.ts';
+import type { PendingRequest, Placement } from '../placement/request.ts';
 import type { Policy } from '../policies/contract.ts';
 import type { EquivalenceClass } from './equivalence-class.ts';
 import type { PendingRequests } from './pending-requests.ts';
@@ -35,6 +31,9 @@ const SHORT_MS = 30 * 60_000;
 /** How long the request or the agents of a suspended reservation may take to return. */
 const SUSPENDED_MS_MAX = 60_000;
 
+/** A request that has a reservation, and the agents on which it has it. */
+export type Holder = readonly [requestId: RequestId, agentIds: readonly AgentId[]];
+
 export interface BackfillerDeps {
   readonly reservations: BackfillReservations;
   readonly runTimes: RunTimePredictor;
@@ -53,8 +52,11 @@ export class Backfiller {
   private isPassDue = false;
   /** New requests with a higher priority than a request that has a reservation. */
   private readonly outranking: QueueEntry[] = [];
-  /** Requests that get their reservation back as soon as they can, with the wall time of expiry. */
-  private readonly suspended = new Map<RequestId, number>();
+  /** Requests that get their reservation back as soon as they can. */
+  private readonly suspended = new Map<
+    RequestId,
+    { readonly agentIds: readonly AgentId[]; readonly sinceMs: number }
+  >();
 
   private readonly ages = new AgeTracker<QueueEntry>(() =>
     this.deps.pending.classes
@@ -70,14 +72,21 @@ export class Backfiller {
    * Keeps a request's claim to a reservation while the request or its agents are away: after a change
    * of leader, or while an agent registers again.
    */
-  suspend(requestId: RequestId): void {
-    this.suspended.set(requestId, this.deps.nowMs() + SUSPENDED_MS_MAX);
+  suspend(requestId: RequestId, agentIds: readonly AgentId[] = []): void {
+    this.suspended.set(requestId, { agentIds, sinceMs: this.deps.nowMs() });
   }
 
   /** Lists the requests that have a reservation, or are about to get theirs back. */
-  listHolderIds(): readonly RequestId[] {
-    const held = this.deps.reservations.all.map(({ request }) => request.requestId);
-    return [...new Set([...held, ...this.suspended.keys()])];
+  listHolders(): readonly Holder[] {
+    const holders = new Map<RequestId, readonly AgentId[]>();
+    for (const { request, plan, awaited } of this.deps.reservations.all)
+      holders.set(
+        request.requestId,
+        awaited?.agentIds ?? Array.from(plan.claims.keys(), ({ agentId }) => agentId).sort(),
+      );
+    for (const [requestId, { agentIds }] of this.suspended)
+      if (!holders.has(requestId)) holders.set(requestId, agentIds);
+    return [...holders];
   }
 
   requestPass(): void {
@@ -92,8 +101,12 @@ export class Backfiller {
   }
 
   onEnqueued(entry: QueueEntry): void {
-    this.isPassDue = true;
-    if (this.deps.reservations.all.some((one) => outranks(entry, one))) this.outranking.push(entry);
+    const { reservations, runTimes } = this.deps;
+    const { request } = entry;
+    if (reservations.all.length === 0) return;
+    if (this.mayPass(request) || fitsGap(runTimes.estimateMs(request), this.getGapMs()))
+      this.isPassDue = true;
+    if (reservations.all.some((one) => outranks(request, one.request))) this.outranking.push(entry);
   }
 
   /** Returns where the request can start now without delaying a reservation. */
@@ -119,7 +132,7 @@ export class Backfiller {
     if (policy().isStrict || reservations.all.length >= RESERVATIONS_MAX) return false;
     for (const entry of this.ages.list(nowMs())) {
       const { request, group } = entry;
-      if (entry.isRemoved || reservations.isCompeting(group.requestClass)) continue;
+      if (entry.isRemoved || !reservations.mayReserve(group.requestClass)) continue;
       if (!this.isEligible(group) || quotas.findBlockingRole(entry) !== undefined) continue;
       const isOutranked = group.queue.groups
         .values()
@@ -138,7 +151,7 @@ export class Backfiller {
     this.resumeSuspended();
     // An outranked request gets its reservation back when another one would overtake it.
     for (const entry of this.outranking.splice(0))
-      if (!entry.isRemoved) reservations.remove((one) => outranks(entry, one));
+      if (!entry.isRemoved) reservations.remove((one) => outranks(entry.request, one.request));
     if (reservations.all.length === 0) return;
     // A reservation cannot help a request that a quota blocks.
     reservations.remove(
@@ -225,8 +238,8 @@ export class Backfiller {
   }
 
   private listShortRequests(): readonly QueueEntry[] {
-    const { reservations, pending, runTimes, nowMs, policy } = this.deps;
-    const gapMs = Math.max(...reservations.all.map(({ plan }) => plan.startMs)) - nowMs();
+    const { pending, runTimes, policy } = this.deps;
+    const gapMs = this.getGapMs();
     const groups = [...pending.classes.values()]
       .filter((requestClass) => this.fitsFreeResources(requestClass))
       .flatMap((requestClass) => [...requestClass.groups])
@@ -234,12 +247,10 @@ export class Backfiller {
     const perGroup = Math.max(EXAMINED_PER_GROUP_MIN, Math.ceil(EXAMINED_MAX / groups.length));
     const short: { readonly entry: QueueEntry; readonly runMs: number }[] = [];
     for (const group of groups) {
-      const mayPass = reservations.all.some((one) =>
-        reservations.yieldsTo(one, group.first!.request),
-      );
+      const mayPass = this.mayPass(group.first!.request);
       for (const entry of group.entries().take(perGroup)) {
         const runMs = runTimes.estimateMs(entry.request);
-        if (mayPass || (runMs !== UNKNOWN_TIME && runMs <= gapMs)) short.push({ entry, runMs });
+        if (mayPass || fitsGap(runMs, gapMs)) short.push({ entry, runMs });
       }
     }
     short.sort(
@@ -249,6 +260,18 @@ export class Backfiller {
         (isServedBefore(policy(), a.entry, b.entry) ? -1 : 1),
     );
     return short.map(({ entry }) => entry);
+  }
+
+  /** Returns the time until the last reservation starts. */
+  private getGapMs(): number {
+    const { reservations, nowMs } = this.deps;
+    return Math.max(...reservations.all.map(({ plan }) => plan.startMs)) - nowMs();
+  }
+
+  /** Whether some reservation yields to the request, however long that runs. */
+  private mayPass(request: PendingRequest): boolean {
+    const { reservations } = this.deps;
+    return reservations.all.some((one) => reservations.yieldsTo(one, request));
   }
 
   /** Whether the class would fit now if there were no reservations. */
@@ -267,7 +290,7 @@ export class Backfiller {
     let first: QueueEntry | undefined;
     for (const requestClass of pending.classes.values()) {
       if (!requestClass.isExhausted || !requestClass.lacksOnlyCapacity) continue;
-      if (skipped.has(requestClass) || reservations.isCompeting(requestClass)) continue;
+      if (skipped.has(requestClass) || !reservations.mayReserve(requestClass)) continue;
       for (const group of requestClass.groups) {
         const entry = this.isEligible(group) ? group.first : undefined;
         if (entry === undefined) continue;
@@ -280,23 +303,20 @@ export class Backfiller {
 
   private resumeSuspended(): void {
     const { reservations, pending, nowMs, isActive } = this.deps;
-    for (const [requestId, untilMs] of this.suspended) {
+    for (const [requestId, { agentIds, sinceMs }] of this.suspended) {
       const entry = pending.get(requestId);
       const isResumed =
         entry !== undefined &&
         isActive(entry.group) &&
         (reservations.find(entry.request) !== undefined ||
-          reservations.add(entry.request, entry.group.requestClass));
-      if (isResumed || nowMs() > untilMs) this.suspended.delete(requestId);
+          reservations.add(entry.request, entry.group.requestClass, agentIds));
+      if (isResumed) this.isPassDue = true;
+      if (isResumed || Math.abs(nowMs() - sinceMs) > SUSPENDED_MS_MAX)
+        this.suspended.delete(requestId);
     }
   }
 }
 
-/** Priorities are comparable only within a queue. */
-function outranks({ request }: QueueEntry, { request: holder }: Reservation): boolean {
-  return (
-    request.priority > holder.priority &&
-    request.role === holder.role &&
-    request.frameworkId === holder.frameworkId
-  );
+function fitsGap(runMs: number, gapMs: number): boolean {
+  return runMs !== UNKNOWN_TIME && runMs <= gapMs;
 }

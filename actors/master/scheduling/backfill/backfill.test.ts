@@ -1,6 +1,6 @@
 /** Backfill by resources, time limits and predictions, on the allocator in virtual time. */
 import { describe, expect, test } from 'vitest';
-import type { RequestId } from '../../../../protocol/core/ids.ts';
+import type { AgentId, RequestId } from '../../../../protocol/core/ids.ts';
 import {
   createAgent,
   createRequest,
@@ -156,6 +156,50 @@ test('a reservation of a role that has its guarantee yields to a role that has n
   expect(cluster.submit('guaranteed', {}, { role: 'b' })).toBe(true);
 });
 
+test('a dry run with a higher priority is not held by a reservation', () => {
+  const cluster = new Cluster('fcfs', { cpus: 2 });
+  cluster.submit('running');
+  cluster.submit('large', { cpus: 2 });
+  cluster.submit('small');
+  cluster.enqueue(createRequest('urgent', {}, { priority: 1 }));
+  expect(cluster.allocator.findPlacement('urgent' as RequestId)).toHaveLength(1);
+});
+
+test('a reservation withholds whole GPUs and ports', () => {
+  const cluster = new Cluster('fcfs', { cpus: 5, gpus: 4 });
+  for (const id of ['a', 'b']) cluster.submit(id, { cpus: 2, gpus: 1, ports: 1 });
+  // Three more cpus return with at least one and a half GPUs and ports, which means two.
+  cluster.submit('large', { cpus: 4, gpus: 3, ports: 3 });
+  cluster.submit('small');
+  const pool = cluster.ledger.get('a0' as AgentId)!;
+  const { gpus, ports } = cluster.allocator.reservations.getAvailable(pool);
+  expect({ gpus, ports }).toEqual({ gpus: 1, ports: [[31003, 31009]] });
+});
+
+test('a large task does not starve on many agents whose tasks have no limits', () => {
+  const cluster = new Cluster('fcfs', ...Array.from({ length: 150 }, () => ({})));
+  for (let count = 0; count < 600; count++) cluster.submit(`small ${count}`);
+  cluster.submit('large', { cpus: 4 });
+  // The tasks end in the order of their starts, and each is followed by another.
+  for (let count = 0; count < 1200 && !cluster.allocated.has('large'); count++) {
+    cluster.end(`small ${count}`);
+    cluster.submit(`small ${600 + count}`);
+  }
+  expect(cluster.allocated.has('large')).toBe(true);
+});
+
+test('a gang with a spread constraint reserves agents beyond the first few hundred', () => {
+  const cluster = new Cluster('fcfs');
+  for (let index = 0; index < 300; index++)
+    cluster.addAgent(createAgent(`a${index}`, {}, { rack: index < 299 ? 'r1' : 'r2' }), {
+      cpus: 1,
+    });
+  const constraints = [{ attribute: 'rack', unique: true as const }];
+  cluster.submit('gang', { cpus: 4 }, { gang: { ranks: 2, perAgent: 1 }, constraints, kind: 'g' });
+  cluster.submit('small');
+  expect(cluster.allocator.backfiller.listHolders()).toEqual([['gang', ['a0', 'a299']]]);
+});
+
 describe('predictions', () => {
   const withGap = () => {
     const cluster = new Cluster('fcfs', {});
@@ -213,6 +257,31 @@ describe('expected starts', () => {
     cluster.submit('too long for it', { cpus: 2 }, limit(8));
     const ids = ['c', 'gang', 'fills the gap', 'too long for it'];
     expect(ids.map((id) => cluster.getStartMinute(id))).toEqual([10, 20, 13, 25]);
+  });
+
+  test('are unknown for a task that a reservation with an unknown start holds back', () => {
+    const cluster = new Cluster('fcfs', { cpus: 2 });
+    cluster.submit('endless');
+    cluster.submit('limited', {}, limit(10));
+    cluster.submit('large', { cpus: 2 });
+    cluster.submit('small');
+    cluster.submit('short', {}, limit(1));
+    expect(['small', 'short'].map((id) => cluster.getStartMinute(id))).toEqual([undefined, 10]);
+    cluster.end('limited');
+    expect(cluster.placed()).toEqual(['short']);
+    cluster.end('short');
+    expect(cluster.placed()).toEqual([]);
+    expect(cluster.getStartMinute('small')).toBeUndefined();
+  });
+
+  test('put a short task into a gap that was too short for an earlier one of its size', () => {
+    const cluster = new Cluster('fcfs', { cpus: 2 });
+    cluster.submit('a', {}, limit(5));
+    cluster.submit('b', {}, limit(10));
+    cluster.submit('large', { cpus: 2 }, limit(10));
+    cluster.submit('long', {}, limit(60));
+    cluster.submit('short', {}, limit(1));
+    expect(['long', 'short'].map((id) => cluster.getStartMinute(id))).toEqual([20, 5]);
   });
 
   test('are unknown behind a task without a limit, and for one that fits nowhere', () => {

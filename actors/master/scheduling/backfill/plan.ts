@@ -88,6 +88,16 @@ export function findPlan(input: PlanInput, pools: Iterable<ResourcePool>): Plan 
   return undefined;
 }
 
+/** Returns a plan that admits no other request to these pools. */
+export function holdWholeAgents(pools: readonly ResourcePool[]): Plan {
+  return { startMs: 0, claims: new Map(pools.map((pool) => [pool, claimWholeAgent(pool)])) };
+}
+
+function claimWholeAgent({ agent }: ResourcePool): Claim {
+  const total = toQuantities(agent!.total);
+  return { needed: total, withheld: total, bottlenecks: ['cpus', 'mem'] };
+}
+
 /** Returns the time at which the first rank fits in the pool, then the second, and so on. */
 function listFitTimes(input: PlanInput, pool: ResourcePool): readonly number[] {
   const { demand, nowMs, getEndMs, getEarlierNeeds } = input;
@@ -112,8 +122,7 @@ function listFitTimes(input: PlanInput, pool: ResourcePool): readonly number[] {
 /** `readyMs` is the time by which the pool must have the resources. */
 function buildClaim(input: PlanInput, pool: ResourcePool, ranks: number, readyMs: number): Claim {
   const { demand, getEndMs, getEarlierNeeds } = input;
-  const total = toQuantities(pool.agent!.total);
-  if (demand.isExclusive) return { needed: total, withheld: total, bottlenecks: ['cpus', 'mem'] };
+  if (demand.isExclusive) return claimWholeAgent(pool);
   const needed: Tally = { ...times(demand.getRankResources(pool).quantities, ranks) };
   add(needed, getEarlierNeeds(pool));
   const free = toQuantities(pool.free);
@@ -124,25 +133,46 @@ function buildClaim(input: PlanInput, pool: ResourcePool, ranks: number, readyMs
     if (endMs < readyMs) add(availableBefore, allocation.quantities);
     if (endMs <= readyMs) add(released, allocation.quantities);
   }
-  if (readyMs === UNKNOWN_TIME) released = computeCertainRelease(pool, needed, free);
-  const withheld: Tally = {};
-  for (const name in needed) withheld[name] = Math.max(0, needed[name]! - (released[name] ?? 0));
+  if (readyMs === UNKNOWN_TIME)
+    released = computeCertainRelease([...pool.allocations], needed, free);
   const bottlenecks = Object.keys(needed).filter(
     (name) => needed[name]! > (availableBefore[name] ?? 0),
   );
-  return { needed, withheld, bottlenecks };
+  return { needed, withheld: computeShortage(needed, released), bottlenecks };
+}
+
+/** Returns what a claim with an unknown start withholds once the tasks with known ends are over. */
+export function computeFinalWithheld(
+  pool: ResourcePool,
+  { needed }: Claim,
+  getEndMs: PlanInput['getEndMs'],
+): Quantities {
+  const endless = [...pool.allocations].filter((one) => getEndMs(one) === UNKNOWN_TIME);
+  const free: Tally = toQuantities(pool.agent!.total);
+  for (const { quantities } of endless) subtract(free, quantities);
+  return computeShortage(needed, computeCertainRelease(endless, needed, free));
+}
+
+function computeShortage(needed: Quantities, released: Quantities): Quantities {
+  const shortage: Tally = {};
+  for (const name in needed) shortage[name] = Math.max(0, needed[name]! - (released[name] ?? 0));
+  return shortage;
 }
 
 /**
  * Returns a lower bound on what is released before `needed` fits, in whatever order the tasks end.
  * For example, a missing GPU returns only together with the cpus of a task that holds one.
  */
-function computeCertainRelease(pool: ResourcePool, needed: Quantities, free: Quantities): Tally {
+function computeCertainRelease(
+  running: readonly Allocation[],
+  needed: Quantities,
+  free: Quantities,
+): Tally {
   const released: Tally = {};
   for (const scarce in needed) {
     const missing = needed[scarce]! - (free[scarce] ?? 0);
     if (missing <= 0) continue;
-    const holders = [...pool.allocations].filter(({ quantities }) => (quantities[scarce] ?? 0) > 0);
+    const holders = running.filter(({ quantities }) => (quantities[scarce] ?? 0) > 0);
     if (holders.length === 0) continue;
     for (const name in needed) {
       let [smallest, lowestRatio] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];

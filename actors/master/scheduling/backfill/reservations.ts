@@ -4,6 +4,7 @@
  * run then. As in EASY backfilling (Lifka 1995), one request of those that wait for the same
  * resources has a reservation. One that waits for other resources or agents gets its own.
  */
+import type { AgentId } from '../../../../protocol/core/ids.ts';
 import { inUnits, type Quantities } from '../../../../protocol/resources/quantities.ts';
 import {
   countPorts,
@@ -18,19 +19,22 @@ import type { InjectedBugs } from '../../../core/injected-bugs.ts';
 import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import type { Candidates } from '../placement/search.ts';
-import { type Demand, findPlan, type Plan, UNKNOWN_TIME } from './plan.ts';
+import { type Demand, findPlan, holdWholeAgents, type Plan, UNKNOWN_TIME } from './plan.ts';
 import { getLimitEndMs, getLimitMs, type RunTimePredictor } from './run-times.ts';
 
 export const RESERVATIONS_MAX = 8;
 /** Maximum number of agents that are compared, beyond one for each rank. */
-const COMPARED_MAX = 256;
+export const COMPARED_MAX = 256;
 /** Plans age, because predictions expire and tasks on other agents end early. */
 const REPLAN_INTERVAL_MS = 1_000;
 /**
- * Tasks on a reserved agent may never end. After this many other placements without progress, a
- * reservation whose start is unknown moves to other agents.
+ * Tasks on a reserved agent may never end. A reservation whose start is unknown moves to other
+ * agents after this many other placements without progress, plus one for each running task. Every
+ * move adds as many again, so that it stays long enough in the end, however slow the tasks are.
  */
-const OVERTAKES_MAX = 100;
+const OVERTAKES_MIN = 100;
+/** How long a reservation waits for its agents to register again, as after a change of leader. */
+const AGENTS_AWAITED_MS = 10_000;
 /**
  * When this many backfilled tasks have outlived their predictions, only time limits count for the
  * reservation. So wrong predictions can delay a request, but cannot starve it.
@@ -46,6 +50,11 @@ export interface Reservation {
   readonly mispredicted: Set<Allocation>;
   /** Other placements since a task that the reservation waits for has last ended. */
   overtakes: number;
+  overtakesMax: number;
+  /** The allocations up to this order were there when the reservation came to its agents. */
+  movedAtOrder: number;
+  /** Set until all its agents have registered again. Those that have are held whole meanwhile. */
+  awaited: { readonly agentIds: readonly AgentId[]; readonly sinceMs: number } | undefined;
   /** Agents that were reserved without success. Undefined until the reservation first stalls. */
   tried: Set<ResourcePool> | undefined;
 }
@@ -68,6 +77,8 @@ export class BackfillReservations {
   /** Oldest first. A reservation's request must not delay the earlier ones. */
   private reservations: Reservation[] = [];
   private byPool = new Map<ResourcePool, Reservation[]>();
+  /** Demands that get no reservation beside the current plans. Every placement would ask again. */
+  private readonly refused = new Set<Demand>();
   private isStale = false;
   private agentsComparedAtMs = 0;
 
@@ -100,7 +111,9 @@ export class BackfillReservations {
     const { injectedBugs } = this.deps;
     if (injectedBugs?.has('reservation-withholds-nothing')) return pool.free;
     const taken: ResourceRequest = { cpus: 0, mem: 0, disk: 0, gpus: 0, ports: 0 };
-    for (const { plan } of this.listBlocking(pool, request)) {
+    const blocking = this.listBlocking(pool, request);
+    if (blocking.length === 0) return pool.free;
+    for (const { plan } of blocking) {
       if (injectedBugs?.has('reservation-withholds-agent')) return NOTHING;
       const { withheld } = plan.claims.get(pool)!;
       for (const name in withheld) {
@@ -108,6 +121,9 @@ export class BackfillReservations {
         taken[name] = Math.max(taken[name] ?? 0, Math.min(free, inUnits(withheld[name]!)));
       }
     }
+    // GPUs and ports are released whole, so the fraction that a plan does not count on comes too.
+    taken.gpus = Math.floor(taken.gpus);
+    taken.ports = Math.floor(taken.ports);
     return subtractResources(pool.free, takeRequested(pool.free, taken)!);
   }
 
@@ -127,14 +143,25 @@ export class BackfillReservations {
     });
   }
 
-  /** A role that has its guarantee cannot withhold resources from one that has not. */
-  yieldsTo({ request: holder }: Reservation, { role }: PendingRequest): boolean {
+  /**
+   * A reservation withholds nothing from a higher priority. Nor does one of a role that has its
+   * guarantee from a role that has not.
+   */
+  yieldsTo({ request: holder }: Reservation, request: PendingRequest): boolean {
+    if (outranks(request, holder)) return true;
+    const { role } = request;
     const { isBelowGuarantee } = this.deps;
     return holder.role !== role && isBelowGuarantee(role) && !isBelowGuarantee(holder.role);
   }
 
+  /** Whether the demand may get a reservation beside the existing ones. */
+  mayReserve(demand: Demand): boolean {
+    if (!this.refused.has(demand) && this.isCompeting(demand)) this.refused.add(demand);
+    return !this.refused.has(demand);
+  }
+
   /** Whether the demand needs resources for which an existing reservation is waiting. */
-  isCompeting(demand: Demand): boolean {
+  private isCompeting(demand: Demand): boolean {
     for (const reservation of this.reservations) {
       if (reservation.demand === demand) return true;
       // A reservation that has stalled may never start, and must not keep others from theirs.
@@ -148,8 +175,11 @@ export class BackfillReservations {
     return false;
   }
 
-  /** Returns false if the request cannot start even after all running tasks have ended. */
-  add(request: PendingRequest, demand: Demand): boolean {
+  /**
+   * Returns false if the request cannot start even after all running tasks have ended. `agentIds`
+   * are the agents that an earlier leader had reserved.
+   */
+  add(request: PendingRequest, demand: Demand, agentIds: readonly AgentId[] = []): boolean {
     const reservation: Reservation = {
       request,
       demand,
@@ -157,10 +187,16 @@ export class BackfillReservations {
       sinceOrder: this.deps.ledger.lastOrder,
       mispredicted: new Set(),
       overtakes: 0,
+      overtakesMax: this.countAllowedOvertakes(),
+      movedAtOrder: this.deps.ledger.lastOrder,
+      awaited: agentIds.length === 0 ? undefined : { agentIds, sinceMs: this.deps.nowMs() },
       tried: undefined,
     };
-    const plan = this.plan(reservation, this.reservations, this.listCandidates(reservation));
-    if (plan === undefined) return false;
+    const plan = this.improvePlan(reservation, this.reservations, false);
+    if (plan === undefined) {
+      if (this.reservations.length > 0) this.refused.add(demand);
+      return false;
+    }
     reservation.plan = plan;
     this.reservations = [...this.reservations, reservation];
     this.index();
@@ -180,6 +216,10 @@ export class BackfillReservations {
     this.onChanged(pool);
   }
 
+  onOpened(): void {
+    if (this.reservations.some(({ awaited }) => awaited !== undefined)) this.isStale = true;
+  }
+
   onChanged(pool: ResourcePool): void {
     if (this.byPool.has(pool)) this.isStale = true;
   }
@@ -187,7 +227,7 @@ export class BackfillReservations {
   onReleased({ pool, order }: Allocation): void {
     for (const reservation of this.byPool.get(pool) ?? []) {
       this.isStale = true;
-      if (order <= reservation.sinceOrder) reservation.overtakes = 0;
+      if (order <= reservation.movedAtOrder) reservation.overtakes = 0;
     }
   }
 
@@ -220,13 +260,32 @@ export class BackfillReservations {
     earlier: readonly Reservation[],
     comparesAgents: boolean,
   ): Plan | undefined {
-    const pools = [...reservation.plan.claims.keys()];
+    const { awaited } = reservation;
+    const pools =
+      awaited?.agentIds.flatMap((id) => this.findOpenPool(id) ?? []) ??
+      reservation.plan.claims.keys().toArray();
+    if (awaited !== undefined) {
+      const isLate = Math.abs(this.deps.nowMs() - awaited.sinceMs) >= AGENTS_AWAITED_MS;
+      if (pools.length < awaited.agentIds.length && !isLate) return holdWholeAgents(pools);
+      reservation.awaited = undefined;
+    }
+    const isStalled = hasStalled(reservation);
+    if (isStalled) reservation.overtakes = 0;
     const current = this.plan(reservation, earlier, pools);
-    // An agent has left, or has fewer resources now.
-    if (current === undefined)
-      return this.plan(reservation, earlier, this.listCandidates(reservation));
-    if (hasStalled(reservation)) {
-      reservation.overtakes = 0;
+    // The reservation is new, or an agent has left or has fewer resources now.
+    if (current === undefined) {
+      const moved = this.plan(reservation, earlier, this.listCandidates(reservation));
+      const open = pools.filter(({ agent }) => agent !== undefined);
+      const hasPartlyLeft = awaited === undefined && open.length > 0 && open.length < pools.length;
+      if (moved !== undefined || !hasPartlyLeft) return moved;
+      // The agent may only be restarting, and the gang would have to drain the others again.
+      const agentIds = pools.map(({ agentId }) => agentId);
+      reservation.awaited = { agentIds, sinceMs: this.deps.nowMs() };
+      return holdWholeAgents(open);
+    }
+    if (isStalled && current.startMs === UNKNOWN_TIME) {
+      reservation.overtakesMax += this.countAllowedOvertakes();
+      reservation.movedAtOrder = this.deps.ledger.lastOrder;
       const tried = reservation.tried ?? new Set();
       reservation.tried = tried;
       // Of a gang's agents, those that are ready are kept.
@@ -258,9 +317,24 @@ export class BackfillReservations {
   }
 
   private listCandidates({ demand }: Reservation, excluded?: ReadonlySet<ResourcePool>) {
-    return this.deps.candidates[Symbol.iterator]()
-      .filter((pool) => excluded?.has(pool) !== true && demand.fitsWhenFree(pool))
-      .take(COMPARED_MAX + demand.gang.ranks);
+    const listFitting = () =>
+      this.deps.candidates[Symbol.iterator]().filter(
+        (pool) => excluded?.has(pool) !== true && demand.fitsWhenFree(pool),
+      );
+    const compared = listFitting().take(COMPARED_MAX + demand.gang.ranks);
+    if (demand.gang.ranks === 1) return compared;
+    // A spread constraint may require agents beyond the first.
+    return new Set([...compared, ...(demand.placeOn(listFitting(), () => 1) ?? [])]);
+  }
+
+  private findOpenPool(agentId: AgentId): ResourcePool | undefined {
+    const pool = this.deps.ledger.get(agentId);
+    return pool?.agent && pool;
+  }
+
+  private countAllowedOvertakes(): number {
+    const roles = this.deps.ledger.roles.root.children.values();
+    return roles.reduce((sum, { tasks }) => sum + tasks, OVERTAKES_MIN);
   }
 
   private countMispredictions(reservation: Reservation, nowMs: number): void {
@@ -283,6 +357,7 @@ export class BackfillReservations {
   }
 
   private index(): void {
+    this.refused.clear();
     this.byPool = new Map();
     for (const reservation of this.reservations)
       for (const pool of reservation.plan.claims.keys())
@@ -294,6 +369,15 @@ function trustsPredictions({ mispredicted }: Reservation): boolean {
   return mispredicted.size < MISPREDICTIONS_MAX;
 }
 
-function hasStalled({ plan, overtakes }: Reservation): boolean {
-  return plan.startMs === UNKNOWN_TIME && overtakes >= OVERTAKES_MAX;
+function hasStalled({ plan, overtakes, overtakesMax }: Reservation): boolean {
+  return plan.startMs === UNKNOWN_TIME && overtakes >= overtakesMax;
+}
+
+/** Priorities are comparable only within a queue. */
+export function outranks(request: PendingRequest, holder: PendingRequest): boolean {
+  return (
+    request.priority > holder.priority &&
+    request.role === holder.role &&
+    request.frameworkId === holder.frameworkId
+  );
 }

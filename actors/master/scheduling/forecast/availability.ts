@@ -47,6 +47,11 @@ export class Availability {
     for (let index = first; index < end; index++) subtract(this.steps[index]!.free, needed);
   }
 
+  /** Takes resources from an unknown time on, and so only from requests that may never end. */
+  withhold(needed: Quantities): void {
+    this.take(needed, Number.MAX_SAFE_INTEGER, UNKNOWN_TIME);
+  }
+
   /** Returns the index of the step that begins at `atMs`, and creates it if there is none. */
   private split(atMs: number): number {
     const index = this.findStep(atMs);

@@ -9,8 +9,9 @@ import type { Allocator } from '../allocator/allocator.ts';
 import type { EquivalenceClass } from '../allocator/equivalence-class.ts';
 import { Heap } from '../allocator/heap.ts';
 import type { QueueEntry } from '../allocator/request-queue.ts';
-import { UNKNOWN_TIME } from '../backfill/plan.ts';
-import type { Ledger, ResourcePool } from '../ledger/ledger.ts';
+import { computeFinalWithheld, findPlan, UNKNOWN_TIME } from '../backfill/plan.ts';
+import { COMPARED_MAX } from '../backfill/reservations.ts';
+import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';
 import { Availability } from './availability.ts';
 
 /**
@@ -20,6 +21,21 @@ import { Availability } from './availability.ts';
 const WORK_MAX = 50_000;
 /** A forecast is reused for this long per unit of work, so that polling takes little cpu time. */
 const REUSE_MS_PER_WORK = 0.2;
+/** A forecast with less work is cheap enough to follow every change. */
+const CHEAP_WORK = 500;
+/** A forecast with less work is made again for a request that it does not know. */
+const MODERATE_WORK = 5_000;
+/** Up to this many agents, requests of different lengths look for gaps separately. */
+const EXACT_AGENTS_MAX = 256;
+
+/** The forecast for one request. `startMs` is a wall time, or infinity if it is unknown. */
+export interface ExpectedStart {
+  readonly startMs: number;
+  /** One for each rank; none if the start is unknown. */
+  readonly pools: readonly ResourcePool[];
+}
+
+const UNKNOWN_START: ExpectedStart = { startMs: UNKNOWN_TIME, pools: [] };
 
 export interface StartForecastDeps {
   readonly allocator: Allocator;
@@ -41,33 +57,34 @@ export class StartForecast {
    * agents, is blocked by a quota, or waits for a task that has neither a time limit nor a history.
    */
   getExpectedStartMs(requestId: RequestId): number | undefined {
-    const startMs = this.getStartMs(requestId);
+    const startMs = this.get(requestId)?.startMs;
     return startMs === UNKNOWN_TIME ? undefined : startMs;
   }
 
-  /** Whether the request waits for a task that has neither a time limit nor a history. */
-  waitsForUnknownEnd(requestId: RequestId): boolean {
-    return this.getStartMs(requestId) === UNKNOWN_TIME;
-  }
-
-  private getStartMs(requestId: RequestId): number | undefined {
+  /** Undefined if the request is not pending, lacks more than free resources, or is too far back. */
+  get(requestId: RequestId): ExpectedStart | undefined {
     const { allocator, clock } = this.deps;
     if (allocator.getPending(requestId) === undefined) return undefined;
     const nowMs = clock.wallMs();
-    if (this.cached === undefined || !this.isFresh(this.cached, nowMs)) {
+    if (this.cached === undefined || !this.isFresh(this.cached, requestId, nowMs)) {
       this.cached = new Simulation(this.deps, nowMs);
       this.cachedVersion = allocator.version;
     }
-    const startMs = this.cached.starts.get(requestId);
-    return startMs === undefined ? undefined : Math.round(Math.max(startMs, nowMs));
+    return this.cached.getStart(requestId, nowMs);
   }
 
-  private isFresh({ nowMs: madeAtMs, work }: Simulation, nowMs: number): boolean {
+  /** Like `get`, for the request of a dry run, which must not appear in the shared forecast. */
+  getUncached(requestId: RequestId): ExpectedStart | undefined {
+    const nowMs = this.deps.clock.wallMs();
+    return new Simulation(this.deps, nowMs, requestId).getStart(requestId, nowMs);
+  }
+
+  private isFresh(simulation: Simulation, requestId: RequestId, nowMs: number): boolean {
+    const { work, starts } = simulation;
+    const ageMs = Math.abs(nowMs - simulation.nowMs);
     const reuseMs = work * REUSE_MS_PER_WORK;
-    const isUnchanged = this.cachedVersion === this.deps.allocator.version;
-    // A small forecast is cheap enough to follow every change.
-    const ageMaxMs = isUnchanged ? Math.max(1_000, reuseMs) : reuseMs < 1_000 ? 0 : reuseMs;
-    return Math.abs(nowMs - madeAtMs) < ageMaxMs;
+    if (this.cachedVersion === this.deps.allocator.version) return ageMs < Math.max(1_000, reuseMs);
+    return ageMs < reuseMs && work >= (starts.has(requestId) ? CHEAP_WORK : MODERATE_WORK);
   }
 }
 
@@ -78,44 +95,93 @@ interface Opening {
 }
 
 class Simulation {
-  readonly starts = new Map<RequestId, number>();
+  readonly starts = new Map<RequestId, ExpectedStart>();
   readonly nowMs: number;
   work = 0;
   private readonly deps: StartForecastDeps;
   private readonly availabilities = new Map<ResourcePool, Availability>();
-  private readonly openings = new Map<EquivalenceClass, Heap<Opening>>();
-  /** Classes whose next request has no known start. Neither have their later requests. */
-  private readonly blocked = new Set<EquivalenceClass>();
+  /** By `getSearchKey`. */
+  private readonly openings = new Map<string, Heap<Opening>>();
+  /** By `getSearchKey`: a request has no known start, so neither have the later ones. */
+  private readonly blocked = new Set<string>();
+  private readonly agents: readonly ResourcePool[];
+  private hasWithheld = false;
+  private readonly getEndMs = (allocation: Allocation) =>
+    this.deps.allocator.runTimes.estimateEndMs(allocation, this.nowMs);
 
-  constructor(deps: StartForecastDeps, nowMs: number) {
+  /** Ends early with the request `lastId`. */
+  constructor(deps: StartForecastDeps, nowMs: number, lastId?: RequestId) {
     this.deps = deps;
     this.nowMs = nowMs;
+    this.agents = [...deps.ledger.openAgents()];
     const { allocator } = deps;
     let fromMs = nowMs;
     for (const entry of allocator.listInServiceOrder()) {
       if (++this.work > WORK_MAX) break;
-      const startMs = fromMs === UNKNOWN_TIME ? fromMs : this.schedule(entry, fromMs);
-      if (this.work <= WORK_MAX) this.starts.set(entry.request.requestId, startMs);
-      if (allocator.isStrict) fromMs = startMs;
+      const { requestId } = entry.request;
+      const start = fromMs === UNKNOWN_TIME ? UNKNOWN_START : this.schedule(entry, fromMs);
+      if (this.work <= WORK_MAX) this.starts.set(requestId, start);
+      if (requestId === lastId) break;
+      if (allocator.isStrict) fromMs = start.startMs;
     }
     this.availabilities.clear();
     this.openings.clear();
   }
 
-  private schedule({ request, group: { requestClass } }: QueueEntry, fromMs: number): number {
-    if (this.blocked.has(requestClass)) return UNKNOWN_TIME;
-    const runMs = this.deps.allocator.runTimes.estimateMs(request);
-    const startMs =
+  getStart(requestId: RequestId, nowMs: number): ExpectedStart | undefined {
+    const start = this.starts.get(requestId);
+    return start && { ...start, startMs: Math.round(Math.max(start.startMs, nowMs)) };
+  }
+
+  private schedule(entry: QueueEntry, fromMs: number): ExpectedStart {
+    const { requestClass } = entry.group;
+    const runMs = this.deps.allocator.runTimes.estimateMs(entry.request);
+    const key = this.getSearchKey(requestClass, runMs);
+    if (this.blocked.has(key)) return UNKNOWN_START;
+    const start =
       requestClass.gang.ranks === 1
-        ? this.scheduleSingle(requestClass, fromMs, runMs)
+        ? this.scheduleSingle(requestClass, this.getOpenings(key, requestClass), fromMs, runMs)
         : this.scheduleGang(requestClass, fromMs, runMs);
-    if (startMs === UNKNOWN_TIME && runMs === UNKNOWN_TIME) this.blocked.add(requestClass);
-    return startMs;
+    if (start !== UNKNOWN_START) return start;
+    this.blocked.add(key);
+    this.withhold(entry);
+    return start;
+  }
+
+  /**
+   * Requests with one key share their search: a gap that is too short for one is not tried for the
+   * next. So their lengths must be alike, as far as the budget allows.
+   */
+  private getSearchKey({ key }: EquivalenceClass, runMs: number): string {
+    const isExact = this.agents.length <= EXACT_AGENTS_MAX || runMs === UNKNOWN_TIME;
+    return `${isExact ? Math.round(4 * Math.log2(runMs)) : ''} ${key}`;
+  }
+
+  /**
+   * A reservation with an unknown start holds back the requests that may never end. The first
+   * request with such a start gets its reservation as soon as another would overtake it.
+   */
+  private withhold({ request, group: { requestClass } }: QueueEntry): void {
+    const { nowMs, getEndMs } = this;
+    let plan = this.deps.allocator.reservations.find(request)?.plan;
+    if (plan === undefined && !this.hasWithheld)
+      plan = findPlan(
+        { demand: requestClass, nowMs, getEndMs, getEarlierNeeds: () => ({}) },
+        this.listPools(requestClass).slice(0, COMPARED_MAX + requestClass.gang.ranks),
+      );
+    this.hasWithheld = true;
+    for (const [pool, claim] of plan?.claims ?? [])
+      if (pool.agent !== undefined)
+        this.getAvailability(pool).withhold(computeFinalWithheld(pool, claim, getEndMs));
   }
 
   /** Openings only move later, so a heap that is corrected on demand finds the earliest. */
-  private scheduleSingle(requestClass: EquivalenceClass, fromMs: number, runMs: number): number {
-    const openings = this.getOpenings(requestClass);
+  private scheduleSingle(
+    requestClass: EquivalenceClass,
+    openings: Heap<Opening>,
+    fromMs: number,
+    runMs: number,
+  ): ExpectedStart {
     for (let opening = openings.pop(); opening !== undefined; opening = openings.pop()) {
       const { pool } = opening;
       const needed = getNeeded(requestClass, pool, 1);
@@ -127,13 +193,17 @@ class Simulation {
       openings.push({ pool, fromMs: startMs });
       if (!isEarliest) continue;
       availability.take(needed, startMs, runMs);
-      return startMs;
+      return { startMs, pools: [pool] };
     }
-    return UNKNOWN_TIME;
+    return UNKNOWN_START;
   }
 
   /** Advances the time until enough agents are free at once. */
-  private scheduleGang(requestClass: EquivalenceClass, fromMs: number, runMs: number): number {
+  private scheduleGang(
+    requestClass: EquivalenceClass,
+    fromMs: number,
+    runMs: number,
+  ): ExpectedStart {
     const pools = this.listPools(requestClass);
     const ranksMax = Math.min(requestClass.gang.perAgent, requestClass.gang.ranks);
     for (let startMs = fromMs; startMs !== UNKNOWN_TIME && this.work <= WORK_MAX; ) {
@@ -156,13 +226,13 @@ class Simulation {
       }
       for (const [pool, { length }] of Map.groupBy(ranks, (pool) => pool))
         this.getAvailability(pool).take(getNeeded(requestClass, pool, length), startMs, runMs);
-      return startMs;
+      return { startMs, pools: ranks };
     }
-    return UNKNOWN_TIME;
+    return UNKNOWN_START;
   }
 
-  private getOpenings(requestClass: EquivalenceClass): Heap<Opening> {
-    return getOrInsert(this.openings, requestClass, () => {
+  private getOpenings(key: string, requestClass: EquivalenceClass): Heap<Opening> {
+    return getOrInsert(this.openings, key, () => {
       const openings = new Heap<Opening>((a, b) => a.fromMs < b.fromMs);
       for (const pool of this.listPools(requestClass)) openings.push({ pool, fromMs: this.nowMs });
       return openings;
@@ -170,17 +240,17 @@ class Simulation {
   }
 
   private getAvailability(pool: ResourcePool): Availability {
-    return getOrInsert(this.availabilities, pool, () => {
-      const { runTimes } = this.deps.allocator;
-      return new Availability(pool, this.nowMs, (one) => runTimes.estimateEndMs(one, this.nowMs));
-    });
+    return getOrInsert(
+      this.availabilities,
+      pool,
+      () => new Availability(pool, this.nowMs, this.getEndMs),
+    );
   }
 
   private listPools(requestClass: EquivalenceClass): readonly ResourcePool[] {
-    const pools = [...this.deps.ledger.openAgents()];
     // Testing an agent costs far less than a search on it.
-    this.work += pools.length / 10;
-    return pools.filter((pool) => requestClass.fitsWhenFree(pool));
+    this.work += this.agents.length / 10;
+    return this.agents.filter((pool) => requestClass.fitsWhenFree(pool));
   }
 }
 
