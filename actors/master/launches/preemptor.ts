@@ -34,7 +34,7 @@ export class Preemptor {
     const policy = allocator.policyName;
     // The other policies have no guarantees.
     if (policy !== 'capacity' && policy !== 'drf') return;
-    const demands = [...allocator.listBlockedDemands()];
+    const demands = [...allocator.queries.listBlockedDemands()];
     // Without demands only offers can be victims, so the launches need not be scanned.
     const byAllocation =
       demands.length === 0 ? new Map<Allocation, Launch>() : this.mapLaunchesByAllocation();

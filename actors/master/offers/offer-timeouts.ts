@@ -57,7 +57,7 @@ export class OfferTimeouts {
       return;
     }
     const nowMs = clock.monotonicMs();
-    const isContended = allocator.isContended();
+    const isContended = allocator.queries.isContended();
     const consumers = this.consumers();
     const isConsumerWaiting = consumers.some((consumer) => this.isWaitingForOffers(consumer));
     this.consumersWaitSinceMs = isConsumerWaiting
@@ -106,7 +106,7 @@ export class OfferTimeouts {
     const unprovenOffers = newOffers.filter(({ framework }) => this.unproven.has(framework));
     const isContended =
       unprovenOffers.length > 0 &&
-      (allocator.isContended() ||
+      (allocator.queries.isContended() ||
         this.consumers().some((consumer) => this.isWaitingForOffers(consumer)));
     return (
       isContended &&

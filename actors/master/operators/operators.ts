@@ -18,10 +18,7 @@ import { RoleStore } from './role-store.ts';
 export interface OperatorsDeps {
   readonly roles: Roles;
   readonly maintenance: MaintenanceStore;
-  readonly allocator: Pick<
-    Allocator,
-    'settingsChanged' | 'usePolicy' | 'fairShare' | 'countPendingByRole'
-  >;
+  readonly allocator: Pick<Allocator, 'settingsChanged' | 'usePolicy' | 'fairShare' | 'queries'>;
   readonly log: Logger;
   /** The configured policy, with which the allocator was created. */
   readonly policy: PolicySetting;

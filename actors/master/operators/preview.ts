@@ -55,7 +55,10 @@ export function preview(deps: Deps, changes: RoleChanges): RoleReplies['preview'
   const current = deps.operators.policy.current;
   const next = changes.policy ?? current;
   const [before, after] = [cloneRoles(deps.roles), cloneRoles(deps.roles)];
-  const allocator = { settingsChanged: () => undefined, countPendingByRole: () => new Map() };
+  const allocator = {
+    settingsChanged: () => undefined,
+    queries: { countPendingByRole: () => new Map() },
+  };
   new RoleStore({ roles: after, allocator, log: deps.log, policy: () => next.policy }).setAll(
     changes.roles,
   );
@@ -118,7 +121,7 @@ function collectDemands({ roles, allocator, frameworks }: Deps): ReadonlyMap<str
       own.quantities,
       [...children.values()].reduce((left, child) => left - child.tasks, tasks),
     );
-  for (const { queue, requestClass, size } of allocator.listPendingGroups())
+  for (const { queue, requestClass, size } of allocator.queries.listPendingGroups())
     if (requestClass.isPossible)
       addDemand(queue.account.role.name, times(requestClass.quantities, size), size);
   for (const { offerRoles } of frameworks.all())

@@ -36,7 +36,9 @@ import { getRolePath, ROOT, RoleZnodes } from './role-znodes.ts';
 
 export interface RoleStoreDeps {
   readonly roles: Roles;
-  readonly allocator: Pick<Allocator, 'settingsChanged' | 'countPendingByRole'>;
+  readonly allocator: Pick<Allocator, 'settingsChanged'> & {
+    readonly queries: Pick<Allocator['queries'], 'countPendingByRole'>;
+  };
   readonly log: Logger;
   readonly policy: () => PolicyName;
 }
@@ -106,7 +108,7 @@ export class RoleStore {
       .map((role) => ({ role, sortKey: toSortKey(role.name) }))
       .filter(({ sortKey }) => sortKey > from)
       .sort((a, b) => (a.sortKey < b.sortKey ? -1 : 1));
-    const waiting = allocator.countPendingByRole();
+    const waiting = allocator.queries.countPendingByRole();
     const page = found.slice(0, limit).map(({ role }) => this.view(role, waiting.get(role) ?? 0));
     return { roles: page, more: found.length > limit } satisfies RoleReplies['list'];
   }

@@ -149,7 +149,7 @@ class Cluster {
         includeOfferQueues: true,
       });
       offers.push(...placements.map((placement) => this.toRecordedOffer(placement)));
-      const claims = this.allocator.listBlockedDemands();
+      const claims = this.allocator.queries.listBlockedDemands();
       const allocations = selectVictims({ ledger: this.ledger, policy: 'drf', demands: claims });
       if (allocations.length === 0) return offers;
       for (const allocation of allocations) this.release(allocation);

@@ -174,7 +174,7 @@ export class ReplayScheduler {
 
   private monitor(): readonly string[] {
     if (!this.recorded.hasPreemption) return [];
-    const claims = this.allocator.listBlockedDemands();
+    const claims = this.allocator.queries.listBlockedDemands();
     const allocations = selectVictims({ ledger: this.ledger, policy: 'capacity', demands: claims });
     return allocations.map((allocation) => {
       const { app } = this.containers.get(allocation)!;

@@ -52,7 +52,7 @@ export function buildOverview(
 }
 
 function listUnschedulable({ allocator, frameworks }: Kernel): Overview['unschedulable'] {
-  const groups = allocator
+  const groups = allocator.queries
     .listPendingGroups()
     .filter(({ requestClass }) => !requestClass.isPossible);
   return Array.from(groups.take(ALERTS_MAX), ({ first, size }) => {

@@ -72,11 +72,14 @@ export class Explainer {
     const { allocator } = this.deps;
     allocator.enqueue(request);
     const { requestId } = request;
-    const { explanation, placement, start } = allocator.withBackfillBefore(requestId, () => {
-      const start = this.deps.forecast.getUncached(requestId);
-      const explanation = this.explainRequest(requestId, request, start);
-      return { explanation, placement: allocator.findPlacement(requestId), start };
-    });
+    const { explanation, placement, start } = allocator.queries.withBackfillBefore(
+      requestId,
+      () => {
+        const start = this.deps.forecast.getUncached(requestId);
+        const explanation = this.explainRequest(requestId, request, start);
+        return { explanation, placement: allocator.queries.findPlacement(requestId), start };
+      },
+    );
     allocator.dequeue(requestId);
     const mayPass = !allocator.isStrict || explanation.ahead === 0;
     if (explanation.waitingFor !== 'queue' || placement === undefined || !mayPass)
@@ -111,7 +114,7 @@ export class Explainer {
     request: PendingRequest,
     start: ExpectedStart | undefined,
   ): Explanation {
-    const { count, first } = this.deps.allocator.getQueuePosition(id);
+    const { count, first } = this.deps.allocator.queries.getQueuePosition(id);
     const cause = this.explainCause(id, request, count);
     const guarantee = cause.waitingFor === 'resources' && this.explainGuarantee(request);
     return {
@@ -138,14 +141,14 @@ export class Explainer {
     const { allocator, ledger } = this.deps;
     const [role, key] = [ledger.roles.getOrCreate(request.role), getClassKey(request)];
     return explainGuarantee(ledger, allocator.policyName, request, () =>
-      allocator
+      allocator.queries
         .listBlockedDemands()
         .find((one) => one.role === role && one.request && getClassKey(one.request) === key),
     );
   }
 
   private explainCause(id: RequestId, request: PendingRequest, ahead?: number): Explanation {
-    const violation = this.deps.allocator.explainQuota(id);
+    const violation = this.deps.allocator.queries.explainQuota(id);
     return violation === undefined
       ? this.explainCapacity(id, request, ahead)
       : explainQuota(violation);
@@ -180,7 +183,7 @@ export class Explainer {
         remedy: agentsDrained > 0 ? 'undrain an agent, or start one' : 'start an agent',
       };
     const { ranks } = request.gang ?? SINGLE_RANK;
-    const possible = request.gang === undefined ? ranks : allocator.countPossible(id);
+    const possible = request.gang === undefined ? ranks : allocator.queries.countPossible(id);
     const never = possible < ranks && this.deps.leader.isSettled() && agents.areAllActive();
     const common = {
       ...summarize(evaluated),
@@ -219,7 +222,7 @@ export class Explainer {
         ...common,
       };
     const fitting = evaluated.filter((one) => one.lacks.length === 0).length;
-    if (request.gang !== undefined && allocator.findPlacement(id) === undefined) {
+    if (request.gang !== undefined && allocator.queries.findPlacement(id) === undefined) {
       const summary = never
         ? `the current agents could run ${possible} ranks of this size at the same time, not ${ranks}`
         : `its ${ranks} ranks must start at the same time, and ${fitting} of ${evaluated.length} agents have enough free resources for one${place(';')}`;

@@ -20,7 +20,6 @@ import { OfferableAgents } from '../placement/offerable-agents.ts';
 import type { OfferConsumer, PendingRequest, Placement } from '../placement/request.ts';
 import { Candidates } from '../placement/search.ts';
 import { isBefore, type Policy, type PolicyName } from '../policies/contract.ts';
-import type { BlockedDemand } from '../preemption/plan.ts';
 import type { Role } from '../roles/role.ts';
 import { Backfiller } from './backfiller.ts';
 import type { EquivalenceClass } from './equivalence-class.ts';
@@ -32,14 +31,10 @@ import {
 } from './min-allocatable.ts';
 import { OfferQueue } from './offer-queue.ts';
 import { getQueueKey, PendingRequests } from './pending-requests.ts';
-import {
-  computeQueuePosition,
-  isServedBefore,
-  listInOrder,
-  type QueuePosition,
-} from './queue-position.ts';
+import { AllocatorQueries } from './queries.ts';
+import { isServedBefore } from './queue-position.ts';
 import { QueueSorter } from './queue-sorter.ts';
-import { QuotaEnforcer, type QuotaViolation } from './quota.ts';
+import { QuotaEnforcer } from './quota.ts';
 import type { QueueEntry, RequestGroup, RequestQueue } from './request-queue.ts';
 import { isReservedFor, ReservedPoolIndex } from './reserved-resources.ts';
 
@@ -66,6 +61,7 @@ export class Allocator implements LedgerListener {
   readonly runTimes = new RunTimePredictor();
   readonly reservations: BackfillReservations;
   readonly backfiller: Backfiller;
+  readonly queries: AllocatorQueries;
   /** Incremented when the pending requests or the free resources change. */
   version = 0;
   private readonly nowMs: () => number;
@@ -130,6 +126,15 @@ export class Allocator implements LedgerListener {
       policy: () => this.policy,
       isActive: ({ queue }) => this.isActive(queue),
       place: (entry, pools, placements) => this.place(entry, pools, placements),
+    });
+    this.queries = new AllocatorQueries({
+      pending: this.pending,
+      offerQueues: this.offerQueues,
+      reservations: this.reservations,
+      backfiller: this.backfiller,
+      quotas: this.quotas,
+      policy: () => this.policy,
+      isActive: (queue) => this.isActive(queue),
     });
     this.isAllocatable = compileMinAllocatable(minAllocatable);
     this.offerableAgents = new OfferableAgents(this.isAllocatable);
@@ -253,134 +258,6 @@ export class Allocator implements LedgerListener {
 
   getPending(requestId: RequestId): PendingRequest | undefined {
     return this.pending.get(requestId)?.request;
-  }
-
-  /** Whether some pending request is blocked only by a lack of free resources. */
-  isContended(): boolean {
-    for (const requestClass of this.pending.classes.values())
-      if (this.hasEligibleGroup(requestClass) && requestClass.lacksOnlyCapacity) return true;
-    return false;
-  }
-
-  private hasEligibleGroup(requestClass: EquivalenceClass): boolean {
-    for (const { queue, blockedBy } of requestClass.groups)
-      if (blockedBy === undefined && this.isActive(queue)) return true;
-    return false;
-  }
-
-  /**
-   * Counts pending requests by role, including subroles. Takes time linear in the number of queues
-   * and groups.
-   */
-  countPendingByRole(): ReadonlyMap<Role, number> {
-    return this.pending.byRole();
-  }
-
-  /** Returns all pending requests, in groups of equivalent ones. */
-  listPendingGroups(): IteratorObject<RequestGroup> {
-    return this.pending.queues.values().flatMap(({ groups }) => groups.values());
-  }
-
-  /**
-   * Returns the position of a pending request. Only requests that lack nothing but free resources
-   * count as ahead of it.
-   */
-  getQueuePosition(requestId: RequestId): QueuePosition {
-    return computeQueuePosition(
-      this.pending.get(requestId)!,
-      this.policy,
-      this.pending.queues.values(),
-      (group) => this.lacksOnlyCapacity(group),
-    );
-  }
-
-  /**
-   * Yields the requests that lack only free resources: first those with a backfill reservation, then
-   * the others in the policy's current order.
-   */
-  *listInServiceOrder(): Generator<QueueEntry> {
-    for (const { request } of this.reservations.all) yield this.pending.get(request.requestId)!;
-    const groups = this.listPendingGroups().filter((group) => this.lacksOnlyCapacity(group));
-    for (const entry of listInOrder(groups, this.policy))
-      if (this.reservations.find(entry.request) === undefined) yield entry;
-  }
-
-  private lacksOnlyCapacity({ queue, requestClass, first }: RequestGroup): boolean {
-    return (
-      this.isActive(queue) &&
-      requestClass.lacksOnlyCapacity &&
-      this.quotas.findBlockingRole(first!) === undefined
-    );
-  }
-
-  /**
-   * Calls `inspect` with the backfill reservations in place that would be made before this request
-   * could overtake others.
-   */
-  withBackfillBefore<Result>(requestId: RequestId, inspect: () => Result): Result {
-    const entry = this.pending.get(requestId)!;
-    const before = this.reservations.all;
-    while (this.backfiller.reserveForEarlier((first) => isServedBefore(this.policy, first, entry)));
-    const result = inspect();
-    this.reservations.remove((reservation) => !before.includes(reservation));
-    return result;
-  }
-
-  /**
-   * Returns how many ranks of the request the agents could run if they were empty; 0 if it is not
-   * pending.
-   */
-  countPossible(requestId: RequestId): number {
-    return this.pending.get(requestId)?.group.requestClass.countPossible() ?? 0;
-  }
-
-  /**
-   * Returns the agents on which the request would be placed now, ignoring other pending requests.
-   */
-  findPlacement(requestId: RequestId): readonly ResourcePool[] | undefined {
-    const entry = this.pending.get(requestId);
-    return entry && this.backfiller.findPlacement(entry);
-  }
-
-  /**
-   * Yields the demands that are blocked only by a lack of free resources, as input for preemption.
-   */
-  *listBlockedDemands(): Generator<BlockedDemand> {
-    for (const requestClass of this.pending.classes.values()) {
-      // Exclusive requests never trigger preemption.
-      if (requestClass.isExclusive) continue;
-      if (!requestClass.isExhausted && requestClass.findPlacement() !== undefined) continue;
-      for (const group of requestClass.groups) {
-        const { queue, first, size } = group;
-        if (
-          first === undefined ||
-          !this.isActive(queue) ||
-          this.quotas.findBlockingRole(first) !== undefined
-        )
-          continue;
-        const isFeasible = (pool: ResourcePool) =>
-          requestClass.isFeasible(pool) &&
-          // Where only a backfill reservation is in the way, preemption cannot help.
-          !(this.reservations.has(pool) && requestClass.hasCapacity(pool));
-        // Requests with a spread constraint affect each other's placement, so they are handled one
-        // at a time.
-        const count = requestClass.kind === undefined ? size : 1;
-        const nominate = (requests: number) => this.pending.nominate(group, requests);
-        yield { role: queue.account.role, request: first.request, count, isFeasible, nominate };
-      }
-    }
-    for (const queue of this.offerQueues.values()) {
-      const { offerConsumer, account, search } = queue;
-      if (!this.isActive(queue) || offerConsumer.isFull() || search.next() !== undefined) continue;
-      const isFeasible = (pool: ResourcePool) =>
-        pool.agent !== undefined && !offerConsumer.excludes(pool.agentId, pool.agent.total);
-      yield {
-        role: account.role,
-        request: undefined,
-        count: Number.POSITIVE_INFINITY,
-        isFeasible,
-      };
-    }
   }
 
   // ── Allocation ──────────────────────────────────────────────────────────────────────────────────────────────
@@ -683,12 +560,6 @@ export class Allocator implements LedgerListener {
   }
 
   // ── Quotas ──────────────────────────────────────────────────────────────────────────────────────────────────
-
-  /** Describes the quota that blocks a request, if any. */
-  explainQuota(requestId: RequestId): QuotaViolation | undefined {
-    const entry = this.pending.get(requestId);
-    return entry && this.quotas.explain(entry);
-  }
 
   /**
    * User limits depend on the allocations of all users of the role, and on which users have pending

@@ -35,7 +35,7 @@ describe.each(policyNames)('a gang under %s', (policy) => {
     const master = masterWith(3, policy);
     master.enqueue(createGang('gang', four));
     expect(listAgents(master)).toEqual([]);
-    expect(master.allocator.countPossible('gang' as RequestId)).toBe(3);
+    expect(master.allocator.queries.countPossible('gang' as RequestId)).toBe(3);
     master.addAgent(createAgent('a3'));
     expect(listAgents(master)).toHaveLength(4);
   });
@@ -76,7 +76,7 @@ it('counts its own ranks in spread constraints', () => {
   master.enqueue(createGang('gang', { ranks: 3, perAgent: 1 }, {}, apart));
   expect(listAgents(master)).toEqual(['gang 0 a0', 'gang 1 a2', 'gang 2 a3']);
   master.enqueue(createGang('more', { ranks: 4, perAgent: 1 }, {}, apart));
-  expect(master.allocator.countPossible('more' as RequestId)).toBe(3);
+  expect(master.allocator.queries.countPossible('more' as RequestId)).toBe(3);
 });
 
 it('counts with all its ranks against the quota of its role', () => {
@@ -84,7 +84,7 @@ it('counts with all its ranks against the quota of its role', () => {
   master.roles.set('default', { weight: 1, priority: 0, tasksMax: 3 });
   master.enqueue(createGang('gang', four), createGang('small', { ranks: 3, perAgent: 1 }));
   expect(new Set(master.placed())).toEqual(new Set(['small']));
-  expect(master.allocator.explainQuota('gang' as RequestId)?.description).toMatch(
+  expect(master.allocator.queries.explainQuota('gang' as RequestId)?.description).toMatch(
     /may run 3, and this one has 4 ranks/,
   );
 });

@@ -29,10 +29,10 @@ describe.each(policyNames)('%s', (policy) => {
     master.addAgent(createAgent('a'));
     master.enqueue(createRequest('t1', {}, { role: 'r' }), createRequest('t2', {}, { role: 'r' }));
     expect(master.placed()).toEqual(['t1']);
-    expect(master.allocator.isContended()).toBe(false);
+    expect(master.allocator.queries.isContended()).toBe(false);
     master.enqueue(createRequest('t3', { cpus: 4 }));
     expect(master.placed()).toEqual([]);
-    expect(master.allocator.isContended()).toBe(true);
+    expect(master.allocator.queries.isContended()).toBe(true);
   });
 
   test('a fractional maximum grows with the cluster', () => {

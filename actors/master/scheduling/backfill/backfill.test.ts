@@ -162,7 +162,7 @@ test('a dry run with a higher priority is not held by a reservation', () => {
   cluster.submit('large', { cpus: 2 });
   cluster.submit('small');
   cluster.enqueue(createRequest('urgent', {}, { priority: 1 }));
-  expect(cluster.allocator.findPlacement('urgent' as RequestId)).toHaveLength(1);
+  expect(cluster.allocator.queries.findPlacement('urgent' as RequestId)).toHaveLength(1);
 });
 
 test('a reservation withholds whole GPUs and ports', () => {

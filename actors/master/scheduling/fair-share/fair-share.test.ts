@@ -49,7 +49,7 @@ describe.each(policyNames)('%s', (policy) => {
     world.submit('ada', 10_000);
     expect(world.placed()).toEqual(['ada1', 'ada2']);
     world.submit('bob', 1);
-    expect(world.allocator.getQueuePosition('bob1' as RequestId).count).toBe(0);
+    expect(world.allocator.queries.getQueuePosition('bob1' as RequestId).count).toBe(0);
     world.end('ada1');
     expect(world.placed()).toEqual(['bob1']);
   });
@@ -103,10 +103,10 @@ describe.each(policyNames)('%s', (policy) => {
         world.submit('ada', 3);
         world.run(HOUR_MS);
         for (const { user, priority, cpus } of requests) world.submit(user, 1, { priority }, cpus);
-        const forecast = [...world.allocator.listInServiceOrder()].map(
+        const forecast = [...world.allocator.queries.listInServiceOrder()].map(
           ({ request }) => request.requestId,
         );
-        const positions = forecast.map((id) => world.allocator.getQueuePosition(id).count);
+        const positions = forecast.map((id) => world.allocator.queries.getQueuePosition(id).count);
         expect(positions).toEqual([...requests.keys()]);
         expect(world.placed()).toEqual(forecast);
       }),
@@ -129,7 +129,7 @@ test('under fcfs, a role keeps its place towards other roles when a late request
   world.submit('eve', 2, { role: 'other' });
   world.submit('bob', 2);
   expect(world.run(1_000)).toEqual(['ada1']);
-  expect(world.allocator.getQueuePosition('bob1' as RequestId).count).toBe(0);
+  expect(world.allocator.queries.getQueuePosition('bob1' as RequestId).count).toBe(0);
   expect(world.run(2_000, 5)).toEqual(['bob1', 'ada2', 'eve1', 'eve2', 'bob2']);
 });
 

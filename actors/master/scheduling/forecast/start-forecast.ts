@@ -116,7 +116,7 @@ class Simulation {
     this.agents = [...deps.ledger.openAgents()];
     const { allocator } = deps;
     let fromMs = nowMs;
-    for (const entry of allocator.listInServiceOrder()) {
+    for (const entry of allocator.queries.listInServiceOrder()) {
       if (++this.work > WORK_MAX) break;
       const { requestId } = entry.request;
       const start = fromMs === UNKNOWN_TIME ? UNKNOWN_START : this.schedule(entry, fromMs);

@@ -44,7 +44,7 @@ class World extends SmallMaster {
   /** Repeats until there are no more victims. */
   settle(): void {
     for (let round = 0; round < 50; round++) {
-      const demands = this.allocator.listBlockedDemands();
+      const demands = this.allocator.queries.listBlockedDemands();
       const gone = selectVictims({ ledger: this.ledger, policy: 'capacity', demands });
       if (gone.length === 0) return;
       for (const allocation of gone) this.allocator.backfiller.onPreempted(allocation);
@@ -147,7 +147,7 @@ test('preemption comes to rest although every victim is queued again', () => {
         const place = () => {
           for (const { allocation, request } of master.allocate())
             running.set(allocation, request!);
-          const demands = allocator.listBlockedDemands();
+          const demands = allocator.queries.listBlockedDemands();
           return selectVictims({ ledger, policy: 'capacity', demands });
         };
         for (const [index, { role, ...resources }] of tasks.entries()) {

@@ -52,7 +52,12 @@ class World extends SmallMaster {
 
   chosen(ending: readonly Allocation[] = []): readonly Allocation[] {
     const { ledger, policyName: policy } = this;
-    return selectVictims({ ledger, policy, demands: this.allocator.listBlockedDemands(), ending });
+    return selectVictims({
+      ledger,
+      policy,
+      demands: this.allocator.queries.listBlockedDemands(),
+      ending,
+    });
   }
 
   /** Releases the victims and returns their ids. */

@@ -101,7 +101,7 @@ export function conformsToPolicy(name: PolicyName, isStrict = false): void {
       master.enqueue(createRequest('big', { cpus: 100 }), createRequest('small'));
       expect(master.placed()).toEqual(['small']);
       expect(master.allocator.getPending('big' as RequestId)).toBeDefined();
-      expect(master.allocator.isContended()).toBe(false);
+      expect(master.allocator.queries.isContended()).toBe(false);
       master.addAgent(createAgent('b', { cpus: 128 }));
       expect(master.allocate().map(getPlacedAgent)).toEqual(['b']);
     });

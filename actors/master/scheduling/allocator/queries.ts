@@ -1,0 +1,180 @@
+/**
+ * Questions about the allocator's pending requests, for `explain`, forecasts, metrics and
+ * preemption. None of them changes what the allocator will place.
+ */
+import type { RequestId } from '../../../../protocol/core/ids.ts';
+import type { BackfillReservations } from '../backfill/reservations.ts';
+import type { ResourcePool } from '../ledger/ledger.ts';
+import type { Policy } from '../policies/contract.ts';
+import type { BlockedDemand } from '../preemption/plan.ts';
+import type { Role } from '../roles/role.ts';
+import type { Backfiller } from './backfiller.ts';
+import type { EquivalenceClass } from './equivalence-class.ts';
+import type { OfferQueue } from './offer-queue.ts';
+import type { PendingRequests } from './pending-requests.ts';
+import {
+  computeQueuePosition,
+  isServedBefore,
+  listInOrder,
+  type QueuePosition,
+} from './queue-position.ts';
+import type { QuotaEnforcer, QuotaViolation } from './quota.ts';
+import type { QueueEntry, RequestGroup, RequestQueue } from './request-queue.ts';
+
+export interface AllocatorQueriesDeps {
+  readonly pending: PendingRequests;
+  readonly offerQueues: ReadonlyMap<string, OfferQueue>;
+  readonly reservations: BackfillReservations;
+  readonly backfiller: Backfiller;
+  readonly quotas: QuotaEnforcer;
+  readonly policy: () => Policy;
+  readonly isActive: (queue: OfferQueue | RequestQueue) => boolean;
+}
+
+export class AllocatorQueries {
+  private readonly deps: AllocatorQueriesDeps;
+
+  constructor(deps: AllocatorQueriesDeps) {
+    this.deps = deps;
+  }
+
+  /** Whether some pending request is blocked only by a lack of free resources. */
+  isContended(): boolean {
+    for (const requestClass of this.deps.pending.classes.values())
+      if (this.hasEligibleGroup(requestClass) && requestClass.lacksOnlyCapacity) return true;
+    return false;
+  }
+
+  private hasEligibleGroup(requestClass: EquivalenceClass): boolean {
+    for (const { queue, blockedBy } of requestClass.groups)
+      if (blockedBy === undefined && this.deps.isActive(queue)) return true;
+    return false;
+  }
+
+  /**
+   * Counts pending requests by role, including subroles. Takes time linear in the number of queues
+   * and groups.
+   */
+  countPendingByRole(): ReadonlyMap<Role, number> {
+    return this.deps.pending.byRole();
+  }
+
+  /** Returns all pending requests, in groups of equivalent ones. */
+  listPendingGroups(): IteratorObject<RequestGroup> {
+    return this.deps.pending.queues.values().flatMap(({ groups }) => groups.values());
+  }
+
+  /**
+   * Returns the position of a pending request. Only requests that lack nothing but free resources
+   * count as ahead of it.
+   */
+  getQueuePosition(requestId: RequestId): QueuePosition {
+    return computeQueuePosition(
+      this.deps.pending.get(requestId)!,
+      this.deps.policy(),
+      this.deps.pending.queues.values(),
+      (group) => this.lacksOnlyCapacity(group),
+    );
+  }
+
+  /**
+   * Yields the requests that lack only free resources: first those with a backfill reservation, then
+   * the others in the policy's current order.
+   */
+  *listInServiceOrder(): Generator<QueueEntry> {
+    for (const { request } of this.deps.reservations.all)
+      yield this.deps.pending.get(request.requestId)!;
+    const groups = this.listPendingGroups().filter((group) => this.lacksOnlyCapacity(group));
+    for (const entry of listInOrder(groups, this.deps.policy()))
+      if (this.deps.reservations.find(entry.request) === undefined) yield entry;
+  }
+
+  private lacksOnlyCapacity({ queue, requestClass, first }: RequestGroup): boolean {
+    return (
+      this.deps.isActive(queue) &&
+      requestClass.lacksOnlyCapacity &&
+      this.deps.quotas.findBlockingRole(first!) === undefined
+    );
+  }
+
+  /**
+   * Calls `inspect` with the backfill reservations in place that would be made before this request
+   * could overtake others.
+   */
+  withBackfillBefore<Result>(requestId: RequestId, inspect: () => Result): Result {
+    const entry = this.deps.pending.get(requestId)!;
+    const before = this.deps.reservations.all;
+    while (
+      this.deps.backfiller.reserveForEarlier((first) =>
+        isServedBefore(this.deps.policy(), first, entry),
+      )
+    );
+    const result = inspect();
+    this.deps.reservations.remove((reservation) => !before.includes(reservation));
+    return result;
+  }
+
+  /**
+   * Returns how many ranks of the request the agents could run if they were empty; 0 if it is not
+   * pending.
+   */
+  countPossible(requestId: RequestId): number {
+    return this.deps.pending.get(requestId)?.group.requestClass.countPossible() ?? 0;
+  }
+
+  /**
+   * Returns the agents on which the request would be placed now, ignoring other pending requests.
+   */
+  findPlacement(requestId: RequestId): readonly ResourcePool[] | undefined {
+    const entry = this.deps.pending.get(requestId);
+    return entry && this.deps.backfiller.findPlacement(entry);
+  }
+
+  /**
+   * Yields the demands that are blocked only by a lack of free resources, as input for preemption.
+   */
+  *listBlockedDemands(): Generator<BlockedDemand> {
+    for (const requestClass of this.deps.pending.classes.values()) {
+      // Exclusive requests never trigger preemption.
+      if (requestClass.isExclusive) continue;
+      if (!requestClass.isExhausted && requestClass.findPlacement() !== undefined) continue;
+      for (const group of requestClass.groups) {
+        const { queue, first, size } = group;
+        if (
+          first === undefined ||
+          !this.deps.isActive(queue) ||
+          this.deps.quotas.findBlockingRole(first) !== undefined
+        )
+          continue;
+        const isFeasible = (pool: ResourcePool) =>
+          requestClass.isFeasible(pool) &&
+          // Where only a backfill reservation is in the way, preemption cannot help.
+          !(this.deps.reservations.has(pool) && requestClass.hasCapacity(pool));
+        // Requests with a spread constraint affect each other's placement, so they are handled one
+        // at a time.
+        const count = requestClass.kind === undefined ? size : 1;
+        const nominate = (requests: number) => this.deps.pending.nominate(group, requests);
+        yield { role: queue.account.role, request: first.request, count, isFeasible, nominate };
+      }
+    }
+    for (const queue of this.deps.offerQueues.values()) {
+      const { offerConsumer, account, search } = queue;
+      if (!this.deps.isActive(queue) || offerConsumer.isFull() || search.next() !== undefined)
+        continue;
+      const isFeasible = (pool: ResourcePool) =>
+        pool.agent !== undefined && !offerConsumer.excludes(pool.agentId, pool.agent.total);
+      yield {
+        role: account.role,
+        request: undefined,
+        count: Number.POSITIVE_INFINITY,
+        isFeasible,
+      };
+    }
+  }
+
+  /** Describes the quota that blocks a request, if any. */
+  explainQuota(requestId: RequestId): QuotaViolation | undefined {
+    const entry = this.deps.pending.get(requestId);
+    return entry && this.deps.quotas.explain(entry);
+  }
+}
