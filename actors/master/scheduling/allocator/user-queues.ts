@@ -55,6 +55,8 @@ export class UserQueue {
   }
 
   push(entry: QueueEntry): void {
+    // Usually the entry succeeds the one just placed. Dropping that first keeps the heap trivial.
+    if (this.ready.first?.isRemoved === true) this.ready.pop();
     this.ready.push(entry);
     this.invalidate();
   }
@@ -128,10 +130,10 @@ export class RoleUsers {
       this.withdraw(userQueue);
       return;
     }
-    if (head !== userQueue.head) {
-      userQueue.head = head;
-      this.byPolicy.update(userQueue);
-    }
+    const hasNewHead = head !== userQueue.head;
+    userQueue.head = head;
+    // A policy that ranks frameworks never asks for the role's turn.
+    if (hasNewHead && this.policy.ranksFrameworks !== true) this.byPolicy.update(userQueue);
     userQueue.load = usage.load;
     queue.byLoad.update(userQueue);
   }
