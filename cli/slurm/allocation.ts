@@ -7,7 +7,7 @@ import { limits } from '../../protocol/core/limits.ts';
 import type { Constraint } from '../../protocol/resources/constraints.ts';
 import { failUsage } from './command.ts';
 import { featureExpression, hasFeature, toConstraint } from './features.ts';
-import type { Options, Reader } from './getopt.ts';
+import { Options, type Reader } from './getopt.ts';
 import { readOptionFile } from './job-options.ts';
 import { count, countRange, hostList, mebibytes } from './values.ts';
 
@@ -57,11 +57,33 @@ export function computeAllocation(
       );
     }
   }
+  const extended =
+    min > totals.length && extendNodeList(options, agents, eligible, allocateOn(min));
+  if (extended) return computeAllocation(extended, agents, () => undefined);
   if (agents.length === 0 || totals.includes(undefined)) return allocateOn(min);
   const needs = Object.entries(allocateOn(min).resources).filter(([, amount]) => amount > 0);
   return failUsage(
     `Requested node configuration is not available: ${min} node(s) with ${needs.map((need) => need.join('=')).join(', ')}; sinfo -Nl shows what there is`,
   );
+}
+
+/**
+ * A node list may name only some of a job's nodes. The master cannot require some agents and choose
+ * the rest, so the idlest suitable ones are added to the list. Undefined if there are too few.
+ */
+function extendNodeList(
+  options: Options,
+  agents: readonly AgentEntry[],
+  listed: readonly AgentEntry[],
+  { nodes, resources }: Allocation,
+): Options | undefined {
+  const rest = options.all.filter(({ name }) => name !== 'nodelist' && name !== 'nodefile');
+  const others = selectNodes(new Options(rest), agents, () => undefined)
+    .eligible.filter((agent) => !listed.includes(agent) && fits(agent.total as Amounts, resources))
+    .sort((a, b) => (b.available?.cpus ?? 0) - (a.available?.cpus ?? 0));
+  const ids = [...listed, ...others].slice(0, nodes).map(({ agentId }) => agentId);
+  if (listed.length === 0 || ids.length < nodes) return undefined;
+  return new Options([...rest, { name: 'nodelist', value: ids.join() }]);
 }
 
 /**
@@ -202,13 +224,13 @@ function withWholeNodes(
   options: Options,
   totals: readonly Amounts[],
 ): Allocation {
-  const all = (name: 'cpus' | 'mem') =>
+  const all = (name: 'cpus' | 'gpus' | 'mem') =>
     Math.floor(Math.min(...totals.map((total) => total[name]!)));
   const { resources } = allocation;
-  const cpus = options.has('exclusive') ? all('cpus') : resources.cpus;
+  const whole = options.has('exclusive') && { cpus: all('cpus'), gpus: all('gpus') };
   return {
     ...allocation,
-    resources: { ...resources, cpus, ...(resources.mem === 0 && { mem: all('mem') }) },
+    resources: { ...resources, ...whole, ...(resources.mem === 0 && { mem: all('mem') }) },
   };
 }
 

@@ -115,6 +115,7 @@ export class Job {
   readonly attempt: AttemptView | undefined;
   /** See `explainWaiting`. */
   waitingFor: ExplainReply['waitingFor'];
+  dependencies: ExplainReply['dependencies'];
 
   /** The array of an element, which alone knows the element's number. */
   readonly array: TaskView | undefined;
@@ -199,24 +200,12 @@ export class Job {
       : (getAllocation(this.task)[name] ?? 0);
   }
 
-  get trackedResources(): string {
-    const gpus = this.total('gpus') > 0 ? `,gres/gpu=${this.total('gpus')}` : '';
-    return `cpu=${this.total('cpus')}${gpus},mem=${this.total('mem')}M,node=${this.nodes}`;
-  }
-
   get startMs(): number | undefined {
     return this.attempt?.startedAtMs ?? this.attempt?.stagedAtMs;
   }
 
   get endMs(): number | undefined {
     return this.hasEnded ? this.task.endedAtMs : undefined;
-  }
-
-  /** The actual end, or for a running job the time at which its limit expires. */
-  get expectedEndMs(): number | undefined {
-    const { timeoutSeconds } = this.task.request;
-    const fromMs = this.startMs && this.startMs + this.suspendedMs;
-    return this.endMs ?? (fromMs && timeoutSeconds && fromMs + timeoutSeconds * 1000);
   }
 
   get suspendedMs(): number {
@@ -245,6 +234,7 @@ export class Job {
   get reason(): string {
     const { state, task, waitingFor } = this;
     if (state === 'PENDING' && task.heldBy !== undefined) return 'JobHeldAdmin';
+    if (state === 'PENDING' && (task.held || task.array?.held)) return 'JobHeldUser';
     if (state === 'PENDING') return (waitingFor && waitingReasons[waitingFor]) ?? 'None';
     if (task.reason === 'REASON_DEPENDENCY_FAILED') return 'DependencyNeverSatisfied';
     if (state === 'OUT_OF_MEMORY') return 'OutOfMemory';
@@ -296,14 +286,26 @@ export async function explainWaiting(call: SlurmContext, jobs: readonly Job[]): 
   );
   await Promise.all(
     [...waiting].map(async ([task, rows], position) => {
-      const waitingFor =
-        position < EXPLAINED_MAX
-          ? (await requestTask(call, 'explain', { taskId: task.taskId })).waitingFor
-          : guessWaitReason(task);
-      const isSingleton = waitingFor === 'constraints' && task.request.singleton;
+      const {
+        waitingFor,
+        dependencies,
+        ahead = 0,
+      }: Partial<ExplainReply> = position < EXPLAINED_MAX
+        ? await requestTask(call, 'explain', { taskId: task.taskId })
+        : { waitingFor: guessWaitReason(task)! };
+      const { singleton, dependsOn } = task.request;
+      const isDependent =
+        (waitingFor === 'constraints' && singleton) ||
+        (waitingFor === 'begin' &&
+          dependsOn.some((each) => typeof each === 'object' && each.delaySeconds));
       const hasStarted = waitingFor === 'end' && task.array === undefined;
-      if (!hasStarted)
-        for (const job of rows) job.waitingFor = isSingleton ? 'dependencies' : waitingFor;
+      if (hasStarted) return;
+      // In Slurm only the first job in the queue waits for resources.
+      const cause = waitingFor === 'resources' && ahead > 0 ? 'queue' : waitingFor;
+      for (const job of rows) {
+        job.waitingFor = isDependent ? 'dependencies' : cause;
+        job.dependencies = dependencies;
+      }
     }),
   );
 }

@@ -3,6 +3,7 @@ import type { AgentEntry } from '../../protocol/cluster/agent-api.ts';
 import { listAgents } from '../core/agent-lookup.ts';
 import { listRoles } from '../core/role-lookup.ts';
 import { DEFAULT_PARTITION, type SlurmContext } from './command.ts';
+import { compareHosts } from './values.ts';
 
 export const shortNodeStates = {
   idle: 'idle',
@@ -18,7 +19,8 @@ export type Node = ReturnType<typeof toNode>;
 export async function listNodes(call: SlurmContext): Promise<Node[]> {
   return (await listAgents(await call.connect()))
     .filter(({ state }) => state !== 'gone')
-    .map(toNode);
+    .map(toNode)
+    .sort((a, b) => compareHosts(a.hostname, b.hostname));
 }
 
 export async function listPartitions(call: SlurmContext): Promise<string[]> {
@@ -35,6 +37,7 @@ export function sumNodes(nodes: readonly Node[], amount: (node: Node) => number)
 function toNode(agent: AgentEntry) {
   const { agentId, hostname, total, available, attributes, drain } = agent;
   const [state, gpus] = [toNodeState(agent), total?.gpus ?? 0];
+  const usedGpus = gpus - (available?.gpus ?? 0);
   return {
     agentId,
     hostname,
@@ -46,8 +49,9 @@ function toNode(agent: AgentEntry) {
     freeMemMiB: available?.mem ?? 0,
     diskMiB: total?.disk ?? 0,
     gpus,
+    usedGpus,
     gres: gpus > 0 ? `gpu:${gpus}` : undefined,
-    usedGres: gpus > 0 ? `gpu:${gpus - (available?.gpus ?? 0)}` : undefined,
+    usedGres: gpus > 0 ? `gpu:${usedGpus}` : undefined,
     /** Why the node accepts no jobs. */
     reason: state === 'down' ? 'Not responding' : drain && 'Drained',
     drainedAtMs: drain?.sinceMs,

@@ -105,6 +105,7 @@ describe('on three nodes of four cpus', () => {
     ['-n4', 1, { cpus: 4 }],
     ['-n3 -c2 --mem-per-cpu=1G', 2, { cpus: 4, mem: 4096 }],
     ['-n3 --ntasks-per-node=1', 3, { cpus: 1 }],
+    ['-N2 -w n3', 2, { cpus: 1 }],
     ['-N3 -n2', 2, { cpus: 1 }],
     ['-w n[1-2] --gres=gpu:a100:2', 2, { gpus: 2 }],
     ['--exclusive --mem=0', 1, { cpus: 4, mem: 8000 }],

@@ -107,6 +107,10 @@ export function buildEntryRequest(taskId: string, argv: readonly string[], value
   };
 }
 
+/** For a missing program Slurm exits with ENOENT, where the shell would use 127. */
+const REQUIRE_PROGRAM = `[ -e "$1" ] || command -v -- "$1" >/dev/null ||
+  { echo "slurmstepd: error: execve(): $1: No such file or directory" >&2; exit 2; }`;
+
 function buildPrologue(job: JobStart): string {
   const { options, script } = job;
   const known = Object.entries(buildVariables(job)).flatMap(([name, value]) =>
@@ -143,6 +147,7 @@ PATH="\${mesozoo_commands:+$mesozoo_commands:}$PATH"
 [ -z "$${ENTER_VARIABLE}" ] || exec "$@"
 [ "\${MESOZOO_RANK:-0}" = 0 ] || exec srun --serve-steps
 ${buildLimitLines(job.limits, job.needsBash).join('\n')}
+${script === undefined ? REQUIRE_PROGRAM : ''}
 exec ${command}
 `;
 }

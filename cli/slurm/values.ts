@@ -170,6 +170,12 @@ function getRelativeFormat(atMs: number): string {
   return days > 0 && days < 7 ? '%a %R' : '%-d %b %R';
 }
 
+/** Orders n9 before n10. */
+export function compareHosts(a: string, b: string): number {
+  const pad = (host: string) => host.replace(/\d+/g, (digits) => digits.padStart(20, '0'));
+  return pad(a) < pad(b) ? -1 : Number(pad(a) > pad(b));
+}
+
 /** The inverse of `hostList`: `n[1-3,7],gpu01`. Keeps the order, and repeated names. */
 export function formatHostList(hosts: readonly string[]): string {
   const groups: { prefix: string; ranges: [first: string, last: string][] }[] = [];

@@ -123,8 +123,13 @@ function buildFields(options: Options, name: string): Partial<SubmitInput> {
  */
 async function waitForJob(call: SlurmContext, { taskId, number }: TaskView): Promise<number> {
   const ended = await followTask(await call.connect(), taskId, { streams: [], untilEnd: true }, {});
-  const exitCode = taskToExitCode(ended);
+  const exitCode = toExitCode(ended);
   if (ended.array === undefined || exitCode === 0) return exitCode;
   const jobs = await findJobs(call, { ids: [{ number }], sinceMs: 0 });
-  return jobs.reduce((highest, { task }) => Math.max(highest, taskToExitCode(task)), exitCode);
+  return jobs.reduce((highest, { task }) => Math.max(highest, toExitCode(task)), exitCode);
+}
+
+/** As in Slurm, a job that a signal ended gives 1. */
+function toExitCode(task: TaskView): number {
+  return task.signal === undefined ? taskToExitCode(task) : 1;
 }

@@ -2,7 +2,6 @@
 import { limits } from '../../../protocol/core/limits.ts';
 import { matchesNodeName } from '../allocation.ts';
 import {
-  DEFAULT_PARTITION,
   failUsage,
   requestTask,
   SLURM_VERSION,
@@ -12,18 +11,21 @@ import {
 import { writeBatchScript } from '../control/batch-script.ts';
 import { findTargets } from '../control/targets.ts';
 import { updateJobs } from '../control/update.ts';
+import {
+  type Description,
+  describeJob,
+  describeNode,
+  describePartition,
+} from '../fields/descriptions.ts';
 import { describeStep } from '../fields/step-fields.ts';
 import type { Options } from '../getopt.ts';
-import { explainWaiting, type Job } from '../job.ts';
+import { explainWaiting } from '../job.ts';
 import { findJobs, parseJobIds } from '../jobs.ts';
-import { listNodes, listPartitions, sumNodes } from '../nodes.ts';
+import { listNodes, listPartitions } from '../nodes.ts';
 import { findRunningSteps, listRunningSteps } from '../records/job-steps.ts';
 import { KILL_WAIT_SECONDS } from '../request/submission.ts';
-import { formatSlurmDuration, formatSlurmMemory, formatSlurmTime, hostList } from '../values.ts';
+import { compareHosts, formatHostList, formatSlurmTime, hostList } from '../values.ts';
 import { MIN_JOB_AGE_SECONDS } from './squeue.ts';
-
-/** Lines of `Name=value`. */
-type Description = readonly Readonly<Record<string, string | number | undefined>>[];
 
 export const scontrol: SlurmCommand = {
   usage: `scontrol show job|step|node|partition|hostnames|config [NAME]
@@ -114,7 +116,8 @@ async function show(
     });
   };
   if (is('hostnames')) return expandHosts(name ?? call.platform.env.SLURM_JOB_NODELIST);
-  if (is('hostlist')) return [expandHosts(name).join()];
+  if (is('hostlist')) return [formatHostList(expandHosts(name))];
+  if (is('hostlistsorted')) return [formatHostList(expandHosts(name).sort(compareHosts))];
   if (is('configuration')) return describeConfiguration((await call.connect()).cluster);
   if (is('nodes')) return lines(await describeNodes(call, name));
   if (is('partitions')) return lines(await describePartitions(call, name));
@@ -161,74 +164,19 @@ function describeConfiguration(cluster: string): string[] {
   ];
 }
 
-function describeJob(job: Job): Description {
-  const { request, attempts, submittedAtMs, number, taskId } = job.task;
-  return [
-    {
-      JobId: job.rawId,
-      ...(job.elements && { ArrayJobId: number, ArrayTaskId: job.elements }),
-      JobName: job.name,
-    },
-    { UserId: job.user, MesozooTaskId: taskId },
-    { Priority: request.priority, Account: job.label('account'), WCKey: job.label('wckey') },
-    { JobState: job.state, Reason: job.reason, Dependency: job.label('dependency') },
-    {
-      Requeue: Number(request.requeue !== false),
-      Restarts: attempts - (job.attempt ? 1 : 0),
-      ExitCode: job.exitCode,
-    },
-    {
-      RunTime: formatSlurmDuration(job.elapsedSeconds),
-      TimeLimit: job.timeLimit(formatSlurmDuration),
-    },
-    {
-      SubmitTime: formatSlurmTime(submittedAtMs),
-      EligibleTime: formatSlurmTime(request.beginAtMs ?? submittedAtMs),
-    },
-    {
-      StartTime: formatSlurmTime(job.startMs),
-      EndTime: formatSlurmTime(job.expectedEndMs),
-      Deadline: formatSlurmTime(request.deadlineAtMs, 'N/A'),
-    },
-    { Partition: job.partition },
-    { NodeList: job.nodeList || undefined },
-    { BatchHost: job.attempt?.hostname },
-    { NumNodes: job.nodes, NumCPUs: job.total('cpus'), NumTasks: job.label('ntasks') ?? 1 },
-    { TRES: job.trackedResources },
-    { MinMemoryNode: formatSlurmMemory(job.perNode('mem')) },
-    { Command: job.command },
-    { WorkDir: request.cwd },
-    { Comment: job.label('comment') },
-    { StdErr: job.file('stderr') },
-    { StdOut: job.file('stdout') },
-  ];
-}
-
 async function describeNodes(call: SlurmContext, name: string | undefined): Promise<Description[]> {
   const hosts = name === undefined ? undefined : expandHosts(name);
+  const partitions = await listPartitions(call);
   return (await listNodes(call))
     .filter((node) => hosts?.some((host) => matchesNodeName(node, host)) ?? true)
-    .map((node) => [
-      { NodeName: node.hostname, MesozooAgentId: node.agentId },
-      { CPUAlloc: node.cpus - node.idleCpus, CPUTot: node.cpus },
-      { AvailableFeatures: node.features },
-      { Gres: node.gres },
-      { RealMemory: node.memMiB, AllocMem: node.memMiB - node.freeMemMiB },
-      { State: node.state.toUpperCase(), TmpDisk: node.diskMiB },
-    ]);
+    .map((node) => describeNode(node, partitions));
 }
 
 async function describePartitions(
   call: SlurmContext,
   name: string | undefined,
 ): Promise<Description[]> {
-  const all = await listNodes(call);
-  return (name === undefined ? await listPartitions(call) : [name]).map((partition) => [
-    { PartitionName: partition },
-    { Default: partition === DEFAULT_PARTITION ? 'YES' : 'NO' },
-    { MaxNodes: limits.ranksPerTask, MaxTime: 'UNLIMITED' },
-    { Nodes: all.map(({ hostname }) => hostname).join() },
-    { State: 'UP', TotalCPUs: sumNodes(all, ({ cpus }) => cpus), TotalNodes: all.length },
-    { DefMemPerNode: 'UNLIMITED', MaxMemPerNode: 'UNLIMITED' },
-  ]);
+  const nodes = await listNodes(call);
+  const partitions = name === undefined ? await listPartitions(call) : [name];
+  return partitions.map((partition) => describePartition(partition, nodes));
 }

@@ -49,9 +49,7 @@ async function list(call: SlurmContext, options: Options): Promise<string[]> {
   const isByNode = options.has('Node');
   // `#P` is the order in which the partitions are listed.
   const keys = options.list('sort') ?? (isByNode ? [] : ['#P', '-t']);
-  const nodes = (await listNodes(call))
-    .filter(createNodeFilter(options))
-    .sort((a, b) => a.hostname.localeCompare(b.hostname, 'en', { numeric: true }));
+  const nodes = (await listNodes(call)).filter(createNodeFilter(options));
   const partitions = options.list('partition') ?? (await listPartitions(call));
   if (wantsDocument(options))
     return formatDocument(options, 'controller', {

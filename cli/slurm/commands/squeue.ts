@@ -80,7 +80,10 @@ async function list(
     options.list('sort') ?? (options.has('start') ? ['S'] : ['P', 't', '-p']),
   );
   const jobs = await selectJobs(call, options, operands);
-  if (wantsDocument(options) || listFields(format).some(([, name]) => name.startsWith('Reason')))
+  if (
+    wantsDocument(options) ||
+    listFields(format).some(([, name]) => /^(Reason|Dependency)/.test(name))
+  )
     await explainWaiting(call, jobs);
   return wantsDocument(options)
     ? formatDocument(options, 'controller', {

@@ -53,10 +53,14 @@ const fields: Readonly<Record<string, Translate>> = {
   EligibleTime: ({ read }) => ({ beginAtMs: read(createTimeReader('future')) }),
   JobName: ({ text }) => ({ name: toTaskName(text), labels: { 'slurm.name': text } }),
   MinCPUsNode: ({ read }) => ({ resources: { cpus: read(count) } }),
-  MinMemoryCPU: ({ job, read }) => ({
+  MinMemoryCPU: ({ job, read, text }) => ({
+    labels: { 'slurm.mem-per-cpu': text },
     resources: { mem: read(mebibytes) * Math.ceil(job.perNode('cpus')) },
   }),
-  MinMemoryNode: ({ read }) => ({ resources: { mem: read(mebibytes) } }),
+  MinMemoryNode: ({ read }) => ({
+    resources: { mem: read(mebibytes) },
+    labels: { 'slurm.mem-per-cpu': '' },
+  }),
   MinTmpDiskNode: ({ read }) => ({ resources: { disk: read(mebibytes) } }),
   Name: (update) => fields.JobName!(update),
   Nice: ({ read, text }) => ({ priority: 0 - read(integer), labels: { 'slurm.nice': text } }),

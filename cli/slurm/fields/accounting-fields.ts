@@ -6,6 +6,7 @@ import { getDerivedExitCode } from '../records/job-steps.ts';
 import { formatSlurmDuration, formatSlurmMemory, formatSlurmTime } from '../values.ts';
 import {
   formatTrackedResources,
+  getAccountedExitCode,
   getEligibleMs,
   getQos,
   getUnixAccount,
@@ -55,7 +56,7 @@ export function createAccountingFields(options: Options, cluster: string): Accou
     SubmitLine: [20, (job) => job.label('submit-line')],
     WorkDir: [20, (job) => job.task.request.cwd],
     State: [10, (job) => job.state],
-    ExitCode: [8, (job) => job.exitCode],
+    ExitCode: [8, getAccountedExitCode],
     DerivedExitCode: [15, getDerivedExitCode],
     Reason: [22, (job) => (job.state === 'PENDING' || !job.attempt ? job.reason : 'None')],
     Priority: [10, getPriority],

@@ -6,8 +6,10 @@ import type { Job } from '../job.ts';
 import type { Node } from '../nodes.ts';
 import { getDerivedExitCode, type JobStep } from '../records/job-steps.ts';
 import {
+  formatDependency,
   formatGenericResources,
   formatTrackedResources,
+  getAccountedExitCode,
   getEligibleMs,
   getExpectedEndMs,
   getExpectedStartMs,
@@ -21,13 +23,14 @@ import {
   getWaitStatus,
   listTrackedResources,
 } from './job-values.ts';
-import { listStateFlags } from './node-fields.ts';
+import { formatNodeResources, listStateFlags } from './node-fields.ts';
 import {
   formatElements,
   getMinimumCpus,
   getPriority,
   getRestarts,
   getTasksPerNode,
+  isBatchJob,
 } from './queue-fields.ts';
 import { getLayout, listStepResources } from './step-fields.ts';
 
@@ -105,7 +108,7 @@ export function describeQueuedJob(job: Job, cluster: string): object {
     comment: job.label('comment') ?? '',
     wckey: job.label('wckey') ?? '',
     qos: getQos(job),
-    dependency: job.label('dependency') ?? '',
+    dependency: formatDependency(job) ?? '',
     priority: getPriority(job),
     nice: getNice(job) || null,
     user_name: job.user,
@@ -117,7 +120,7 @@ export function describeQueuedJob(job: Job, cluster: string): object {
     standard_input: job.label('input') ?? '/dev/null',
     standard_output: job.file('stdout') ?? '',
     standard_error: job.file('stderr') ?? '',
-    batch_flag: request.output !== undefined,
+    batch_flag: isBatchJob(job),
     batch_host: job.attempt?.hostname ?? '',
     requeue: request.requeue !== false,
     restart_cnt: getRestarts(job),
@@ -183,7 +186,7 @@ export function describeAccountedJob(
     job_id: Number(job.rawId) || number,
     name: job.name,
     state: { current: job.state, reason: job.attempt ? 'None' : job.reason },
-    exit_code: describeExit(job.exitCode),
+    exit_code: describeExit(getAccountedExitCode(job)),
     derived_exit_code: describeExit(getDerivedExitCode(job)),
     array: {
       job_id: job.elements === undefined ? 0 : number,
@@ -277,10 +280,8 @@ function describeExit(exitCode: string): object {
 }
 
 export function describeNode(node: Node, partitions: readonly string[]): object {
-  const { hostname, cpus, idleCpus, memMiB, freeMemMiB, gpus, features = '' } = node;
+  const { hostname, cpus, idleCpus, memMiB, freeMemMiB, features = '' } = node;
   const [state, ...flags] = listStateFlags(node);
-  const format = (amounts: Record<string, number>) =>
-    formatTrackedResources(Object.entries(amounts).filter(([, amount]) => amount > 0));
   return {
     ...fill(
       '',
@@ -308,8 +309,8 @@ export function describeNode(node: Node, partitions: readonly string[]): object 
     gres: node.gres ?? '',
     gres_used: node.usedGres ?? '',
     gres_drained: 'N/A',
-    tres: format({ cpu: cpus, mem: memMiB, billing: cpus, 'gres/gpu': gpus }),
-    tres_used: format({ cpu: cpus - idleCpus, mem: memMiB - freeMemMiB }) || null,
+    tres: formatNodeResources(node, 'total'),
+    tres_used: formatNodeResources(node, 'used') || null,
     tres_weighted: cpus - idleCpus,
     slurmd_version: SLURM_VERSION,
   };

@@ -1,6 +1,8 @@
 /** Values of a job that several of the tables and documents show. */
 import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
+import type { Dependency } from '../../../protocol/tasks/task-request.ts';
+import { isFinal } from '../../../protocol/tasks/task-states.ts';
 import { getOwnUser, type Job } from '../job.ts';
 import { formatSlurmMemory, limitSeconds, mebibytes } from '../values.ts';
 
@@ -53,7 +55,39 @@ export function getExpectedStartMs(job: Job): number | undefined {
 
 export function getExpectedEndMs(job: Job): number | undefined {
   const [startMs, { timeoutSeconds }] = [getExpectedStartMs(job), job.task.request];
-  return job.endMs ?? (startMs && timeoutSeconds && startMs + timeoutSeconds * 1000);
+  return (
+    job.endMs ?? (startMs && timeoutSeconds && startMs + job.suspendedMs + timeoutSeconds * 1000)
+  );
+}
+
+/** The dependencies that a pending job still waits for. Needs `explainWaiting`. */
+export function formatDependency(job: Job): string | undefined {
+  const { state, task, dependencies = [] } = job;
+  const text = job.label('dependency');
+  if (task.reason === 'REASON_DEPENDENCY_FAILED') return text;
+  if (!text || state !== 'PENDING') return undefined;
+  const isMet = ({ taskId, when }: Dependency) => {
+    const { state: other = 'unknown' } = dependencies.find((each) => each.taskId === taskId) ?? {};
+    if (other === 'unknown') return task.state !== 'TASK_BLOCKED';
+    return isFinal(other) || (when === 'started' && other === 'TASK_RUNNING');
+  };
+  // Anyone can set the label, so it is split here without being validated.
+  const terms = text.split(/[,?]/).flatMap((part) => {
+    const [kind, ...ids] = (/^\d/.test(part) ? `afterany:${part}` : part).split(':');
+    return ids.map((id) => `${kind}:${id}`);
+  });
+  const requested = task.request.dependsOn.filter((each) => typeof each === 'object');
+  const remaining = terms.filter((_, at) => at < requested.length && !isMet(requested[at]!));
+  if (task.request.singleton && job.reason === 'Dependency') remaining.push('singleton');
+  return (
+    remaining.map((term) => `${term}(unfulfilled)`).join(text.includes('?') ? '?' : ',') ||
+    undefined
+  );
+}
+
+/** In accounting, the signal that ends a cancelled or timed-out job shows only in its steps. */
+export function getAccountedExitCode({ state, exitCode }: Job): string {
+  return state === 'CANCELLED' || state === 'TIMEOUT' ? '0:0' : exitCode;
 }
 
 /** The exit code and the signal as one number, as wait(2) returns them. */

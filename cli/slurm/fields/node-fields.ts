@@ -3,6 +3,7 @@ import { DEFAULT_PARTITION, SLURM_VERSION } from '../command.ts';
 import { type Field, parseConstantFields } from '../formats.ts';
 import { type Node, shortNodeStates, sumNodes } from '../nodes.ts';
 import { formatHostList, formatSlurmTime } from '../values.ts';
+import { formatTrackedResources } from './job-values.ts';
 
 export interface NodeGroup {
   readonly partition: string;
@@ -91,6 +92,15 @@ export function listStateFlags({ state, idleCpus }: Node): string[] {
   if (state === 'drained') return ['idle', 'drain'];
   if (state === 'draining') return [idleCpus > 0 ? 'mixed' : 'allocated', 'drain'];
   return state === 'down' ? [state, 'not_responding'] : [state];
+}
+
+export function formatNodeResources(node: Node, part: 'total' | 'used'): string {
+  const { cpus, memMiB, gpus } = node;
+  const amounts =
+    part === 'total'
+      ? { cpu: cpus, mem: memMiB, billing: cpus, 'gres/gpu': gpus }
+      : { cpu: cpus - node.idleCpus, mem: memMiB - node.freeMemMiB, 'gres/gpu': node.usedGpus };
+  return formatTrackedResources(Object.entries(amounts).filter(([, amount]) => amount > 0));
 }
 
 function perNode(value: (node: Node) => string | number | undefined) {

@@ -5,6 +5,7 @@ import { getDerivedExitCode } from '../records/job-steps.ts';
 import { formatShortDuration, formatSlurmTime } from '../values.ts';
 import {
   type FormatMemory,
+  formatDependency,
   formatGenericResources,
   formatTrackedResources,
   getEligibleMs,
@@ -66,7 +67,7 @@ export function createQueueFields(cluster: string, formatMemory: FormatMemory): 
     ['k', 'Comment', 'COMMENT', (job) => job.label('comment')],
     ['w', 'WCKey', 'WCKEY', (job) => job.label('wckey')],
     ['q', 'QOS', 'QOS', getQos],
-    ['E', 'Dependency', 'DEPENDENCY', (job) => job.label('dependency')],
+    ['E', 'Dependency', 'DEPENDENCY', formatDependency],
     ['t', 'StateCompact', 'ST', (job) => stateCodes[job.state]],
     ['T', 'State', 'STATE', (job) => job.state],
     ['r', 'Reason', 'REASON', (job) => job.reason],
@@ -86,7 +87,7 @@ export function createQueueFields(cluster: string, formatMemory: FormatMemory): 
     ['', 'StdOut', 'STDOUT', (job) => job.file('stdout')],
     ['', 'StdErr', 'STDERR', (job) => job.file('stderr')],
     ['', 'Cluster', 'CLUSTER', () => cluster],
-    ['', 'BatchFlag', 'BATCH_FLAG', (job) => Number(job.task.request.output !== undefined)],
+    ['', 'BatchFlag', 'BATCH_FLAG', (job) => Number(isBatchJob(job))],
     ['', 'Requeue', 'REQUEUE', (job) => Number(job.task.request.requeue !== false)],
     ['', 'RestartCnt', 'RESTART_COUNT', getRestarts],
     ['', 'exit_code', 'EXIT_CODE', (job) => getWaitStatus(job.exitCode)],
@@ -215,6 +216,10 @@ export function formatElements({ id, elements }: Job): string | undefined {
   return /\[(.*)\]/.exec(id)?.[1] ?? elements;
 }
 
+export function isBatchJob(job: Job): boolean {
+  return (job.label('kind') ?? 'batch') === 'batch';
+}
+
 export function getPriority(job: Job): number {
   return job.task.request.priority;
 }
@@ -232,7 +237,7 @@ export function getMinimumCpus(job: Job): number {
 }
 
 /** A task that was not submitted through Slurm's commands counts as one task with all its cpus. */
-function getCpusPerTask(job: Job): number {
+export function getCpusPerTask(job: Job): number {
   return Number(
     job.label('cpus-per-task') ?? (job.label('ntasks') ? 1 : Math.ceil(job.perNode('cpus'))),
   );

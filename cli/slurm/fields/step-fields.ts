@@ -49,6 +49,7 @@ function createStepValues(
   const start: StepValue = (step) => formatSlurmTime(step.startMs);
   return {
     JobIDRaw: ({ job, step }) => `${fields.JobIDRaw?.[1](job)}.${step}`,
+    ExitCode: (step) => step.exitCode,
     Submit: start,
     Eligible: start,
     Layout: (step) => (step.step === 'batch' ? 'Unknown' : getLayout(step)),

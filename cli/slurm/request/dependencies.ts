@@ -7,7 +7,7 @@ import {
   type TaskChanges,
 } from '../../../protocol/tasks/task-request.ts';
 import { failUsage, type SlurmContext } from '../command.ts';
-import { type JobId, parseJobId, resolveJobIds } from '../jobs.ts';
+import { findJobs, type JobId, parseJobId, resolveJobIds } from '../jobs.ts';
 
 const dependencyEnds = new Map<string, DependencyEnd>([
   ['after', 'started'],
@@ -44,6 +44,7 @@ export function parseDependencies(text: string): {
         fail(`"${part}": expected ${[...dependencyEnds.keys()].join(':ID, ')}:ID or singleton`);
       return ids.map((word) => {
         const [, id = word, minutes = 0] = /^(.+)\+(\d{1,5})$/.exec(word) ?? [];
+        if (!/^\d/.test(id)) fail(`"${part}": expected a job id after each colon`);
         return { ...parseJobId(id), kind, delayMinutes: Number(minutes) };
       });
     });
@@ -76,6 +77,21 @@ export async function buildDependencies(
     return hasCounterpart ? { ...common, elements: String(target) } : common;
   });
   return { dependsOn, ...(isAny && { dependsOnAny: true }), ...(singleton && { singleton }) };
+}
+
+/**
+ * `singleton` only keeps tasks of one name from running together, but Slurm also keeps their order.
+ * Returns a dependency on the caller's latest such job that cannot start yet, if there is one.
+ */
+export async function findSingletonDependency(
+  call: SlurmContext,
+  name: string,
+): Promise<Dependency[]> {
+  const { owner } = await call.connect();
+  const blocked = (await findJobs(call, { names: [name] })).findLast(
+    ({ task }) => task.owner === owner && (task.state === 'TASK_BLOCKED' || task.array?.held),
+  );
+  return blocked ? [{ taskId: (blocked.array ?? blocked.task).taskId, when: 'ended' }] : [];
 }
 
 function fail(reason: string): never {

@@ -22,7 +22,7 @@ import {
   priority,
   signalName,
 } from '../values.ts';
-import { buildDependencies } from './dependencies.ts';
+import { buildDependencies, findSingletonDependency } from './dependencies.ts';
 
 /** Slurm's default KillWait. Job scripts rely on this time to clean up. */
 export const KILL_WAIT_SECONDS = 30;
@@ -93,6 +93,13 @@ async function buildRequest(call: SlurmContext, submission: Submission): Promise
     failUsage("option '--no-kill' is not supported: a job ends when one of its nodes fails");
   const sealedEnv = buildEnvironment(call, options);
   const nice = options.get('nice') === '' ? DEFAULT_NICE : options.read('nice', integer);
+  const dependencies = await buildDependencies(
+    call,
+    options.get('dependency') ?? '',
+    options.has('array'),
+  );
+  if (dependencies.singleton)
+    dependencies.dependsOn!.push(...(await findSingletonDependency(call, name)));
   const notes = DISPLAYED_OPTIONS.flatMap((option) =>
     options.has(option)
       ? [[`slurm.${option}`, options.get(option)!.slice(0, LABEL_LENGTH_MAX)]]
@@ -117,8 +124,7 @@ async function buildRequest(call: SlurmContext, submission: Submission): Promise
     ...(options.has('exclusive') && { exclusive: true }),
     ...(options.has('hold') && { held: true }),
     ...times,
-    ...(options.get('dependency') &&
-      (await buildDependencies(call, options.get('dependency')!, options.has('array')))),
+    ...dependencies,
     failsOnOom: true,
     labels: {
       'slurm.kind': submission.kind,

@@ -112,7 +112,8 @@ END
   it('signal a job before its time limit, and kill it at the limit', async () => {
     const lines = await shell(`
       late=$(sbatch --parsable -t 0:01 --wrap 'sleep 600')
-      sbatch -QW -t 10 --signal B:USR2@599 --wrap 'sleep 600' || kill -l $?
+      warned=$(sbatch --parsable -W -t 10 --signal B:USR2@599 --wrap 'sleep 600' || true)
+      kill -l $(sacct -XnP -o ExitCode -j $warned | cut -d: -f2)
       await is $late TIMEOUT`);
     expect(lines).toEqual(['USR2']);
   });
