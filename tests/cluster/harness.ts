@@ -100,6 +100,8 @@ export async function startCluster(
     /** Masters and agents listen for HTTP. */
     http?: boolean;
     taskPorts?: string;
+    /** The host name that each agent reports. By default, all report this host's. */
+    hostnames?: readonly string[];
     /** Enables NATS logins for users and local authentication, as `npm start` does. */
     auth?: boolean;
   } = {},
@@ -134,6 +136,11 @@ export async function startCluster(
         taskPorts: options.taskPorts,
         record: data.openCluster(coords),
         nats: { server },
+        getExtraArguments: (kind, port) => {
+          const hostname =
+            options.hostnames?.[listHttpPorts(kind, agents, portOffset).indexOf(port)];
+          return kind === 'agent' && hostname ? ['--hostname', hostname] : [];
+        },
         ...(zooCfg !== undefined && { zooCfg }),
         ...(relays.length > 0 && { getCoordNatsUrl: (member) => relays[member - 1]!.natsUrl }),
         env: {
