@@ -114,6 +114,7 @@ describe('an element that is not a task yet', () => {
     ask('change', `${array}_5`, { changes: { timeoutSeconds: 7 } });
     failOver();
     expect(cluster.get(array).array).toMatchObject({ waiting: 4, running: 1, finished: 0 });
+    expect(cluster.ask('task.explain', { taskId: array }).waitingFor).toBe('end');
     finish(`${array}_1`);
     ask('release', `${array}_2`);
     failOver();

@@ -74,7 +74,11 @@ function explainArray(
   const { elements, running, finished, unsuccessful, waiting } = toArrayView(array.array!);
   const counts = `${elements} elements: ${finished} finished, ${unsuccessful} failed or killed, ${running} running, ${waiting} waiting`;
   const common = { taskId: array.id, state: array.chart.state };
-  const next = [...array.array!.live.values()].find(({ attempts }) => attempts === 0);
+  const { live, parked } = array.array!;
+  // A parked element speaks for the array only if no other element waits.
+  const next = [...live.values()].find(
+    (element) => element.attempts === 0 && (waiting <= parked.size || !parked.has(element)),
+  );
   if (array.array!.held)
     respond({
       ...common,
