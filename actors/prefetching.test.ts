@@ -97,6 +97,26 @@ test('an array ends although elements were returned', () => {
   expect(countPrefetched()).toBeGreaterThan(0);
 });
 
+test('elements that are returned follow a hold and a change of their array', () => {
+  const { world, cluster } = createWorld();
+  const taskId = cluster.submit({ name: 'all', array: { values: withLongTask.map(String) } });
+  cluster.world.runUntil(() => world.processes.launches.length === 11);
+  const { request, state } = cluster.get(`${taskId}_12`);
+  expect(state).toBe('TASK_STAGING');
+  cluster.ask('task.hold', { taskId });
+  cluster.ask('task.change', { taskId, changes: { resources: { mem: 77 } } });
+  world.run(6000);
+  expect(world.processes.launches).toHaveLength(11);
+  expect(cluster.get(`${taskId}_12`)).toMatchObject({
+    held: true,
+    request: { resources: { ...request.resources, mem: 77 } },
+  });
+  cluster.ask('task.release', { taskId });
+  world.run(1000);
+  expect(cluster.get(taskId).state).toBe('TASK_FINISHED');
+  expect(world.processes.launches).toHaveLength(withLongTask.length);
+});
+
 test('a prefetched task that is killed never starts, and its series goes on', () => {
   const { world, cluster, submitAll, listStarted, runUntilStarted } = createWorld();
   const ids = submitAll([...short(10), 500, ...short(5)]);

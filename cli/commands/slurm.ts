@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
 import { version } from '../../runtime/process/version.ts';
+import { abbreviateTaskIds } from '../core/abbreviate.ts';
 import { exitCodes, formatError } from '../core/exit-codes.ts';
 import { addClusterOptions, getOption, resolveClusterOptions } from '../core/options.ts';
 import type { CommandDeps } from '../core/run-command.ts';
@@ -91,7 +92,11 @@ async function runSlurmCommand(
     }
     return exitCodes.ok;
   } catch (error) {
-    report(`error: ${describeDenial(name, error)}${formatError(error)}`);
+    const connection = await connecting?.catch(() => undefined);
+    const text = formatError(error) ?? '';
+    const reason = connection ? await abbreviateTaskIds(connection, text) : text;
+    const denial = describeDenial(name, error);
+    report(`error: ${denial}${denial ? reason.replace(/^permission denied: /, '') : reason}`);
     return exitCodes.failed;
   } finally {
     // A failed connection has already been reported above.

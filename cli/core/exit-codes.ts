@@ -1,5 +1,5 @@
 /** Exit codes of the command line, and the error messages that go with them. */
-import { CommanderError } from 'commander';
+import { CommanderError, InvalidArgumentError } from 'commander';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { NoConnectionError } from '../../runtime/nats/client-connection.ts';
 
@@ -48,7 +48,8 @@ export function errorToExitCode(error: unknown): number {
 
 /** Returns the message for the user; undefined if commander has already printed one. */
 export function formatError(error: unknown): string | undefined {
-  if (error instanceof CommanderError) return undefined;
+  // Commander prints an InvalidArgumentError only from an option's parser, and then throws its own.
+  if (error instanceof CommanderError && !(error instanceof InvalidArgumentError)) return undefined;
   if (error instanceof MesozooError) {
     const hint = hints[error.code];
     return `${error.message}${hint === undefined ? '' : ` (${hint})`}`;

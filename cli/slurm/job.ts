@@ -63,6 +63,8 @@ const jobStates: Readonly<Record<TaskState, JobState>> = {
 
 export function toJobState({ state, reason, attempt }: TaskView): JobState {
   if (state === 'TASK_RUNNING' && attempt?.suspendedAtMs !== undefined) return 'SUSPENDED';
+  // A prefetched job may still wait on its agent, and may return to the queue (decision 66).
+  if (state === 'TASK_STAGING' && attempt?.attemptId.endsWith('p')) return 'CONFIGURING';
   if (!isFinal(state)) return jobStates[state];
   if (reason === 'REASON_MAX_COMPLETION_TIME_REACHED') return 'TIMEOUT';
   if (reason === 'REASON_CONTAINER_LIMITATION_MEMORY') return 'OUT_OF_MEMORY';
@@ -169,7 +171,7 @@ export class Job {
   }
 
   get hasEnded(): boolean {
-    return !['PENDING', 'RUNNING', 'SUSPENDED', 'COMPLETING'].includes(this.state);
+    return !['PENDING', 'CONFIGURING', 'RUNNING', 'SUSPENDED', 'COMPLETING'].includes(this.state);
   }
 
   get agents(): readonly Pick<AttemptView, 'agentId' | 'hostname'>[] {

@@ -90,6 +90,23 @@ describe("ids in a master's messages", () => {
     expect(JSON.parse(stdout)).toMatchObject({ taskId: REPORT, summary });
   });
 
+  test('become numbers in what an agent lacks', async () => {
+    const cluster = createCluster();
+    const agents = [{ agentId: 'agent-1', hostname: 'vm', lacks: [`held for ${FETCH}`] }];
+    cluster.replies['task.explain'] = () => ({ state: 'TASK_QUEUED', summary: 'so', agents });
+    expect((await cluster.run('explain', '8')).stdout).toContain('held for 9 (fetch)');
+  });
+
+  test('become numbers in the error of a Slurm command', async () => {
+    const cluster = createCluster();
+    cluster.replies['task.list'] = () => {
+      throw new MesozooError('NOT_ALLOWED', `permission denied: task ${FETCH} is held`);
+    };
+    expect((await cluster.run('slurm', 'scontrol', 'release', '9')).stderr).toBe(
+      'scontrol: error: Access/permission denied: task 9 (fetch) is held\n',
+    );
+  });
+
   test('become numbers in an error', async () => {
     const cluster = createCluster();
     cluster.replies['task.kill'] = ({ taskId }) => {

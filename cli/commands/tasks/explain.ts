@@ -62,7 +62,7 @@ export async function abbreviateExplanation<
   Reply extends Explanation & { readonly summary: string },
 >(connection: Connection, reply: Reply): Promise<Reply> {
   const abbreviate = (text: string) => abbreviateIds(connection, text);
-  const { summary, dependencies = [], before = [], directory } = reply;
+  const { summary, dependencies = [], before = [], directory, agents } = reply;
   return {
     ...reply,
     summary: await abbreviate(summary),
@@ -72,6 +72,14 @@ export async function abbreviateExplanation<
     ...(before.length > 0 && {
       before: await Promise.all(
         before.map(async (each) => ({ ...each, id: await abbreviate(each.id) })),
+      ),
+    }),
+    ...(agents && {
+      agents: await Promise.all(
+        agents.map(async (each) => ({
+          ...each,
+          lacks: await Promise.all(each.lacks.map(abbreviate)),
+        })),
       ),
     }),
     ...(directory && { directory: { ...directory, agents: directory.agents.map(getAgentName) } }),

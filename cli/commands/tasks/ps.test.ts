@@ -38,6 +38,12 @@ describe('ps', () => {
     ]);
   });
 
+  test('marks a suspended task', async () => {
+    const attempt = { ...tasks[1]!.attempt!, suspendedAtMs: 2_000 };
+    const [, row] = await runPs([taskView({ taskId: 'a', state: 'TASK_RUNNING', attempt })]);
+    expect(row).toMatch(/ running .* suspended$/);
+  });
+
   test('-o wide adds users, queues, resources, attempts and ids', async () => {
     expect((await runPs(tasks, '-o', 'wide')).map(joinCells)).toEqual([
       'TASK|NAME|USER|STATE|AGENT|AGE|TIME|QUEUE|CPUS|MEM|ATTEMPTS|USED|ID|DETAILS',

@@ -199,6 +199,8 @@ function formatDetails(task: TaskView, nowMs: number): string | undefined {
   const start =
     task.expectedStartMs && `starts ${formatExpectedStart(task.expectedStartMs, nowMs)}`;
   const progress = [formatArrayProgress(task), start].filter(Boolean).join(', ');
+  if (task.state === 'TASK_RUNNING' && task.attempt?.suspendedAtMs !== undefined)
+    return 'suspended';
   return formatFailure(task) || progress || health || undefined;
 }
 

@@ -22,7 +22,7 @@ const CONSTANTS = `AdminComment:15 AssocID:7:0 AveCPU:10 AveCPUFreq:10 AveDiskRe
   MaxPages:8 MaxPagesNode:12 MaxPagesTask:14 MaxRSSNode:10 MaxRSSTask:10 MaxVMSize:10 MaxVMSizeNode:14
   MaxVMSizeTask:14 McsLabel:12 MinCPU:10 MinCPUNode:10 MinCPUTask:10 QOSRAW:6:1 ReqCPUFreq:10:Unknown
   ReqCPUFreqGov:13:Unknown ReqCPUFreqMax:13:Unknown ReqCPUFreqMin:13:Unknown Reservation:20 ReservationId:8
-  Suspended:10:00:00:00 SystemComment:15 SystemCPU:10 TRESUsageInAve:14 TRESUsageInMax:14 TRESUsageInMaxNode:18
+  SystemComment:15 SystemCPU:10 TRESUsageInAve:14 TRESUsageInMax:14 TRESUsageInMaxNode:18
   TRESUsageInMaxTask:18 TRESUsageInMin:14 TRESUsageInMinNode:18 TRESUsageInMinTask:18 TRESUsageInTot:14
   TRESUsageOutAve:15 TRESUsageOutMax:15 TRESUsageOutMaxNode:19 TRESUsageOutMaxTask:19 TRESUsageOutMin:15
   TRESUsageOutMinNode:19 TRESUsageOutMinTask:19 TRESUsageOutTot:15 UserCPU:10 WCKeyID:10:0`;
@@ -77,6 +77,7 @@ export function createAccountingFields(options: Options, cluster: string): Accou
     End: [19, (job) => formatSlurmTime(job.endMs)],
     Elapsed: [10, (job) => formatSlurmDuration(job.elapsedSeconds)],
     ElapsedRaw: [10, (job) => job.elapsedSeconds],
+    Suspended: [10, (job) => formatSlurmDuration(Math.floor(job.suspendedMs / 1000))],
     Reserved: [10, (job) => formatSlurmDuration(getWaitSeconds(job))],
     ResvCPU: [10, (job) => formatSlurmDuration(getWaitSeconds(job) * job.total('cpus'))],
     ResvCPURAW: [10, (job) => getWaitSeconds(job) * job.total('cpus')],

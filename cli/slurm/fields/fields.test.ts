@@ -1,9 +1,11 @@
 /** What the differential test cannot show with two equal nodes that are always up. */
 import { afterEach, expect, test, vi } from 'vitest';
 import type { AgentEntry } from '../../../protocol/cluster/agent-api.ts';
+import { taskView } from '../../testing/fake-cluster.ts';
 import type { SlurmContext } from '../command.ts';
 import { sinfo } from '../commands/sinfo.ts';
 import { readOptions } from '../getopt.ts';
+import { toJobState } from '../job.ts';
 import { formatHostList, formatSlurmTime, hostList } from '../values.ts';
 
 afterEach(() => {
@@ -38,6 +40,15 @@ test('relative times are as short as their distance allows', () => {
     '11 Jan 08:30',
     '5 Jan 2028',
   ]);
+});
+
+test.each([
+  ['a.1', 'RUNNING'],
+  ['a.1p', 'CONFIGURING'],
+])('a job that is staged as the attempt %s is %s', (attemptId, state) => {
+  const resources = { cpus: 1, mem: 32, disk: 0, gpus: 0, ports: [] };
+  const attempt = { attemptId, agentId: 'n1', hostname: 'n1', resources, stagedAtMs: 0 };
+  expect(toJobState(taskView({ taskId: 'a', state: 'TASK_STAGING', attempt }))).toBe(state);
 });
 
 const createAgent = (

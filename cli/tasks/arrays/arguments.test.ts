@@ -4,6 +4,7 @@ import {
   substituteInShellCommand,
   substituteValue,
 } from '../../../protocol/tasks/arrays/array-values.ts';
+import { FakeCluster } from '../../testing/fake-cluster.ts';
 import { extractArray, parseArrayOption } from './arguments.ts';
 
 test.each([
@@ -61,3 +62,10 @@ test.each([
 ])('path placeholders for %s', (value, parts) =>
   expect(substituteValue('{.} {/} {//} {/.}', value)).toBe(parts),
 );
+
+test('submit prints why it refuses an option for arrays', async () => {
+  expect(await new FakeCluster().run('submit', '--max-fails', '2', '--', 'true')).toMatchObject({
+    exitCode: 2,
+    stderr: 'mesozoo: --max-fails requires --array, --each or :::\n',
+  });
+});

@@ -12,7 +12,7 @@ import type { Clock } from '../../../ports/actor.ts';
 import { countUncreated, formatUnsuccessful } from '../model/array-progress.ts';
 import { createTaskChart } from '../model/chart.ts';
 import { sumSpent } from '../model/earlier-attempts.ts';
-import { buildElementRequest } from '../model/request.ts';
+import { applyChanges, buildElementRequest } from '../model/request.ts';
 import type { Task, TransitionDetails } from '../model/task.ts';
 import { createRunnableFilter } from '../store/dependencies.ts';
 import type { TaskStore } from '../store/task-store.ts';
@@ -84,6 +84,24 @@ export class ArrayController {
     array.array!.started += 1;
     this.markRunning(array);
     this.advance(array);
+  }
+
+  /**
+   * Called when a prefetched element waits again. It counted as running, so it has missed a hold or
+   * a change of its array.
+   */
+  onReturned(task: Task): void {
+    const { lifecycle, clock } = this.deps;
+    const { array, position } = task.element!;
+    if (array.array!.held && !task.chart.context.held) {
+      task.heldBy = array.heldBy;
+      lifecycle.send(task, 'HELD', { atMs: clock.wallMs() });
+    }
+    if (array.changed === undefined) return;
+    const request = applyChanges(buildElementRequest(array, position), task.changed?.changes ?? {});
+    // The element's dependencies are satisfied, and would be tracked anew if they were replaced.
+    const { dependsOn, dependsOnAny } = task.request;
+    lifecycle.change(task, { ...request, dependsOn, dependsOnAny });
   }
 
   onElementEnded(task: Task): void {

@@ -278,8 +278,10 @@ export class AttemptController {
   private takeBack(task: Task, details: TransitionDetails): void {
     task.attempts = 0;
     task.attempt = undefined;
+    const { lifecycle } = this.deps;
     if (task.element !== undefined) task.element.array.array!.started -= 1;
-    this.deps.lifecycle.send(task, 'ATTEMPT_DRAINED', details);
+    lifecycle.send(task, 'ATTEMPT_DRAINED', details);
+    if (task.element !== undefined && !task.chart.isFinal) lifecycle.arrays.onReturned(task);
   }
 
   private recordStart(task: Task, atMs: number): void {
