@@ -53,6 +53,7 @@ export const sharedFiles: ReadonlySet<string> = new Set([
   'tasks/history-api.ts',
   'tasks/task-groups.ts',
   'tasks/task-states.ts',
+  'tasks/text/abbreviate.ts',
   'tasks/text/format-explanation.ts',
   'tasks/text/format-result.ts',
   'tasks/text/parse-values.ts',

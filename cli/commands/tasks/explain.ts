@@ -9,7 +9,7 @@ import {
 } from '../../../protocol/tasks/text/format-explanation.ts';
 import { formatTaskNumber, type TaskRef } from '../../../protocol/tasks/text/task-label.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
-import { abbreviateIds } from '../../core/abbreviate.ts';
+import { abbreviateIds, createAbbreviator } from '../../core/abbreviate.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
@@ -61,28 +61,16 @@ export function addExplain(program: Command, deps: CommandDeps): void {
 export async function abbreviateExplanation<
   Reply extends Explanation & { readonly summary: string },
 >(connection: Connection, reply: Reply): Promise<Reply> {
-  const abbreviate = (text: string) => abbreviateIds(connection, text);
-  const { summary, dependencies = [], before = [], directory, agents } = reply;
+  const abbreviator = createAbbreviator(connection);
+  const { dependencies = [] } = reply;
   return {
-    ...reply,
-    summary: await abbreviate(summary),
+    ...(await abbreviator.replaceInExplanation(reply)),
     dependencies: await Promise.all(
-      dependencies.map(async (each) => ({ ...each, taskId: await abbreviate(each.taskId) })),
+      dependencies.map(async (each) => ({
+        ...each,
+        taskId: await abbreviator.replaceIds(each.taskId),
+      })),
     ),
-    ...(before.length > 0 && {
-      before: await Promise.all(
-        before.map(async (each) => ({ ...each, id: await abbreviate(each.id) })),
-      ),
-    }),
-    ...(agents && {
-      agents: await Promise.all(
-        agents.map(async (each) => ({
-          ...each,
-          lacks: await Promise.all(each.lacks.map(abbreviate)),
-        })),
-      ),
-    }),
-    ...(directory && { directory: { ...directory, agents: directory.agents.map(getAgentName) } }),
   };
 }
 

@@ -20,7 +20,7 @@ export function formatExplanation(reply: Explanation, nowMs: number): readonly s
     sentences.push(`Expected start: ${formatExpectedStart(reply.expectedStartMs, nowMs)}.`);
   else if (reply.waitsForUnknownEnd === true)
     sentences.push(
-      'Expected start: unknown, because a task before it has no time limit and no history.',
+      'Expected start: unknown, because a task before it has no time limit and no predicted end.',
     );
   if (before.length > 0) {
     const named = before.map(({ id, role }) => `${id} (${role})`);

@@ -173,7 +173,7 @@ export class Explainer {
 
   private explainCapacity(id: RequestId, request: PendingRequest, ahead?: number): Explanation {
     const { allocator, agents } = this.deps;
-    const place = (sign: string) => (ahead === undefined ? '' : `${sign} ${ahead} ahead of it`);
+    const place = (sign: string) => (ahead ? `${sign} ${ahead} ahead of it` : '');
     const evaluated = this.evaluateAgents(request);
     const agentsDrained = agents.countDrained();
     if (evaluated.length === 0)

@@ -6,6 +6,7 @@ import { getAgentName } from '../../../../protocol/agents/agent-ids.ts';
 import { groupOfState } from '../../../../protocol/tasks/task-groups.ts';
 import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import type { ExplainReply, TaskView } from '../../../../protocol/tasks/task-views.ts';
+import { Abbreviator } from '../../../../protocol/tasks/text/abbreviate.ts';
 import { formatFailure } from '../../../../protocol/tasks/text/format-result.ts';
 import { type Content, html } from '../../../ui/html.ts';
 import type { ApiError } from '../../api/api-error.ts';
@@ -35,7 +36,11 @@ async function load(taskId: string): Promise<TaskDetails> {
   if (isFinal(state) || !(waits || state === 'TASK_UNREACHABLE')) return { task };
   const explanation = await sendRequest<ExplainReply>('task.explain', { taskId });
   // If an array only waits for its own elements, the Elements panel is explanation enough.
-  return explanation.waitingFor === 'end' ? { task } : { task, explanation };
+  if (explanation.waitingFor === 'end') return { task };
+  const abbreviator = new Abbreviator((id) =>
+    sendRequest<TaskView>('task.get', { taskId: id }).catch(() => undefined),
+  );
+  return { task, explanation: await abbreviator.replaceInExplanation(explanation) };
 }
 
 export function Task(): VNode {
