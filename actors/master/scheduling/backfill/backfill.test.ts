@@ -234,6 +234,18 @@ describe('predictions', () => {
     expect(minute).toBeLessThan(60);
   });
 
+  test('that a task without a limit has outlived are doubled, but not for ever', () => {
+    const cluster = new Cluster('fcfs', {});
+    cluster.learn('report', 10);
+    cluster.submit('running', {}, { kind: 'report' });
+    cluster.submit('large', { cpus: 4 });
+    const starts = [5, 11, 79, 81].map((minute) => {
+      cluster.nowMs = minute * MINUTE_MS;
+      return cluster.getStartMinute('large');
+    });
+    expect(starts).toEqual([10, 20, 80, undefined]);
+  });
+
   test('rise, but do not fall, with a task that was cut short', () => {
     const { runTimes } = new Cluster('fcfs').allocator;
     const task = { user: 'ada', kind: 'x' };

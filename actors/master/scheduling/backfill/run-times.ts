@@ -22,6 +22,8 @@ const PROFILES_MAX = 10_000;
 const PREDICTION_MS_MIN = 1_000;
 /** A time limit is replaced by the prediction only if it is at least this many times longer. */
 const OVERESTIMATE_FACTOR = 2;
+/** Half of all tasks exceed a mean, so a small excess must not make an end unknown. */
+const DOUBLINGS_MAX = 3;
 
 export class RunTimePredictor {
   /** Incremented when a prediction may have changed. */
@@ -56,10 +58,16 @@ export class RunTimePredictor {
 
   /**
    * Returns the wall time at which a running task is expected to end; never before `nowMs`. A task
-   * that has outlived its prediction is expected to run until its time limit.
+   * that has outlived its prediction is expected to run until its time limit. Without a limit, the
+   * prediction is doubled a few times before the end counts as unknown.
    */
   estimateEndMs(allocation: Allocation, nowMs: number): number {
-    const endMs = allocation.startedAtMs + this.estimateMs(allocation);
+    const { startedAtMs, timeLimitMs } = allocation;
+    let runMs = this.estimateMs(allocation);
+    if (timeLimitMs === undefined)
+      for (let count = 0; count < DOUBLINGS_MAX && startedAtMs + runMs <= nowMs; count++)
+        runMs *= 2;
+    const endMs = startedAtMs + runMs;
     return endMs > nowMs ? endMs : getLimitEndMs(allocation, nowMs);
   }
 
