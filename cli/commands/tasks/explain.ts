@@ -3,13 +3,14 @@
 import type { Command } from 'commander';
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import type { ExplainReply, PlanReply, TaskView } from '../../../protocol/tasks/task-views.ts';
+import { replaceIds, replaceIdsInExplanation } from '../../../protocol/tasks/text/abbreviate.ts';
 import {
   type Explanation,
   formatExplanation,
 } from '../../../protocol/tasks/text/format-explanation.ts';
 import { formatTaskNumber, type TaskRef } from '../../../protocol/tasks/text/task-label.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
-import { abbreviateIds, createAbbreviator } from '../../core/abbreviate.ts';
+import { abbreviateIds, lookUpTasks } from '../../core/abbreviate.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
@@ -61,16 +62,14 @@ export function addExplain(program: Command, deps: CommandDeps): void {
 export async function abbreviateExplanation<
   Reply extends Explanation & { readonly summary: string },
 >(connection: Connection, reply: Reply): Promise<Reply> {
-  const abbreviator = createAbbreviator(connection);
-  const { dependencies = [] } = reply;
+  const { summary, before, agents, dependencies = [] } = reply;
+  const tasks = await lookUpTasks(
+    connection,
+    JSON.stringify([summary, before, agents, dependencies]),
+  );
   return {
-    ...(await abbreviator.replaceInExplanation(reply)),
-    dependencies: await Promise.all(
-      dependencies.map(async (each) => ({
-        ...each,
-        taskId: await abbreviator.replaceIds(each.taskId),
-      })),
-    ),
+    ...replaceIdsInExplanation(reply, tasks),
+    dependencies: dependencies.map((each) => ({ ...each, taskId: replaceIds(each.taskId, tasks) })),
   };
 }
 

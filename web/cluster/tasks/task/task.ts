@@ -6,7 +6,10 @@ import { getAgentName } from '../../../../protocol/agents/agent-ids.ts';
 import { groupOfState } from '../../../../protocol/tasks/task-groups.ts';
 import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import type { ExplainReply, TaskView } from '../../../../protocol/tasks/task-views.ts';
-import { Abbreviator } from '../../../../protocol/tasks/text/abbreviate.ts';
+import {
+  listTaskIds,
+  replaceIdsInExplanation,
+} from '../../../../protocol/tasks/text/abbreviate.ts';
 import { formatFailure } from '../../../../protocol/tasks/text/format-result.ts';
 import { type Content, html } from '../../../ui/html.ts';
 import type { ApiError } from '../../api/api-error.ts';
@@ -37,10 +40,13 @@ async function load(taskId: string): Promise<TaskDetails> {
   const explanation = await sendRequest<ExplainReply>('task.explain', { taskId });
   // If an array only waits for its own elements, the Elements panel is explanation enough.
   if (explanation.waitingFor === 'end') return { task };
-  const abbreviator = new Abbreviator((id) =>
-    sendRequest<TaskView>('task.get', { taskId: id }).catch(() => undefined),
+  const { summary, before, agents } = explanation;
+  const named = await Promise.all(
+    listTaskIds(JSON.stringify([summary, before, agents])).map((id) =>
+      sendRequest<TaskView>('task.get', { taskId: id }).catch(() => undefined),
+    ),
   );
-  return { task, explanation: await abbreviator.replaceInExplanation(explanation) };
+  return { task, explanation: replaceIdsInExplanation(explanation, named) };
 }
 
 export function Task(): VNode {
