@@ -82,11 +82,18 @@ sub exceeded_limits {
   return read_counter('pids.events') =~ /^max [1-9]/ ? 'processes=' . (read_counter('pids.max') + 0) : ();
 }
 
-# Returns whether there was a process to kill. Forbids forks first, so that the list of members is complete.
+# Returns whether there was a process to kill. Forbids forks before the second pass, so that its list of members is
+# complete. Without the first pass, a shell would have time to write "Cannot fork" into the task's output.
 sub kill_cgroups {
   return unless defined $group;
   return 1 if $parent{cgroup} and eval { syswrite open_to_write(control_path('cgroup.kill', $group)), '1' };
+  return unless kill_members();
   eval { syswrite open_to_write(control_path('pids.max', $group)), '0' } if $parent{pids};
+  kill_members();
+  return 1;
+}
+
+sub kill_members {
   my @members = map { split ' ', read_file("$_/cgroup.procs") } map { list_tree("$_/$group") } @parents;
   return kill 'KILL', grep { $_ > 1 } @members;
 }
