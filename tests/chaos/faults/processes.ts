@@ -6,8 +6,10 @@ import { agents, type ContainerCluster, natsServers } from '../compose/cluster.t
 import { exitCodes, exitsWith, type Fault, type InjectedFault } from './fault.ts';
 
 const DOWN_MS = 3000;
-/** Longer than an election and than a master's session timeout. */
+/** Longer than an election. */
 const PAUSED_MS = 6000;
+/** Longer than a master's session, even if a busy host has extended it to 10.4 s (decision 65). */
+const MASTER_PAUSED_MS = 14_000;
 /**
  * The time until a silent agent is marked unreachable and then removed
  * (actors/master/config/options.ts), plus a margin.
@@ -83,7 +85,7 @@ export const processFaults: readonly Fault[] = [
     name: 'master-paused',
     description: 'the leading master is paused',
     deposes: 'master',
-    inject: async (cluster) => pause(cluster, await cluster.leadingMaster()),
+    inject: async (cluster) => pause(cluster, await cluster.leadingMaster(), MASTER_PAUSED_MS),
   },
   {
     name: 'agent-stopped',
