@@ -65,8 +65,6 @@ export class Leadership implements ServingLeadership {
   readonly sinceMs: number;
   private messages: Subscription | undefined;
   private areOffersDue = false;
-  /** Triggers a turn when the changes have lingered long enough. */
-  private lingerTimer: Timer | undefined;
   /** The pending tick, if it was scheduled at the slow idle rate. */
   private idleTick: Timer | undefined;
 
@@ -137,9 +135,7 @@ export class Leadership implements ServingLeadership {
       clock,
       transport,
       log,
-      afterCommit: injectedBugs.has('answered-before-written')
-        ? (reply) => reply()
-        : (reply) => writes.replyAfterCommit(reply),
+      afterCommit: injectedBugs.has('answered-before-written') ? (effect) => effect() : afterCommit,
       mayServe: () => deps.master.mayLead,
       handlers: createHandlers({
         kernel: this.kernel,
@@ -187,12 +183,6 @@ export class Leadership implements ServingLeadership {
     const { kernel } = this;
     this.natsApi.serveHeld();
     if (kernel.leader.ended || this.messages === undefined || !kernel.writes.canSend()) return;
-    this.lingerTimer?.cancel();
-    const lingerMs = kernel.writes.getLingerMs();
-    if (lingerMs > 0) {
-      this.lingerTimer = kernel.clock.after(Math.ceil(lingerMs), () => undefined);
-      return;
-    }
     kernel.executors.settle();
     kernel.frameworks.settle();
     this.flushBundledEvents();

@@ -8,19 +8,14 @@ import { splitIntoMultis, WriteBatcher } from './write-batcher.ts';
 
 const set = (path: string, bytes = 0): Write => ({ op: 'set', path, data: new Uint8Array(bytes) });
 
-function started(nowMs?: () => number) {
+function started() {
   const sent: { operations: readonly Write[]; answer: (answer: Result<never>) => void }[] = [];
   const failures: string[] = [];
   const client = {
     request: (_: string, request: { operations: Write[] }, answer: (a: Result<never>) => void) =>
       sent.push({ operations: request.operations, answer }),
   } as unknown as CoordClient;
-  const writes = new WriteBatcher(
-    client,
-    '/mesos/candidate',
-    (error) => failures.push(error.code),
-    nowMs,
-  );
+  const writes = new WriteBatcher(client, '/mesos/candidate', (error) => failures.push(error.code));
   const effects: string[] = [];
   const addEffect = (word: string) => writes.afterCommit(() => effects.push(word));
   const decide = (index: number) => sent[index]!.answer({ ok: true, value: {} as never });
@@ -51,28 +46,6 @@ describe('writes', () => {
     decide(0);
     expect(effects).toEqual(['1', '2', '3']);
   });
-
-  test.each([
-    { pauseMs: 1, commitMs: 4, lingerMs: 4 },
-    { pauseMs: 1, commitMs: 500, lingerMs: 10 },
-    { pauseMs: 5, commitMs: 4, lingerMs: 0 },
-  ])(
-    'if a client pauses $pauseMs ms between requests and a commit takes $commitMs ms, changes linger $lingerMs ms',
-    ({ pauseMs, commitMs, lingerMs }) => {
-      let nowMs = 0;
-      const { writes, decide } = started(() => nowMs);
-      for (const index of [0, 1]) {
-        nowMs += pauseMs;
-        writes.replyAfterCommit(() => undefined);
-        writes.send([[set('/a')]]);
-        nowMs += commitMs;
-        decide(index);
-      }
-      expect(writes.getLingerMs()).toBe(lingerMs);
-      writes.replyAfterCommit(() => undefined);
-      expect(writes.getLingerMs()).toBe(0);
-    },
-  );
 
   test('with nothing to write and nothing in flight, effects run at once', () => {
     const { writes, effects, addEffect, sent } = started();

@@ -35,8 +35,6 @@ const IN_FLIGHT_MAX = 2;
  * almost as much as a full one.
  */
 const PIPELINING_EFFECTS_MIN = 200;
-/** The longest time that changes wait for the next request of a client that sends one after another. */
-const LINGER_MAX_MS = 10;
 /** Estimated size of an operation's framing and ACL, in addition to its path and data. */
 const OPERATION_OVERHEAD_BYTES = 256;
 
@@ -50,11 +48,6 @@ export class WriteBatcher {
   private readonly batches: Batch[] = [];
   /** Effects of the batch that is being collected. */
   private pendingEffects: (() => void)[] = [];
-  private hasPendingReply = false;
-  /** Whether the last request arrived soon after the reply before it. */
-  private areRequestsSequential = false;
-  private nextRequestDueMs = Number.NEGATIVE_INFINITY;
-  private lastCommitMs = 0;
   private ended = false;
   /** Committed multis and operations. */
   readonly counts = { multis: 0, operations: 0 };
@@ -81,25 +74,6 @@ export class WriteBatcher {
     this.pendingEffects.push(effect);
   }
 
-  /** Like `afterCommit`, for the reply to a client's request. */
-  replyAfterCommit(reply: () => void): void {
-    this.hasPendingReply = true;
-    this.areRequestsSequential = this.nowMs() < this.nextRequestDueMs;
-    this.afterCommit(() => {
-      this.nextRequestDueMs = this.nowMs() + Math.min(this.lastCommitMs, LINGER_MAX_MS);
-      reply();
-    });
-  }
-
-  /**
-   * Returns how much longer the changes should wait for a client's next request, to share its
-   * commit. They wait no longer than a commit takes, which that request would otherwise wait for.
-   */
-  getLingerMs(): number {
-    if (this.hasPendingReply || !this.areRequestsSequential) return 0;
-    return Math.max(0, this.nextRequestDueMs - this.nowMs());
-  }
-
   /** Whether a batch can be sent now. If not, changes continue to accumulate. */
   canSend(): boolean {
     const inFlightMax = this.pendingEffects.length < PIPELINING_EFFECTS_MIN ? 1 : IN_FLIGHT_MAX;
@@ -121,7 +95,6 @@ export class WriteBatcher {
   send(groups: Iterable<WriteGroup>): void {
     this.batches.push({ multis: splitIntoMultis(groups), effects: this.pendingEffects });
     this.pendingEffects = [];
-    this.hasPendingReply = false;
     this.sendPending();
   }
 
@@ -160,8 +133,7 @@ export class WriteBatcher {
         return;
       }
       multi.isCommitted = true;
-      this.lastCommitMs = this.nowMs() - sentMs;
-      this.durations.add(this.lastCommitMs);
+      this.durations.add(this.nowMs() - sentMs);
       this.counts.multis += 1;
       this.counts.operations += operations.length;
       this.runCommittedEffects();
