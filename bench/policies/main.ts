@@ -33,7 +33,7 @@ const columns: readonly [keyof ScheduleMetrics, title: string, digits: number][]
 const options = readOptions({
   trace: { type: 'string' },
   load: { type: 'string' },
-  jobs: { type: 'string', default: '5000' },
+  jobs: { type: 'string', default: '3000' },
   seeds: { type: 'string', default: '5' },
   'first-seed': { type: 'string', default: '1' },
   policies: { type: 'string', default: policyNames.join() },
