@@ -111,7 +111,8 @@ export function recordAt(
 
 /** Unpacks a payload of MessagePack. Throws LOG_DAMAGED. */
 export function unpackPayload<Value>({ payload, slot }: DiskRecord, isValid: Check<Value>): Value {
-  const value = unpackChecked(payload, isValid);
+  // A copy, because msgpackr retains its last input, which would be the whole segment.
+  const value = unpackChecked(new Uint8Array(payload), isValid);
   if (value !== undefined) return value;
   throw new MesozooError(
     'LOG_DAMAGED',

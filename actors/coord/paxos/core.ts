@@ -62,11 +62,13 @@ export class PaxosCore implements Paxos {
 
   /** Recovers from `options.recovered`, unless a test passes a copy of another core's `state`. */
   constructor(options: PaxosOptions, state?: PaxosState) {
-    const { member: me, recovered, lifecycle } = options;
+    // The recovered values are views of whole log segments, so only the evicting log may keep them.
+    const { recovered, ...kept } = options;
+    const { member: me, lifecycle } = options;
     this.decidedRecordMs = options.nowMs;
     this.storedUpTo = recovered.snapshotSlot;
     this.context = {
-      options,
+      options: kept,
       me,
       disk: recovered.disk,
       state: state ?? recoveredState(options),

@@ -96,10 +96,9 @@ export class CoordActor implements Actor {
       ...(injectedBugs !== undefined && { injectedBugs }),
     });
     this.state = data.state;
-    return wireComponents({
+    return wireComponents(data, {
       ports: this.ports,
       options: this.options,
-      data,
       timing: this.timing,
       coordLimits: this.limits,
       peers: this.peers,

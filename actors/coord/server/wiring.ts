@@ -50,7 +50,6 @@ import { formatOwnAddress } from './own-address.ts';
 export interface WiringDeps {
   readonly ports: CoordPorts;
   readonly options: CoordOptions;
-  readonly data: OpenedData;
   readonly timing: CoordTiming;
   readonly coordLimits: CoordLimits;
   readonly peers: PeerTransport;
@@ -66,8 +65,9 @@ export interface WiringDeps {
   readonly hooks: QuiescenceHooks;
 }
 
-export function wireComponents(deps: WiringDeps): Components {
-  const { ports, options, data, timing, coordLimits, peers, subjects, nowMs } = deps;
+/** No closure may capture `data`: it has the replayed log segments and the first tree. */
+export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
+  const { ports, options, timing, coordLimits, peers, subjects, nowMs } = deps;
   const { tree, submit, install } = deps;
   const { storage, random, clock, log: logger } = ports;
   const { injectedBugs, member, zookeeper } = options;

@@ -142,7 +142,7 @@ export interface PaxosState {
 
 /** The argument of every function of the core. */
 export interface Context {
-  readonly options: PaxosOptions;
+  readonly options: Omit<PaxosOptions, 'recovered'>;
   readonly me: MemberId;
   readonly disk: DiskId;
   readonly state: PaxosState;
