@@ -8,6 +8,8 @@ import {
   checkProgress,
   checkRestarts,
   checkTasks,
+  checkUnsuccessful,
+  listUnsuccessful,
 } from './checks.ts';
 import { createHistory, type History } from './journal.ts';
 
@@ -88,6 +90,24 @@ test('finds a task that changes after its end', () => {
     { t: { ...state.tasks.t!, attempts: 3 } },
   ])
     expect([...checkFinalStates(state.tasks, later)]).toHaveLength(1);
+});
+
+test('finds a lost task once, and accepts it only from a fault that can lose tasks', () => {
+  const lost = { state: 'TASK_LOST', attempts: 1 } as const;
+  const later = { ...state, tasks: { t: lost, instance: lost } };
+  expect(listUnsuccessful(history, state)).toEqual([]);
+  const unsuccessful = listUnsuccessful(history, later).map((each) => ({
+    ...each,
+    ...at,
+    step: 's',
+  }));
+  const recorded = { ...history, unsuccessful };
+  expect(listUnsuccessful(recorded, later)).toEqual([]);
+  expect([...checkUnsuccessful(recorded, ['TASK_FAILED'], 5)]).toEqual([
+    expect.stringContaining('t ended as TASK_LOST'),
+  ]);
+  expect([...checkUnsuccessful(recorded, ['TASK_LOST'], 5)]).toEqual([]);
+  expect([...checkUnsuccessful(recorded, [], 11)]).toEqual([]);
 });
 
 test('finds a process that exits without a cause, or stays down', () => {

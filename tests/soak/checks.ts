@@ -7,7 +7,7 @@ export interface ClusterState {
   nextToken: number;
   /** The children of /writes. */
   znodes: string[];
-  tasks: Record<string, { state: TaskState; attempts: number }>;
+  tasks: Record<string, { state: TaskState; attempts: number; reason?: string; message?: string }>;
 }
 
 /** `state` must have everything that was acknowledged before `beforeMs`. */
@@ -46,6 +46,24 @@ export function* checkFinalStates(earlier: ClusterState['tasks'], later: Cluster
   for (const [taskId, { state, attempts }] of Object.entries(earlier))
     if (isFinal(state) && (later[taskId]?.state !== state || later[taskId].attempts !== attempts))
       yield `${taskId} has changed after it ended as ${state}`;
+}
+
+/** Returns the workload's tasks that have ended without success and are not yet recorded as such. */
+export function listUnsuccessful(history: History, state: ClusterState) {
+  const known = new Set(history.unsuccessful.map(({ taskId }) => taskId));
+  return history.task.flatMap(({ taskId }) => {
+    const task = state.tasks[taskId];
+    return task && isFinal(task.state) && task.state !== 'TASK_FINISHED' && !known.has(taskId)
+      ? { taskId, ...task }
+      : [];
+  });
+}
+
+/** `allowed` has the states in which the fault may end a task. */
+export function* checkUnsuccessful(history: History, allowed: readonly string[], sinceMs: number) {
+  for (const { taskId, state, reason, message, atMs } of history.unsuccessful)
+    if (atMs >= sinceMs && !allowed.includes(state))
+      yield `${taskId} ended as ${state} without a fault that explains it: ${reason}: ${message}`;
 }
 
 export function* checkLocks(history: History) {

@@ -1,11 +1,18 @@
 /** Three hosts, each with a coord, a master, an agent and a small disk, and a spare host for restores. */
-import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { buildArchives, getArchivesDirectory } from '../../supervisor/install/archives.ts';
 import { type Host, Network } from '../hosts/network.ts';
 import type { ClusterState } from './checks.ts';
-import { Journal } from './journal.ts';
+import { Journal, PROBED_HOST } from './journal.ts';
 
 export const DISK = '/var/lib';
 export const DATA = `${DISK}/mesozoo`;
@@ -15,6 +22,10 @@ const INSTALLATION = '/usr/local/lib/mesozoo';
 export const TIMEOUT_MS = 300_000;
 /** With the default of 10,000, tasks would reach the history only after two hours. */
 const ENV = { MESOZOO_ENDED_TASKS_IN_TREE: '200' };
+const NATS_LOGS: Partial<Record<ProcessName, string>> = {
+  nats: 'nats',
+  'outer-nats': 'nats-outer',
+};
 const SERVICE = {
   name: 'echo',
   command: `exec node -e 'http.createServer((q, r) => r.end(q.url)).listen(process.env.PORT0)'`,
@@ -137,7 +148,8 @@ export class SoakCluster {
 
   async sample(): Promise<void> {
     for (const host of this.hosts) {
-      for (const each of listProcesses(host)) this.journal.append('process', each);
+      for (const each of listProcesses(host))
+        this.journal.append('process', { ...each, liveMiB: await this.readLiveMiB(host, each) });
       const { out } = await host.run(
         `cd ${DATA} && du -sk coord-*/ master-*/ agent-*/ logs releases`,
       );
@@ -152,8 +164,27 @@ export class SoakCluster {
         await host.run(`tar -czf ${this.directory}/logs-${name}-${host.name}.tgz -C ${DATA} logs`);
   }
 
+  /** Returns what survived the last full garbage collection, if that is known. */
+  private async readLiveMiB(host: Host, { name, pid }: { name: ProcessName; pid: number }) {
+    if (host.name !== PROBED_HOST) return undefined;
+    const log = NATS_LOGS[name];
+    // Go's trace has the heap as START->END->LIVE MB.
+    const { out } = await host.run(
+      log === undefined
+        ? `cat $SOAK_LIVE_DIRECTORY/${pid}`
+        : `grep -aoP '>\\K\\d+(?= MB,)' ${DATA}/logs/${log}.log | tail -1`,
+    );
+    return out.trim() === '' ? undefined : Number(out);
+  }
+
   private async addHost(name: string): Promise<Host> {
-    const host = await this.network.add(name, ENV);
+    const probes = {
+      NODE_OPTIONS: `--require ${import.meta.dirname}/memory-probe.cjs`,
+      SOAK_LIVE_DIRECTORY: join(this.network.directory, 'live'),
+      GODEBUG: 'gctrace=1',
+    };
+    mkdirSync(probes.SOAK_LIVE_DIRECTORY, { recursive: true });
+    const host = await this.network.add(name, { ...ENV, ...(name === PROBED_HOST && probes) });
     symlinkSync(process.execPath, host.path('/usr/local/bin/node'));
     await host.runOk(`set -e
       truncate -s 2G disk; mkfs.ext4 -q -m 0 -i 4096 disk; mount -o loop disk ${DISK}

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { recordKinds, scanRecords } from '../../actors/coord/log/records.ts';
 import { segmentNumber } from '../../actors/coord/log/segments.ts';
+import type { TaskState } from '../../protocol/tasks/task-states.ts';
 import { releaseVersion } from '../../runtime/process/version.ts';
 import type { SeededRandom } from '../../simulation/core/random.ts';
 import type { Host } from '../hosts/network.ts';
@@ -41,8 +42,14 @@ export interface Fault {
   readonly isClusterWide?: boolean;
   /** The workloads that must see no error. */
   readonly unaffected?: readonly Workload[];
+  /** The states other than TASK_FINISHED in which it may end a task that forbids retries. */
+  readonly listTaskEnds?: (durationMs: number) => readonly TaskState[];
   run(context: Context): Promise<{ detail?: string; violations?: Iterable<string> }>;
 }
+
+/** A new leading master removes an agent after 20 s, which includes the time to reconnect. */
+const listEndsOfAbsence = (durationMs: number): TaskState[] =>
+  durationMs >= 15_000 ? ['TASK_LOST'] : [];
 
 function kill(name: string, restarts: readonly ProcessName[], options: Partial<Fault> = {}): Fault {
   return {
@@ -67,6 +74,7 @@ function suspend(name: string, names: readonly ProcessName[], leader?: Fault['le
   return {
     name: `pause-${name}`,
     leader,
+    ...(names.includes('agent') && { listTaskEnds: listEndsOfAbsence }),
     async run({ host, durationMs }) {
       await sendSignal(host, 'STOP', names);
       return wait(durationMs).finally(() => sendSignal(host, 'CONT', names));
@@ -79,6 +87,7 @@ function partition(name: string, count: number, leader: Fault['leader']): Fault 
   return {
     name: `partition-${name}`,
     leader,
+    listTaskEnds: listEndsOfAbsence,
     run({ cluster, host, random, durationMs }) {
       host.partition(
         ...random.shuffle(cluster.hosts.filter((each) => each !== host)).slice(-count),
@@ -210,6 +219,15 @@ function upgrade(ending: 'finalize' | 'rollback'): Fault {
   };
 }
 
+async function rotateSecrets({ cluster, host }: Context) {
+  const readSecret = (each: Host): string =>
+    JSON.parse(readFileSync(each.mountedPath(`${DATA}/secrets.json`), 'utf8')).system;
+  const previous = readSecret(host);
+  await host.runOk('mesozoo rotate', TIMEOUT_MS);
+  const stale = cluster.hosts.filter((each) => readSecret(each) === previous);
+  return { violations: stale.map(({ name }) => `${name} still uses the old secret`) };
+}
+
 export const faults: readonly Fault[] = [
   kill('coord', ['coord'], { leader: 'coord', unaffected: ['response'] }),
   kill('master', ['master'], { leader: 'master', unaffected: ['response', 'write'] }),
@@ -224,11 +242,23 @@ export const faults: readonly Fault[] = [
   partition('coord', 2, 'coord'),
   partition('master', 2, 'master'),
   partition('link', 1, 'coord'),
-  { name: 'full-disk', restarts: ['coord', 'agent'], run: fillDisk },
+  {
+    name: 'full-disk',
+    restarts: ['coord', 'agent'],
+    listTaskEnds: () => ['TASK_LOST', 'TASK_FAILED'],
+    run: fillDisk,
+  },
   flipBit('log'),
   flipBit('snapshot'),
   upgrade('finalize'),
   upgrade('rollback'),
+  {
+    name: 'rotate',
+    restarts: ['nats', 'outer-nats'],
+    isClusterWide: true,
+    unaffected: ['response', 'task'],
+    run: rotateSecrets,
+  },
   { name: 'backup-restore', unaffected: workloads, run: backUpAndRestore },
   {
     name: 'rollout',

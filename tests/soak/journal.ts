@@ -5,6 +5,8 @@
 import { appendFileSync, closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 
+/** The host that keeps its processes longest. Only there are garbage collections forced. */
+export const PROBED_HOST = 'a';
 export const workloads = ['write', 'task', 'lock', 'response'] as const;
 export type Workload = (typeof workloads)[number];
 
@@ -22,7 +24,17 @@ export interface Entries {
   error: { host: string; workload: Workload; message: string };
   /** Written by a task's own process. */
   run: { key: string; taskId: string; attemptId: string };
-  process: { host: string; name: string; pid: number; memoryMiB: number; descriptors: number };
+  /** A task that was lost or has failed, when a check first saw it. */
+  unsuccessful: { taskId: string; state: string; reason?: string; message?: string; step: string };
+  /** `memoryMiB` is resident; `liveMiB` has survived a full garbage collection. */
+  process: {
+    host: string;
+    name: string;
+    pid: number;
+    memoryMiB: number;
+    liveMiB?: number | undefined;
+    descriptors: number;
+  };
   disk: { host: string; name: string; diskMiB: number };
   step: { name: string; detail: string; fromMs: number; recoveryMs: number; problems: string[] };
 }
@@ -30,7 +42,7 @@ export type Entry<Kind extends keyof Entries> = Entries[Kind] & { atMs: number }
 export type History = { [Kind in keyof Entries]: Entry<Kind>[] };
 
 export function createHistory(): History {
-  const kinds = [...workloads, 'start', 'error', 'run', 'process', 'disk', 'step'];
+  const kinds = [...workloads, 'start', 'error', 'run', 'unsuccessful', 'process', 'disk', 'step'];
   return Object.fromEntries(kinds.map((kind) => [kind, []])) as unknown as History;
 }
 

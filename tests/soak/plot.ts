@@ -36,6 +36,7 @@ export function plot(history: History): string {
       const toPoint = (each: Each) =>
         `${toX(each.atMs)},${Math.round(PANEL.height * (1 - read(each) / top))}`;
       const lines = [...Map.groupBy(samples, ({ host }) => host)].map(([host, own]) => {
+        // Grouped first, so that the rows have the same order in each column.
         const lives = [...Map.groupBy(own, ({ pid }) => pid).values()];
         const path = lives.map((life) => `M${[...new Set(life.map(toPoint))].join(' ')}h0`);
         return `<path stroke="${COLORS[host]}" d="${path.join('')}"/>`;
@@ -50,8 +51,12 @@ export function plot(history: History): string {
       ].join('');
     });
 
+  const live = [...Map.groupBy(history.process, ({ name }) => name).values()]
+    .flat()
+    .filter(({ liveMiB }) => liveMiB !== undefined);
   const columns = [
-    drawColumn('memory, MiB', history.process, ({ memoryMiB }) => memoryMiB),
+    drawColumn('resident, MiB', history.process, ({ memoryMiB }) => memoryMiB),
+    drawColumn('live, MiB', live, ({ liveMiB }) => liveMiB!),
     drawColumn('descriptors', history.process, ({ descriptors }) => descriptors),
     drawColumn('disk, MiB', history.disk, ({ diskMiB }) => diskMiB),
   ];

@@ -32,7 +32,12 @@ do {
     { after, limit: 200 },
     { idempotent: true, deadlineMs: TIMEOUT_MS, retryTimeoutMs: 2 * TIMEOUT_MS },
   );
-  for (const { taskId, state, attempts } of tasks) result.tasks[taskId] = { state, attempts };
+  for (const { taskId, state, attempts, reason, message } of tasks)
+    result.tasks[taskId] = {
+      state,
+      attempts,
+      ...(state !== 'TASK_FINISHED' && { reason, message }),
+    };
   after = tasks.at(-1)?.taskId;
 } while (after !== undefined);
 process.stdout.write(JSON.stringify(result), () => process.exit());

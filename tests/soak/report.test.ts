@@ -17,8 +17,11 @@ test('the report of a run in progress shows a failed step, a leak and a restart'
       name: 'coord',
       pid,
       memoryMiB: 10 * index,
+      liveMiB: index > 1 ? 5 : undefined,
       descriptors: 9,
     });
+  for (const taskId of ['t', 'u'])
+    journal.append('unsuccessful', { taskId, state: 'TASK_LOST', reason: 'R', step: 'kill' });
   journal.append('step', {
     name: 'kill',
     detail: 'a',
@@ -32,6 +35,7 @@ test('the report of a run in progress shows a failed step, a leak and a restart'
 
   const report = formatReport(journal.read());
   expect(report).toMatch(/unfinished\. 1 of 1 steps failed.*creates \| 1 \|.*z is lost/s);
-  expect(report).toContain('| 10, 20, 30, 40 | 9, 9, 9, 9 |');
+  expect(report).toContain('| 10, 20, 30, 40 | ?, 5, 5, 5 | 9, 9, 9, 9 |');
+  expect(report).toContain('| kill | TASK_LOST | R | 2 |');
   expect(plot(journal.read())).toMatch(/"M\d+,70h0M\d+,56 \d+,42 \d+,28 \d+,14h0"/);
 });

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { median } from '../../bench/load/histogram.ts';
-import { type Entries, type History, workloads } from './journal.ts';
+import { type Entries, type Entry, type History, PROBED_HOST, workloads } from './journal.ts';
 import { plot } from './plot.ts';
 
 const PROBLEMS_SHOWN = 5;
@@ -26,10 +26,17 @@ export function formatStep(step: Entries['step'], index: number): string {
   ].join('\n');
 }
 
-/** For the longest-lived process of each kind, the medians of each quarter of its life. */
+/** For the longest-lived process of each kind on the probed host, the medians of each quarter of its life. */
 function listGrowth(history: History): unknown[][] {
-  return [...Map.groupBy(history.process, ({ name }) => name)].map(([name, samples]) => {
-    const lives = [...Map.groupBy(samples, ({ host, pid }) => `${host}/${pid}`).values()];
+  const measures: ((sample: Entry<'process'>) => number | undefined)[] = [
+    ({ memoryMiB }) => memoryMiB,
+    ({ liveMiB }) => liveMiB,
+    ({ descriptors }) => descriptors,
+    ({ atMs }) => (history.write.findLastIndex((each) => each.atMs <= atMs) + 1) / 1000,
+  ];
+  const probed = history.process.filter(({ host }) => host === PROBED_HOST);
+  return [...Map.groupBy(probed, ({ name }) => name)].map(([name, samples]) => {
+    const lives = [...Map.groupBy(samples, ({ pid }) => pid).values()];
     const life = lives.reduce((longest, each) => (each.length > longest.length ? each : longest));
     const quarters = [
       ...Map.groupBy(life, (_, index) => Math.floor((4 * index) / life.length)).values(),
@@ -37,9 +44,10 @@ function listGrowth(history: History): unknown[][] {
     return [
       `${name} on ${life[0]!.host}`,
       Math.round((life.at(-1)!.atMs - life[0]!.atMs) / 60_000),
-      ...(['memoryMiB', 'descriptors'] as const).map((measure) =>
+      ...measures.map((read) =>
         quarters
-          .map((quarter) => Math.round(median(quarter.map((each) => each[measure]))))
+          .map((quarter) => quarter.flatMap((each) => read(each) ?? []))
+          .map((values) => (values.length === 0 ? '?' : Math.round(median(values))))
           .join(', '),
       ),
     ];
@@ -75,7 +83,24 @@ export function formatReport(history: History): string {
         .sort(),
     ),
     formatTable(
-      ['Longest-lived process', 'Minutes', 'Median MiB by quarter', 'Descriptors by quarter'],
+      ['Step', 'Unsuccessful end', 'Reason', 'Tasks'],
+      [
+        ...Map.groupBy(history.unsuccessful, ({ step, state, reason }) =>
+          [step, state, reason].join(' | '),
+        ),
+      ]
+        .map(([cells, { length }]) => [cells, length])
+        .sort(),
+    ),
+    formatTable(
+      [
+        'Longest-lived process',
+        'Minutes',
+        'Resident MiB by quarter',
+        'Live MiB',
+        'Descriptors',
+        'Thousands of znodes created',
+      ],
       listGrowth(history),
     ),
     '![Memory, descriptors and disk over time](soak.svg)',

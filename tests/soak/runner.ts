@@ -15,6 +15,8 @@ import {
   checkProgress,
   checkRestarts,
   checkTasks,
+  checkUnsuccessful,
+  listUnsuccessful,
 } from './checks.ts';
 import { listProcesses, type SoakCluster, TIMEOUT_MS, waitFor } from './cluster.ts';
 import { type Fault, quiet } from './faults.ts';
@@ -112,7 +114,7 @@ export class Runner {
     await this.waitForRecovery().catch(recordFailure);
     const recoveryMs = Date.now() - healedMs;
 
-    const violations = await this.check(host, fromMs - TIMEOUT_MS).catch(recordFailure);
+    const violations = await this.check(name, host, fromMs - TIMEOUT_MS).catch(recordFailure);
     const expected = victims.flatMap((victim) => restarts.map((each) => `${victim}/${each}`));
     const detail = [...(fault === quiet ? [] : victims), outcome?.detail]
       .filter(Boolean)
@@ -127,6 +129,11 @@ export class Runner {
         ...(outcome?.violations ?? []),
         ...(violations ?? []),
         ...checkErrors(cluster.journal.read(), unaffected, fromMs),
+        ...checkUnsuccessful(
+          cluster.journal.read(),
+          fault.listTaskEnds?.(durationMs) ?? [],
+          fromMs,
+        ),
         ...checkRestarts(pids, this.readPids(), expected),
       ],
     });
@@ -146,7 +153,8 @@ export class Runner {
         .map(({ taskId }) => `${taskId} has not ended`);
     }).then((): string[] => [], toProblems);
     for (const host of cluster.hosts)
-      problems = problems.concat(await this.check(host, fromMs).catch(toProblems));
+      problems = problems.concat(await this.check('final-check', host, fromMs).catch(toProblems));
+    problems.push(...checkUnsuccessful(cluster.journal.read(), [], fromMs));
     const byState = Map.groupBy(
       cluster.journal.read().task,
       ({ taskId }) => this.tasks[taskId]?.state,
@@ -178,10 +186,12 @@ export class Runner {
   }
 
   /** Returns the violations that no earlier call has returned. */
-  private async check(host: Host, dueMs: number): Promise<string[]> {
+  private async check(step: string, host: Host, dueMs: number): Promise<string[]> {
     const beforeMs = Date.now();
     const state = await this.cluster.readState(host);
     const history = this.cluster.journal.read();
+    for (const task of listUnsuccessful(history, state))
+      this.cluster.journal.append('unsuccessful', { ...task, step });
     const found = [
       ...checkAcknowledged(history, state, beforeMs),
       ...checkTasks(history, state, dueMs),
