@@ -44,6 +44,7 @@ import { type ClientContexts, getTlsPaths, readAgentOnlyEnv } from './hosts/mode
 import { LoginManager } from './logins/login-manager.ts';
 import { connectSupervisor } from './nats/connect.ts';
 import { acceptsConnections, assertPortFree, ensureNatsServer } from './nats/nats-server.ts';
+import { buildServersSection, openServerLogins, type ServerLogins } from './nats/server-logins.ts';
 import { openTreeSession, type TreeSession } from './nats/tree-session.ts';
 import { onStopSignal, onUncaught } from './stop-signals.ts';
 import { fallBack, handover } from './upgrade/handover.ts';
@@ -87,7 +88,8 @@ export class Supervisor {
   /** An agent-only host has neither a connection nor a monitor. */
   private connection: ConnectedTransport | undefined;
   private monitor: ClusterMonitor | undefined;
-  /** These two exist only if the supervisor runs its own nats-server. */
+  /** These three exist only if the supervisor runs its own nats-server. */
+  private serverLogins: ServerLogins | undefined;
   private logins: LoginManager | undefined;
   private tree: TreeSession | undefined;
   private isStopping = false;
@@ -186,11 +188,13 @@ export class Supervisor {
     raisePriority();
     const nats = server === undefined ? { url: url ?? '' } : { server };
     const { masters, agents, portOffset, logLevel } = options;
+    this.serverLogins = server && openServerLogins(data, handover !== undefined);
     const cluster = new Cluster(
       {
         data,
         record,
         secrets,
+        serverLogins: this.serverLogins,
         nats,
         masters,
         agents,
@@ -204,7 +208,7 @@ export class Supervisor {
         getExtraArguments: (kind, port) => host.getExtraArguments(kind, port),
         env: {
           MESOZOO_HOST_CERT: getTlsPaths(data).cert,
-          ...(readAgentOnlyEnv(data) ?? buildKeyringEnv(data, server !== undefined)),
+          ...(readAgentOnlyEnv(data) ?? buildKeyringEnv(data)),
           ...buildAgentEnv(options),
           ...(credentials && { MESOZOO_CREDENTIALS: credentials }),
         },
@@ -216,6 +220,7 @@ export class Supervisor {
     );
     if (server !== undefined && secrets !== undefined) {
       if (handover === undefined) await assertPortFree(cluster.natsPort);
+      await cluster.configureNats('servers', buildServersSection(this.serverLogins!));
       this.logins = new LoginManager({
         data,
         cluster,
@@ -286,7 +291,8 @@ export class Supervisor {
 
   private connect(url: string, secrets: Secrets): Promise<ConnectedTransport> {
     const onClosed = (error: MesozooError) => void this.reconnect(error, url, secrets);
-    return connectSupervisor(url, () => this.host.secrets ?? secrets, this.data, onClosed);
+    const login = this.serverLogins?.master ?? { user: 'master', password: secrets.master };
+    return connectSupervisor(url, () => login, this.data, onClosed);
   }
 
   private async reconnect(error: MesozooError, url: string, secrets: Secrets): Promise<void> {

@@ -347,7 +347,7 @@ async def connect(servers: str | None = None, **options: Any) -> AsyncIterator[C
         options.update(renewed or {})
         if cluster.connection.is_closed:
             return await nats.connect(urls, **options)
-        cluster.connection.options["password"] = options["password"]
+        cluster.connection.options.update(user=options["user"], password=options["password"])
         return cluster.connection
 
     cluster = Cluster(await nats.connect(urls, **options), name)
@@ -362,7 +362,7 @@ async def connect(servers: str | None = None, **options: Any) -> AsyncIterator[C
 def _get_owner(login: Mapping[str, Any]) -> str:
     """Cluster users have passwords of this form; any other login acts as the user `local`."""
     is_user = re.fullmatch(r"u_[0-9a-f]{40}", login.get("password") or "")
-    return str(login["user"]).removeprefix("~") if is_user else "local"
+    return str(login["user"]).rpartition("~")[2] if is_user else "local"
 
 
 def _authenticate_locally(port: int) -> dict[str, str] | None:

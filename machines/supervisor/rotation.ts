@@ -9,7 +9,6 @@ export interface RotationContext {
   readonly id: string;
   /** The rotation stops after installing, until it is requested again. */
   readonly isHeld: boolean;
-  readonly keepsPasswords: boolean;
   /** The rotation that must follow, because a host has left with this one's secret. */
   readonly nextId?: string | undefined;
 }
@@ -33,20 +32,17 @@ export const rotationMachine = setup({
     restart: assign(({ context, event }) => ({
       id: 'id' in event ? event.id : context.nextId!,
       isHeld: false,
-      keepsPasswords: false,
       nextId: undefined,
     })),
-    // Only a held rotation takes new options, so that none that is under way can be weakened.
+    // A rotation that is under way cannot be held, because secrets may have leaked.
     resume: assign(({ context, event }) =>
-      context.isHeld && event.type === 'REQUESTED'
-        ? { isHeld: event.isHeld, keepsPasswords: event.keepsPasswords }
-        : {},
+      context.isHeld && event.type === 'REQUESTED' ? { isHeld: event.isHeld } : {},
     ),
     queueNext: assign(({ event }) => ('id' in event ? { nextId: event.id } : {})),
   },
 }).createMachine({
   id: 'rotation',
-  context: ({ input }) => ({ isHeld: false, keepsPasswords: false, ...input }),
+  context: ({ input }) => ({ isHeld: false, ...input }),
   initial: 'installing',
   states: {
     /** Hosts begin to accept the new secret. Nothing depends on it yet, so it can be replaced. */

@@ -367,7 +367,7 @@ export const charts: readonly Chart[] = [
       ALL_APPLIED: 'every host has applied the phase, except agent-only hosts that are away',
     },
     samples: {
-      REQUESTED: [false, true].map((isHeld) => ({ id: 'a', isHeld, keepsPasswords: false })),
+      REQUESTED: [false, true].map((isHeld) => ({ id: 'a', isHeld })),
       SECRETS_EXPOSED: [{ id: 'b' }],
     },
     inputs: [{ id: 'a' }, { id: 'a', isHeld: true }],

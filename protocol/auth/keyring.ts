@@ -10,7 +10,7 @@ export interface Keyring {
    * such as the system's identity in ACLs, is derived from the first.
    */
   readonly known: readonly string[];
-  /** The generations whose user passwords are valid, oldest first. The last is `current`. */
+  /** These yield valid user passwords: `current` and, in a prepared rotation, its successor. */
   readonly passwords: readonly string[];
 }
 

@@ -26,7 +26,7 @@ export function toLoginName(owner: string): string {
  * an external NATS server.
  */
 export function getClaimedOwner({ user, password }: Login): string | undefined {
-  return /^u_[0-9a-f]{40}$/.test(password) ? user.replace(/^~/, '') : undefined;
+  return /^u_[0-9a-f]{40}$/.test(password) ? user.replace(/^\w*~/, '') : undefined;
 }
 
 /** Returns the owner whose subjects a connection with this login uses. */

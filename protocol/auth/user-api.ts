@@ -12,6 +12,7 @@ import {
 import { limits } from '../core/limits.ts';
 import { canonicalRoleName } from '../resources/mesos-resources.ts';
 import { accountName } from './account-name.ts';
+import type { Login } from './logins.ts';
 import { LOCAL_USER, USER_NAME } from './owners.ts';
 
 /**
@@ -64,8 +65,6 @@ export const userRecord = z.object({
    * (actors/shared/auth/user-password.ts).
    */
   nonce: z.string(),
-  /** Hexadecimal. Of the password as it was issued; a rotation may have replaced that since. */
-  passwordSha256: z.string(),
   /** Derived from the grants, for readers that do not load them. */
   isOperator: z.boolean(),
   addedAtMs: z.number(),
@@ -135,7 +134,8 @@ export const userEndpoints = {
         .default(false)
         .describe('Generate a new password and invalidate the old one'),
     }),
-    reply: replyType<{ readonly name: string; readonly password: string }>(),
+    /** While a rotation is prepared, `next` is the login that is valid before and after it. */
+    reply: replyType<{ readonly name: string; readonly password: string; readonly next?: Login }>(),
     permission: ({ name }, user) => ((name ?? user) === user ? undefined : { right: 'operate' }),
     audit: ({ renew }, { name }) => auditFrequent(`${name ?? ''}${renew ? ' renew' : ''}`),
     webUi: false,

@@ -84,8 +84,10 @@ export const hostEndpoints = {
   'host.rotate': defineEndpoint({
     description: "Replaces the cluster's secrets, CAs and passwords, or continues doing so.",
     request: z.strictObject({
-      prepare: z.boolean().default(false).describe('Stop when all hosts trust the new CAs'),
-      keepPasswords: z.boolean().default(false).describe("Leave the users' passwords valid"),
+      prepare: z
+        .boolean()
+        .default(false)
+        .describe('Stop when all hosts accept the new CAs and logins'),
     }),
     /** The rotation has started. `host.list` shows its progress. */
     reply: replyType<Record<string, never>>(),

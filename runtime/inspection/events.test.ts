@@ -97,7 +97,7 @@ describe('charts', () => {
     ...['attemptId', 'graceMs', 'abandoned', 'attemptsLeft', 'killRequested', 'failoverTimeoutMs'],
     ...['mayVote', 'held', 'failuresMax', 'failures', 'round', 'wokenMs', 'deadlineMs', 'nowMs'],
     ...['closing', 'isDrained', 'isStopping', 'isRestarting', 'isInMassFailure', 'backoffMs'],
-    ...['signal', 'isFatal', 'mayRollBack', 'crashes', 'id', 'isHeld', 'keepsPasswords'],
+    ...['signal', 'isFatal', 'mayRollBack', 'crashes', 'id', 'isHeld'],
   ]);
 
   it.each(charts.map((chart) => [chart.name, chart] as const))(

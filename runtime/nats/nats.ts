@@ -18,6 +18,7 @@ import type {
   Subscription,
   Transport,
 } from '../../actors/ports/actor.ts';
+import type { Login } from '../../protocol/auth/logins.ts';
 import { getInboxPrefix, originToken } from '../../protocol/auth/owners.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { limits } from '../../protocol/core/limits.ts';
@@ -54,9 +55,10 @@ export interface ConnectOptions {
    * Without `user`, `token` and `creds`, the connection is anonymous, if the server allows that.
    */
   readonly user?: string;
-  /** A function is called on every connect. */
-  readonly pass?: string | (() => string);
-  /** Whether the first connect outlasts rejections, because the password may be changing. */
+  readonly pass?: string;
+  /** Called on every connect, and overrides `user` and `pass`. */
+  readonly getLogin?: () => Login;
+  /** Whether the first connect outlasts rejections. */
   readonly retriesRejections?: boolean;
   readonly token?: string;
   /** Path of a file with a JWT and its seed. It is read on every connect. */
@@ -207,7 +209,8 @@ function chooseInboxPrefix({ inboxPrefix, owner, role }: ConnectOptions): string
 
 function toAuthOptions({
   user,
-  pass,
+  pass = '',
+  getLogin,
   token,
   creds,
   signNonce,
@@ -215,7 +218,10 @@ function toAuthOptions({
 }: ConnectOptions): ConnectionOptions {
   return {
     ...(user !== undefined && {
-      authenticator: () => ({ user, pass: typeof pass === 'function' ? pass() : (pass ?? '') }),
+      authenticator: () => {
+        const login = getLogin?.() ?? { user, password: pass };
+        return { user: login.user, pass: login.password };
+      },
     }),
     ...(token !== undefined && { token }),
     ...(creds !== undefined && { authenticator: credsAuthenticator(() => readFileSync(creds)) }),
@@ -255,6 +261,8 @@ class NatsTransport implements Transport {
   private readonly connectionHandlers: ((connected: boolean) => void)[] = [];
   private readonly options: ConnectOptions;
   private readonly violations: PermissionViolations | undefined;
+  /** The package forgets these, but the next login may be allowed to have them. */
+  private readonly rejectedSubscriptions = new Set<() => void>();
   private authRejectionCount = 0;
   private connected = true;
   private isCloseExpected = false;
@@ -301,26 +309,35 @@ class NatsTransport implements Transport {
     handler: (delivery: Delivery) => void,
     options?: { queue?: string },
   ): Subscription {
-    const subscription = this.connection.subscribe(subject, {
-      ...(options?.queue !== undefined && { queue: options.queue }),
-      callback: (error, message) => {
-        if (error !== null) this.log.error('subscription rejected', { subject, error });
-        else deliver(message, handler);
-      },
-    });
+    const open = () =>
+      this.connection.subscribe(subject, {
+        ...(options?.queue !== undefined && { queue: options.queue }),
+        callback: (error, message) => {
+          if (error === null) return deliver(message, handler);
+          this.log.error('subscription rejected', { subject, error });
+          this.rejectedSubscriptions.add(reopen);
+        },
+      });
+    let subscription = open();
+    const reopen = () => {
+      subscription = open();
+    };
     const stopListening =
       subject.startsWith(this.inbox) && this.violations?.listen(subject, handler);
     let unsubscribed = false;
     return {
       unsubscribe: () => {
         unsubscribed = true;
+        this.rejectedSubscriptions.delete(reopen);
         if (stopListening) stopListening();
         if (!subscription.isClosed()) subscription.unsubscribe();
       },
-      drain: (drained) =>
+      drain: (drained) => {
+        this.rejectedSubscriptions.delete(reopen);
         void this.drain(subscription).then(() => {
           if (!unsubscribed) drained();
-        }),
+        });
+      },
     };
   }
 
@@ -416,7 +433,11 @@ class NatsTransport implements Transport {
   private setConnected(connected: boolean): void {
     if (this.connected === connected) return;
     this.connected = connected;
-    if (connected) this.authRejectionCount = 0;
+    if (connected && !this.isCloseExpected) {
+      this.authRejectionCount = 0;
+      for (const reopen of this.rejectedSubscriptions) reopen();
+      this.rejectedSubscriptions.clear();
+    }
     this.log.info(connected ? 'NATS connected' : 'NATS disconnected');
     for (const handler of this.connectionHandlers) handler(connected);
   }

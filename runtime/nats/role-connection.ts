@@ -5,14 +5,13 @@
 
 import type { Logger } from '../../actors/ports/actor.ts';
 import { hostInboxPrefix, type Role } from '../../protocol/nats/subjects.ts';
-import { followSecretsFile } from '../auth/secrets-file.ts';
 import { version } from '../process/version.ts';
 import { type ConnectedTransport, type ConnectOptions, connectTransport } from './nats.ts';
 
 interface RoleConfig {
   readonly nats: string;
   readonly natsSecret?: string;
-  readonly natsPasswordFile?: string;
+  readonly natsLogin?: string;
   readonly joinedHost?: string;
   readonly natsKey?: string;
   readonly natsCa?: string;
@@ -25,15 +24,15 @@ export async function connectRole(
   log: Logger,
   options: Pick<ConnectOptions, 'noEcho' | 'firstConnectTimeoutMs' | 'keepaliveIdleMs'> = {},
 ): Promise<ConnectedTransport> {
-  const readPasswords = followSecretsFile(config.natsPasswordFile);
   return connectTransport({
     url: config.nats,
     role,
     name,
     ...(config.natsSecret !== undefined && {
-      user: config.joinedHost ?? role,
-      pass: () => readPasswords()[role] ?? config.natsSecret!,
-      retriesRejections: config.natsPasswordFile !== undefined,
+      user: config.joinedHost ?? config.natsLogin ?? role,
+      pass: config.natsSecret,
+      // The supervisor's NATS server may be reloading.
+      retriesRejections: config.natsLogin !== undefined,
     }),
     ...(config.joinedHost !== undefined && { inboxPrefix: hostInboxPrefix(config.joinedHost) }),
     ...(config.natsCa !== undefined && { tls: { ca: config.natsCa } }),

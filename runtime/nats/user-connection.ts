@@ -70,8 +70,9 @@ function connectLocally(options: UserConnectOptions, port: number, login: Login)
   const renew = async () => {
     const proof = { owner: options.requestedOwner, timeoutMs: PROOF_TIMEOUT_MS };
     const next = await proveAccount(port, proof).catch(() => undefined);
-    if (next?.user !== login.user || next.password === credentials.password) return;
-    credentials.password = next.password;
+    if (next === undefined || next.password === credentials.password) return;
+    if (getLoginOwner(next) !== getLoginOwner(login)) return;
+    Object.assign(credentials, next);
     renewedAtMs = performance.now();
   };
   const onAuthRejected = async (error: MesozooError, count: number) => {
@@ -83,7 +84,7 @@ function connectLocally(options: UserConnectOptions, port: number, login: Login)
   return connectWith({ ...options, url, onAuthRejected }, credentials, renew);
 }
 
-/** `renew` updates the password in `credentials`. */
+/** `renew` updates the login in `credentials`. */
 async function connectWith(
   options: UserConnectOptions,
   credentials: Credentials | undefined,
@@ -93,7 +94,7 @@ async function connectWith(
   const owner = getLoginOwner(login);
   const identity = {
     ...toLoginOptions(credentials),
-    ...(login && { pass: () => login.password }),
+    ...(login && { getLogin: () => login }),
     owner,
     origin: hostname(),
   };

@@ -149,8 +149,8 @@ const common = {
   hostCert: z.string().min(1).optional(),
   /** The supervisor's file whose keyring, if it has one, replaces the system's or host's secret. */
   keyringFile: z.string().min(1).optional(),
-  /** The supervisor's file whose password for this role replaces `natsSecret`. */
-  natsPasswordFile: z.string().min(1).optional(),
+  /** The login that `natsSecret` belongs to; by default the name of the role. */
+  natsLogin: z.string().min(1).optional(),
 };
 
 /**

@@ -114,7 +114,7 @@ function mayHaveTasks(data: DataDirectory, name: string): boolean {
 function buildSharedEnv(data: DataDirectory) {
   const { agent, system } = data.loadSecrets();
   return {
-    ...buildKeyringEnv(data, false),
+    ...buildKeyringEnv(data),
     MESOZOO_NATS: NO_NATS,
     MESOZOO_AGENT_SECRET: agent,
     MESOZOO_SYSTEM_SECRET: system,

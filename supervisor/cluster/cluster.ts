@@ -40,6 +40,7 @@ import {
 } from '../core/stop-policy.ts';
 import { NatsConfiguration, type NatsSection } from '../nats/configuration.ts';
 import type { NatsServer } from '../nats/nats-server.ts';
+import type { ServerLogins } from '../nats/server-logins.ts';
 import { NatsServers } from '../nats/servers.ts';
 
 export const ports = {
@@ -62,6 +63,8 @@ export interface ClusterOptions {
   readonly coords?: readonly number[];
   /** Undefined on an agent-only host, whose credentials are in `env`. */
   readonly secrets: Secrets | undefined;
+  /** Used instead of the roles' passwords in `secrets`. */
+  readonly serverLogins?: ServerLogins | undefined;
   readonly masters: number;
   /**
    * Lets master-1 win the first election: users configure clients with its port, and not every
@@ -389,12 +392,13 @@ export class Cluster {
   }
 
   private buildEnv(role: 'coord' | 'master' | 'agent'): Readonly<Record<string, string>> {
-    const { secrets } = this.options;
+    const { secrets, serverLogins } = this.options;
     const env = { ...SERVER_ENV, ...this.options.env };
     if (secrets === undefined) return env;
     return {
       ...env,
-      [`MESOZOO_${role.toUpperCase()}_SECRET`]: secrets[role],
+      [`MESOZOO_${role.toUpperCase()}_SECRET`]: serverLogins?.[role].password ?? secrets[role],
+      ...(serverLogins && { MESOZOO_NATS_LOGIN: serverLogins[role].user }),
       MESOZOO_SYSTEM_SECRET: secrets.system,
     };
   }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Seal } from '../../actors/shared/auth/seal.ts';
-import { deriveLogin } from '../../actors/shared/auth/user-logins.ts';
-import { derivePassword, passwordSha256 } from '../../actors/shared/auth/user-password.ts';
+import { deriveLogins, userLogins } from '../../actors/shared/auth/user-logins.ts';
+import { getClaimedOwner, type Login } from '../../protocol/auth/logins.ts';
 import type { UserRecord } from '../../protocol/auth/user-api.ts';
 import { systemRandom } from '../../runtime/basics/random.ts';
 import { parseSecrets, type Secrets } from './data-directory.ts';
@@ -9,7 +9,7 @@ import { getKeyring, installSecret, retireSecret, switchSecret } from './keyring
 
 const first = { coord: 'c', master: 'm', agent: 'a', client: 'l', system: 'one' };
 const installed = installSecret(first, 'id', 'two');
-const switched = switchSecret(installed, false);
+const switched = switchSecret(installed);
 const retired = retireSecret(switched);
 const toSeal = (secrets: Secrets) => new Seal(() => getKeyring(secrets));
 const payload = { variables: { A: 'b' }, files: [] };
@@ -38,17 +38,26 @@ test('a secret that is replaced before its use is no longer accepted', () => {
   expect(getKeyring(installSecret(installed, 'other', 'three')).accepted).toEqual(['one', 'three']);
 });
 
-test('kept passwords last until they are renewed, or until a complete rotation', () => {
-  const issue = (secret: string) => derivePassword(secret, 'ada', 'n');
-  const getPassword = (secrets: Secrets, issuer: string, name = 'ada') => {
-    const record = { nonce: 'n', passwordSha256: passwordSha256(issue(issuer)) } as UserRecord;
-    return deriveLogin(() => getKeyring(secrets), new Map([['ada', record]]), name)?.password;
-  };
-  const kept = retireSecret(switchSecret(installed, true));
-  const complete = switchSecret(installSecret(kept, 'other', 'three'), false);
-  for (const issuer of ['one', 'two']) {
-    expect(getPassword(kept, issuer)).toBe(issue(issuer));
-    expect(getPassword(complete, issuer)).toBe(issue('three'));
-  }
-  expect(getPassword(kept, 'one', 'local')).toBe(derivePassword('two', 'local', ''));
+test('the login of a prepared rotation is valid until the following one switches', () => {
+  const users = new Map([['ada', { nonce: 'n' } as UserRecord]]);
+  const getLogins = (secrets: Secrets) => deriveLogins(() => getKeyring(secrets), users, 'ada');
+  const accepts = (secrets: Secrets, login?: Login) =>
+    userLogins('mz', () => getKeyring(secrets), users).some(
+      ({ user, password }) => user === login?.user && password === login.password,
+    );
+  const prepared = installSecret(first, 'id', 'two', true);
+  const [old, next] = getLogins(prepared);
+  const preparedAgain = installSecret(retired, 'other', 'three', true);
+  const stages = [
+    first,
+    prepared,
+    switchSecret(prepared),
+    preparedAgain,
+    switchSecret(preparedAgain),
+  ];
+  expect(stages.map((each) => accepts(each, old))).toEqual([true, true, false, false, false]);
+  expect(stages.map((each) => accepts(each, next))).toEqual([false, true, true, true, false]);
+  expect(getClaimedOwner(next!)).toBe('ada');
+  expect(getLogins(installed)).toEqual([old]);
+  expect(accepts(installSecret(prepared, 'exposed', 'three'), next)).toBe(false);
 });

@@ -2,7 +2,7 @@
 import { createHmac } from 'node:crypto';
 import { type Keyring, readKeyring } from '../../protocol/auth/keyring.ts';
 import { SECRETS_CACHE_MS } from '../../runtime/auth/secrets-file.ts';
-import { type DataDirectory, listSecretOverrides, type Secrets } from './data-directory.ts';
+import type { DataDirectory, Secrets } from './data-directory.ts';
 
 /**
  * A host reports a phase this long after applying it. By then its processes have read the file, and
@@ -14,32 +14,35 @@ export function getKeyring({ keyring, system }: Secrets): Keyring {
   return keyring ?? readKeyring(system);
 }
 
-/** Returns the variables through which the children of a trusted host follow rotations. */
-export function buildKeyringEnv(data: DataDirectory, hasOwnNats: boolean): Record<string, string> {
-  const path = data.resolve('secrets.json');
-  const ownsPasswords = hasOwnNats && listSecretOverrides().length === 0;
-  return { MESOZOO_KEYRING_FILE: path, ...(ownsPasswords && { MESOZOO_NATS_PASSWORD_FILE: path }) };
+/** Returns the variable through which the children of a trusted host follow rotations. */
+export function buildKeyringEnv(data: DataDirectory): Record<string, string> {
+  return { MESOZOO_KEYRING_FILE: data.resolve('secrets.json') };
 }
 
-/** Replaces a secret that was installed but never used. */
-export function installSecret(secrets: Secrets, rotationId: string, next: string): Secrets {
+/**
+ * Replaces a secret that was installed but never used. Its passwords become valid only if the
+ * rotation `isPrepared`, because an old password can then be exchanged for the new one.
+ */
+export function installSecret(
+  secrets: Secrets,
+  rotationId: string,
+  next: string,
+  isPrepared = false,
+): Secrets {
   const keyring = getKeyring(secrets);
   const known = [...new Set([...keyring.known, next])];
-  return {
-    ...secrets,
-    rotationId,
-    keyring: { ...keyring, accepted: [keyring.current, next], known },
-  };
+  const accepted = [keyring.current, next];
+  const passwords = isPrepared ? accepted : [keyring.current];
+  return { ...secrets, rotationId, keyring: { ...keyring, accepted, known, passwords } };
 }
 
 /** The roles' NATS passwords are derived, so that there is only one secret to distribute. */
-export function switchSecret(secrets: Secrets, keepsPasswords: boolean): Secrets {
+export function switchSecret(secrets: Secrets): Secrets {
   const keyring = getKeyring(secrets);
   const current = keyring.accepted.at(-1)!;
   if (current === keyring.current) return secrets;
   const derive = (role: string) =>
     `s_${createHmac('sha256', current).update(`mesozoo: role ${role}`).digest().toString('hex', 0, 18)}`;
-  const passwords = [...(keepsPasswords ? keyring.passwords : []), current];
   return {
     ...secrets,
     coord: derive('coord'),
@@ -47,7 +50,7 @@ export function switchSecret(secrets: Secrets, keepsPasswords: boolean): Secrets
     agent: derive('agent'),
     client: derive('client'),
     system: current,
-    keyring: { ...keyring, current, passwords },
+    keyring: { ...keyring, current, passwords: [current] },
   };
 }
 

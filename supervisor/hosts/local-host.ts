@@ -3,7 +3,6 @@
  * about hosts; the controller is loaded on the first such request.
  */
 
-import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Delivery, Transport } from '../../actors/ports/actor.ts';
@@ -22,6 +21,7 @@ import type { LoginManager } from '../logins/login-manager.ts';
 import type { NatsServer } from '../nats/nats-server.ts';
 import type { TreeSession } from '../nats/tree-session.ts';
 import { CertificateRenewer } from './certificates.ts';
+import { buildChildArguments, isNeededByOthers } from './child-arguments.ts';
 import type { HostController } from './controller.ts';
 import { HostStates } from './host-states.ts';
 import type { HostStatus } from './join/api.ts';
@@ -36,7 +36,7 @@ import {
   readEnrollment,
   writeEnrollment,
 } from './model/enrollment.ts';
-import { formatHostPort, formatNatsUrls, getListenAddress } from './model/ports.ts';
+import { formatNatsUrls } from './model/ports.ts';
 import { isAgentOnHost } from './model/registry.ts';
 import { getHostKey } from './model/rollout.ts';
 import type { RouteManager } from './routes.ts';
@@ -133,35 +133,8 @@ export class LocalHost {
     return enrollment === undefined || isAgentOnHost(enrollment, !enrollment.joined, agentId);
   }
 
-  /**
-   * Returns extra arguments for each start of a master or agent. Its HTTP `port` is exposed once
-   * other hosts need it: agents fetch task files from each other, and a standby master redirects
-   * Mesos clients to the leader.
-   */
   getExtraArguments(kind: 'master' | 'agent', port: number): readonly string[] {
-    const { enrollment, natsUrl } = this;
-    const account = kind === 'master' ? enrollment?.joined?.account : undefined;
-    const accountArguments = account === undefined ? [] : ['--account', account];
-    if (enrollment === undefined || !isNeededByOthers(kind, enrollment)) return accountArguments;
-    const { address, id, joined } = enrollment;
-    const listenArguments = process.env.MESOZOO_HTTP_HOST
-      ? []
-      : ['--http-host', getListenAddress(address)];
-    if (kind === 'master')
-      return [
-        ...accountArguments,
-        ...listenArguments,
-        '--hostname',
-        address,
-        ...(isIP(address) ? ['--ip', address] : []),
-      ];
-    return [
-      ...listenArguments,
-      ...(isIP(address) ? ['--ip', address] : []),
-      ...['--url', `http://${formatHostPort(address, port)}`],
-      ...(joined === undefined ? [] : ['--name', id]),
-      ...(natsUrl === undefined ? [] : ['--nats', natsUrl]),
-    ];
+    return buildChildArguments(this.enrollment, kind, port);
   }
 
   /**
@@ -197,6 +170,7 @@ export class LocalHost {
         this.enroll({ ...this.enrollment!, hostSecret: keyring.current, keyring }),
       reportError: (text) => this.reporter.error(text),
     });
+    await this.dropRemovedServers();
     await this.certificates.prepare();
     await this.configureRoutes();
     this.watchStatus();
@@ -338,27 +312,17 @@ export class LocalHost {
     this.enrollment = enrollment;
   }
 
-  private async applyStatus({
-    state,
-    servers,
-    version,
-    orderId,
-    rotationStep,
-  }: HostStatus): Promise<void> {
+  private async applyStatus(status: HostStatus): Promise<void> {
+    const { state, version, orderId, rotationStep } = status;
     const previous = this.enrollment!;
     if (version < previous.version || this.stopping.signal.aborted) return;
     this.states!.applyLocalStatus(state);
     if (state === 'left') return;
+    await this.saveServers(status);
     this.onOrder?.(orderId);
-    const isSame = JSON.stringify(servers) === JSON.stringify(previous.servers);
-    if (!isSame) this.enroll({ ...previous, servers: [...servers], version });
     this.onRotationStep?.(rotationStep);
     await this.certificates?.renew();
     await this.configureRoutes();
-    if (isSame) return;
-    await this.contexts
-      .update(this.enrollment!)
-      .catch((error: Error) => this.reporter.error(error.message));
     for (const kind of ['agent', 'master'] as const)
       if (isNeededByOthers(kind, this.enrollment!) && !isNeededByOthers(kind, previous))
         void this.cluster?.restart(kind);
@@ -385,13 +349,36 @@ export class LocalHost {
    * was offline for long, may be unable to read the registry itself.
    */
   private watchStatus(): void {
-    const { enrollment } = this;
-    if (this.isWatchingStatus || !enrollment?.servers.some(({ id }) => id !== enrollment.id))
-      return;
+    if (this.isWatchingStatus || !hasOtherServers(this.enrollment)) return;
     this.isWatchingStatus = true;
-    void this.loadJoinClient().then(async (joinClient) => {
-      for await (const status of joinClient.watchStatus(this.stopping.signal))
+    void this.createStatusWatcher().then(async (watcher) => {
+      for await (const status of watcher.watch())
         await this.applyStatus(status).catch((error: Error) => this.reporter.error(error.message));
+    });
+  }
+
+  /** Runs before the children start, so that none connects to a host that has left meanwhile. */
+  private async dropRemovedServers(): Promise<void> {
+    if (!hasOtherServers(this.enrollment)) return;
+    const status = await (await this.createStatusWatcher()).fetch();
+    if (status !== undefined && status.state !== 'left') await this.saveServers(status);
+  }
+
+  private async saveServers({ servers, version }: HostStatus): Promise<void> {
+    if (JSON.stringify(servers) === JSON.stringify(this.enrollment!.servers)) return;
+    this.enroll({ ...this.enrollment!, servers: [...servers], version });
+    await this.contexts
+      .update(this.enrollment!)
+      .catch((error: Error) => this.reporter.error(error.message));
+  }
+
+  private async createStatusWatcher() {
+    const { StatusWatcher } = await import('./join/status-watcher.ts');
+    return new StatusWatcher({
+      client: await this.loadJoinClient(),
+      signal: this.stopping.signal,
+      enrollment: () => this.enrollment!,
+      reportError: (text) => this.reporter.error(text),
     });
   }
 
@@ -403,6 +390,6 @@ export class LocalHost {
   }
 }
 
-function isNeededByOthers(kind: 'master' | 'agent', { servers }: Enrollment): boolean {
-  return servers.length > (kind === 'agent' ? 0 : 1);
+function hasOtherServers(enrollment: Enrollment | undefined): boolean {
+  return enrollment?.servers.some(({ id }) => id !== enrollment.id) ?? false;
 }

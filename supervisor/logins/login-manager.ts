@@ -8,7 +8,7 @@ import { EventEmitter, once } from 'node:events';
 import { type FSWatcher, watch } from 'node:fs';
 import { z } from 'zod';
 import { followUsers, type Users } from '../../actors/client/watches/known-users.ts';
-import { deriveLogin, userLogins } from '../../actors/shared/auth/user-logins.ts';
+import { deriveLogins, userLogins } from '../../actors/shared/auth/user-logins.ts';
 import { toSystemDigest } from '../../protocol/auth/keyring.ts';
 import type { Login } from '../../protocol/auth/logins.ts';
 import { LOCAL_USER } from '../../protocol/auth/owners.ts';
@@ -105,7 +105,7 @@ export class LoginManager {
   }
 
   get local(): Login {
-    return deriveLogin(this.digest, this.users, LOCAL_USER)!;
+    return this.getNewestLogin(LOCAL_USER)!;
   }
 
   /** Undefined while anonymous connections are accepted. */
@@ -215,7 +215,11 @@ export class LoginManager {
       if (!this.users.has(owner)) await this.addUser(owner);
       resolveCurrentOwner();
     }
-    return deriveLogin(this.digest, this.users, owner);
+    return this.getNewestLogin(owner);
+  }
+
+  private getNewestLogin(owner: string): Login | undefined {
+    return deriveLogins(this.digest, this.users, owner).at(-1);
   }
 
   private async addUser(name: string): Promise<void> {

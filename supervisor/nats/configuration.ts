@@ -3,6 +3,7 @@
  * consists of the roles' logins and of sections derived from the znode tree. The sections are
  * cached on disk, because the server must start before the tree can be read.
  */
+import { randomUUID } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { z } from 'zod';
 import { ANONYMOUS } from '../../protocol/auth/logins.ts';
@@ -23,6 +24,8 @@ export interface NatsSection {
   /** Identifies the content of files that the configuration names, so that a change causes a reload. */
   readonly revision?: string;
   readonly logins?: readonly NatsLogin[];
+  /** The outer server does not accept these. */
+  readonly innerLogins?: readonly NatsLogin[];
   /** These override the default settings with the same key. */
   readonly settings?: NatsSettings;
   /**
@@ -45,11 +48,9 @@ const setting: z.ZodType = z.lazy(() =>
 const settings = z.record(z.string(), setting);
 const subjects = z.array(z.string());
 const permissions = z.object({ publish: subjects, subscribe: subjects }).catchall(setting);
-const serverPart = z
-  .object({ settings, logins: z.array(z.object({ permissions }).catchall(setting)) })
-  .partial()
-  .loose();
-const section = serverPart.extend({ outer: serverPart.optional() });
+const logins = z.array(z.object({ permissions }).catchall(setting));
+const serverPart = z.object({ settings, logins }).partial().loose();
+const section = serverPart.extend({ outer: serverPart.optional(), innerLogins: logins.optional() });
 /** Keeps the order of keys, so that an unchanged section causes no reload. */
 const sectionsFile = z.record(
   z.string(),
@@ -60,6 +61,12 @@ const SECTIONS = 'nats/sections.json';
 const CONFIG = 'nats/nats.conf';
 const OUTER_CONFIG = 'nats/outer.conf';
 
+interface ServerFile {
+  readonly name: string;
+  readonly settings: NatsSettings;
+  readonly logins: readonly (NatsLogin | KeyLogin)[];
+}
+
 export class NatsConfiguration {
   /** The path of the inner server's configuration file. */
   readonly path: string;
@@ -67,7 +74,7 @@ export class NatsConfiguration {
   secrets: Secrets;
   private readonly data: DataDirectory;
   private sections: Readonly<Record<string, NatsSection>>;
-  private lastWritten: string | undefined;
+  private written: { readonly revision: string; readonly files: ServerFile[] } | undefined;
 
   /** Throws WRONG_DATA_DIRECTORY. */
   constructor(data: DataDirectory, secrets = data.loadSecrets()) {
@@ -95,46 +102,63 @@ export class NatsConfiguration {
     );
   }
 
-  /** Replaces a section. Returns whether the servers need a reload. Throws on a disk error. */
-  set(name: string, section: NatsSection): boolean {
-    this.sections = { ...this.sections, [name]: section };
-    return this.write();
+  /** Changes with everything that needs a reload. */
+  get revision(): string {
+    const { coord, master, agent, client } = this.secrets;
+    return JSON.stringify([this.sections, coord, master, agent, client]);
   }
 
-  /** Writes the files if their content has changed, and returns whether it has. */
-  write(): boolean {
-    const text = this.render();
-    const content = text + JSON.stringify(this.sections);
-    if (content === this.lastWritten) return false;
+  /** Replaces a section, as of the next write. */
+  set(name: string, section: NatsSection): void {
+    this.sections = { ...this.sections, [name]: section };
+  }
+
+  /** Writes the files if their content has changed. Throws on a disk error. */
+  write(): void {
+    const { revision } = this;
+    if (revision === this.written?.revision) return;
+    const files = this.buildFiles();
     mkdirSync(this.data.resolve('nats'), { recursive: true, mode: 0o700 });
     this.data.write(SECTIONS, this.sections);
+    for (const file of files) this.writeFile(file);
+    this.written = { revision, files };
+  }
+
+  /**
+   * If the next `write` will revoke logins, writes files in which they are still valid but may not
+   * subscribe. Returns the pid files that the servers create when they have read that.
+   */
+  writeWithoutRevokedSubscriptions(): string[] {
+    return this.buildFiles().flatMap(({ name, settings, logins }) => {
+      const valid = new Set(logins.map(identifyCredentials));
+      const revoked = (this.written?.files.find((file) => file.name === name)?.logins ?? [])
+        .filter((login) => !valid.has(identifyCredentials(login)))
+        .map((login) => ({ ...login, permissions: { ...login.permissions, subscribe: [] } }));
+      if (revoked.length === 0) return [];
+      const byName = new Map([...logins, ...revoked].map((login) => [getLoginName(login), login]));
+      const pidFile = this.data.resolve(`nats/${randomUUID()}.pid`);
+      this.written = { ...this.written!, revision: '' };
+      this.writeFile({
+        name,
+        settings: { ...settings, pid_file: pidFile },
+        logins: [...byName.values()],
+      });
+      return pidFile;
+    });
+  }
+
+  private writeFile({ name, settings, logins }: ServerFile): void {
     // No fsync: the file is rewritten at every start.
-    this.data.writeText(CONFIG, text, false);
-    this.writeOuter();
-    this.lastWritten = content;
-    return true;
+    this.data.writeText(name, formatNatsConfig({ ...serverSettings, ...settings }, logins), false);
   }
 
   private findOuterSettings() {
     return Object.values(this.sections).find(({ outer }) => outer?.settings)?.outer?.settings;
   }
 
-  private writeOuter(): void {
-    const settings = this.findOuterSettings();
-    if (settings === undefined) return;
-    const roles = roleLogins(DEFAULT_CLUSTER, (role) => this.secrets[role]);
-    const text = formatNatsConfig({ ...serverSettings, ...settings }, [
-      ...roles.filter(({ user }) => user === 'client'),
-      ...Object.values(this.sections).flatMap(({ logins = [], outer }) => [
-        ...logins,
-        ...(outer?.logins ?? []),
-      ]),
-    ]);
-    this.data.writeText(OUTER_CONFIG, text, false);
-  }
-
-  private render(): string {
+  private buildFiles(): ServerFile[] {
     const sections = Object.values(this.sections);
+    const roles = roleLogins(DEFAULT_CLUSTER, (role) => this.secrets[role]);
     // Anonymous clients get a dedicated login that can be disabled, because nats-server cannot
     // reload a change of `no_auth_user`.
     const anonymous: NatsLogin = {
@@ -144,16 +168,32 @@ export class NatsConfiguration {
       permissions: rolePermissions('client', DEFAULT_CLUSTER),
       isDisabled: this.anonymousDisabledReason !== undefined,
     };
-    return formatNatsConfig(
-      Object.assign(
-        { ...serverSettings, no_auth_user: ANONYMOUS },
+    const inner = {
+      name: CONFIG,
+      settings: Object.assign(
+        { no_auth_user: ANONYMOUS },
         ...sections.map(({ settings }) => settings),
       ),
-      [
-        ...roleLogins(DEFAULT_CLUSTER, (role) => this.secrets[role]),
+      logins: [
+        ...roles,
         anonymous,
-        ...sections.flatMap(({ logins = [] }) => logins),
+        ...sections.flatMap(({ logins = [], innerLogins = [] }) => [...logins, ...innerLogins]),
       ],
-    );
+    };
+    const outerSettings = this.findOuterSettings();
+    if (outerSettings === undefined) return [inner];
+    const outerLogins = [
+      ...roles.filter(({ user }) => user === 'client'),
+      ...sections.flatMap(({ logins = [], outer }) => [...logins, ...(outer?.logins ?? [])]),
+    ];
+    return [inner, { name: OUTER_CONFIG, settings: outerSettings, logins: outerLogins }];
   }
+}
+
+function getLoginName(login: NatsLogin | KeyLogin): string {
+  return 'nkey' in login ? login.nkey : login.user;
+}
+
+function identifyCredentials(login: NatsLogin | KeyLogin): string {
+  return 'nkey' in login ? login.nkey : `${login.user} ${login.password}`;
 }

@@ -1,4 +1,5 @@
 /** The supervisor's own NATS connection. */
+import type { Login } from '../../protocol/auth/logins.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
 import { createLogger } from '../../runtime/basics/log.ts';
@@ -21,7 +22,7 @@ const QUIET_MS = 5_000;
  */
 export async function connectSupervisor(
   url: string,
-  secrets: Secrets | (() => Secrets),
+  getLogin: () => Login,
   data: DataDirectory,
   onClosed: (error: MesozooError) => void,
 ): Promise<ConnectedTransport> {
@@ -30,8 +31,8 @@ export async function connectSupervisor(
       url,
       role: 'master',
       name: 'supervisor',
-      user: 'master',
-      pass: () => (typeof secrets === 'function' ? secrets() : secrets).master,
+      user: getLogin().user,
+      getLogin,
       log: createLogger({ level: 'silent', fields: {} }),
       firstConnectTimeoutMs: CONNECT_MS,
       keepaliveIdleMs: QUIET_MS,
@@ -54,7 +55,11 @@ export async function connectOperator(
   secrets: Secrets | (() => Secrets),
   data: DataDirectory,
 ) {
-  const connected = await connectSupervisor(url, secrets, data, () => undefined);
+  const getLogin = () => ({
+    user: 'master',
+    password: (typeof secrets === 'function' ? secrets() : secrets).master,
+  });
+  const connected = await connectSupervisor(url, getLogin, data, () => undefined);
   const log = createLogger({ level: 'silent', fields: {} });
   const ports = { clock: systemClock, random: systemRandom, transport: connected.transport, log };
   return createConnection(ports, DEFAULT_CLUSTER, () => connected.close());

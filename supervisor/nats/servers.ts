@@ -2,6 +2,7 @@
  * Runs and reloads the supervisor's nats-servers: the inner one on loopback and, in a multi-host
  * cluster, the outer one.
  */
+import { existsSync, rmSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Child } from '../children/child.ts';
 import type { NatsConfiguration, NatsSection } from './configuration.ts';
@@ -32,13 +33,12 @@ export class NatsServers {
   private outer: Child | undefined;
   /** nats-server opens its route port only at startup, so the first routes require a restart. */
   private innerHasRoutes = false;
-  private rolePassword: string;
+  private appliedRevision: string | undefined;
   private lastReload: Promise<void> = Promise.resolve();
 
   constructor(deps: NatsServersDeps) {
     this.deps = deps;
     const { server, configuration, port, name } = deps;
-    this.rolePassword = configuration.secrets.coord;
     this.inner = deps.addChild('nats', () => {
       configuration.write();
       this.innerHasRoutes = configuration.outer !== undefined;
@@ -51,13 +51,11 @@ export class NatsServers {
    * Replaces a section. Resolves when the servers listen and have been signalled to reload. Rejects
    * on a disk error.
    */
-  async configure(name: string, section: NatsSection): Promise<void> {
-    if (this.deps.configuration.set(name, section)) {
-      if (this.deps.isRunning())
-        this.lastReload = this.lastReload.then(() => this.applyConfiguration());
-      else this.addOuter();
-    }
-    await this.lastReload;
+  configure(name: string, section: NatsSection): Promise<void> {
+    this.deps.configuration.set(name, section);
+    const applied = this.lastReload.then(() => this.applyConfiguration());
+    this.lastReload = applied.catch(() => undefined);
+    return applied;
   }
 
   /** Makes servers of the previous supervisor read this one's configuration. */
@@ -67,18 +65,41 @@ export class NatsServers {
   }
 
   private async applyConfiguration(): Promise<void> {
-    const { configuration, port, isRunning } = this.deps;
-    const { outer } = configuration;
-    if (outer !== undefined && !this.innerHasRoutes && isRunning()) await this.restart(this.inner);
-    const isRotated = this.rolePassword !== configuration.secrets.coord;
-    this.rolePassword = configuration.secrets.coord;
-    // If a reload disconnects a client, nats-server 2.9 never again tells its routes about
-    // subscriptions to that client's subjects. A rotation disconnects all, so it needs a restart.
-    const needsRestart = isRotated && !/^2\.\d\d/.test(this.deps.server.version);
-    if (needsRestart && this.outer !== undefined && isRunning())
-      return void (await Promise.all([this.restart(this.inner), this.restart(this.outer)]));
+    const { configuration, server, isRunning } = this.deps;
+    if (configuration.revision === this.appliedRevision) return;
+    if (isRunning() && this.outer !== undefined && /^2\.\d\./.test(server.version))
+      await this.endRevokedSubscriptions();
+    configuration.write();
+    this.appliedRevision = configuration.revision;
+    if (!isRunning()) return void this.addOuter();
+    if (configuration.outer !== undefined && !this.innerHasRoutes) await this.restart(this.inner);
     if (isRunning()) this.addOuter()?.start();
-    await reload(this.inner, port);
+    await this.reloadAll();
+  }
+
+  /**
+   * If a reload disconnects a client, nats-server 2.9 never again tells its routes about anyone's
+   * subscriptions to that client's subjects. So an earlier reload leaves the client none
+   * (findings/nats-reload-stops-routing-subjects.sh).
+   */
+  private async endRevokedSubscriptions(): Promise<void> {
+    const { configuration, isRunning } = this.deps;
+    const deadlineMs = performance.now() + START_MS;
+    const mayWait = () => isRunning() && performance.now() < deadlineMs;
+    // More logins may be revoked during the wait.
+    for (let revision = ''; revision !== configuration.revision && mayWait(); ) {
+      revision = configuration.revision;
+      const pidFiles = configuration.writeWithoutRevokedSubscriptions();
+      if (pidFiles.length === 0) return;
+      await this.reloadAll();
+      while (!pidFiles.every(existsSync) && mayWait()) await pause(POLL_MS);
+      for (const path of pidFiles) rmSync(path, { force: true });
+    }
+  }
+
+  private async reloadAll(): Promise<void> {
+    const { outer } = this.deps.configuration;
+    await reload(this.inner, this.deps.port);
     if (outer !== undefined) await reload(this.outer, outer.port, outer.host);
   }
 

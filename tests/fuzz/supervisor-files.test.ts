@@ -17,7 +17,6 @@ const user = {
   account: 'a',
   groups: ['g'],
   nonce: 'n',
-  passwordSha256: '00',
   isOperator: false,
   addedAtMs: 1,
 };

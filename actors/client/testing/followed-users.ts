@@ -6,7 +6,7 @@ import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { CoordClient, FollowResult, Result } from '../contract.ts';
 
 export function createUser(account: string, overrides: Partial<UserRecord> = {}): UserRecord {
-  const record = { account, groups: [], nonce: 'n', passwordSha256: '', isOperator: false };
+  const record = { account, groups: [], nonce: 'n', isOperator: false };
   return { ...record, addedAtMs: 0, ...overrides };
 }
 

@@ -8,7 +8,7 @@ import type { Actor } from '../../ports/actor.ts';
 import { SessionClient } from '../session/session-client.ts';
 import { followUsers, type Users } from './known-users.ts';
 
-const record = { account: 'a', groups: [], nonce: '', passwordSha256: '', addedAtMs: 0 };
+const record = { account: 'a', groups: [], nonce: '', addedAtMs: 0 };
 const encodeUser = (isOperator: boolean) => JSON.stringify({ ...record, isOperator });
 
 function setUp() {

@@ -11,7 +11,6 @@ import { encode } from '../../../protocol/core/codec.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { VirtualWorld } from '../../client/testing/virtual-world.ts';
 import { hasGrant } from '../../shared/auth/caller.ts';
-import { passwordSha256 } from '../../shared/auth/user-password.ts';
 import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';
 import { AuditLog } from './audit-log.ts';
 
@@ -59,9 +58,7 @@ describe('users', () => {
     expect(cluster.ask('as.ada.user.password', {}).password).toBe(password);
     expect(getErrorCode('as.bob.user.password', { name: 'ada' })).toBe('NOT_ALLOWED');
     for (const path of cluster.coord.nodes.keys()) expect(inTree(path)).not.toContain(password);
-    expect(inTree('/mesozoo/users/ada')).toContain(passwordSha256(password));
     expect(cluster.ask('as.ada.user.password', { renew: true }).password).not.toBe(password);
-    expect(inTree('/mesozoo/users/ada')).not.toContain(passwordSha256(password));
   });
 
   test('a user who is added again has neither the old password nor the old grants', () => {

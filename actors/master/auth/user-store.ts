@@ -3,7 +3,7 @@
  * the NATS servers, the agents and the next leader.
  */
 import type { z } from 'zod';
-import { readKeyring, type SecretSource } from '../../../protocol/auth/keyring.ts';
+import type { SecretSource } from '../../../protocol/auth/keyring.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import {
   type AgentLoginReply,
@@ -25,8 +25,8 @@ import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { TreeReader } from '../../client/tree-reader.ts';
 import type { Clock, Logger, Random } from '../../ports/actor.ts';
 import { type Caller, hasGrant } from '../../shared/auth/caller.ts';
-import { deriveLogin } from '../../shared/auth/user-logins.ts';
-import { derivePassword, passwordSha256 } from '../../shared/auth/user-password.ts';
+import { deriveLogins, hasPassword } from '../../shared/auth/user-logins.ts';
+import { passwordSha256 } from '../../shared/auth/user-password.ts';
 import { ZnodeRecords } from '../persistence/znode-records.ts';
 import { GrantStore } from './grant-store.ts';
 
@@ -92,7 +92,8 @@ export class UserStore {
     passwordSha256: proof,
   }: z.output<typeof agentLoginRequest>): AgentLoginReply {
     const record = this.users.get(name);
-    if (record?.isRemoved || (proof !== undefined && proof !== this.hashPassword(name))) return {};
+    if (record?.isRemoved || (proof !== undefined && !hasPassword(this.getLogins(name), proof)))
+      return {};
     if (record === undefined) return { owner: LOCAL_USER };
     return {
       owner: name,
@@ -104,7 +105,7 @@ export class UserStore {
   /** See `AgentLoginReply`. Returns undefined if the user does not exist. */
   getCredentialVersion(name: string): string | undefined {
     const record = this.find(name);
-    return record && passwordSha256(`mark ${this.hashPassword(name)}`).slice(0, 16);
+    return record && passwordSha256(`mark ${this.getLogins(name)[0]!.password}`).slice(0, 16);
   }
 
   has(name: string): boolean {
@@ -133,7 +134,7 @@ export class UserStore {
       );
     const existing = this.find(name);
     this.save(name, {
-      ...(existing ?? { ...this.newPassword(name), addedAtMs: this.deps.clock.wallMs() }),
+      ...(existing ?? { nonce: this.newNonce(), addedAtMs: this.deps.clock.wallMs() }),
       account: account ?? existing?.account ?? name,
       groups: [...new Set(groups ?? existing?.groups)],
       isOperator: false,
@@ -146,15 +147,16 @@ export class UserStore {
   remove(name: string): UserReplies['remove'] {
     const record = this.user(name);
     this.grants.removeAllTo(name);
-    this.save(name, { ...record, groups: [], nonce: '', passwordSha256: '', isRemoved: true });
+    this.save(name, { ...record, groups: [], nonce: '', isRemoved: true });
     return { name };
   }
 
   /** Throws NO_USER. */
   password(name: string, renew: boolean): UserReplies['password'] {
     const record = this.user(name);
-    if (renew) this.save(name, { ...record, ...this.newPassword(name) });
-    return { name, password: deriveLogin(this.deps.digest, this.users, name)!.password };
+    if (renew) this.save(name, { ...record, nonce: this.newNonce() });
+    const [current, next] = this.getLogins(name);
+    return { name, password: current!.password, ...(next && { next }) };
   }
 
   /** Throws NO_USER. */
@@ -258,16 +260,12 @@ export class UserStore {
     return grants;
   }
 
-  private hashPassword(name: string): string | undefined {
-    const login = deriveLogin(this.deps.digest, this.users, name);
-    return login && passwordSha256(login.password);
+  private getLogins(name: string) {
+    return deriveLogins(this.deps.digest, this.users, name);
   }
 
-  private newPassword(name: string): Pick<UserRecord, 'nonce' | 'passwordSha256'> {
-    const { random, digest } = this.deps;
-    const nonce = Buffer.from(random.bytes(12)).toString('hex');
-    const password = derivePassword(readKeyring(digest).current, name, nonce);
-    return { nonce, passwordSha256: passwordSha256(password) };
+  private newNonce(): string {
+    return Buffer.from(this.deps.random.bytes(12)).toString('hex');
   }
 
   private save(name: string, record: UserRecord): void {

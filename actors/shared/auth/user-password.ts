@@ -1,6 +1,6 @@
 /**
- * User passwords are not stored. Holders of the system secret derive them; all others verify a
- * hash.
+ * User passwords are not stored. Holders of the system secret derive them; an agent sends a
+ * hash to the master.
  */
 import { createHash, createHmac } from 'node:crypto';
 

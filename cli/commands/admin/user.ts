@@ -1,5 +1,5 @@
 /** `mesozoo user add|rm|ls|password|nats-config`: manages the users of the cluster. */
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { toLoginName } from '../../../protocol/auth/logins.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import type { UserReplies, UserView } from '../../../protocol/auth/user-api.ts';
@@ -104,12 +104,17 @@ function addPassword(user: Command, deps: CommandDeps): void {
     .description('print the password for NATS clients and HTTP')
     .argument('[user]', 'another user (operators only)')
     .option('--renew', 'generate a new password and invalidate the old one')
+    .addOption(
+      new Option('--next', 'print LOGIN:PASSWORD that outlasts the prepared rotation').conflicts(
+        'renew',
+      ),
+    )
     .addHelpText(
       'after',
       '\nExamples:\n  mesozoo user password\n  mesozoo user password ada --renew',
     );
   addClusterOptions(command).action(
-    async (name: string | undefined, { renew }: { renew?: boolean }) =>
+    async (name: string | undefined, { renew, next }: { renew?: boolean; next?: boolean }) =>
       runWithCluster(deps, command, async (context) => {
         const { request, subjects } = context.connection;
         const reply = await request<UserReplies['password']>(subjects.user('password'), {
@@ -117,8 +122,18 @@ function addPassword(user: Command, deps: CommandDeps): void {
           renew,
         });
         if (renew) await waitUntilNatsAccepts(context, command, reply.name, reply.password);
+        if (next && reply.next === undefined)
+          throw new MesozooError(
+            'BAD_REQUEST',
+            '--next: no rotation is prepared; an operator begins one with "mesozoo rotate --prepare"',
+          );
+        const text = next ? `${reply.next!.user}:${reply.next!.password}` : reply.password;
         if (context.json) context.printJson(reply);
-        else context.print(`${sanitize(reply.password)}\n`);
+        else context.print(`${sanitize(text)}\n`);
+        if (reply.next && !next)
+          context.report(
+            'A rotation is prepared, which will end this password. Use --next for a login that outlasts it.',
+          );
         return exitCodes.ok;
       }),
   );

@@ -15,7 +15,6 @@ const QUIET_POLLS = 30;
 
 interface RotateOptions {
   readonly prepare?: boolean;
-  readonly keepPasswords?: boolean;
   readonly wait?: boolean;
 }
 
@@ -25,40 +24,31 @@ export function addRotate(program: Command, deps: CommandDeps): void {
       .command('rotate')
       .description("replace the cluster's secrets, CAs and passwords while it runs"),
   )
-    .option('--keep-passwords', "leave users' passwords valid, to renew them one by one")
+    .option('--prepare', 'only add the new CAs and logins, so that clients can change beforehand')
     .addOption(
-      new Option(
-        '--prepare',
-        'only add the new CAs to the bundles, for you to distribute',
-      ).conflicts('keepPasswords'),
-    )
-    .addOption(
-      new Option('--wait', 'start nothing; wait for a rotation that is under way').conflicts([
+      new Option('--wait', 'start nothing; wait for a rotation that is under way').conflicts(
         'prepare',
-        'keepPasswords',
-      ]),
+      ),
     )
     .addHelpText(
       'after',
       `
 Run it on a host with a coord or master. Tasks keep running. Clients that have stored a password or a CA
-certificate need the new ones. A rotation that is under way is continued, and Ctrl-C only stops waiting.
+certificate need the new ones: hand those out after --prepare. A rotation that is under way is continued,
+and Ctrl-C only stops waiting.
 
 Examples:
   mesozoo rotate
-  mesozoo rotate --keep-passwords`,
+  mesozoo rotate --prepare`,
     );
   rotate.action((options: RotateOptions) =>
     runWithCluster(deps, rotate, (context) => runRotation(context, options)),
   );
 }
 
-async function runRotation(
-  context: Context,
-  { prepare, keepPasswords, wait }: RotateOptions,
-): Promise<number> {
+async function runRotation(context: Context, { prepare, wait }: RotateOptions): Promise<number> {
   const { connection } = context;
-  const request = { prepare: prepare === true, keepPasswords: keepPasswords === true };
+  const request = { prepare: prepare === true };
   if (!wait)
     await connection.request(connection.subjects.host('rotate'), request, { idempotent: true });
   const rotation = await waitForRotation(context);
@@ -69,11 +59,11 @@ async function runRotation(
   if (context.json) context.printJson(rotation);
   else if (rotation.phase === 'prepared')
     context.print(
-      'The bundles have the old and the new CAs. Distribute them, and then run "mesozoo rotate".\n',
+      'Old and new CAs and logins are valid. Distribute the new ones, and then run "mesozoo rotate".\n',
     );
   else
     context.print(
-      'The secrets and CAs are rotated. Save a new backup, and update stored logins.\n',
+      'The secrets and CAs are rotated. The old ones are refused. Save a new backup.\n',
     );
   return exitCodes.ok;
 }

@@ -8,7 +8,7 @@ import type { Keyring } from '../../../protocol/auth/keyring.ts';
 import { hostAddress, hostName } from '../../../protocol/cluster/host-api.ts';
 import type { Secrets } from '../../config/data-directory.ts';
 import type { TrustBundles } from '../model/enrollment.ts';
-import { type Server, serverSchema } from '../model/registry.ts';
+import { serverSchema } from '../model/registry.ts';
 import { type Order, releaseSchema, reportSchema } from '../model/rollout.ts';
 
 /** A long poll returns after this time even if nothing has changed. */
@@ -54,19 +54,20 @@ export type JoinApiRequest<Name extends JoinApiMethod> = z.output<(typeof joinAp
 
 export const buildProofPayload = (secret: string) => Buffer.from(`mesozoo join ${secret}`);
 
-export interface HostStatus {
-  readonly state: 'joined' | 'leaving' | 'left';
+export const hostStatusSchema = z.object({
+  state: z.enum(['joined', 'leaving', 'left']),
   /** Empty for a host that has left. */
-  readonly servers: readonly Server[];
-  readonly blockedReason?: string;
+  servers: z.array(serverSchema).readonly(),
+  blockedReason: z.string().optional(),
   /** Changes when a rollout has an order for the host. */
-  readonly orderId?: string | undefined;
+  orderId: z.string().optional(),
   /** The step of a rotation that an agent-only host has yet to apply. */
-  readonly rotationStep?: string | undefined;
+  rotationStep: z.string().optional(),
   /** The registry's version, so that a client can ignore a lagging server. */
-  readonly version: number;
-  readonly digest: string;
-}
+  version: z.int(),
+  digest: z.string().max(64),
+});
+export type HostStatus = Readonly<z.output<typeof hostStatusSchema>>;
 
 export interface JoinApiReplies {
   join: {

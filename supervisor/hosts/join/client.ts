@@ -1,7 +1,6 @@
 /** The join API client of an enrolled host, and the membership status that it polls for. */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { DataDirectory } from '../../config/data-directory.ts';
 import { type Enrollment, getTlsPaths } from '../model/enrollment.ts';
@@ -9,16 +8,8 @@ import { getHostPorts } from '../model/ports.ts';
 import { findHostByKey, findPendingStep, listServers, type Server } from '../model/registry.ts';
 import { getHostKey, getOrderId } from '../model/rollout.ts';
 import type { VersionedRegistry } from '../registry/store.ts';
-import {
-  type HostStatus,
-  type JoinApiMethod,
-  type JoinApiReplies,
-  type JoinApiRequest,
-  LONG_POLL_MS,
-} from './api.ts';
+import type { HostStatus, JoinApiMethod, JoinApiReplies, JoinApiRequest } from './api.ts';
 import { callJoinServer, fingerprintServer } from './request.ts';
-
-const RETRY_DELAY_MS = 1_000;
 
 /** Builds the status of the host with this key. A change of `authorityId` changes the digest. */
 export function buildHostStatus(
@@ -88,36 +79,9 @@ export class JoinApiClient {
         const { code, definite } = error as MesozooError;
         const isRefusal = definite && code !== 'WRONG_CLUSTER_KEY' && code !== 'UNAVAILABLE';
         if (isRefusal || options?.signal?.aborted) throw error;
-        this.serverIndex += 1;
+        if (options?.server === undefined) this.serverIndex += 1;
         if (remaining === 0) throw error;
       }
-    }
-  }
-
-  /** Yields every status change until `signal` aborts, retrying while no server responds. */
-  async *watchStatus(signal: AbortSignal): AsyncGenerator<HostStatus> {
-    let knownDigest: string | undefined;
-    // A server first asks all others without waiting: after `mesozoo recover`, only one knows that
-    // it is removed, and until then the old members may form a second quorum.
-    const { hostSecret, servers } = this.enrollment();
-    const immediatePolls = hostSecret === undefined ? servers.length : 0;
-    for (let poll = 0; !signal.aborted; poll++) {
-      const status = await this.call(
-        'status',
-        { knownDigest: poll < immediatePolls ? undefined : knownDigest },
-        { waitMs: LONG_POLL_MS, signal },
-      ).catch((error: unknown) => {
-        if (!(error instanceof MesozooError)) throw error;
-      });
-      const hasChanged = status !== undefined && status.digest !== knownDigest;
-      if (hasChanged && status.version >= this.enrollment().version) {
-        knownDigest = status.digest;
-        yield status;
-        continue;
-      }
-      // This server may be partitioned from the cluster, so try the next one.
-      this.serverIndex += 1;
-      await pause(RETRY_DELAY_MS, undefined, { signal }).catch(() => undefined);
     }
   }
 }

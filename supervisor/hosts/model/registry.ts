@@ -67,7 +67,6 @@ const rotationSchema = z.object({
   context: z.object({
     id: z.string(),
     isHeld: z.boolean(),
-    keepsPasswords: z.boolean(),
     nextId: z.string().optional(),
   }),
   /** The ids of the hosts that have applied the phase. */

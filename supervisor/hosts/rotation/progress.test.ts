@@ -29,7 +29,6 @@ const request = (registry: HostRegistry, options = {}) =>
     type: 'REQUESTED',
     id: '1',
     isHeld: false,
-    keepsPasswords: false,
     ...options,
   });
 
@@ -59,20 +58,20 @@ test('only a trusted host that leaves starts a rotation, which revokes the join 
   const left = removeHostAndRotate(idle, 'a', '1');
   expect([getStep(left), left.invitations]).toEqual(['installing 1', []]);
   expect(removeHostAndRotate(left, 'a', '2')).toEqual(left);
-  expect(request(left, { id: '2', isHeld: true, keepsPasswords: true })).toEqual(left);
+  expect(request(left, { id: '2', isHeld: true })).toEqual(left);
 });
 
 test.each([0, 1, 2])(
   'a host that leaves after %i phases causes a complete new rotation',
   (count) => {
-    let registry = request(idle, { keepsPasswords: true });
+    let registry = request(idle);
     for (let phase = 0; phase < count; phase++) registry = apply(registry);
     registry = removeHostAndRotate(apply(registry, ['b']), 'a', '2');
     for (let phase = count; phase % 3 !== 0; phase++) registry = apply(registry);
     expect(registry.rotation).toMatchObject({
       phase: 'installing',
       applied: [],
-      context: { id: '2', keepsPasswords: false },
+      context: { id: '2' },
     });
   },
 );

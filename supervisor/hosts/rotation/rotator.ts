@@ -80,15 +80,10 @@ export class Rotator {
   }
 
   /** Starts a rotation, or continues one that is under way. Rejects with BAD_REQUEST. */
-  async request({ prepare, keepPasswords }: HostRequest<'rotate'>): Promise<void> {
+  async request({ prepare }: HostRequest<'rotate'>): Promise<void> {
     assertNoOverrides();
     const { store, applyRegistry } = this.deps;
-    const event = {
-      type: 'REQUESTED',
-      id: randomUUID(),
-      isHeld: prepare,
-      keepsPasswords: keepPasswords,
-    } as const;
+    const event = { type: 'REQUESTED', id: randomUUID(), isHeld: prepare } as const;
     await applyRegistry(await store.update((registry) => sendRotationEvent(registry, event)));
   }
 
@@ -145,7 +140,7 @@ export class Rotator {
     const secrets = this.deps.secrets();
     if (secrets.rotationId === context.id) {
       if (phase === 'installing') return secrets;
-      const switched = switchSecret(secrets, context.keepsPasswords);
+      const switched = switchSecret(secrets);
       return phase === 'switching' ? switched : retireSecret(switched);
     }
     if (phase !== 'installing')
@@ -158,7 +153,7 @@ export class Rotator {
       source === undefined || source.id === this.getLocalId(registry)
         ? generateSecret()
         : (await this.deps.fetchKeyring(getRotationStep(rotation), source)).accepted.at(-1)!;
-    return installSecret(secrets, context.id, next);
+    return installSecret(secrets, context.id, next, context.isHeld);
   }
 
   private async listAwayHosts(): Promise<string[]> {

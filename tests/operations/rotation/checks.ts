@@ -7,6 +7,7 @@ import zookeeper from 'node-zookeeper-client';
 import { expect, onTestFinished } from 'vitest';
 import { SessionClient } from '../../../actors/client/session/session-client.ts';
 import { derivePassword } from '../../../actors/shared/auth/user-password.ts';
+import { getInboxPrefix } from '../../../protocol/auth/owners.ts';
 import type { MesozooError } from '../../../protocol/core/errors.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import { connectCluster } from '../../../runtime/nats/client-connection.ts';
@@ -62,8 +63,7 @@ export async function expectSecrets(
 
 /**
  * Repeats writes in a NATS session and a ZooKeeper session, and the `others`. The returned function
- * stops the load, and asserts that no operation has failed. Only a restart of NATS may cost the
- * ZooKeeper client its connection, and never its session.
+ * stops the load, and asserts that no operation has failed.
  */
 export async function startLoad(host: Shell, ...others: (() => Promise<unknown>)[]) {
   const { ports } = await connectTo(host);
@@ -98,13 +98,37 @@ export async function startLoad(host: Shell, ...others: (() => Promise<unknown>)
     session.close();
     client.close();
   });
-  return async ({ hasNatsRestarted = false } = {}) => {
+  return async () => {
     isRunning = false;
     await Promise.all(loops);
-    const isReconnect = (error: unknown) =>
-      hasNatsRestarted && (error as Error).name === 'CONNECTION_LOSS';
-    expect(failures.filter((error) => !isReconnect(error))).toEqual([]);
+    expect(failures).toEqual([]);
     await runAll();
+  };
+}
+
+/**
+ * Logs in as a client that has stored `LOGIN:PASSWORD`. Returns an operation that uses NATS, without
+ * retries or reconnects, and the HTTP ports.
+ */
+export async function useStoredLogin(host: Shell, owner: string, stored: string) {
+  const [user, pass] = stored.trim().split(':') as [string, string];
+  const inboxPrefix = getInboxPrefix(owner);
+  const client = await connect({
+    servers: host.natsUrl,
+    user,
+    pass,
+    inboxPrefix,
+    reconnect: false,
+  });
+  onTestFinished(() => client.close());
+  const headers = { authorization: `Basic ${btoa(stored.trim())}` };
+  return async () => {
+    const reply = await client.request(`mz.as.${owner}.user.get`, '{}', { timeout: 30_000 });
+    expect(reply.json()).toMatchObject({ name: owner });
+    for (const kind of ['master', 'agent'] as const) {
+      const url = `http://127.0.0.1:${getHttpPort(kind, 1, host.portOffset)}/state`;
+      expect(await (await fetch(url, { headers })).json()).toHaveProperty('id');
+    }
   };
 }
 

@@ -9,6 +9,7 @@ import {
   getZooKeeperAddress,
   startLoad,
   submitWithSecret,
+  useStoredLogin,
 } from './checks.ts';
 
 test('a rotation refuses all old secrets, restarts nothing, and fails no operation', async () => {
@@ -45,7 +46,15 @@ test('a rotation refuses all old secrets, restarts nothing, and fails no operati
   await expectSecrets(host, old, 'refused');
   expect(await getPassword()).not.toBe(firstPassword);
 
-  await runGuide('rotating-secrets.md', 'Give clients time');
+  expect(await host.fail('mesozoo user password ada --next')).toContain('no rotation is prepared');
+  const useOld = await useStoredLogin(host, 'ada', `ada:${await getPassword()}`);
+  await run('mesozoo rotate --prepare');
+  await useOld();
+  const useNext = await useStoredLogin(host, 'ada', await run('mesozoo user password ada --next'));
+  const stopSecondLoad = await startLoad(host, useNext);
+  await runGuide('rotating-secrets.md', 'Rotate without interrupting any client');
+  await stopSecondLoad();
+  await expect(useOld()).rejects.toThrow();
   await expectSecrets(host, data.loadSecrets(), 'accepted');
   await run('touch end && mesozoo release queued && mesozoo wait running queued');
   expect(data.readProcesses()).toEqual(processes);

@@ -16,7 +16,14 @@ import { getHostPorts } from '../../../supervisor/hosts/model/ports.ts';
 import { ensureLatestNats, latestNats } from '../../hosts/latest-nats.ts';
 import { ensureVirtualenv } from '../../support/python.ts';
 import { openShell } from '../shell.ts';
-import { expectSecrets, getData, type Shell, startLoad, submitWithSecret } from './checks.ts';
+import {
+  expectSecrets,
+  getData,
+  type Shell,
+  startLoad,
+  submitWithSecret,
+  useStoredLogin,
+} from './checks.ts';
 
 const UP = 'mesozoo up --detach --no-example';
 const PATIENT = { timeout: 120_000, interval: 50 };
@@ -83,7 +90,6 @@ test.each(['installed', 'latest'])(
     const exposed = `export MESOZOO_HTTP_HOST=127.1 ${path}`;
     const started = await first.run(`${exposed}; ${UP} --coords 1 --masters 1 --anonymous off`);
     if (nats === 'latest') expect(started).toContain(latestNats.version);
-    const hasNatsRestarted = started.includes('nats-server 2.9.');
     const invite = async (by: Shell, options: string) =>
       JSON.parse(await by.run(`mesozoo invite --json ${options} 2>/dev/null`)).token;
     const add = async (by: Shell, name: string, options = '') => {
@@ -116,10 +122,12 @@ test.each(['installed', 'latest'])(
     const token = await invite(b, '--coord');
     await expectSecrets(b, old, 'accepted');
 
+    const listProcesses = () => [b, c].map((host) => getData(host).readProcesses());
+    const processes = listProcesses();
     const stopLoad = await startLoad(b, () => c.run(submitWithSecret('--on worker')));
     expect(await b.run(`mesozoo leave ${enrollment.name}`)).toContain('rotate --wait');
     expect(await b.run('mesozoo rotate --wait')).toMatch(/will catch up.*: away\n.*are rotated/);
-    await stopLoad({ hasNatsRestarted });
+    await stopLoad();
     expect(isAlive(workerAgent!), 'a connection that the old CA has verified').toBe(false);
     const current = getData(b).loadSecrets();
     for (const [secrets, isValid] of [
@@ -156,10 +164,18 @@ test.each(['installed', 'latest'])(
     const getPid = async () => (await fetch(`http://127.0.0.1:${listen}`)).text();
     await expect.poll(getPid, PATIENT).toMatch(/^\d+$/);
     const pid = await getPid();
-    const stopSecondLoad = await startLoad(c, async () => expect(await getPid()).toBe(pid));
+    await b.run('mesozoo user add ada && mesozoo rotate --prepare');
+    const stored = await b.run('mesozoo user password ada --next');
+    const storedLogins = await Promise.all(
+      [b, c].map((host) => useStoredLogin(host, 'ada', stored)),
+    );
+    const stopSecondLoad = await startLoad(c, ...storedLogins, async () =>
+      expect(await getPid()).toBe(pid),
+    );
     await rotateFromPython(c);
     await b.run('mesozoo service apply web.json');
-    await stopSecondLoad({ hasNatsRestarted });
+    await stopSecondLoad();
+    expect(listProcesses()).toEqual(processes);
 
     await away.run('mesozoo up --detach --no-link');
     await add(c, 'late');

@@ -8,7 +8,7 @@ import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
 import type { CoordClient } from '../../../client/contract.ts';
 import { followUsers, type Users } from '../../../client/watches/known-users.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import { deriveLogin } from '../../../shared/auth/user-logins.ts';
+import { deriveLogins, hasPassword } from '../../../shared/auth/user-logins.ts';
 import { passwordSha256 } from '../../../shared/auth/user-password.ts';
 import type { HttpLogins } from '../../../shared/http/server.ts';
 
@@ -67,9 +67,8 @@ export class MasterAuthenticator implements HttpLogins {
   }
 
   private verifyPassword(name: string, password: string): string | undefined {
-    const login = deriveLogin(this.digest, this.users ?? new Map(), name);
-    // Comparing hashes keeps the timing from revealing the password.
-    return login && passwordSha256(login.password) === passwordSha256(password) ? name : undefined;
+    const logins = deriveLogins(this.digest, this.users ?? new Map(), name);
+    return hasPassword(logins, passwordSha256(password)) ? name : undefined;
   }
 
   private resolvePrincipal(name: string): string | undefined {

@@ -59,13 +59,15 @@ final class Address {
 
   /** As getLoginOwner in protocol/auth/logins.ts. */
   private boolean isClusterUser() {
-    return password != null && password.matches("u_[0-9a-f]{40}") && !userOrToken.equals("local");
+    return password != null
+        && password.matches("u_[0-9a-f]{40}")
+        && !getOwnerToken().equals("local");
   }
 
   /** As escapeToken in protocol/auth/owners.ts. */
   private String getOwnerToken() {
     return Pattern.compile("[^\\w-]")
-        .matcher(userOrToken.replaceFirst("^~", ""))
+        .matcher(userOrToken.replaceFirst("^\\w*~", ""))
         .replaceAll(match -> "~" + Integer.toHexString(match.group().charAt(0)));
   }
 

@@ -1,0 +1,125 @@
+/**
+ * Follows this host's status at all join servers. No single server is believed, because it may have
+ * been removed from the cluster and conceal that (decision 80).
+ */
+import { setTimeout as pause } from 'node:timers/promises';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { Enrollment } from '../model/enrollment.ts';
+import type { Server } from '../model/registry.ts';
+import { type HostStatus, hostStatusSchema, LONG_POLL_MS } from './api.ts';
+import type { JoinApiClient } from './client.ts';
+
+/** A server that takes longer has no say in a round. */
+const ROUND_TIMEOUT_MS = 3_000;
+const RETRY_DELAY_MS = 1_000;
+/** Limits the rate of rounds, whatever a server answers. */
+const ROUND_INTERVAL_MS = 200;
+
+export interface StatusWatcherDeps {
+  readonly client: Pick<JoinApiClient, 'call'>;
+  readonly signal: AbortSignal;
+  enrollment(): Pick<Enrollment, 'id' | 'servers' | 'version'>;
+  reportError(text: string): void;
+}
+
+interface Reply {
+  readonly serverId: string;
+  readonly status: HostStatus;
+}
+
+export class StatusWatcher {
+  private readonly deps: StatusWatcherDeps;
+  /** The last round's replies. */
+  private replies: readonly Reply[] = [];
+
+  constructor(deps: StatusWatcherDeps) {
+    this.deps = deps;
+  }
+
+  /** Asks all servers. Returns undefined if none has a current status, or none can be believed. */
+  async fetch(): Promise<HostStatus | undefined> {
+    const replies = await this.withDeadline(ROUND_TIMEOUT_MS, (signal) =>
+      Promise.all(this.listOthers().map((server) => this.ask(server, signal))),
+    );
+    this.replies = replies.filter((reply) => reply !== undefined);
+    const { version } = this.deps.enrollment();
+    const current = this.replies.filter(({ status }) => status.version >= version);
+    const status = chooseStatus(current);
+    if (status === undefined && current.length > 0)
+      this.deps.reportError(
+        `the hosts ${current.map(({ serverId }) => serverId).join(', ')} disagree on which of them has left the cluster: take the removed one off the network`,
+      );
+    return status;
+  }
+
+  /** Yields every change of the status until the signal aborts. */
+  async *watch(): AsyncGenerator<HostStatus> {
+    let knownDigest: string | undefined;
+    while (!this.deps.signal.aborted) {
+      const status = await this.fetch();
+      if (status !== undefined && status.digest !== knownDigest) yield status;
+      knownDigest = status?.digest ?? knownDigest;
+      await pause(ROUND_INTERVAL_MS);
+      // Without other servers, the registry watch of this host may add one at any time.
+      if (this.listOthers().length === 0) await pause(RETRY_DELAY_MS, undefined, { ref: false });
+      else
+        await this.withDeadline(LONG_POLL_MS, (signal) =>
+          Promise.race(this.listOthers().map((server) => this.waitForChange(server, signal))),
+        );
+    }
+  }
+
+  private async waitForChange(server: Server, signal: AbortSignal): Promise<void> {
+    const knownDigest = this.replies.find(({ serverId }) => serverId === server.id)?.status.digest;
+    while (!signal.aborted && (await this.ask(server, signal, knownDigest)) === undefined)
+      await pause(RETRY_DELAY_MS, undefined, { signal }).catch(() => undefined);
+  }
+
+  private async ask(server: Server, signal: AbortSignal, knownDigest?: string) {
+    const reply = await this.deps.client
+      .call('status', { knownDigest }, { server, signal, waitMs: LONG_POLL_MS })
+      .catch((error: unknown) => {
+        if (!(error instanceof MesozooError)) throw error;
+      });
+    const status = hostStatusSchema.safeParse(reply).data;
+    return status && { serverId: server.id, status };
+  }
+
+  /** Aborts the requests of `run` at the deadline, or when it has returned. */
+  private async withDeadline<T>(timeoutMs: number, run: (signal: AbortSignal) => Promise<T>) {
+    const round = new AbortController();
+    const timer = setTimeout(() => round.abort(), timeoutMs);
+    try {
+      return await run(AbortSignal.any([this.deps.signal, round.signal]));
+    } finally {
+      clearTimeout(timer);
+      round.abort();
+    }
+  }
+
+  private listOthers(): Server[] {
+    const { id, servers } = this.deps.enrollment();
+    return servers.filter((server) => server.id !== id);
+  }
+}
+
+/**
+ * Believes the servers that the fewest replies report as removed, and of those the newest. Returns
+ * undefined if those servers report each other as removed.
+ */
+function chooseStatus(replies: readonly Reply[]): HostStatus | undefined {
+  // A host that has left is told no servers.
+  const countOmissions = ({ serverId }: Reply, among = replies) =>
+    among.filter(
+      ({ status }) => status.state !== 'left' && !status.servers.some(({ id }) => id === serverId),
+    ).length;
+  const fewest = Math.min(...replies.map((reply) => countOmissions(reply)));
+  const credible = replies.filter((reply) => countOmissions(reply) === fewest);
+  const [newest] = credible.sort((a, b) => b.status.version - a.status.version);
+  if (newest === undefined) return undefined;
+  const others = credible.filter((reply) => reply !== newest);
+  if (countOmissions(newest, others) > 0) return undefined;
+  // After `mesozoo recover`, the old members may form a second quorum with a higher version.
+  const isRemoval = ({ status }: Reply) => status.state === 'left';
+  return (credible.find(isRemoval) ?? newest).status;
+}
