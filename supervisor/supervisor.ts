@@ -25,6 +25,7 @@ import {
 import { Cluster } from './cluster/cluster.ts';
 import { ClusterMonitor } from './cluster/monitor.ts';
 import { formatExit } from './cluster/status-text.ts';
+import { watchCoords } from './cluster/watch-coords.ts';
 import {
   applySecretOverrides,
   type ChildRecord,
@@ -251,7 +252,7 @@ export class Supervisor {
     this.connection ??= await this.connect(cluster.natsUrl, secrets);
     this.onConnected(this.connection, secrets);
     void this.monitor?.recordInitializedCoords((error) => this.recorder.reportFailure(error));
-    this.watchCoords(cluster);
+    watchCoords({ data, cluster, reporter, host, isStopping: () => this.isStopping });
   }
 
   /** Stops the children of a previous supervisor that was killed. Their tasks keep running. */
@@ -323,28 +324,6 @@ export class Supervisor {
         : this.host.waitUntilReady();
     await Promise.race([ready, failed]);
     this.failStartup = undefined;
-  }
-
-  /** Starts and stops coords to match `coords.json`, which `mesozoo coord` writes. */
-  private watchCoords(cluster: Cluster): void {
-    let lastRun = Promise.resolve();
-    let reportedError = '';
-    const reconcile = async () => {
-      if (this.isStopping) return;
-      try {
-        await cluster.reconcileCoords(this.data.readCoords().present);
-        this.host.onCoordsChanged();
-      } catch (error) {
-        if (!(error instanceof MesozooError)) throw error;
-        if (reportedError !== error.message) this.reporter.error(error.message);
-        reportedError = error.message;
-      }
-    };
-    const enqueue = () => {
-      lastRun = lastRun.then(reconcile);
-    };
-    this.data.onCoordsChanged(enqueue);
-    enqueue();
   }
 
   private onChildExit(exit: ChildExit): void {

@@ -4,7 +4,6 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import type { Inspection } from '../../actors/ports/inspection.ts';
 import { DEFAULT_DNS_PORT } from '../../protocol/services/catalog.ts';
 import { getPortShare } from '../../runtime/agent/host/host-resources.ts';
 import {
@@ -15,12 +14,7 @@ import { stopProxy } from '../../runtime/proxy/control.ts';
 import { Child, type ChildExit } from '../children/child.ts';
 import { buildServerCommand, NATS_ENV, SERVER_ENV } from '../children/server-command.ts';
 import { cleanUpTasks } from '../children/task-cleanup.ts';
-import type {
-  ChildRecord,
-  ClusterRecord,
-  DataDirectory,
-  Secrets,
-} from '../config/data-directory.ts';
+import type { ChildRecord, ClusterRecord } from '../config/data-directory.ts';
 import { getHttpPort, listHttpPorts } from '../config/http-ports.ts';
 import {
   buildPortArguments,
@@ -31,7 +25,6 @@ import {
   type MemberHosts,
   type MemberPorts,
 } from '../config/member-ports.ts';
-import type { ZooCfgFile } from '../config/zoo-cfg-file.ts';
 import {
   type ChildKind,
   childKinds,
@@ -39,9 +32,8 @@ import {
   type TaskStopPolicy,
 } from '../core/stop-policy.ts';
 import { NatsConfiguration, type NatsSection } from '../nats/configuration.ts';
-import type { NatsServer } from '../nats/nats-server.ts';
-import type { ServerLogins } from '../nats/server-logins.ts';
 import { NatsServers } from '../nats/servers.ts';
+import type { ClusterOptions } from './cluster-options.ts';
 
 export const ports = {
   nats: 4222,
@@ -55,47 +47,6 @@ const agentSignals = {
   killTasks: END_TASKS_SIGNAL,
   requeueTasks: REQUEUE_TASKS_SIGNAL,
 } as const;
-
-export interface ClusterOptions {
-  readonly data: DataDirectory;
-  readonly record: ClusterRecord;
-  /** The coords to run, if they differ from those that bootstrapped the cluster. */
-  readonly coords?: readonly number[];
-  /** Undefined on an agent-only host, whose credentials are in `env`. */
-  readonly secrets: Secrets | undefined;
-  /** Used instead of the roles' passwords in `secrets`. */
-  readonly serverLogins?: ServerLogins | undefined;
-  readonly masters: number;
-  /**
-   * Lets master-1 win the first election: users configure clients with its port, and not every
-   * client follows redirects.
-   */
-  readonly prefersFirstMaster?: boolean;
-  readonly agents: number;
-  readonly portOffset: number;
-  /** Overrides the default port plus offset. */
-  readonly natsPort?: number;
-  /** One port range (`31000-32000`) for all agents or one for each, instead of the default shares. */
-  readonly taskPorts?: string | readonly string[] | undefined;
-  /** A nats-server to run, or the URL of an external one. */
-  readonly nats: { readonly server: NatsServer } | { readonly url: string };
-  /** Returns the NATS URL for one coord, if it differs from `natsUrl`. */
-  readonly getCoordNatsUrl?: (member: number) => string;
-  /** Without a zoo.cfg, the coords use permissive defaults for ZooKeeper clients. */
-  readonly zooCfg?: ZooCfgFile;
-  /**
-   * Called at every start of a master or agent, with its HTTP port. The result overrides the
-   * default arguments.
-   */
-  readonly getExtraArguments?: (kind: 'master' | 'agent', port: number) => readonly string[];
-  /** Like `getExtraArguments`, by the name of a coord, master or agent. */
-  readonly prepareStart?: ((name: string) => readonly string[]) | undefined;
-  readonly logLevel?: string;
-  /** Receives the statecharts of the children. */
-  readonly inspection?: Inspection;
-  /** The environment of coords, masters and agents; not of nats-server. */
-  readonly env?: Readonly<Record<string, string>>;
-}
 
 export interface ClusterEvents {
   onExit(exit: ChildExit): void;

@@ -58,6 +58,8 @@ test('the login of a prepared rotation is valid until the following one switches
   expect(stages.map((each) => accepts(each, old))).toEqual([true, true, false, false, false]);
   expect(stages.map((each) => accepts(each, next))).toEqual([false, true, true, true, false]);
   expect(getClaimedOwner(next!)).toBe('ada');
+  // A restore abandons the rotation.
+  expect(getLogins(retireSecret(prepared))).toEqual([old]);
   expect(getLogins(installed)).toEqual([old]);
   expect(accepts(installSecret(prepared, 'exposed', 'three'), next)).toBe(false);
 });

@@ -56,5 +56,7 @@ export function switchSecret(secrets: Secrets): Secrets {
 
 export function retireSecret(secrets: Secrets): Secrets {
   const { keyring } = secrets;
-  return keyring ? { ...secrets, keyring: { ...keyring, accepted: [keyring.current] } } : secrets;
+  if (keyring === undefined) return secrets;
+  const only = [keyring.current];
+  return { ...secrets, keyring: { ...keyring, accepted: only, passwords: only } };
 }

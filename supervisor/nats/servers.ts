@@ -33,6 +33,8 @@ export class NatsServers {
   private outer: Child | undefined;
   /** nats-server opens its route port only at startup, so the first routes require a restart. */
   private innerHasRoutes = false;
+  /** Held back during a reload, so that no login returns halfway through its revocation. */
+  private readonly pendingSections = new Map<string, NatsSection>();
   private appliedRevision: string | undefined;
   private lastReload: Promise<void> = Promise.resolve();
 
@@ -52,7 +54,7 @@ export class NatsServers {
    * on a disk error.
    */
   configure(name: string, section: NatsSection): Promise<void> {
-    this.deps.configuration.set(name, section);
+    this.pendingSections.set(name, section);
     const applied = this.lastReload.then(() => this.applyConfiguration());
     this.lastReload = applied.catch(() => undefined);
     return applied;
@@ -66,7 +68,10 @@ export class NatsServers {
 
   private async applyConfiguration(): Promise<void> {
     const { configuration, server, isRunning } = this.deps;
+    for (const [name, section] of this.pendingSections) configuration.set(name, section);
+    this.pendingSections.clear();
     if (configuration.revision === this.appliedRevision) return;
+    this.appliedRevision = undefined;
     if (isRunning() && this.outer !== undefined && /^2\.\d\./.test(server.version))
       await this.endRevokedSubscriptions();
     configuration.write();
@@ -86,7 +91,7 @@ export class NatsServers {
     const { configuration, isRunning } = this.deps;
     const deadlineMs = performance.now() + START_MS;
     const mayWait = () => isRunning() && performance.now() < deadlineMs;
-    // More logins may be revoked during the wait.
+    // The roles' passwords may be rotated during the wait.
     for (let revision = ''; revision !== configuration.revision && mayWait(); ) {
       revision = configuration.revision;
       const pidFiles = configuration.writeWithoutRevokedSubscriptions();

@@ -62,6 +62,11 @@ test.each([
     { a: says('a', 6), b: says('abr', 9), r: says('abr', 9) },
     says('a', 6),
   ],
+  [
+    'a removed server cannot keep a removed host',
+    { a: says('', 6), b: says('', 6), r: says('r', 99) },
+    says('', 6),
+  ],
   ['an old member learns of a recovery', { a: says('', 6), b: says('abr', 9) }, says('', 6)],
 ])('%s', async (_, statuses, expected) => {
   expect(await createWatcher(statuses).watcher.fetch()).toEqual(expected);

@@ -1,6 +1,6 @@
 /**
- * Follows this host's status at all join servers. No single server is believed, because it may have
- * been removed from the cluster and conceal that (decision 80).
+ * Follows this host's status at all join servers. They check each other, because one that was
+ * removed from the cluster may conceal that (decision 80).
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '../../../protocol/core/errors.ts';
@@ -9,8 +9,8 @@ import type { Server } from '../model/registry.ts';
 import { type HostStatus, hostStatusSchema, LONG_POLL_MS } from './api.ts';
 import type { JoinApiClient } from './client.ts';
 
-/** A server that takes longer has no say in a round. */
-const ROUND_TIMEOUT_MS = 3_000;
+/** A server that replies this much later than the first has no say in a round. */
+const LATE_REPLY_MS = 3_000;
 const RETRY_DELAY_MS = 1_000;
 /** Limits the rate of rounds, whatever a server answers. */
 const ROUND_INTERVAL_MS = 200;
@@ -38,8 +38,14 @@ export class StatusWatcher {
 
   /** Asks all servers. Returns undefined if none has a current status, or none can be believed. */
   async fetch(): Promise<HostStatus | undefined> {
-    const replies = await this.withDeadline(ROUND_TIMEOUT_MS, (signal) =>
-      Promise.all(this.listOthers().map((server) => this.ask(server, signal))),
+    const replies = await this.runRound((signal, end) =>
+      Promise.all(
+        this.listOthers().map(async (server) => {
+          const reply = await this.ask(server, signal);
+          if (reply !== undefined) setTimeout(end, LATE_REPLY_MS).unref();
+          return reply;
+        }),
+      ),
     );
     this.replies = replies.filter((reply) => reply !== undefined);
     const { version } = this.deps.enrollment();
@@ -63,7 +69,7 @@ export class StatusWatcher {
       // Without other servers, the registry watch of this host may add one at any time.
       if (this.listOthers().length === 0) await pause(RETRY_DELAY_MS, undefined, { ref: false });
       else
-        await this.withDeadline(LONG_POLL_MS, (signal) =>
+        await this.runRound((signal) =>
           Promise.race(this.listOthers().map((server) => this.waitForChange(server, signal))),
         );
     }
@@ -85,15 +91,16 @@ export class StatusWatcher {
     return status && { serverId: server.id, status };
   }
 
-  /** Aborts the requests of `run` at the deadline, or when it has returned. */
-  private async withDeadline<T>(timeoutMs: number, run: (signal: AbortSignal) => Promise<T>) {
+  /** Aborts the requests of `run` when it calls `end` or returns, and at the latest after a long poll. */
+  private async runRound<T>(run: (signal: AbortSignal, end: () => void) => Promise<T>) {
     const round = new AbortController();
-    const timer = setTimeout(() => round.abort(), timeoutMs);
+    const end = () => round.abort();
+    const timer = setTimeout(end, LONG_POLL_MS);
     try {
-      return await run(AbortSignal.any([this.deps.signal, round.signal]));
+      return await run(AbortSignal.any([this.deps.signal, round.signal]), end);
     } finally {
       clearTimeout(timer);
-      round.abort();
+      end();
     }
   }
 
@@ -108,6 +115,8 @@ export class StatusWatcher {
  * undefined if those servers report each other as removed.
  */
 function chooseStatus(replies: readonly Reply[]): HostStatus | undefined {
+  const isRemoval = ({ status }: Reply) => status.state === 'left';
+  if (2 * replies.filter(isRemoval).length > replies.length) return replies.find(isRemoval)!.status;
   // A host that has left is told no servers.
   const countOmissions = ({ serverId }: Reply, among = replies) =>
     among.filter(
@@ -119,7 +128,6 @@ function chooseStatus(replies: readonly Reply[]): HostStatus | undefined {
   if (newest === undefined) return undefined;
   const others = credible.filter((reply) => reply !== newest);
   if (countOmissions(newest, others) > 0) return undefined;
-  // After `mesozoo recover`, the old members may form a second quorum with a higher version.
-  const isRemoval = ({ status }: Reply) => status.state === 'left';
+  // After `mesozoo recover`, only the survivor knows that the old members have been removed.
   return (credible.find(isRemoval) ?? newest).status;
 }

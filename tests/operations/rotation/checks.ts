@@ -127,7 +127,9 @@ export async function useStoredLogin(host: Shell, owner: string, stored: string)
     expect(reply.json()).toMatchObject({ name: owner });
     for (const kind of ['master', 'agent'] as const) {
       const url = `http://127.0.0.1:${getHttpPort(kind, 1, host.portOffset)}/state`;
-      expect(await (await fetch(url, { headers })).json()).toHaveProperty('id');
+      const response = await fetch(url, { headers, redirect: 'manual' });
+      // A standby master redirects.
+      expect(response.status, await response.text()).toBeOneOf([200, 307]);
     }
   };
 }

@@ -52,7 +52,7 @@ test('a rotation refuses all old secrets, restarts nothing, and fails no operati
   await useOld();
   const useNext = await useStoredLogin(host, 'ada', await run('mesozoo user password ada --next'));
   const stopSecondLoad = await startLoad(host, useNext);
-  await runGuide('rotating-secrets.md', 'Rotate without interrupting any client');
+  await runGuide('rotating-secrets.md', 'Give clients time');
   await stopSecondLoad();
   await expect(useOld()).rejects.toThrow();
   await expectSecrets(host, data.loadSecrets(), 'accepted');

@@ -1,0 +1,242 @@
+/** Implements the Transport port over a NATS connection. */
+import { randomBytes } from 'node:crypto';
+import { performance } from 'node:perf_hooks';
+import type { Msg, NatsConnection, Subscription as NatsSubscription, Status } from 'nats';
+
+import type {
+  Delivery,
+  Endpoint,
+  Logger,
+  PublishOptions,
+  Subscription,
+  Transport,
+} from '../../actors/ports/actor.ts';
+import { originToken } from '../../protocol/auth/owners.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import { limits } from '../../protocol/core/limits.ts';
+import { readRandomBytes } from '../basics/entropy.ts';
+import { type ConnectOptions, chooseInboxPrefix } from './connect-options.ts';
+import { createHeaders, ErrorCode, Events, NatsError } from './internals.ts';
+import { formatIdentity, PermissionViolations } from './permission-violations.ts';
+import { formatServiceError, toServiceErrorCode } from './service-error.ts';
+import { ServiceRegistry } from './services.ts';
+
+const NO_RESPONDERS = 503;
+
+export async function ignoreNatsErrors(operation: () => Promise<void>): Promise<void> {
+  try {
+    await operation();
+  } catch (error) {
+    // The connection is already closed or the server is gone, so there is nothing left to do.
+    if (!(error instanceof NatsError)) throw error;
+  }
+}
+
+export class NatsTransport implements Transport {
+  readonly inbox: string;
+  readonly owner: string | undefined;
+  readonly maxPayloadBytes: number;
+  private readonly connection: NatsConnection;
+  private readonly log: Logger;
+  private readonly services: ServiceRegistry;
+  private readonly connectionHandlers: ((connected: boolean) => void)[] = [];
+  private readonly options: ConnectOptions;
+  private readonly violations: PermissionViolations | undefined;
+  /** The package forgets these, but the next login may be allowed to have them. */
+  private readonly rejectedSubscriptions = new Set<() => void>();
+  private authRejectionCount = 0;
+  private connected = true;
+  private isCloseExpected = false;
+
+  constructor(connection: NatsConnection, options: ConnectOptions) {
+    this.connection = connection;
+    this.log = options.log;
+    this.options = options;
+    const origin = options.origin === undefined ? '' : originToken(options.origin);
+    this.inbox = `${chooseInboxPrefix(options)}.${Buffer.from(readRandomBytes(12)).toString('hex')}${origin}`;
+    this.owner = options.owner;
+    this.violations =
+      options.role === 'client' ? new PermissionViolations(formatIdentity(options)) : undefined;
+    this.maxPayloadBytes = connection.info?.max_payload ?? limits.natsPayloadBytes;
+    this.services = new ServiceRegistry({
+      subscribe: (subject, handler) => this.subscribe(subject, handler),
+      publish: (subject, payload) => this.publish(subject, payload),
+      nowMs: () => performance.now(),
+      newId: () => randomBytes(11).toString('hex').toUpperCase(),
+      version: options.version ?? '0.1.0',
+      metadata: { instance: options.name },
+    });
+    void this.watchStatus();
+    void this.watchClose();
+  }
+
+  publish(subject: string, payload: Uint8Array, options?: PublishOptions): void {
+    if (payload.length > this.maxPayloadBytes)
+      throw new MesozooError(
+        'PAYLOAD_TOO_LARGE',
+        `the message for ${subject} has ${payload.length} bytes; the server's limit is ${this.maxPayloadBytes}`,
+      );
+    this.services.onPublish(subject, options?.error?.code);
+    // Drop messages while disconnected, as the network could. The package would buffer them without
+    // limit.
+    if (!this.connected || this.connection.isClosed() || this.connection.isDraining()) return;
+    if (options?.reply !== undefined) this.violations?.recordRequest(subject, options.reply);
+    if (options === undefined) this.connection.publish(subject, payload);
+    else this.publishWith(subject, payload, options);
+  }
+
+  subscribe(
+    subject: string,
+    handler: (delivery: Delivery) => void,
+    options?: { queue?: string },
+  ): Subscription {
+    const open = () =>
+      this.connection.subscribe(subject, {
+        ...(options?.queue !== undefined && { queue: options.queue }),
+        callback: (error, message) => {
+          if (error === null) return deliver(message, handler);
+          this.log.error('subscription rejected', { subject, error });
+          this.rejectedSubscriptions.add(reopen);
+        },
+      });
+    let subscription = open();
+    const reopen = () => {
+      subscription = open();
+    };
+    const stopListening =
+      subject.startsWith(this.inbox) && this.violations?.listen(subject, handler);
+    let unsubscribed = false;
+    return {
+      unsubscribe: () => {
+        unsubscribed = true;
+        this.rejectedSubscriptions.delete(reopen);
+        if (stopListening) stopListening();
+        if (!subscription.isClosed()) subscription.unsubscribe();
+      },
+      drain: (drained) => {
+        this.rejectedSubscriptions.delete(reopen);
+        void this.drain(subscription).then(() => {
+          if (!unsubscribed) drained();
+        });
+      },
+    };
+  }
+
+  serve(endpoint: Endpoint, handler: (delivery: Delivery) => void): Subscription {
+    const registered = this.services.add(endpoint);
+    const subscription = this.subscribe(
+      endpoint.subject,
+      (delivery) => {
+        registered.received(delivery.reply);
+        handler(delivery);
+      },
+      { queue: endpoint.queue },
+    );
+    return {
+      unsubscribe: () => {
+        subscription.unsubscribe();
+        registered.remove();
+      },
+      drain: (drained) => {
+        subscription.drain(drained);
+        registered.remove();
+      },
+    };
+  }
+
+  /**
+   * The package unsubscribes and pings the server. All messages sent earlier arrive before the
+   * pong.
+   */
+  private async drain(subscription: NatsSubscription): Promise<void> {
+    // While disconnected, no message is in flight, and the ping would wait for the reconnect.
+    if (!this.connected && !subscription.isClosed()) subscription.unsubscribe();
+    if (!subscription.isClosed()) await ignoreNatsErrors(() => subscription.drain());
+  }
+
+  isConnected(): boolean {
+    return this.connected;
+  }
+
+  onConnection(handler: (connected: boolean) => void): void {
+    this.connectionHandlers.push(handler);
+  }
+
+  private publishWith(subject: string, payload: Uint8Array, options: PublishOptions): void {
+    const { reply, error } = options;
+    if (error === undefined) {
+      this.connection.publish(subject, payload, { ...(reply !== undefined && { reply }) });
+      return;
+    }
+    const headers = createHeaders();
+    headers.set('Nats-Service-Error', formatServiceError(error));
+    headers.set('Nats-Service-Error-Code', String(toServiceErrorCode(error.code)));
+    this.connection.publish(subject, payload, { headers, ...(reply !== undefined && { reply }) });
+  }
+
+  private async watchStatus(): Promise<void> {
+    for await (const status of this.connection.status()) {
+      if (status.type === Events.Disconnect) this.setConnected(false);
+      else if (status.type === Events.Reconnect) this.setConnected(true);
+      else if (status.type === Events.Error) this.handleServerError(status);
+    }
+  }
+
+  private handleServerError({ data: code, permissionContext: context }: Status): void {
+    const { options } = this;
+    if (code === ErrorCode.AuthorizationViolation && options.onAuthRejected !== undefined) {
+      const reason = `${options.url} no longer accepts ${formatIdentity(options)}`;
+      options.onAuthRejected(new MesozooError('AUTH_FAILED', reason), ++this.authRejectionCount);
+      return;
+    }
+    this.log.warn('NATS error', { code, context });
+    if (context?.operation === 'publish') this.violations?.rejectRequests(context.subject);
+  }
+
+  expectClose(): void {
+    this.isCloseExpected = true;
+  }
+
+  private async watchClose(): Promise<void> {
+    const cause = await this.connection.closed();
+    this.setConnected(false);
+    if (this.isCloseExpected) return;
+    const reason = cause instanceof Error ? `: ${cause.message}` : '';
+    const error = new MesozooError(
+      'UNAVAILABLE',
+      `the connection to ${this.options.url} has closed permanently${reason}`,
+      { cause },
+    );
+    if (this.options.onClosed === undefined) throw error;
+    this.options.onClosed(error);
+  }
+
+  private setConnected(connected: boolean): void {
+    if (this.connected === connected) return;
+    this.connected = connected;
+    if (connected && !this.isCloseExpected) {
+      this.authRejectionCount = 0;
+      for (const reopen of this.rejectedSubscriptions) reopen();
+      this.rejectedSubscriptions.clear();
+    }
+    this.log.info(connected ? 'NATS connected' : 'NATS disconnected');
+    for (const handler of this.connectionHandlers) handler(connected);
+  }
+}
+
+function deliver(message: Msg, handler: (delivery: Delivery) => void): void {
+  const payload = message.data;
+  const { subject, reply } = message;
+  const delivery: Delivery = reply ? { subject, payload, reply } : { subject, payload };
+  if (payload.length === 0 && message.headers?.code === NO_RESPONDERS)
+    Object.assign(delivery, { status: NO_RESPONDERS });
+  try {
+    handler(delivery);
+  } catch (error) {
+    // An exception here would silently stop the package's read loop. Rethrow it outside, so that
+    // the process crashes.
+    queueMicrotask(() => {
+      throw error;
+    });
+  }
+}
