@@ -254,7 +254,6 @@ export const faults: readonly Fault[] = [
   upgrade('rollback'),
   {
     name: 'rotate',
-    restarts: ['nats', 'outer-nats'],
     isClusterWide: true,
     unaffected: ['response', 'task'],
     run: rotateSecrets,
