@@ -34,6 +34,7 @@ export function check<Value>(isValid: (value: unknown) => boolean): Check<Value>
 
 export const flag = check<boolean>((value) => typeof value === 'boolean');
 export const anyText = check<string>((value) => typeof value === 'string');
+export const anyNumber = check<number>(Number.isFinite);
 export const bytes = check<Uint8Array>((value) => value instanceof Uint8Array);
 
 /** Accepts safe integers of at least `min`. */
@@ -62,6 +63,11 @@ export function oneOf<Value extends string>(values: readonly Value[]): Check<Val
 export function optional<Value>(inner: Check<Value>): Check<Value | undefined> {
   const isValid = (value: unknown) => value === undefined || inner(value);
   return Object.assign(check<Value | undefined>(isValid), { children: inner.children });
+}
+
+/** Like `optional`, and also accepts null. */
+export function nullish<Value>(inner: Check<Value>): Check<Value | null | undefined> {
+  return check((value) => value === null || value === undefined || inner(value));
 }
 
 export function list<Item>(item: Check<Item>): Check<readonly Item[]> {
@@ -100,6 +106,14 @@ export function record<Spec extends Fields>(fields: Spec): Check<RecordOf<Spec>>
   });
 }
 
+/** Accepts a record whose field `tag` names one of `variants`, and that has its fields. */
+export function union<Value>(tag: string, variants: MessageTable): Check<Value> {
+  const checks = new Map<unknown, Check<unknown>>(
+    Object.entries(variants).map(([name, fields]) => [name, record(fields)]),
+  );
+  return check((value) => isMap(value) && checks.get(value[tag])?.(value) === true);
+}
+
 /** Adds a rule that spans several fields. */
 export function refine<Value>(inner: Check<Value>, rule: (value: Value) => boolean): Check<Value> {
   const isValid = (value: unknown) => inner(value) && rule(value);
@@ -121,6 +135,29 @@ export function unpackChecked<Value>(
   } catch {
     return undefined;
   }
+}
+
+/** Returns undefined unless the text is JSON that `isValid` accepts. */
+export function parseChecked<Value>(json: string, isValid: Check<Value>): Value | undefined {
+  try {
+    return requireValid(JSON.parse(json), isValid);
+  } catch {
+    return undefined;
+  }
+}
+
+const textDecoder = new TextDecoder();
+
+/** Decodes a stored record, of which `shape` checks a part. Throws SyntaxError or BAD_REQUEST. */
+export function decodeStored<Value>(json: Uint8Array | undefined, shape: Check<unknown>): Value {
+  return requireValid(JSON.parse(textDecoder.decode(json)), shape) as Value;
+}
+
+/** Returns the value. Throws BAD_REQUEST, naming the invalid field. */
+export function requireValid<Value>(value: unknown, isValid: Check<Value>): Value {
+  if (isValid(value)) return value;
+  const path = findInvalidPath(isValid, value);
+  throw new MesozooError('BAD_REQUEST', `the ${path ? `field ${path}` : 'value'} is not valid`);
 }
 
 /**

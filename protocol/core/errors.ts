@@ -321,9 +321,14 @@ export class MesozooError extends Error {
     return { code: this.code, message: this.message, definite: this.definite };
   }
 
-  static fromBody(body: ErrorBody): MesozooError {
-    const code = body.code in errorCatalogue ? body.code : 'INTERNAL';
-    return new MesozooError(code, body.message);
+  /** The body may come from a later release, or from a peer that is not trusted. */
+  static fromBody(body: ErrorBody | null): MesozooError {
+    const { code, message } = body ?? {};
+    const isKnown = typeof code === 'string' && Object.hasOwn(errorCatalogue, code);
+    return new MesozooError(
+      isKnown ? code : 'INTERNAL',
+      typeof message === 'string' ? message : undefined,
+    );
   }
 }
 

@@ -9,9 +9,17 @@ import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { type Catalog, EMPTY_CATALOG } from '../../actors/ports/service-proxy.ts';
-import { integer, list, record, text } from '../../protocol/core/checks.ts';
+import {
+  anyText,
+  integer,
+  list,
+  parseChecked,
+  record,
+  text,
+  union,
+} from '../../protocol/core/checks.ts';
 import { formatVersions } from '../../protocol/core/formats.ts';
-import { catalogEntry } from '../../protocol/services/catalog.ts';
+import { catalogEntry, proxyReport } from '../../protocol/services/catalog.ts';
 
 export const proxyFiles = {
   socket: 'control.sock',
@@ -40,6 +48,12 @@ const isCatalog = record({
   names: list(text(64)),
   entries: list(catalogEntry),
 });
+export const isControlRequest = union<ControlRequest>('type', {
+  apply: { catalog: isCatalog, settings: record({ host: anyText, dnsPort: integer() }) },
+  status: {},
+  stop: {},
+});
+export const isProxyStatus = record({ epoch: integer(), revision: integer(), report: proxyReport });
 
 /** A missing or damaged file counts as empty: the master has the original. */
 export function readCatalog(directory: string): Catalog {
@@ -83,19 +97,15 @@ export function sendMessage<Message>(socket: Socket, message: Message): void {
   socket.write(`${JSON.stringify({ ...message, format: formatVersions.proxyProtocol })}\n`);
 }
 
-export function receiveMessages<Message>(socket: Socket, handle: (message: Message) => void): void {
+export function receiveMessages(socket: Socket, handle: (message: object) => void): void {
   const close = () => socket.destroy();
   const lines = createInterface({ input: socket.on('error', close) }).on('error', close);
   lines.on('line', (line) => {
     if (line === '') return;
-    let message: Message;
-    try {
-      message = JSON.parse(line);
-    } catch {
-      close(); // The peer was killed in the middle of a line.
-      return;
-    }
-    handle(message);
+    const message = parseChecked(line, record({}));
+    // The peer may have been killed in the middle of a line.
+    if (message === undefined) close();
+    else handle(message);
   });
 }
 

@@ -11,8 +11,8 @@ import { assertMessageFormat } from '../../protocol/core/formats.ts';
 import { rotateLog } from '../basics/log-file.ts';
 import { lockDirectory } from '../storage/directory-lock.ts';
 import {
-  type ControlRequest,
   HEARTBEAT_MS,
+  isControlRequest,
   proxyFiles,
   readCatalog,
   receiveMessages,
@@ -45,9 +45,7 @@ class ProxyProcess {
         clearInterval(heartbeat);
         this.agents.delete(agent);
       });
-      receiveMessages<ControlRequest>(agent, (request) =>
-        this.enqueue(() => this.handle(agent, request)),
-      );
+      receiveMessages(agent, (request) => this.enqueue(() => this.handle(agent, request)));
     });
     control.listen(proxyFiles.socket, () => control.on('error', console.error));
     setInterval(() => this.enqueue(() => this.check()), CHECK_INTERVAL_MS);
@@ -58,13 +56,14 @@ class ProxyProcess {
     this.queue = this.queue.then(step);
   }
 
-  private async handle(agent: Socket, request: ControlRequest): Promise<void> {
+  private async handle(agent: Socket, request: object): Promise<void> {
     try {
       assertMessageFormat('proxyProtocol', request, "the agent's request");
     } catch (error) {
       console.error(`exiting, so that the agent starts the proxy of its own release (${error})`);
       exit();
     }
+    if (!isControlRequest(request)) return console.error('ignoring an invalid request');
     if (request.type === 'stop') exit();
     if (request.type === 'apply') {
       clearTimeout(this.startTimer);

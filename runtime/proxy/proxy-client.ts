@@ -23,6 +23,7 @@ import {
   type ControlRequest,
   connectToProxy,
   HEARTBEAT_MS,
+  isProxyStatus,
   killProxy,
   type ProxySettings,
   proxyFiles,
@@ -107,7 +108,8 @@ export class ProxyClient implements ServiceProxy {
   }
 
   private async useUntilClosed(socket: Socket): Promise<void> {
-    receiveMessages<ProxyStatus>(socket, (status) => {
+    receiveMessages(socket, (status) => {
+      if (!isProxyStatus(status)) return this.log.warn('ignoring an invalid status of the proxy');
       this.backoffMs = 0;
       for (const { port, message: reason } of status.report.errors)
         if (!this.loggedErrors.some((logged) => logged.port === port))

@@ -97,7 +97,10 @@ fuzz({
     parse: (bytes) => readIdentity(store('agent', frameUnlessEmpty(bytes)), scope, silentLog),
     errors: ['WRONG_DATA_DIRECTORY', 'UNSUPPORTED_FORMAT'],
   },
-  journal: { samples: [Buffer.concat(records.map(frame))], parse: recoverJournal },
+  journal: {
+    samples: [Buffer.concat(records.map(frame))],
+    parse: (bytes) => recoverJournal(bytes),
+  },
   'journal record': {
     samples: records,
     parse: (bytes) =>

@@ -14,9 +14,9 @@ export interface Target {
   /** Valid inputs. An object stands for its JSON. */
   readonly samples: readonly (Uint8Array | string | object)[];
   /** May be asynchronous. Adds the format's checksums, if the samples are what they protect. */
-  parse(bytes: Buffer): unknown;
+  parse(bytes: Buffer, sampleIndex: number): unknown;
   /** Any other exception is a bug. */
-  readonly errors?: readonly (ErrorCode | typeof RangeError)[];
+  readonly errors?: readonly (ErrorCode | (new () => Error))[];
   /** The number of inputs in `npm test`. */
   readonly runs?: number;
 }
@@ -25,7 +25,7 @@ const LONG_FACTOR = 20;
 const HANG_MS = 30_000;
 const ALLOCATION_BYTES_MAX = 128 * 1024 ** 2;
 /** Only `vm` can interrupt an endless loop. */
-const [script, context] = [new Script('parse(bytes)'), createContext()];
+const [script, context] = [new Script('parse(bytes, index)'), createContext()];
 
 export function fuzz(targets: Readonly<Record<string, Target>>): void {
   for (const [name, target] of Object.entries(targets)) test(name, () => fuzzTarget(target));
@@ -33,10 +33,12 @@ export function fuzz(targets: Readonly<Record<string, Target>>): void {
 
 export async function fuzzTarget({ samples, parse, errors = [], runs = 80 }: Target) {
   const valid = samples.map(toBuffer);
-  const parseMutated = async (bytes: Buffer) => {
+  const parseMutated = async ([bytes, index]: readonly [Buffer, number]) => {
     const before = countUsedBytes();
     try {
-      await script.runInContext(Object.assign(context, { parse, bytes }), { timeout: HANG_MS });
+      await script.runInContext(Object.assign(context, { parse, bytes, index }), {
+        timeout: HANG_MS,
+      });
     } catch (error) {
       const kind = error instanceof MesozooError ? error.code : (error as Error).constructor;
       if (!errors.some((allowed) => allowed === kind)) throw error;
@@ -49,11 +51,11 @@ export async function fuzzTarget({ samples, parse, errors = [], runs = 80 }: Tar
     { numRuns: isLong ? LONG_FACTOR * runs : runs, endOnFailure: true, timeout: HANG_MS },
   );
   if (failed) {
-    const input = JSON.stringify(counterexample?.[0].toString('latin1'));
+    const input = JSON.stringify(counterexample?.[0][0].toString('latin1'));
     throw new Error(`${errorInstance}\nseed ${seed}, input ${input}`, { cause: errorInstance });
   }
   // Last, to show also that no input has broken the parser for later ones.
-  for (const bytes of valid) await parse(bytes);
+  for (const [index, bytes] of valid.entries()) await parse(bytes, index);
 }
 
 function toBuffer(sample: Target['samples'][number]): Buffer {

@@ -68,15 +68,18 @@ const mutations: readonly Mutation[] = [
   replaceField,
 ];
 
-/** One of the samples after one to three mutations. */
-export function mutated(samples: readonly Buffer[]): fc.Arbitrary<Buffer> {
+/** One of the samples after one to three mutations, and its index. */
+export function mutated(samples: readonly Buffer[]): fc.Arbitrary<readonly [Buffer, number]> {
   const step = fc.tuple(fc.constantFrom(...mutations), fc.nat(), fc.nat());
   return fc
-    .noBias(fc.tuple(fc.constantFrom(...samples), fc.array(step, { minLength: 1, maxLength: 3 })))
-    .map(([sample, steps]) =>
+    .noBias(
+      fc.tuple(fc.constantFrom(...samples.keys()), fc.array(step, { minLength: 1, maxLength: 3 })),
+    )
+    .map(([index, steps]) => [
       steps.reduce(
         (bytes, [change, at, choice]) => Buffer.from(change(bytes, at % bytes.length || 0, choice)),
-        sample,
+        samples[index]!,
       ),
-    );
+      index,
+    ]);
 }

@@ -5,6 +5,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { getLoginSocketAddress } from '../../runtime/auth/local-auth.ts';
 import { openHttp } from '../../runtime/net/http/http.ts';
 import { fetchText, host, listen, startProxy } from '../../runtime/proxy/testing/fixture.ts';
+import { createMultiplexer } from '../../supervisor/install/multiplexer.ts';
 import { startLoginServer } from '../../supervisor/logins/login-server.ts';
 import { isListening, reservePort } from '../support/nats-server.ts';
 import { fuzzTarget } from './fuzzer.ts';
@@ -63,6 +64,24 @@ test("an instance's responses to the proxy", async () => {
     }
   };
   await fuzzTarget({ samples: RESPONSES, parse, runs: 40 });
+});
+
+test("an installer's download requests", async () => {
+  const getPath = () => import.meta.filename;
+  const server = createMultiplexer(
+    createServer((socket) => socket.destroy()),
+    {
+      installerPath: getPath,
+      archivePath: getPath,
+      getInvitationState: async () => 'open',
+    },
+  );
+  const port = await listen(server);
+  await fuzzTarget({
+    samples: ['', ' invitation 12'].map((rest) => `install ${'a'.repeat(64)}${rest}\n`),
+    parse: (bytes) => send(connect(port, host), bytes),
+    runs: 30,
+  });
 });
 
 test('requests to the login server, none of which proves an account', async () => {

@@ -5,6 +5,7 @@
 import type { Clock, Random, Transport } from '../../actors/ports/actor.ts';
 import { LOCAL_USER, originToken } from '../../protocol/auth/owners.ts';
 import type { UserView } from '../../protocol/auth/user-api.ts';
+import { isMap } from '../../protocol/core/checks.ts';
 import { type ErrorCode, MesozooError } from '../../protocol/core/errors.ts';
 import {
   createSubjects,
@@ -84,8 +85,8 @@ export class RequestClient {
 
   /** Returns the parsed reply, or undefined on an error. */
   async read<Reply>(subject: string, body: object, timeoutMs: number): Promise<Reply | undefined> {
-    const reply = JSON.parse(await this.send(subject, body, timeoutMs));
-    return 'error' in reply ? undefined : reply;
+    const reply = parseJson(await this.send(subject, body, timeoutMs));
+    return isMap(reply) && !('error' in reply) ? (reply as Reply) : undefined;
   }
 
   /** Returns undefined while there is no leader to decide. */

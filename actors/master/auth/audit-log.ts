@@ -5,6 +5,7 @@
  */
 import type { z } from 'zod';
 import type { AuditEntry, UserReplies, userRequests } from '../../../protocol/auth/user-api.ts';
+import { anyText, integer, list, record, requireValid } from '../../../protocol/core/checks.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
@@ -30,6 +31,7 @@ export interface AuditEvent {
 
 type Entry = AuditEntry & { count: number; targets: string[] };
 
+const storedPage = list(record({ id: integer(), action: anyText }));
 const PAGE_ENTRIES = 16;
 const AGGREGATION_MS = 60_000;
 const FLUSH_DELAY_MS = 1_000;
@@ -94,7 +96,7 @@ export class AuditLog {
     this.records.recover(
       reader,
       (name, data) => {
-        const entries = [...(data as Entry[])];
+        const entries = requireValid(data, storedPage) as Entry[];
         this.nextId = Math.max(this.nextId, entries.at(-1)!.id + 1);
         this.pages.set(Number(name), entries);
       },

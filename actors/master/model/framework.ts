@@ -5,6 +5,7 @@
 
 import type { frameworkMachine } from '../../../machines/scheduling/framework.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import { decodeStored } from '../../../protocol/core/checks.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { AgentId, FrameworkId, RequestId } from '../../../protocol/core/ids.ts';
 import {
@@ -13,6 +14,7 @@ import {
 } from '../../../protocol/frameworks/framework-api.ts';
 import type { FrameworkEvent } from '../../../protocol/frameworks/framework-events.ts';
 import type { OperationStatus } from '../../../protocol/frameworks/operation-api.ts';
+import { storedFramework } from '../../../protocol/znodes/stored-records.ts';
 import type { Lifecycle } from '../../core/lifecycle.ts';
 import type { PendingRequest } from '../scheduling/placement/request.ts';
 import { Activity } from './activity.ts';
@@ -175,11 +177,9 @@ export function encodeFramework(framework: Framework, isCompleted: boolean): Uin
   return new TextEncoder().encode(JSON.stringify(node));
 }
 
-/** Throws SyntaxError for malformed data. */
+/** Throws SyntaxError or BAD_REQUEST for malformed data. */
 export function decodeFramework(data: Uint8Array): FrameworkNode {
-  const node = JSON.parse(new TextDecoder().decode(data)) as Partial<FrameworkNode>;
-  if (node.info === undefined) throw new SyntaxError('the framework record has no info');
-  return node as FrameworkNode;
+  return decodeStored(data, storedFramework);
 }
 
 /** Qualifies a framework's request id. Those of bundled frameworks are already unique and contain no slash. */

@@ -11,6 +11,7 @@ import type {
   StatusUpdate,
 } from '../../../protocol/agents/messages.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import { decodeStored } from '../../../protocol/core/checks.ts';
 import type { AgentId, AttemptId, TaskId } from '../../../protocol/core/ids.ts';
 import type { ExecutorInfo } from '../../../protocol/frameworks/executor-api.ts';
 import type { TaskInfo } from '../../../protocol/frameworks/framework-api.ts';
@@ -20,6 +21,7 @@ import type { CheckResults } from '../../../protocol/tasks/check-results.ts';
 import { getTaskGraceMs } from '../../../protocol/tasks/spec/task-info.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { storedLaunch } from '../../../protocol/znodes/stored-records.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import { internString, internSubtrees } from '../../shared/interning.ts';
 import type { Allocation } from '../scheduling/ledger/ledger.ts';
@@ -135,7 +137,6 @@ export interface LaunchNode {
 }
 
 const textEncoder = new TextEncoder();
-const textDecoder = new TextDecoder();
 
 export function encodeLaunch(launch: Launch): Uint8Array {
   const { info, agentId, resources, role, user, kind, priority, stagedAtMs, chart } = launch;
@@ -181,15 +182,15 @@ export interface DecodedLaunch extends Omit<Launch, 'framework'> {
 }
 
 /**
- * Throws SyntaxError for malformed data, and InvariantError for a state that the chart does not
- * have.
+ * Throws SyntaxError or BAD_REQUEST for malformed data, and InvariantError for a state that the
+ * chart does not have.
  */
 export function decodeLaunch(
   attemptId: AttemptId,
   data: Uint8Array,
   before?: DecodedLaunch,
 ): DecodedLaunch {
-  const node = JSON.parse(textDecoder.decode(data)) as LaunchNode;
+  const node = decodeStored<LaunchNode>(data, storedLaunch);
   const { value, killRequested } = node.chart;
   Object.assign(node.info.task_id, { value: internString(node.info.task_id.value) });
   // Copied field by field: a spread followed by more fields is slow in V8, and recovery decodes

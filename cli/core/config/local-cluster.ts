@@ -14,7 +14,7 @@ import { DEFAULT_DATA_DIRECTORY } from '../../../supervisor/core/paths.ts';
  */
 export async function findLocalClusterUrl(directory: string): Promise<string | undefined> {
   const { supervisor, natsUrl, portOffset } = readOwnProcessesFile(directory) ?? {};
-  if (!portOffset || supervisor === undefined || typeof natsUrl !== 'string') return undefined;
+  if (!portOffset || !supervisor || typeof natsUrl !== 'string') return undefined;
   const { isAlive } = await import('../../../supervisor/core/process-identity.ts');
   return isAlive(supervisor) ? natsUrl : undefined;
 }

@@ -5,6 +5,8 @@
 import { createHmac } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { anyText, parseChecked, record } from '../../../protocol/core/checks.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
 import { JOB_DIRECTORY_VARIABLE, JOB_INFO_FILE, type JobInfo } from '../prologue.ts';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -31,9 +33,15 @@ export interface CurrentJob extends JobInfo {
   readonly node: number;
 }
 
+const jobInfo = record({ secret: anyText, variables: record({}) });
+
+/** Throws NO_FILE if the job's script has overwritten the prologue's file. */
 export function readCurrentJob(env: Environment): CurrentJob {
   const directory = env[JOB_DIRECTORY_VARIABLE]!;
-  const info = JSON.parse(readFileSync(join(directory, JOB_INFO_FILE), 'utf8')) as JobInfo;
+  const path = join(directory, JOB_INFO_FILE);
+  const info = parseChecked(readFileSync(path, 'utf8'), jobInfo) as JobInfo | undefined;
+  if (info === undefined)
+    throw new MesozooError('NO_FILE', `${path} is damaged: submit the job again`);
   const hosts = (env.MESOZOO_HOSTS ?? env.HOSTNAME ?? '').split(',');
   return {
     ...info,

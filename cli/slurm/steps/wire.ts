@@ -5,7 +5,20 @@
  */
 import { timingSafeEqual } from 'node:crypto';
 import type { Socket } from 'node:net';
+import { constants } from 'node:os';
 import { createInterface } from 'node:readline';
+import {
+  anyNumber,
+  anyText,
+  list,
+  nullish,
+  oneOf,
+  optional,
+  parseChecked,
+  record,
+  table,
+  union,
+} from '../../../protocol/core/checks.ts';
 import type { Stream } from '../../tasks/stream.ts';
 import type { TaskEnd, TaskSpec } from './local-task.ts';
 
@@ -25,17 +38,36 @@ export type Message =
   | { readonly type: 'output'; readonly stream: Stream; readonly dataBase64: string }
   | { readonly type: 'ended'; readonly end: TaskEnd };
 
+const isMessage = union<Message>('type', {
+  start: {
+    spec: record({
+      argv: list(anyText),
+      env: table(anyText),
+      limits: list(anyText),
+      gpus: optional(list(nullish(anyNumber))),
+    }),
+  },
+  input: { dataBase64: optional(anyText) },
+  signal: { signal: oneOf(Object.keys(constants.signals)) },
+  pmi: { text: anyText },
+  acknowledged: {},
+  output: { stream: oneOf(['stdout', 'stderr']), dataBase64: anyText },
+  ended: { end: record({ status: anyNumber, usage: optional(table(anyNumber)) }) },
+});
+
 /** Resolves when the message has been written, or the write has failed. */
 export function sendMessage(socket: Socket, message: Message): Promise<unknown> {
   return new Promise((resolve) => socket.write(`${JSON.stringify(message)}\n`, resolve));
 }
 
+/** Closes the socket at an invalid line, such as the last one of a broken connection. */
 export function onMessage(socket: Socket, handler: (message: Message) => void): void {
   createInterface({ input: socket })
     .on('error', () => socket.destroy())
     .on('line', (line) => {
-      // A broken connection may end with an incomplete line.
-      if (!socket.readableEnded) handler(JSON.parse(line) as Message);
+      const message = parseChecked(line, isMessage);
+      if (message === undefined) socket.destroy();
+      else handler(message);
     });
 }
 

@@ -16,6 +16,7 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import type { Capability } from '../../../actors/agent/model/capabilities.ts';
 import type { LaunchSpec } from '../../../actors/ports/processes.ts';
+import { anyText, list, parseChecked, table } from '../../../protocol/core/checks.ts';
 import { Cgroup } from './cgroup.ts';
 import { listChildCgroups, remove } from './files.ts';
 import { type ByController, type Controller, type ProbeResult, probe } from './probe.ts';
@@ -150,9 +151,9 @@ function recordParents(parents: ByController, file: string, name: string): ByCon
  * An unreadable file counts as empty: only a host crash can corrupt it, and no cgroup survives
  * that.
  */
-function readSavedParents(file: string): ByController[] {
+function readSavedParents(file: string): readonly ByController[] {
   try {
-    return JSON.parse(readFileSync(file, 'utf8'));
+    return parseChecked(readFileSync(file, 'utf8'), list(table(anyText))) ?? [];
   } catch {
     return [];
   }

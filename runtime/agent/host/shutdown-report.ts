@@ -4,6 +4,7 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ShutdownReport } from '../../../actors/agent/master/shutdown.ts';
+import { integer, parseChecked, record } from '../../../protocol/core/checks.ts';
 
 /**
  * Makes the agent end its tasks and stop. Mesos uses SIGUSR1, which Node reserves for its debugger.
@@ -13,6 +14,7 @@ export const END_TASKS_SIGNAL = 'SIGUSR2';
 export const REQUEUE_TASKS_SIGNAL = 'SIGPWR';
 
 const FILE = 'stopped.json';
+const storedReport = record({ ended: integer(), running: integer(), atMs: integer() });
 
 export interface StoredShutdownReport extends ShutdownReport {
   /** Wall-clock time. */
@@ -22,7 +24,7 @@ export interface StoredShutdownReport extends ShutdownReport {
 /** Returns undefined while the agent runs, and after a crash. */
 export function readShutdownReport(data: string): StoredShutdownReport | undefined {
   try {
-    return JSON.parse(readFileSync(join(data, FILE), 'utf8'));
+    return parseChecked(readFileSync(join(data, FILE), 'utf8'), storedReport);
   } catch {
     return undefined;
   }

@@ -17,6 +17,14 @@ import {
   writeFile,
 } from 'node:fs/promises';
 import { dirname, join, normalize } from 'node:path';
+import {
+  anyNumber,
+  anyText,
+  integer,
+  list,
+  parseChecked,
+  record,
+} from '../../../protocol/core/checks.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import {
@@ -40,6 +48,12 @@ const RETENTION_MS = 7 * DAY_MS;
 const FREE_SHARE_MIN = 0.1;
 const DRAFTS = 'drafts';
 const SET = 'set.json';
+const artifactSet = record({
+  index: integer(),
+  stagedAtMs: anyNumber,
+  directories: list(anyText),
+  files: list(record({ path: anyText, bytes: integer(), mode: integer(), sha256: anyText })),
+});
 const everything = { recursive: true, force: true };
 
 /** Where a task's files are, and how to read them. */
@@ -134,11 +148,12 @@ export class ArtifactStore {
     }
   }
 
+  /** A damaged set counts as missing, so that a later attempt can replace it. */
   private async readSet(submission: string, index: number): Promise<ArtifactSet | undefined> {
     const text = await readFile(join(this.root, submission, String(index), SET), 'utf8').catch(
       ignoreMissing,
     );
-    return text === undefined ? undefined : (JSON.parse(text) as ArtifactSet);
+    return text === undefined ? undefined : parseChecked(text, artifactSet);
   }
 }
 

@@ -52,7 +52,9 @@ export async function withRetries<Reply>(
     signal?.throwIfAborted();
     try {
       const reply: Partial<FileChunk> = await send();
-      if (reply.data === undefined || crc32(reply.data) === reply.crc32) return reply as Reply;
+      const { data } = reply;
+      if (data === undefined || (data instanceof Uint8Array && crc32(data) === reply.crc32))
+        return reply as Reply;
       throw new MesozooError('CONNECTION_LOST', 'chunks were corrupted in transit');
     } catch (error) {
       if (!isTransient(error)) throw error;

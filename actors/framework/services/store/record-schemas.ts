@@ -1,6 +1,7 @@
 /** The structure that a stored record must have to be recovered. Other fields are not checked. */
 import { z } from 'zod';
 import { instanceCount } from '../../../../protocol/services/service-spec.ts';
+import { storedRequest } from '../../../../protocol/znodes/stored-records.ts';
 import { deploymentChart, instanceChart, serviceChart } from '../model/charts.ts';
 
 const anyObject = z.looseObject({});
@@ -23,7 +24,7 @@ export const configRecord = z.object({
 
 export const versionRecord = z.object({
   number: z.int(),
-  request: z.object({ constraints: objects }),
+  request: z.looseObject({ constraints: objects }).refine(storedRequest),
   settings: z.object({ name: z.string(), config: objects, update: anyObject, shutdown: anyObject }),
   digests: anyObject,
   pins: objects,

@@ -242,7 +242,8 @@ export class ServiceStore {
     const { log, inspection } = this.deps.ports;
     const readable = new Set(versions.map(getRecordName));
     for (const stored of services) {
-      const isReadable = (number: number) => readable.has(`${stored.name}-${number}`);
+      const isReadable = (number: number) =>
+        number <= stored.lastVersion && readable.has(`${stored.name}-${number}`);
       const { version: latest } = getDeployment(stored);
       if (!isReadable(latest) || !isReadable(stored.stableVersion ?? latest)) {
         log.error('skipping service whose version is unreadable', { service: stored.name });

@@ -1,7 +1,10 @@
 /** Holds the cron schedules in the leader's memory and persists them as znodes. */
+
+import { decodeStored } from '../../../../protocol/core/checks.ts';
 import type { ScheduledJobTask, ScheduleView } from '../../../../protocol/tasks/cron-api.ts';
 import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
+import { storedProgress, storedSchedule } from '../../../../protocol/znodes/stored-records.ts';
 import type { Write, WriteGroup } from '../../../client/system/bundled-framework.ts';
 import { TreeReader, type TreeReaderDeps } from '../../../client/tree-reader.ts';
 import type { Submission } from '../model/submission.ts';
@@ -133,8 +136,8 @@ export class ScheduleStore {
    */
   private load(name: string, data: Uint8Array | undefined, state: Uint8Array | undefined): void {
     try {
-      const definition = JSON.parse(new TextDecoder().decode(data)) as Definition;
-      const progress = JSON.parse(new TextDecoder().decode(state)) as Progress;
+      const definition = decodeStored<Definition>(data, storedSchedule);
+      const progress = decodeStored<Progress>(state, storedProgress);
       const calendar = new Calendar(definition.schedule, definition.timeZone);
       this.schedules.set(name, { name, definition, calendar, progress });
     } catch (error) {

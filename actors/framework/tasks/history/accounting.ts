@@ -4,6 +4,8 @@
  * updated in the same transaction that removes the tasks, so each task is counted exactly once,
  * even if leaders or their disks fail.
  */
+
+import { integer, list, record, requireValid } from '../../../../protocol/core/checks.ts';
 import {
   addUsageRecords,
   DAY_MS,
@@ -55,8 +57,9 @@ export class Accounting {
     read<Pick<Accounting, 'numbersUpTo' | 'watermarks'>>(
       treePaths.history,
       ({ numbersUpTo, watermarks }) => {
-        this.watermarks = [...watermarks];
-        this.numbersUpTo = numbersUpTo;
+        requireValid(watermarks, list(record({})));
+        this.watermarks = watermarks;
+        this.numbersUpTo = requireValid(numbersUpTo, integer());
       },
     );
     reader.children(treePaths.history, (day) =>

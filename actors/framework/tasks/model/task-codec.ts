@@ -1,6 +1,7 @@
 /** Encodes a task as two znodes, an immutable one and one for its state, and decodes them. */
 
 import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
+import { decodeStored } from '../../../../protocol/core/checks.ts';
 import type { AgentId, TaskId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { NotificationView } from '../../../../protocol/tasks/task-completion.ts';
@@ -9,6 +10,7 @@ import type { TaskReason, TaskState } from '../../../../protocol/tasks/task-stat
 import type { HistoryEntry } from '../../../../protocol/tasks/task-views.ts';
 import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
+import { storedTask, storedTaskState } from '../../../../protocol/znodes/stored-records.ts';
 import type { WriteGroup } from '../../../client/system/bundled-framework.ts';
 import { type ArrayNode, ArrayProgress } from './array-progress.ts';
 import { type TaskPhase, taskChart } from './chart.ts';
@@ -63,8 +65,6 @@ export interface TaskStateNode {
 }
 
 const textEncoder = new TextEncoder();
-
-const textDecoder = new TextDecoder();
 
 function encodeTaskNode(task: Task): Uint8Array {
   return textEncoder.encode(JSON.stringify(toTaskNode(task)));
@@ -124,14 +124,14 @@ export function toStateNode(task: Task): TaskStateNode {
   };
 }
 
-/** Throws SyntaxError if the data is corrupt. */
+/** Throws SyntaxError or BAD_REQUEST if the data is corrupt. */
 export function decodeTaskState(state: Uint8Array): TaskStateNode {
-  return JSON.parse(textDecoder.decode(state)) as TaskStateNode;
+  return decodeStored(state, storedTaskState);
 }
 
-/** Throws SyntaxError if the data is corrupt. */
+/** Throws SyntaxError or BAD_REQUEST if the data is corrupt. */
 export function decodeTaskNode(node: Uint8Array): TaskNode {
-  return JSON.parse(textDecoder.decode(node)) as TaskNode;
+  return decodeStored(node, storedTask);
 }
 
 /**

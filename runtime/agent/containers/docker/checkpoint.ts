@@ -10,9 +10,21 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from '
 import { dirname, join } from 'node:path';
 import type { ContainerIdentity } from '../../../../actors/ports/containers.ts';
 import type { ProcessEnd } from '../../../../actors/ports/processes.ts';
+import {
+  anyNumber,
+  anyText,
+  type Check,
+  integer,
+  list,
+  oneOf,
+  optional,
+  parseChecked,
+  record,
+  union,
+} from '../../../../protocol/core/checks.ts';
 import { makeTraversable } from '../../../storage/traversable.ts';
 import type { CreatedContainer } from '../launch/prepared.ts';
-import { parseErrorMessage } from './engine.ts';
+import { objectId, parseErrorMessage } from './engine.ts';
 
 interface Contents {
   created: CreatedContainer;
@@ -23,6 +35,26 @@ interface Contents {
   started: { readonly pid: number; readonly address: string };
   end: ProcessEnd;
 }
+
+const checks: Record<keyof Contents, Check<unknown>> = {
+  created: record({
+    identity: record({
+      kind: oneOf(['image', 'sandbox']),
+      sandbox: anyText,
+      id: optional(objectId),
+      network: anyText,
+      published: optional(list(record({}))),
+    }),
+    stagedMounts: optional(anyText),
+    memBytes: optional(anyNumber),
+  }),
+  started: record({ pid: integer(), address: anyText }),
+  end: union('kind', {
+    exited: { exitCode: anyNumber },
+    signalled: { signal: anyText },
+    vanished: {},
+  }),
+};
 
 export class ContainerCheckpoint {
   readonly directory: string;
@@ -35,10 +67,11 @@ export class ContainerCheckpoint {
     return existsSync(join(this.directory, name));
   }
 
-  /** Also returns undefined for a file that a full disk or a power loss left empty. */
+  /** Also returns undefined for a damaged file, as after a full disk or a power loss. */
   read<Name extends keyof Contents>(name: Name): Contents[Name] | undefined {
     try {
-      return this.has(name) ? JSON.parse(this.readText(name)) : undefined;
+      if (!this.has(name)) return undefined;
+      return parseChecked(this.readText(name), checks[name] as Check<Contents[Name]>);
     } catch {
       return undefined;
     }

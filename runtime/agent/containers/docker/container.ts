@@ -8,6 +8,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Logger } from '../../../../actors/ports/actor.ts';
 import type { ProcessEnd, ProcessUsage } from '../../../../actors/ports/processes.ts';
 import type { TerminalSize } from '../../../../protocol/agents/attachment.ts';
+import { flag, optional, record } from '../../../../protocol/core/checks.ts';
 import {
   isInStep,
   type SignalTarget,
@@ -19,7 +20,7 @@ import { getSignalName, sendSignal } from '../../linux/signals.ts';
 import { formatMemoryLimit } from '../../sandbox/limitation.ts';
 import type { CreatedContainer } from '../launch/prepared.ts';
 import type { ContainerCheckpoint } from './checkpoint.ts';
-import { type Engine, encodeFilters, type Inspected } from './engine.ts';
+import { type Engine, encodeFilters, type Inspected, inspected } from './engine.ts';
 import type { ContainerInventory } from './inventory.ts';
 import { findProcsFile, readMembers } from './members.ts';
 import { releaseStagedMounts } from './staged-mounts.ts';
@@ -32,6 +33,7 @@ const LATE_EVENT_MS = 1000;
 const KILLED = 137;
 /** The exit code that the engine reports when it did not observe the container's exit. */
 const UNKNOWN_EXIT_CODE = 255;
+const engineInfo = record({ LiveRestoreEnabled: optional(flag) });
 const units = readKernelUnits();
 
 export interface ContainerDeps {
@@ -239,7 +241,8 @@ export class Container {
    */
   private async queryEnd(relayEnd: ProcessEnd): Promise<ProcessEnd | undefined> {
     const { engine, log, closed } = this.deps;
-    const state = (await engine.find<Inspected>(`GET /containers/${this.id}/json`))?.State;
+    const state = (await engine.find(`GET /containers/${this.id}/json`, { reply: inspected }))
+      ?.State;
     if (state === undefined) return lost('the container was removed outside of mesozoo');
     if (state.Running) {
       log.warn('a container is running without its relay; its output is lost', { id: this.id });
@@ -256,7 +259,7 @@ export class Container {
     if (isUnknown && relayEnd.kind !== 'exited')
       return relayEnd.kind === 'vanished' ? relayEnd : { kind: 'vanished' };
     if (this.checkpoint.has('interrupted')) {
-      const info = await engine.request<{ LiveRestoreEnabled: boolean }>('GET /info');
+      const info = await engine.request('GET /info', { reply: engineInfo });
       if (isUnknown || !info.LiveRestoreEnabled)
         return lost(
           'the Docker engine was restarted and stopped the container; enable live-restore to prevent this',

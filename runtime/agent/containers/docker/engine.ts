@@ -5,6 +5,16 @@
 import { type ClientRequest, type IncomingMessage, request } from 'node:http';
 import type { Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
+import {
+  anyNumber,
+  anyText,
+  type Check,
+  type Checked,
+  flag,
+  matching,
+  record,
+  requireValid,
+} from '../../../../protocol/core/checks.ts';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 
 /** An engine that creates fifty containers at once can take half a minute to respond. */
@@ -18,6 +28,11 @@ export interface RequestOptions {
   readonly idleTimeoutMs?: number;
 }
 
+interface JsonRequestOptions<Reply> extends RequestOptions {
+  /** Without it, any JSON is accepted. */
+  readonly reply?: Check<Reply>;
+}
+
 export class EngineError extends MesozooError {
   /** The HTTP status; undefined if the engine did not respond. */
   readonly status: number | undefined;
@@ -29,14 +44,12 @@ export class EngineError extends MesozooError {
 }
 
 /** The fields of `docker inspect` that the agent uses. */
-export interface Inspected {
-  readonly State: {
-    readonly Status: string;
-    readonly Running: boolean;
-    readonly ExitCode: number;
-    readonly OOMKilled: boolean;
-  };
-}
+export const inspected = record({
+  State: record({ Status: anyText, Running: flag, ExitCode: anyNumber, OOMKilled: flag }),
+});
+export type Inspected = Checked<typeof inspected>;
+/** The id of a container or of an exec, which becomes part of routes. */
+export const objectId = matching(/^[\w-]+$/);
 
 /** A `route` is a method and a path, such as `GET /info`. All calls reject with EngineError. */
 export class Engine {
@@ -46,17 +59,30 @@ export class Engine {
     this.socket = socket;
   }
 
-  async request<Reply = void>(route: string, options: RequestOptions = {}): Promise<Reply> {
-    const response = await this.stream(route, options);
-    try {
-      return JSON.parse((await text(response)) || 'null');
-    } catch (error) {
+  async request<Reply = void>(
+    route: string,
+    options: JsonRequestOptions<Reply> = {},
+  ): Promise<Reply> {
+    const body = await text(await this.stream(route, options)).catch((error) => {
       throw this.toUnavailableError(error);
+    });
+    try {
+      const value = JSON.parse(body || 'null');
+      return options.reply ? requireValid(value, options.reply) : value;
+    } catch (error) {
+      // The parser's message would quote the reply, which may have a task's environment.
+      const reason = error instanceof MesozooError ? error.message : 'it is not JSON';
+      throw new EngineError(
+        `cannot read the reply to ${route} (${reason}): check that ${this.socket} is a Docker engine's socket`,
+      );
     }
   }
 
   /** Resolves with undefined on 404. */
-  find<Reply>(route: string, options: RequestOptions = {}): Promise<Reply | undefined> {
+  find<Reply = void>(
+    route: string,
+    options: JsonRequestOptions<Reply> = {},
+  ): Promise<Reply | undefined> {
     return this.request<Reply>(route, options).catch((error: EngineError) =>
       error.status === 404 ? undefined : Promise.reject(error),
     );

@@ -6,9 +6,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { ExecExit, ExecHandlers, ExecProcess } from '../../../../actors/ports/exec.ts';
 import type { LaunchSpec } from '../../../../actors/ports/processes.ts';
 import type { TerminalSize } from '../../../../protocol/agents/attachment.ts';
+import { anyNumber, nullish, record } from '../../../../protocol/core/checks.ts';
 import type { TaskSignal } from '../../../../protocol/tasks/spec/signals.ts';
 import { sendSignal } from '../../linux/signals.ts';
-import type { Engine } from './engine.ts';
+import { type Engine, objectId } from './engine.ts';
 import { findProcsFile, readMembers } from './members.ts';
 
 const HEADER_BYTES = 8;
@@ -21,6 +22,7 @@ const POLLS_MAX = 500;
 /** The same keys as in relay.pl. */
 const DETACH_KEYS = 'ctrl-^,ctrl-@,ctrl-_,ctrl-@';
 const KILLED = 137;
+const execState = record({ Pid: anyNumber, ExitCode: nullish(anyNumber) });
 
 export class DockerExec implements ExecProcess {
   private readonly engine: Engine;
@@ -110,7 +112,7 @@ export class DockerExec implements ExecProcess {
       DetachKeys: DETACH_KEYS,
     };
     const route = `POST /containers/${this.container}/exec`;
-    this.id = (await this.engine.request<{ Id: string }>(route, { body })).Id;
+    this.id = (await this.engine.request(route, { body, reply: record({ Id: objectId }) })).Id;
     if (this.isDestroyed) return { exitCode: KILLED };
     const socket = await this.engine.upgrade(`POST /exec/${this.id}/start`, { Tty });
     const closed = new Promise((resolve) => socket.on('close', resolve));
@@ -136,7 +138,7 @@ export class DockerExec implements ExecProcess {
     for (let polls = 0; polls < POLLS_MAX; polls++) {
       const state = await this.state();
       if (state === undefined) return { exitCode: KILLED };
-      if (state.ExitCode !== null) return { exitCode: state.ExitCode };
+      if (typeof state.ExitCode === 'number') return { exitCode: state.ExitCode };
       this.signalSession(state.Pid, 'SIGKILL');
       await pause(POLL_MS);
     }
@@ -152,7 +154,7 @@ export class DockerExec implements ExecProcess {
   }
 
   private state() {
-    return this.engine.find<{ Pid: number; ExitCode: number | null }>(`GET /exec/${this.id}/json`);
+    return this.engine.find(`GET /exec/${this.id}/json`, { reply: execState });
   }
 
   private signalSession(leader: number, signal: TaskSignal): void {

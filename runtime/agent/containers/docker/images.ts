@@ -6,19 +6,26 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { ImageSpec } from '../../../../actors/ports/containers.ts';
+import {
+  anyText,
+  type Checked,
+  list,
+  nullish,
+  optional,
+  record,
+} from '../../../../protocol/core/checks.ts';
 import { type Engine, EngineError } from './engine.ts';
 
 /** The key under which `docker login` stores Docker Hub credentials. */
 const HUB = 'https://index.docker.io/v1/';
 
-export interface Image {
-  readonly Config: {
-    readonly Cmd?: readonly string[] | null;
-    readonly Entrypoint?: readonly string[] | null;
-    readonly WorkingDir?: string;
-    readonly Env?: readonly string[] | null;
-  } | null;
-}
+const words = nullish(list(anyText));
+const inspectedImage = record({
+  Config: nullish(
+    record({ Cmd: words, Entrypoint: words, WorkingDir: optional(anyText), Env: words }),
+  ),
+});
+export type Image = Checked<typeof inspectedImage>;
 
 /** Rejects with EngineError. */
 export async function ensureImage(
@@ -27,14 +34,14 @@ export async function ensureImage(
   signal: AbortSignal,
 ): Promise<Image> {
   const route = `GET /images/${image}/json`;
-  const found = await engine.find<Image>(route, { signal });
+  const found = await engine.find(route, { signal, reply: inspectedImage });
   if (found !== undefined && !alwaysPull) return found;
   await pull(engine, image, signal).catch(({ message }: Error) => {
     throw new EngineError(
       `the image ${image} could not be pulled: check its name and tag; a private one needs "docker login" on the agent (${message})`,
     );
   });
-  return engine.request<Image>(route, { signal });
+  return engine.request(route, { signal, reply: inspectedImage });
 }
 
 async function pull(engine: Engine, image: string, signal: AbortSignal): Promise<void> {

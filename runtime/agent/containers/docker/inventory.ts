@@ -4,10 +4,12 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { Logger } from '../../../../actors/ports/actor.ts';
-import { type Engine, encodeFilters } from './engine.ts';
+import { anyText, list, nullish, record } from '../../../../protocol/core/checks.ts';
+import { type Engine, encodeFilters, objectId } from './engine.ts';
 
 const RETRY_MS = 5_000;
 const AGENT_LABEL = 'mesozoo.agent';
+const containerList = nullish(list(record({ Id: objectId, Names: nullish(list(anyText)) })));
 
 export class ContainerInventory {
   /** The labels of every container of this agent. */
@@ -35,7 +37,7 @@ export class ContainerInventory {
     this.inUse.add(`/${name}`);
     try {
       const route = `POST /containers/create?name=${name}`;
-      const { Id } = await this.engine.request<{ Id: string }>(route, { body });
+      const { Id } = await this.engine.request(route, { body, reply: record({ Id: objectId }) });
       this.keep(Id);
       return Id;
     } catch (error) {
@@ -61,7 +63,7 @@ export class ContainerInventory {
   async sweep(): Promise<void> {
     const ours = encodeFilters({ label: [`${AGENT_LABEL}=${this.labels[AGENT_LABEL]}`] });
     const found = await this.engine
-      .request<{ Id: string; Names: string[] | null }[]>(`GET /containers/json?all=1&${ours}`)
+      .request(`GET /containers/json?all=1&${ours}`, { reply: containerList })
       .catch(() => this.sweepLater());
     for (const { Id, Names } of found ?? []) {
       if (this.isClosed || [Id, ...(Names ?? [])].some((one) => this.inUse.has(one))) continue;
