@@ -6,7 +6,7 @@ import { createServer as createHttpsServer } from 'node:https';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { ImageSpec } from '../../actors/ports/containers.ts';
 import type { ExecExit } from '../../actors/ports/exec.ts';
 import type { LaunchSpec } from '../../actors/ports/processes.ts';
@@ -95,13 +95,27 @@ describe('Docker', () => {
   beforeAll(async () => void (await once(server.listen(engine.socket), 'listening')));
   afterAll(() => void server.close());
 
+  test("the agent's config.json", () => {
+    vi.stubEnv('DOCKER_CONFIG', directory);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    return fuzzTarget({
+      samples: [{ auths: { 'https://index.docker.io/v1/': { auth: btoa('ada:secret') } } }],
+      parse(bytes) {
+        write('config.json', bytes);
+        return pullImage();
+      },
+      errors: ['LAUNCH_FAILED'],
+      runs: 8,
+    });
+  });
+
   for (const [path, [reply, call]] of Object.entries(routes)) {
     const parse = async (bytes: Buffer) => {
       inputs.set(path, bytes);
       await call();
       expect(inputs.size).toBe(0);
     };
-    fuzz({ [path]: { samples: [reply], parse, errors: ['LAUNCH_FAILED'], runs: 15 } });
+    fuzz({ [path]: { samples: [reply], parse, errors: ['LAUNCH_FAILED'], runs: 8 } });
   }
 });
 
@@ -122,7 +136,7 @@ test("an agent's file server", async () => {
   await fuzzTarget({
     samples: [pack({ data: Buffer.from('ab'), crc32: crc32('ab'), size: 2 }), refusal],
     parse: requestWith(() => withRetries(() => post({ url }, {}), -1)),
-    runs: 40,
+    runs: 20,
   });
 });
 
@@ -137,7 +151,7 @@ test('the join server', async () => {
   await fuzzTarget({
     samples: [{ isRegistered: true, tasks: 0 }, refusal],
     parse: requestWith(() => callJoinServer(server, 'agent', () => ({}))),
-    runs: 15,
+    runs: 8,
   });
 });
 

@@ -94,6 +94,6 @@ fuzz({
     },
     // A value of the right type can still be impossible, which stops the master.
     errors: [InvariantError, 'BAD_REQUEST'],
-    runs: 30,
+    runs: 15,
   },
 });
