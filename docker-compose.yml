@@ -22,7 +22,8 @@ x-connection: &connection
 # Each service waits for its own dependencies. depends_on is here for the stop order: agents, masters, coords, NATS.
 x-coord: &coord
   <<: *mesozoo
-  command: [node, actors/coord/main.ts]
+  # The lock keeps a restore or recovery off a volume that is in use (supervisor/backup/compose-volumes.ts).
+  command: [sh, -c, exec flock --shared --no-fork $$MESOZOO_DATA node actors/coord/main.ts]
   # NATS, coords and masters get cpu time before other containers, which have 1024. An agent's container includes its
   # tasks, so it keeps the default, and the tasks run at a higher nice value.
   cpu_shares: &control-plane-shares 10240
@@ -41,7 +42,7 @@ x-coord-environment: &coord-environment
 
 x-master: &master
   <<: *mesozoo
-  command: [node, actors/master/main.ts]
+  command: [sh, -c, exec flock --shared --no-fork $$MESOZOO_HISTORY node actors/master/main.ts]
   cpu_shares: *control-plane-shares
   depends_on: [coord-1, coord-2, coord-3]
 
@@ -125,6 +126,7 @@ services:
     <<: *mesozoo
     build: { context: ., dockerfile: infra/Dockerfile }
     pull_policy: missing
+    entrypoint: [flock, --shared, --no-fork, /data/coord-1]
     command: [node, supervisor/install/compose/bootstrap.ts, 1=/data/coord-1, 2=/data/coord-2, 3=/data/coord-3]
     network_mode: none
     restart: "no"
@@ -133,6 +135,32 @@ services:
       - coord-1:/data/coord-1
       - coord-2:/data/coord-2
       - coord-3:/data/coord-3
+      - master-1:/data/master-1
+      - master-2:/data/master-2
+
+  # Runs only on request: "docker compose run --rm maintenance backup …" or "… recover".
+  maintenance:
+    <<: *mesozoo
+    profiles: [maintenance]
+    entrypoint: [mesozoo]
+    user: root
+    working_dir: /backups
+    restart: "no"
+    healthcheck: { disable: true }
+    environment:
+      <<: *connection
+      MESOZOO_COMPOSE_VOLUMES: /data
+      MESOZOO_COORD_SECRET: ${MESOZOO_COORD_SECRET}
+      MESOZOO_MASTER_SECRET: ${MESOZOO_MASTER_SECRET}
+      MESOZOO_AGENT_SECRET: ${MESOZOO_AGENT_SECRET}
+      MESOZOO_CLIENT_SECRET: ${MESOZOO_CLIENT_SECRET}
+    volumes:
+      - ${MESOZOO_BACKUPS:-./backups}:/backups
+      - coord-1:/data/coord-1
+      - coord-2:/data/coord-2
+      - coord-3:/data/coord-3
+      - master-1:/data/master-1
+      - master-2:/data/master-2
 
   coord-1:
     <<: *coord

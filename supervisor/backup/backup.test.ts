@@ -6,6 +6,7 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   utimesSync,
   writeFileSync,
@@ -21,13 +22,16 @@ import { encodeEntry } from '../../actors/coord/znodes/codec/entry-codec.ts';
 import { startNewHistory } from '../../actors/coord/znodes/image.ts';
 import { internAcl } from '../../actors/coord/znodes/model/acl.ts';
 import { toImage, znodeStates } from '../../actors/coord/znodes/state-machine.ts';
+import type { MemberId } from '../../protocol/core/ids.ts';
 import { DataDirectory } from '../config/data-directory.ts';
 import { replaceEntries, resumeReplacement, STAGING } from '../config/replacement.ts';
+import { bootstrapCluster } from '../install/compose/bootstrap.ts';
 import { readBackup } from './backup-file.ts';
+import { ComposeVolumes } from './compose-volumes.ts';
 import { readNewestState } from './coord-files.ts';
 import { writeQuorum } from './new-quorum.ts';
 import { recoverQuorum } from './recover.ts';
-import { readBackupSecrets, restoreBackup } from './restore.ts';
+import { chooseSecrets, readBackupSecrets, restoreBackup } from './restore.ts';
 import { saveBackup } from './save.ts';
 import { SCHEDULE_FILE, saveIfDue } from './schedule.ts';
 
@@ -197,4 +201,46 @@ test('the schedule saves when due, and deletes only its own old backups after a 
     expect.stringMatching(/Z\.backup$/),
     names[2],
   ]);
+});
+
+function createVolumes(secrets = data.loadSecrets()) {
+  for (const name of ['coord-1', 'coord-2', 'master-1'])
+    mkdirSync(at(`volumes/${name}`), { recursive: true });
+  const variables = Object.entries(secrets).map(([name, value]) => [
+    `MESOZOO_${name.toUpperCase()}_SECRET`,
+    value,
+  ]);
+  const volumes = new ComposeVolumes(at('volumes'), Object.fromEntries(variables));
+  const restore = async (coords = 2, backup = readBackup(at('file'))) =>
+    restoreBackup(volumes, backup, chooseSecrets(volumes, backup, {}), coords);
+  return { volumes, restore };
+}
+
+test('Compose refuses other secrets, other sizes, and used or foreign volumes', async () => {
+  await save();
+  const foreign = createVolumes(createDirectory('other').loadSecrets());
+  const { volumes, restore } = createVolumes();
+  const rotated = readBackup(at('file'));
+  rotated.manifest.newestSecretSha256 = 'any';
+  await expect(foreign.restore()).rejects.toThrow('another cluster');
+  await expect(restore(2, rotated)).rejects.toThrow('rotated secrets');
+  await expect(restore(3)).rejects.toThrow('--coords');
+  expect(globSync(at('volumes/*/*'))).toEqual([]);
+  await restore();
+  await expect(restore()).rejects.toThrow('coord-1 is not empty');
+  await expect(recoverQuorum(foreign.volumes, async () => true)).rejects.toThrow('another cluster');
+  cpSync(data.resolve('coord-2'), volumes.resolve('coord-2'), { recursive: true });
+  await expect(recoverQuorum(volumes, async () => true)).rejects.toThrow('different clusters');
+});
+
+test('Compose starts from an interrupted restore only if it was committed', async () => {
+  createVolumes();
+  const entries = ['coord-1/state/new', 'coord-2/state/new', 'master-1/secrets/new'];
+  for (const entry of entries)
+    mkdirSync(at(`volumes/${entry.replace('/', `/${STAGING}/`)}`), { recursive: true });
+  const disks = [1, 2].map((id) => ({ member: id as MemberId, data: at(`volumes/coord-${id}`) }));
+  await expect(bootstrapCluster(disks)).rejects.toThrow('has not finished');
+  renameSync(at(`volumes/coord-1/${STAGING}`), at('volumes/coord-1/replacement'));
+  expect(await bootstrapCluster(disks)).toBeUndefined();
+  expect(globSync('*/*/*', { cwd: at('volumes') }).sort()).toEqual(entries);
 });

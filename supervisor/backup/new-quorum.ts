@@ -1,5 +1,5 @@
 /** Starts a quorum from a given state, in a data directory whose cluster is stopped (decision 74). */
-import { existsSync, readdirSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { systemAcl } from '../../actors/client/system-acl.ts';
 import type { StateImage } from '../../actors/coord/znodes/image.ts';
@@ -11,7 +11,8 @@ import { version } from '../../runtime/process/version.ts';
 import { assertNoSupervisor, findChildren, lockForSupervisor } from '../children/orphans.ts';
 import { createClusterRecord, type DataDirectory, type Secrets } from '../config/data-directory.ts';
 import { getKeyring } from '../config/keyring.ts';
-import { completeReplacement, STAGING } from '../config/replacement.ts';
+import { completeReplacements, isEmpty, replaceEntries } from '../config/replacement.ts';
+import { ComposeVolumes } from './compose-volumes.ts';
 import { writeNewCoord } from './coord-files.ts';
 import { explainFileError, isDiskFull } from './file-errors.ts';
 
@@ -20,6 +21,7 @@ export async function whileStopped<Result>(
   data: DataDirectory,
   act: () => Promise<Result>,
 ): Promise<Result> {
+  if (data instanceof ComposeVolumes) return data.whileStopped(act);
   assertOwnAccount(data);
   assertNoSupervisor(data, 'and then try again');
   const unlock = await lockForSupervisor(data);
@@ -30,7 +32,7 @@ export async function whileStopped<Result>(
         'WRONG_DATA_DIRECTORY',
         `${running.name} (process ${running.pid}) still runs from ${data.path}: stop it with "mesozoo down --data ${data.path}"`,
       );
-    completeReplacement(data);
+    completeReplacements([data]);
     return await act();
   } catch (error) {
     throw isDiskFull(error) ? explainFileError(`write to ${data.path}`, error) : error;
@@ -39,15 +41,17 @@ export async function whileStopped<Result>(
   }
 }
 
+/** `replaceEntries` for either kind of directory. */
+export const replaceData: typeof replaceEntries = (data, write) =>
+  data instanceof ComposeVolumes ? data.replaceEntries(write) : replaceEntries(data, write);
+
 /** Throws WRONG_DATA_DIRECTORY. */
-export function assertEmpty({ path }: DataDirectory): void {
-  if (
-    existsSync(path) &&
-    readdirSync(path).some((name) => name !== STAGING && name !== 'lost+found')
-  )
+export function assertEmpty(data: DataDirectory): void {
+  if (data instanceof ComposeVolumes) data.assertEmpty();
+  else if (!isEmpty(data))
     throw new MesozooError(
       'WRONG_DATA_DIRECTORY',
-      `${path} is not empty: move it away, or use a new directory with --data DIR`,
+      `${data.path} is not empty: move it away, or use a new directory with --data DIR`,
     );
 }
 
@@ -94,6 +98,6 @@ export function assertSecretsMatch({ tree }: StateImage, secrets: Secrets, sourc
   if (entries === undefined || entries.some((entry) => isDeepStrictEqual(entry, owner))) return;
   throw new MesozooError(
     'WRONG_DATA_DIRECTORY',
-    `${source} has the secrets of another cluster: use the secrets.json of the cluster that wrote these data`,
+    `${source} has the secrets of another cluster: use those of the cluster that wrote these data`,
   );
 }

@@ -6,12 +6,11 @@ import { successor } from '../../actors/coord/znodes/snapshot/snapshot.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
 import { applySecretOverrides, type DataDirectory } from '../config/data-directory.ts';
-import { replaceEntries } from '../config/replacement.ts';
 import { type Enrollment, readEnrollment, writeEnrollment } from '../hosts/model/enrollment.ts';
 import { listServers, registrySchema } from '../hosts/model/registry.ts';
 import { parseRegistry } from '../hosts/registry/store.ts';
 import { readNewestState } from './coord-files.ts';
-import { assertSecretsMatch, whileStopped, writeQuorum } from './new-quorum.ts';
+import { assertSecretsMatch, replaceData, whileStopped, writeQuorum } from './new-quorum.ts';
 import { hasMasterData } from './task-secrets.ts';
 
 /** Hosts ignore a registry that is older than one they have seen, and those may have been lost. */
@@ -49,7 +48,7 @@ export async function recoverQuorum(
     const { present, lastNumber } = data.readCoords();
     const { member, image, commitIndex, unreadableSlots } = readNewestState(data, 'accepted');
     const secrets = applySecretOverrides(data.loadSecrets());
-    assertSecretsMatch(image, secrets, data.resolve('secrets.json'));
+    assertSecretsMatch(image, secrets, data.secretsPath);
     const survey = {
       zxid: image.zxid,
       znodes: image.tree.size,
@@ -69,7 +68,7 @@ export async function recoverQuorum(
       removedHosts,
     };
     if (!(await approve(plan))) return undefined;
-    return replaceEntries(data, async (staging) => {
+    return replaceData(data, async (staging) => {
       await writeQuorum(staging, next, present, lastNumber, data.readCluster()?.version);
       if (enrollment !== undefined) writeEnrollment(staging, enrollment);
     });

@@ -1,6 +1,7 @@
 /** Creates a cluster from a backup. */
 import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
+import { parseEnv } from 'node:util';
 import { type StateImage, startNewHistory } from '../../actors/coord/znodes/image.ts';
 import { successor } from '../../actors/coord/znodes/snapshot/snapshot.ts';
 import { toSuccessorPattern } from '../../protocol/agents/agent-ids.ts';
@@ -11,19 +12,26 @@ import {
   type DataDirectory,
   listNumbers,
   parseSecrets,
+  parseSecretVariables,
   type Secrets,
 } from '../config/data-directory.ts';
 import { getKeyring, retireSecret } from '../config/keyring.ts';
-import { replaceEntries } from '../config/replacement.ts';
 import { type Backup, hashSecret } from './backup-file.ts';
+import { ComposeVolumes } from './compose-volumes.ts';
 import { withFileErrors } from './file-errors.ts';
-import { assertEmpty, assertSecretsMatch, whileStopped, writeQuorum } from './new-quorum.ts';
+import {
+  assertEmpty,
+  assertSecretsMatch,
+  replaceData,
+  whileStopped,
+  writeQuorum,
+} from './new-quorum.ts';
 import { decryptSecrets, readPassphrase } from './passphrase.ts';
 import { writeTaskSecrets } from './task-secrets.ts';
 
 export interface SecretSources {
   readonly passphraseFile?: string | undefined;
-  /** A copy of the cluster's `secrets.json`. */
+  /** A copy of the cluster's `secrets.json`, or of Docker Compose's `.env`. */
   readonly secretsFile?: string | undefined;
 }
 
@@ -33,8 +41,10 @@ export function readBackupSecrets(
   { passphraseFile, secretsFile }: SecretSources,
 ): Secrets {
   if (secretsFile !== undefined) {
-    const json = withFileErrors(`read ${secretsFile}`, () => readFileSync(secretsFile, 'utf8'));
-    const secrets = parseSecrets(json, secretsFile);
+    const text = withFileErrors(`read ${secretsFile}`, () => readFileSync(secretsFile, 'utf8'));
+    const secrets = /^MESOZOO_/m.test(text)
+      ? parseSecretVariables(parseEnv(text), secretsFile)
+      : parseSecrets(text, secretsFile);
     assertSecretsMatch(image, secrets, secretsFile);
     const needed = manifest.newestSecretSha256;
     if (needed === undefined || getKeyring(secrets).known.map(hashSecret).includes(needed))
@@ -49,9 +59,26 @@ export function readBackupSecrets(
   throw new MesozooError(
     'BAD_ARGUMENT',
     manifest.secrets === undefined
-      ? "the backup was saved without the cluster's secrets: name a copy of its secrets.json with --secrets-file"
+      ? "the backup was saved without the cluster's secrets: name a copy of its secrets.json or .env with --secrets-file"
       : "the backup's secrets are encrypted: name its passphrase with --passphrase-file",
   );
+}
+
+/** Returns the secrets that the backup would run with in `data`. Throws as `readBackupSecrets` does. */
+export function chooseSecrets(
+  data: DataDirectory,
+  backup: Backup,
+  sources: SecretSources,
+): Secrets {
+  if (!(data instanceof ComposeVolumes)) return readBackupSecrets(backup, sources);
+  if (sources.passphraseFile ?? sources.secretsFile) readBackupSecrets(backup, sources);
+  if (backup.manifest.newestSecretSha256 !== undefined)
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      'the backup has rotated secrets, which .env cannot hold: restore it for "mesozoo up"',
+    );
+  assertSecretsMatch(backup.image, data.loadSecrets(), data.secretsPath);
+  return data.loadSecrets();
 }
 
 /** Resolves with the new cluster's zxid. Rejects with WRONG_DATA_DIRECTORY unless `data` is empty. */
@@ -63,12 +90,17 @@ export function restoreBackup(
 ): Promise<number> {
   return whileStopped(data, async () => {
     assertEmpty(data);
+    if (data instanceof ComposeVolumes && coordCount !== data.readCoords().present.length)
+      throw new MesozooError(
+        'BAD_ARGUMENT',
+        '--coords must be the number of coords in docker-compose.yml',
+      );
     const image = startNewHistory(backup.image, Date.now());
     // The new cluster must not reach for the hosts of the old one, which may still be running.
     const registry = image.tree.find(treePaths.hostRegistry);
     if (registry !== undefined) image.tree.remove(registry, image.zxid);
     unbindDirectories(image);
-    await replaceEntries(data, async (staging) => {
+    await replaceData(data, async (staging) => {
       // A rotation that was under way ends with the registry.
       staging.write('secrets.json', retireSecret(secrets));
       await writeQuorum(staging, image, listNumbers(coordCount));

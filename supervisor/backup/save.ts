@@ -19,6 +19,7 @@ import { getKeyring } from '../config/keyring.ts';
 import { HostRegistryStore } from '../hosts/registry/store.ts';
 import { connectOperator } from '../nats/connect.ts';
 import { hashSecret, type Manifest, writeBackup } from './backup-file.ts';
+import { ComposeVolumes, inheritOwner } from './compose-volumes.ts';
 import { type CoordState, readNewestState } from './coord-files.ts';
 import { explainFileError, withFileErrors } from './file-errors.ts';
 import { assertSecretsMatch } from './new-quorum.ts';
@@ -63,7 +64,7 @@ export async function saveBackup(
       warn(
         `the backup lacks ${unreadableSlots} later log entries, because of damage or a gap in the log`,
       );
-    assertSecretsMatch(image, secrets(), data.resolve('secrets.json'));
+    assertSecretsMatch(image, secrets(), data.secretsPath);
     // After the tree, because ended tasks move from the tree to the history.
     const historyPath = join(temporary, HISTORY_FILE);
     const replicas = globSync(`master-*/${HISTORY_FILE}`, { cwd: data.path });
@@ -79,7 +80,7 @@ export async function saveBackup(
       warn('the backup lacks the task history, because this host has no readable replica of it');
     if (passphrase === undefined)
       warn(
-        `the backup lacks the cluster's secrets, and cannot be restored without them: keep a copy of ${data.resolve('secrets.json')}, or use --passphrase-file`,
+        `the backup lacks the cluster's secrets, and cannot be restored without them: keep a copy of ${data.secretsPath}, or use --passphrase-file`,
       );
     const manifest = await writeBackup(path, join(temporary, 'backup'), {
       clusterId: data.readCluster()!.clusterId,
@@ -89,6 +90,7 @@ export async function saveBackup(
       secrets: passphrase && encryptSecrets(secrets(), passphrase),
       newestSecretSha256: secrets().keyring?.known.map(hashSecret).at(-1),
     });
+    if (data instanceof ComposeVolumes) inheritOwner(path);
     if (!stale)
       await touchZnode(data, secrets, treePaths.lastBackup).catch((error: Error) =>
         warn(

@@ -13,7 +13,7 @@ export const taskSecretsSchema = z.record(z.string().regex(secretsIdPattern), z.
 export type TaskSecrets = z.infer<typeof taskSecretsSchema>;
 
 export function hasMasterData(data: DataDirectory): boolean {
-  return globSync('master-*', { cwd: data.path }).length > 0;
+  return globSync('master-*/*', { cwd: data.path }).length > 0;
 }
 
 /** Returns the sets of all local masters, which may be running. */

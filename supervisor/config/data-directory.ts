@@ -127,6 +127,12 @@ export function parseSecrets(json: string, source: string): Secrets {
   }
 }
 
+/** Reads the variables of Docker Compose's `.env`. Throws as `parseSecrets` does. */
+export function parseSecretVariables(variables: NodeJS.Dict<string>, source: string): Secrets {
+  const entries = secretNames.map((name) => [name, variables[toVariable(name)]]);
+  return parseSecrets(JSON.stringify(Object.fromEntries(entries)), source);
+}
+
 /** Environment variables override the generated secrets, for use with an external NATS server. */
 export function applySecretOverrides(secrets: Secrets): Secrets {
   const entries = secretNames.map((name) => [name, process.env[toVariable(name)] ?? secrets[name]]);
@@ -145,9 +151,11 @@ export function generateSecret(): string {
 
 export class DataDirectory {
   readonly path: string;
+  readonly secretsPath: string;
 
   constructor(path: string) {
     this.path = resolve(path);
+    this.secretsPath = this.resolve('secrets.json');
   }
 
   exists(): boolean {
@@ -246,7 +254,7 @@ export class DataDirectory {
    * lost.
    */
   loadSecrets(): Secrets {
-    const path = this.resolve('secrets.json');
+    const path = this.secretsPath;
     if (existsSync(path)) return parseSecrets(readFileSync(path, 'utf8'), path);
     if (readdirSync(this.path).some((name) => /^(coord|master)-\d+$/.test(name)))
       throw new MesozooError(

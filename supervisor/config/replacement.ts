@@ -14,24 +14,42 @@ export const STAGING = 'replacement.new';
 const COMMITTED = 'replacement';
 
 /** Resolves with the directory that keeps the old entries, if there were any. */
-export async function replaceEntries(
+export function replaceEntries(
   data: DataDirectory,
   write: (staging: DataDirectory) => Promise<void>,
 ): Promise<string | undefined> {
-  const staging = new DataDirectory(data.resolve(STAGING));
-  const discard = () => rmSync(staging.path, { recursive: true, force: true });
+  return replaceTogether([data], ([path]) => write(new DataDirectory(path!)));
+}
+
+/** Like `replaceEntries`, across file systems. The rename in the first directory commits all. */
+export async function replaceTogether(
+  directories: readonly DataDirectory[],
+  write: (stagingPaths: readonly string[]) => Promise<void>,
+): Promise<string | undefined> {
+  const paths = directories.map((data) => data.resolve(STAGING));
+  const discard = () => {
+    for (const path of paths) rmSync(path, { recursive: true, force: true });
+  };
   discard();
   try {
-    mkdirSync(staging.path, { mode: 0o700 });
-    await write(staging);
-    for (const name of [...readdirSync(staging.path, { recursive: true, encoding: 'utf8' }), '.'])
-      syncDirectorySync(staging.resolve(name));
-    renameSync(staging.path, data.resolve(COMMITTED));
-    syncDirectorySync(data.path);
-  } finally {
+    for (const path of paths) mkdirSync(path, { mode: 0o700 });
+    await write(paths);
+    for (const path of paths)
+      for (const name of [...readdirSync(path, { recursive: true, encoding: 'utf8' }), '.', '..'])
+        syncDirectorySync(join(path, name));
+    renameSync(paths[0]!, directories[0]!.resolve(COMMITTED));
+  } catch (error) {
     discard();
+    throw error;
   }
-  return completeReplacement(data);
+  return completeReplacements(directories);
+}
+
+/** An interrupted replacement that was not committed does not count. */
+export function isEmpty({ path }: DataDirectory): boolean {
+  return (
+    !existsSync(path) || readdirSync(path).every((name) => [STAGING, 'lost+found'].includes(name))
+  );
 }
 
 /**
@@ -47,17 +65,27 @@ export async function resumeReplacement(data: DataDirectory): Promise<void> {
   if (!existsSync(data.resolve(COMMITTED))) return;
   const unlock = await lockDirectory(data.path);
   try {
-    completeReplacement(data);
+    completeReplacements([data]);
   } finally {
     unlock();
   }
 }
 
 /** Moves committed entries into place. Returns as `replaceEntries` resolves. */
-export function completeReplacement(data: DataDirectory): string | undefined {
+export function completeReplacements(directories: readonly DataDirectory[]): string | undefined {
+  if (!directories.some((data) => existsSync(data.resolve(COMMITTED)))) return undefined;
+  for (const data of directories) {
+    if (existsSync(data.resolve(STAGING)))
+      renameSync(data.resolve(STAGING), data.resolve(COMMITTED));
+    syncDirectorySync(data.path);
+  }
+  const keptName = `replaced-${formatFileTime(Date.now())}`;
+  return directories.map((data) => moveCommitted(data, data.resolve(keptName))).find(Boolean);
+}
+
+function moveCommitted(data: DataDirectory, kept: string): string | undefined {
   const committed = data.resolve(COMMITTED);
   if (!existsSync(committed)) return undefined;
-  const kept = data.resolve(`replaced-${formatFileTime(Date.now())}`);
   for (const name of readdirSync(committed)) {
     if (existsSync(data.resolve(name))) {
       mkdirSync(kept, { recursive: true, mode: 0o700 });

@@ -43,7 +43,7 @@ export async function connectSupervisor(
       throw new MesozooError(
         'AUTH_FAILED',
         `the NATS server at ${url} rejected the cluster's credentials: start it with infra/nats.conf and the secrets in ` +
-          `${data.resolve('secrets.json')}, or set MESOZOO_COORD_SECRET, MESOZOO_MASTER_SECRET and MESOZOO_AGENT_SECRET`,
+          `${data.secretsPath}, or set MESOZOO_COORD_SECRET, MESOZOO_MASTER_SECRET and MESOZOO_AGENT_SECRET`,
       );
     throw error;
   }

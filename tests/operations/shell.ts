@@ -18,7 +18,11 @@ mesozoo() {
   "${process.execPath}" "${root}/cli/launcher/mesozoo.mjs" "$@"
 }`;
   const natsUrl = `nats://127.0.0.1:${4222 + portOffset}`;
-  const env = { ...process.env, XDG_CONFIG_HOME: directory, MESOZOO_NATS: natsUrl };
+  const env: NodeJS.ProcessEnv = {
+    ...process.env,
+    XDG_CONFIG_HOME: directory,
+    MESOZOO_NATS: natsUrl,
+  };
   const attempt = (command: string) =>
     new Promise<{ isSuccess: boolean; output: string }>((done) =>
       execFile('sh', ['-c', `${prelude}\n${command}`], { cwd: directory, env }, (error, output) =>

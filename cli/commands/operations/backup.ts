@@ -5,17 +5,18 @@ import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { type Manifest, readBackup } from '../../../supervisor/backup/backup-file.ts';
+import { ComposeVolumes, resolveClusterData } from '../../../supervisor/backup/compose-volumes.ts';
 import { withFileErrors } from '../../../supervisor/backup/file-errors.ts';
 import { assertOwnAccount } from '../../../supervisor/backup/new-quorum.ts';
 import { readPassphrase } from '../../../supervisor/backup/passphrase.ts';
 import {
-  readBackupSecrets,
+  chooseSecrets,
   restoreBackup,
   type SecretSources,
 } from '../../../supervisor/backup/restore.ts';
 import { saveBackup } from '../../../supervisor/backup/save.ts';
 import { readSchedule, SCHEDULE_FILE } from '../../../supervisor/backup/schedule.ts';
-import { parseUpOptions, resolveDataDirectory } from '../../../supervisor/config/options.ts';
+import { parseUpOptions } from '../../../supervisor/config/options.ts';
 import { formatPath } from '../../../supervisor/core/paths.ts';
 import { parseCount, parseSecondsOption } from '../../core/arguments.ts';
 import type { Platform } from '../../core/context.ts';
@@ -29,7 +30,7 @@ interface Options extends SecretSources {
 }
 
 const DATA = ['--data <dir>', "the cluster's data directory (default: .mesozoo)"] as const;
-const SECRETS = ['--secrets-file <file>', "a copy of the cluster's secrets.json"] as const;
+const SECRETS = ['--secrets-file <file>', "a copy of the cluster's secrets.json or .env"] as const;
 
 export function addBackup(program: Command, { platform }: CommandDeps): void {
   const backup = program
@@ -58,7 +59,7 @@ Examples:
     .option('--stale', "save this host's data as they are, also when stopped or without a quorum")
     .action(async (file: string, options: Options & { stale?: boolean }) => {
       const { passphraseFile, stale } = options;
-      const manifest = await saveBackup(resolveDataDirectory(options), file, {
+      const manifest = await saveBackup(resolveClusterData(options, platform.env), file, {
         stale,
         passphrase: passphraseFile === undefined ? undefined : readPassphrase(passphraseFile),
         warn: (text) => platform.stderr.write(`mesozoo: warning: ${text}\n`),
@@ -70,7 +71,9 @@ Examples:
     .option(...SECRETS)
     .action((file: string, options: Options) => {
       const content = readBackup(file);
-      if (options.passphraseFile ?? options.secretsFile) readBackupSecrets(content, options);
+      const data = resolveClusterData(options, platform.env);
+      if (data instanceof ComposeVolumes || (options.passphraseFile ?? options.secretsFile))
+        chooseSecrets(data, content, options);
       printManifest(platform, options, `${file} is intact`, content.manifest);
     });
 
@@ -80,11 +83,20 @@ Examples:
     .option('--coords <n>', 'number of quorum members', '3')
     .action(async (file: string, options: Options & { coords: string }) => {
       const { coords } = parseUpOptions({ coords: options.coords });
-      const [data, content] = [resolveDataDirectory(options), readBackup(file)];
-      const zxid = await restoreBackup(data, content, readBackupSecrets(content, options), coords!);
+      const [data, content] = [resolveClusterData(options, platform.env), readBackup(file)];
+      const zxid = await restoreBackup(
+        data,
+        content,
+        chooseSecrets(data, content, options),
+        coords!,
+      );
+      const start =
+        data instanceof ComposeVolumes
+          ? '"docker compose up --detach --wait"; add "master-1 master-2"'
+          : `"mesozoo up --data ${formatPath(data.path)}"; add "--agents 0"`;
       const text = `restored the state of ${formatLocalTime(content.manifest.createdAtMs)}
 Services, schedules and the tasks that were waiting then will run, even if they have run since.
-Start the cluster with "mesozoo up --data ${formatPath(data.path)}"; add "--agents 0" to look first.`;
+Start the cluster with ${start} to look first.`;
       print(platform, options, text, { data: data.path, coords, zxid });
     });
 
@@ -104,8 +116,12 @@ function schedule(
   options: Options & { every?: number; keep?: number; off?: boolean },
 ): void {
   const { every: everySeconds = 6 * 3600, keep = 28, passphraseFile, off } = options;
-  const data = resolveDataDirectory(options);
+  const data = resolveClusterData(options, platform.env);
   const refuse = (text: string) => new MesozooError('BAD_ARGUMENT', text);
+  if (data instanceof ComposeVolumes)
+    throw refuse(
+      'Docker Compose has no supervisor to keep a schedule: run "backup save" from cron',
+    );
   if (data.readCoords().present.length === 0)
     throw refuse(`${data.path} has no coord: schedule backups on a host that has one`);
   if (off && directory !== undefined) throw refuse('--off takes no directory');

@@ -1,7 +1,7 @@
 /** `mesozoo recover`: rebuilds a quorum from the coords of this host. */
 import type { Command } from 'commander';
+import { ComposeVolumes, resolveClusterData } from '../../../supervisor/backup/compose-volumes.ts';
 import { type RecoveryPlan, recoverQuorum } from '../../../supervisor/backup/recover.ts';
-import { resolveDataDirectory } from '../../../supervisor/config/options.ts';
 import { formatPath } from '../../../supervisor/core/paths.ts';
 import { confirm } from '../../core/confirm.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
@@ -26,14 +26,18 @@ Examples:
   mesozoo down && mesozoo recover && mesozoo up`,
     )
     .action(async (options: { data?: string; dryRun?: boolean; yes?: boolean }) => {
-      const data = resolveDataDirectory(options);
+      const data = resolveClusterData(options, platform.env);
       const kept = await recoverQuorum(data, async (plan) => {
         print(formatPlan(plan));
         return !options.dryRun && (options.yes ?? confirm(platform, 'Rebuild the quorum?'));
       });
       if (kept !== undefined) {
         print(`The quorum is rebuilt. The old files are in ${formatPath(kept)}.`);
-        print(`Start it with "mesozoo up --data ${formatPath(data.path)}".`);
+        const start =
+          data instanceof ComposeVolumes
+            ? 'docker compose up --detach --wait'
+            : `mesozoo up --data ${formatPath(data.path)}`;
+        print(`Start it with "${start}".`);
       } else if (!options.dryRun) {
         platform.stderr.write('mesozoo: nothing was changed; confirm with y, or add --yes\n');
         setExitCode(exitCodes.failed);

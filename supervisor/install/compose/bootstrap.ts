@@ -8,7 +8,7 @@
  * their disks, so it cannot be used for coords on several hosts.
  */
 import { randomBytes } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   BOOTSTRAP_FILE,
@@ -20,6 +20,8 @@ import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { MemberId } from '../../../protocol/core/ids.ts';
 import { toExitCode } from '../../../runtime/process/exit-codes.ts';
 import { openFileStorage, TEMPORARY_PREFIX } from '../../../runtime/storage/files.ts';
+import { DataDirectory } from '../../config/data-directory.ts';
+import { completeReplacements, STAGING } from '../../config/replacement.ts';
 
 export interface CoordDisk {
   readonly member: MemberId;
@@ -29,11 +31,22 @@ export interface CoordDisk {
 
 /**
  * Returns the id of the new cluster, or undefined if a cluster exists. Safe to repeat after a
- * crash: until a coord has started, an existing record is copied to all disks. Throws DISK_FULL or
- * DISK_FAILED.
+ * crash: until a coord has started, an existing record is copied to all disks. First completes an
+ * interrupted restore or recovery, also in the masters' directories beside the disks. Throws
+ * DISK_FULL, DISK_FAILED, and WRONG_DATA_DIRECTORY if a restore has to be repeated.
  */
 export async function bootstrapCluster(disks: readonly CoordDisk[]): Promise<string | undefined> {
+  const paths = [
+    ...disks.map(({ data }) => data),
+    ...globSync(join(disks[0]!.data, '../master-*')),
+  ];
+  completeReplacements(paths.map((path) => new DataDirectory(path)));
   if (disks.some(({ data }) => hasData(join(data, 'state')))) return undefined;
+  if (paths.some((path) => existsSync(join(path, STAGING))))
+    throw new MesozooError(
+      'WRONG_DATA_DIRECTORY',
+      'a restore has not finished: run it again, or delete the volumes to start an empty cluster',
+    );
   const members = disks.map(({ member }) => member);
   const record = findBootstrapRecord(disks, members) ?? {
     clusterId: `c-${randomBytes(8).toString('hex')}`,
