@@ -144,6 +144,19 @@ test('a snapshot may contain the effects of the whole log', async () => {
   }
 });
 
+test('only an export that ZooKeeper has not run on needs no log', async () => {
+  const reported = unpack('plain-3.10');
+  await runImport();
+  await exportZooKeeper(data, at('back'), warn);
+  const readBack = () => readZooKeeperDirectory(at('back'), { warn });
+  expectReported((await readBack()).image, reported);
+  writeFileSync(at('back/version-2/currentEpoch'), '2');
+  await expect(readBack()).rejects.toThrow('--log-dir');
+  rmSync(at('back/version-2/currentEpoch'));
+  renameSync(globSync(file('snapshot.*'))[0]!, at('back/version-2/snapshot.200000000'));
+  await expect(readBack()).rejects.toThrow('--log-dir');
+});
+
 test('a separate log directory must be named', async () => {
   const reported = unpack('plain-3.10');
   mkdirSync(at('logs'));

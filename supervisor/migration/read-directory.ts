@@ -1,13 +1,13 @@
 /** Rebuilds the state of a ZooKeeper server from its files, without changing them. */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { StateImage } from '../../actors/coord/znodes/image.ts';
 import { isProtected } from '../../actors/coord/znodes/store/tree.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { withFileErrors } from '../backup/file-errors.ts';
 import { replayLog } from './log-file.ts';
 import { badData, RecordStream } from './record-stream.ts';
-import { readSnapshot } from './snapshot-file.ts';
+import { hasExportHeader, readSnapshot } from './snapshot-file.ts';
 import { formatZxid, startNextEpoch, ZooKeeperState, ZXIDS_PER_EPOCH } from './zookeeper-state.ts';
 
 export const VERSION_DIRECTORY = 'version-2';
@@ -53,7 +53,7 @@ export async function readZooKeeperDirectory(
   const logs = listFiles(logDir, /^log\.([0-9a-f]+)$/);
   if (logs.length === 0 && snapshots.length === 0)
     throw badData(`${dataDir} has no snapshot and no log: name the dataDir of zoo.cfg`);
-  if (logs.length === 0 && !options.allowNoLog)
+  if (logs.length === 0 && !options.allowNoLog && !(await isUnusedExport(snapshots[0]!, options)))
     throw badData(
       `${logDir} has no transaction log: name the dataLogDir of zoo.cfg with --log-dir, or use --allow-no-log if nothing was written after the snapshot`,
     );
@@ -82,6 +82,15 @@ export async function readZooKeeperDirectory(
       `the zxids in ${dataDir} exceed ${formatZxid(ZXID_MAX)}: copy the znodes with a client instead`,
     );
   return { image: state.finish(zxid, exclude, warn), lastZxid };
+}
+
+/**
+ * Once ZooKeeper has run on an export, there may be a log elsewhere. But a standalone server
+ * rewrites the snapshot at its start, and a member of an ensemble adds its epoch files.
+ */
+async function isUnusedExport({ path }: DataFile, { warn }: ReadOptions): Promise<boolean> {
+  if (readdirSync(dirname(path)).length > 1) return false;
+  return (await readFile(path, { warn }, hasExportHeader)) === true;
 }
 
 async function readNewestSnapshot(snapshots: readonly DataFile[], options: ReadOptions) {

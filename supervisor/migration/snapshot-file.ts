@@ -14,6 +14,8 @@ import type { ZooKeeperState } from './zookeeper-state.ts';
 
 /** "ZKSN" and format 2. */
 const HEADER = '5a4b534e00000002';
+/** "mesozoo", in the header's database id. ZooKeeper writes -1 there, and ignores what it reads. */
+const EXPORT_ID = '6d65736f7a6f6f00';
 const END_PATH = '/';
 const OPEN_ACL_NUMBER = -1;
 /** Containers and TTLs are stored in the field of the ephemeral's owner. */
@@ -42,6 +44,10 @@ export async function readSnapshot(stream: RecordStream, state: ZooKeeperState):
   const { checksum } = stream;
   if ((await stream.readOne((reader) => reader.long())) !== checksum)
     throw badData('its checksum is wrong');
+}
+
+export function hasExportHeader(stream: RecordStream): Promise<boolean | undefined> {
+  return stream.readOne((reader) => reader.hex() === HEADER && reader.hex() === EXPORT_ID);
 }
 
 function readNode(
@@ -101,7 +107,7 @@ export function* encodeSnapshot({ tree, sessions }: StateImage): Generator<Uint8
     return chunk;
   };
   writer.hex(HEADER);
-  writer.long(-1);
+  writer.hex(EXPORT_ID);
   writer.vector([...sessions.all.values()], ({ id, timeoutMs }) => {
     writer.hex(id);
     writer.int(timeoutMs);

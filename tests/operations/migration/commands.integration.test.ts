@@ -13,7 +13,7 @@ test('a cluster serves an imported tree with its sessions, even below a read-onl
   expect(await first.fail('mesozoo zk import sample')).toContain('already running');
   await first.run('mesozoo down && mesozoo zk import sample');
   await first.run(`mesozoo zk export ${second.directory}/export && ${UP}`);
-  await second.run(`mesozoo zk import export --allow-no-log --coords 1 && ${UP}`);
+  await second.run(`mesozoo zk import export --coords 1 && ${UP}`);
 
   const port = 2181 + second.portOffset;
   const connection = await WireConnection.open({ host: '127.0.0.1', port });

@@ -139,6 +139,7 @@ describe.each(['3.8', '3.10'])('ZooKeeper %s', (version) => {
       '/data/null: different data, mzxid, mtime, version',
       `/ttl: missing on ${host}:${port}`,
     ]);
+    expect(await fail('mesozoo zk import data-1 --dry-run --data again')).toContain('--log-dir');
     await run(`mesozoo down && mesozoo zk import data-1 --log-dir log-1 --coords 1 --data again`);
     await run(`${UP} --data again && ${diff(port)}`);
   });
