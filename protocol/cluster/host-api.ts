@@ -125,3 +125,7 @@ export interface HostView {
   /** Why decommissioning is blocked, other than by running tasks. */
   readonly problem?: string;
 }
+
+/** The message of the UNAVAILABLE error for a host request that no supervisor listens for. */
+export const NO_SUPERVISOR =
+  'no supervisor is running: only a cluster started with "mesozoo up" can manage hosts and rotate secrets, and not with --nats';

@@ -3,7 +3,11 @@
  * supervisors own the keys, ports and processes that these requests need.
  */
 
-import type { HostReplies, HostRequestName } from '../../../protocol/cluster/host-api.ts';
+import {
+  type HostReplies,
+  type HostRequestName,
+  NO_SUPERVISOR,
+} from '../../../protocol/cluster/host-api.ts';
 import { encode } from '../../../protocol/core/codec.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
@@ -62,8 +66,5 @@ function toError(outcome: Exclude<Outcome, { kind: 'reply' }>): MesozooError {
   if (outcome.kind === 'error') return outcome.error;
   if (outcome.kind === 'timeout')
     return new MesozooError('TIMEOUT', 'no supervisor replied in time');
-  return new MesozooError(
-    'UNAVAILABLE',
-    'no supervisor is running: only a cluster started with "mesozoo up" can manage hosts and rotate secrets, and not with --nats',
-  );
+  return new MesozooError('UNAVAILABLE', NO_SUPERVISOR);
 }
