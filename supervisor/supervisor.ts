@@ -8,7 +8,7 @@ import { MesozooError } from '../protocol/core/errors.ts';
 import { readCredentials, resolveCredentialsPath } from '../runtime/auth/credentials.ts';
 import { raisePriority } from '../runtime/basics/cpu-priority.ts';
 import type { ConnectedTransport } from '../runtime/nats/nats.ts';
-import { EXIT_INTERNAL } from '../runtime/process/exit-codes.ts';
+import { EXIT_INTERNAL, EXIT_UNSUPPORTED_FORMAT } from '../runtime/process/exit-codes.ts';
 import { startIdleGc } from '../runtime/process/idle-gc.ts';
 import { lockDirectory } from '../runtime/storage/directory-lock.ts';
 import { runScheduledBackups } from './backup/schedule.ts';
@@ -148,6 +148,7 @@ export class Supervisor {
       const isExpected = error instanceof MesozooError;
       this.reporter.error(isExpected ? error.message : ((error as Error).stack ?? String(error)));
       exitCode = isExpected ? 1 : EXIT_INTERNAL;
+      if (isExpected && error.code === 'UNSUPPORTED_FORMAT') exitCode = EXIT_UNSUPPORTED_FORMAT;
       fallBack((error as Error).message);
       if (handover !== undefined) this.taskPolicy = 'keepTasks';
     } finally {
@@ -329,13 +330,11 @@ export class Supervisor {
   private onChildExit(exit: ChildExit): void {
     if (this.isStopping) return;
     this.reporter.error(formatExit(exit));
+    const code = exit.hasUnsupportedFormat ? 'UNSUPPORTED_FORMAT' : 'WRONG_DATA_DIRECTORY';
     if (this.failStartup === undefined) void this.monitor?.reportRecovery();
     else if (exit.restartInMs === undefined)
       this.failStartup(
-        new MesozooError(
-          'WRONG_DATA_DIRECTORY',
-          `${exit.name} cannot run: see ${formatPath(exit.log)}`,
-        ),
+        new MesozooError(code, `${exit.name} cannot run: see ${formatPath(exit.log)}`),
       );
   }
 

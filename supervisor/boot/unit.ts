@@ -1,6 +1,7 @@
 /** Renders the systemd unit for one data directory, and the unit's environment file. */
 import { isAbsolute } from 'node:path';
 import { MesozooError } from '../../protocol/core/errors.ts';
+import { EXIT_UNSUPPORTED_FORMAT } from '../../runtime/process/exit-codes.ts';
 import { KEEP_TASKS_SIGNAL } from '../core/stop-policy.ts';
 
 export interface UnitSpec {
@@ -37,6 +38,7 @@ export function renderUnit({ scope, data, environmentFile, command }: UnitSpec):
     'OOMPolicy=continue',
     'Restart=on-failure',
     'RestartSec=3',
+    `RestartPreventExitStatus=${EXIT_UNSUPPORTED_FORMAT}`,
     '',
     '[Install]',
     `WantedBy=${getInstallTarget(scope)}`,

@@ -10,7 +10,7 @@ import { type ChildContext, childMachine } from '../../machines/supervisor/child
 import { systemClock } from '../../runtime/basics/clock.ts';
 import { raisePriority } from '../../runtime/basics/cpu-priority.ts';
 import { spawnWithLog } from '../../runtime/basics/log-file.ts';
-import { fatalExitCodes } from '../../runtime/process/exit-codes.ts';
+import { EXIT_UNSUPPORTED_FORMAT, fatalExitCodes } from '../../runtime/process/exit-codes.ts';
 import { type ProcessIdentity, readStartTime } from '../core/process-identity.ts';
 import { adoptProcess } from './adopted-process.ts';
 import { readCrashReason } from './log-file.ts';
@@ -35,6 +35,7 @@ export interface ChildExit {
   readonly log: string;
   /** The number of exits since the process was last stable, including this one. */
   readonly exitsInARow: number;
+  readonly hasUnsupportedFormat?: true;
   /** Undefined after a fatal exit code, which a restart would only repeat. */
   readonly restartInMs?: number;
 }
@@ -172,6 +173,7 @@ export class Child {
       status,
       log,
       exitsInARow: this.exitsInARow,
+      ...(code === EXIT_UNSUPPORTED_FORMAT && { hasUnsupportedFormat: true }),
       ...(reason !== undefined && { reason }),
       ...(this.lifecycle.matches('backingOff') && { restartInMs: this.backoffMs }),
     });

@@ -46,11 +46,11 @@ describe('the data directory', () => {
     ['no format', '{}', /an unknown program in format \?/],
     ['no JSON', 'xyz', /not valid JSON/],
     ['a cluster without an id', '{"format":3,"version":"0.1.0"}', /clusterId.*move .* away/],
-  ])('rejects data with %s, and names the remedy', (_what, content, message) => {
+  ])('rejects data with %s, and names the remedy', (what, content, message) => {
     writeFileSync(join(path, 'cluster.json'), content);
     expect(() => new DataDirectory(path).openCluster(undefined)).toThrow(
       expect.objectContaining({
-        code: 'WRONG_DATA_DIRECTORY',
+        code: what.endsWith('format') ? 'UNSUPPORTED_FORMAT' : 'WRONG_DATA_DIRECTORY',
         message: expect.stringMatching(message) as string,
       }) as Error,
     );

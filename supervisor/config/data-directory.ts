@@ -278,7 +278,7 @@ export class DataDirectory {
     this.write('processes.json', record, false);
   }
 
-  /** Throws WRONG_DATA_DIRECTORY. */
+  /** Throws WRONG_DATA_DIRECTORY and UNSUPPORTED_FORMAT. */
   readCluster(): ClusterRecord | undefined {
     const content = this.read('cluster.json');
     if (content === undefined) return undefined;
@@ -288,7 +288,7 @@ export class DataDirectory {
         ? [format.data.format, `mesozoo ${format.data.version}`]
         : ['?', 'an unknown program'];
       throw new MesozooError(
-        'WRONG_DATA_DIRECTORY',
+        'UNSUPPORTED_FORMAT',
         `${this.path} was written by ${writer} in format ${existing}, but mesozoo ${version} needs format ${FORMAT}: ` +
           'run the version that wrote it, or use a new directory with --data DIR',
       );
@@ -298,11 +298,11 @@ export class DataDirectory {
       throw new MesozooError(
         'WRONG_DATA_DIRECTORY',
         `${this.resolve('cluster.json')} is invalid (${record.error.issues[0]?.path.join('.')}: ` +
-          `${record.error.issues[0]?.message}): move ${this.path} away to start a new cluster`,
+          `${record.error.issues[0]?.message}): repair it, or move ${this.path} away and restore a backup`,
       );
     if (isOlderRelease(version, record.data.version))
       throw new MesozooError(
-        'WRONG_DATA_DIRECTORY',
+        'UNSUPPORTED_FORMAT',
         `${this.path} has the cluster version ${record.data.version}, but this is mesozoo ${version}: run that version or a later one`,
       );
     return record.data;
@@ -334,7 +334,7 @@ export class DataDirectory {
     } catch (cause) {
       throw new MesozooError(
         'WRONG_DATA_DIRECTORY',
-        `${this.resolve(name)} is not valid JSON (${(cause as Error).message}): move ${this.path} away to start a new cluster`,
+        `${this.resolve(name)} is not valid JSON (${(cause as Error).message}): repair it, or move ${this.path} away and restore a backup`,
         { cause },
       );
     }
