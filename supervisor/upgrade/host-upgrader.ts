@@ -32,6 +32,7 @@ import { readVersion, stageRelease } from '../install/releases.ts';
 import type { TreeSession } from '../nats/tree-session.ts';
 import { endTrial, fallBack, type Handover, handOver } from './handover.ts';
 import { isLeader, replaceChildren, runsOtherRelease, serverKinds } from './replace-children.ts';
+import { removeUnusedReleases } from './unused-releases.ts';
 
 /** The outcome of the last restart. It keeps a host from repeating one that has killed it. */
 const OUTCOME_FILE = 'restart.json';
@@ -140,6 +141,9 @@ export class HostUpgrader {
       case 'finalize':
         data.write('cluster.json', { ...data.readCluster(), version: action.release.version });
         rmSync(getReleasePath(data, 'previous'), { force: true });
+        await removeUnusedReleases(data).catch((cause: Error) =>
+          this.deps.reporter.error(`cannot delete old releases (${cause.message})`),
+        );
     }
   }
 

@@ -24,6 +24,7 @@ import { connectOperator } from '../nats/connect.ts';
 
 const POLL_MS = 200;
 const QUERY_MS = 2_000;
+const FIRST_REPORT_MS = 5_000;
 const REPORT_WAIT_AFTER_MS = 15_000;
 /** Bounds the concurrent downloads, and the conflicts between reports. */
 const HOSTS_PER_ORDER_MAX = 8;
@@ -116,6 +117,15 @@ export class Rollout {
         return { key, name: host.name, isTrusted: host.isTrusted, ...rollout?.reports[key] };
       })
       .sort((a, b) => rank(a) - rank(b));
+  }
+
+  /** Hosts report only once the record exists. Creating it takes over from no command. */
+  async requestFirstReports(): Promise<void> {
+    if ((await this.store.read()).rollout !== undefined) return;
+    await this.store.update((old) => ({ ...old, rollout: old.rollout ?? rolloutSchema.parse({}) }));
+    const findSilent = async () => (await this.listHosts()).find(({ version }) => !version)?.name;
+    // A host that is away is listed without a version.
+    await this.waitUntil(findSilent, FIRST_REPORT_MS).catch(() => undefined);
   }
 
   /** Like `listHosts`, with new reports. A host first completes any order that it has begun. */

@@ -1,4 +1,7 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -11,6 +14,7 @@ import { sendRotationEvent } from '../hosts/rotation/progress.ts';
 import { CLI_FILE } from '../install/release-links.ts';
 import { assertRoom, stageRelease } from '../install/releases.ts';
 import { Rollout } from './rollout.ts';
+import { removeUnusedReleases } from './unused-releases.ts';
 import { finalizeUpgrade, rollBackUpgrade } from './upgrade.ts';
 
 const target = { version: '2.0.0', digest: '0'.repeat(64) };
@@ -112,6 +116,21 @@ function createData(): DataDirectory {
   onTestFinished(() => rmSync(data.path, { recursive: true }));
   return data;
 }
+
+test('only the releases that no link and no process names are deleted', async () => {
+  const data = createData();
+  const [unused, ...used] = Array.from({ length: 4 }, () => randomBytes(32).toString('hex'));
+  const locate = (name?: string) => data.resolve(`releases/${name}`);
+  for (const name of [unused, `${unused}.partial-a1B2c3`, 'notes', ...used])
+    mkdirSync(locate(`${name}/cli`), { recursive: true });
+  const [linked, inArguments, inPath] = used.map(locate);
+  symlinkSync(linked!, locate('current'));
+  const child = spawn('/bin/sh', ['-c', 'echo; read _', inArguments!], { env: { PATH: inPath } });
+  onTestFinished(() => void child.kill());
+  await once(child.stdout, 'data');
+  await removeUnusedReleases(data);
+  expect(readdirSync(locate('')).sort()).toEqual([...used, 'current', 'notes'].sort());
+});
 
 test('a download with another digest is not unpacked', async () => {
   const data = createData();

@@ -81,6 +81,7 @@ Examples:
 }
 
 async function formatStatus(rollout: Rollout, { json }: Options): Promise<string> {
+  await rollout.requestFirstReports();
   const record = await rollout.read();
   const { state, target, clusterVersion = rollout.data.readCluster()!.version } = record;
   const hosts = (await rollout.listHosts()).map(({ name, version, error }) => ({
