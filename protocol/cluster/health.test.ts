@@ -54,6 +54,9 @@ test('warnings and unreachable agents degrade the cluster, unless the agent was 
   const health = assessHealth({ coords: all, hasQuorum: true, state: { agents, warnings: ['w'] } });
   expect(health).toMatchObject({
     status: 'degraded',
-    problems: [{ message: '1 agent is unreachable, on a: see "mesozoo agent"' }, { message: 'w' }],
+    problems: [
+      { message: '1 agent is unreachable, on a: see "mesozoo agent ls"' },
+      { message: 'w' },
+    ],
   });
 });

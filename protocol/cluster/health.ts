@@ -70,7 +70,7 @@ export function assessHealth({ coords, hasQuorum, state }: HealthInput): Health 
     problems.push({
       status: 'degraded',
       code: 'AGENT_UNREACHABLE',
-      message: `${lost.length} ${lost.length === 1 ? 'agent is' : 'agents are'} unreachable, on ${hosts.join(', ')}: see "mesozoo agent"`,
+      message: `${lost.length} ${lost.length === 1 ? 'agent is' : 'agents are'} unreachable, on ${hosts.join(', ')}: see "mesozoo agent ls"`,
     });
   }
   for (const message of state?.warnings ?? [])
