@@ -2,11 +2,25 @@
  * The shapes of the masters' records, as far as recovery depends on them. They set no limits: a
  * record that fails is skipped, which must not happen to one that any release has written.
  */
-import { anyNumber, anyText, check, list, optional, record, tuple } from '../core/checks.ts';
+import {
+  anyNumber,
+  anyText,
+  check,
+  integer,
+  list,
+  optional,
+  record,
+  refine,
+  tuple,
+} from '../core/checks.ts';
 
 const anyRecord = record({});
 const anyList = check<readonly unknown[]>(Array.isArray);
-const resources = record({ ports: list(tuple(anyNumber, anyNumber)) });
+const port = refine(integer(), (value) => value <= 65_535);
+const time = refine(anyNumber, (value) => !Number.isNaN(new Date(value).getTime()));
+const resources = record({ ports: list(tuple(port, port)) });
+const probe = optional(record({ port: check((value) => value !== null) }));
+const taskCheck = optional(record({ tcp: probe, http: probe }));
 
 export const storedRequest = record({
   name: anyText,
@@ -18,23 +32,35 @@ export const storedRequest = record({
   constraints: anyList,
   idempotencyKey: optional(anyText),
   array: optional(anyRecord),
+  healthCheck: taskCheck,
+  readinessCheck: taskCheck,
 });
 
 export const storedTask = record({
-  order: anyNumber,
+  order: integer(),
   submittedAtMs: anyNumber,
   request: optional(storedRequest),
-  element: optional(record({ array: anyText, position: anyNumber })),
+  element: optional(record({ array: anyText, position: integer() })),
 });
 
 export const storedTaskState = record({
-  attempt: optional(record({ attemptId: anyText, resources })),
+  attempts: integer(),
+  attempt: optional(
+    record({
+      attemptId: anyText,
+      agentId: anyText,
+      resources,
+      stagedAtMs: anyNumber,
+      endedAtMs: optional(anyNumber),
+    }),
+  ),
   history: list(anyRecord),
   task: optional(storedTask),
 });
 
 export const storedLaunch = record({
-  info: record({ resources: list(anyRecord) }),
+  info: record({ task_id: record({ value: anyText }), resources: list(anyRecord) }),
+  stagedAtMs: anyNumber,
   role: anyText,
   resources,
   pending: list(anyRecord),
@@ -54,4 +80,8 @@ export const storedSchedule = record({
   submission: scheduledTask,
   others: optional(list(scheduledTask)),
 });
-export const storedProgress = record({ runs: anyNumber, lastRun: optional(anyRecord) });
+export const storedProgress = record({
+  runs: anyNumber,
+  nextAtMs: optional(time),
+  lastRun: optional(anyRecord),
+});

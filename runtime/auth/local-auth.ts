@@ -65,6 +65,7 @@ export async function proveAccount(
     send(socket, {});
     const { login, error } = ((await nextMessage()) ?? {}) as { login?: Login; error?: ErrorBody };
     if (error !== undefined) throw MesozooError.fromBody(error);
+    if (typeof login?.user !== 'string' || typeof login.password !== 'string') return undefined;
     // Any account can bind the socket if the cluster has not. Accepting an attacker's login would
     // make the attacker the owner of this client's tasks and secrets.
     const loginOwner = getLoginOwner(login);

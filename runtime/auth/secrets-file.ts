@@ -2,9 +2,20 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { type Keyring, readKeyring } from '../../protocol/auth/keyring.ts';
+import { anyText, list, parseChecked, record, refine } from '../../protocol/core/checks.ts';
 
 /** No process uses an older reading, so the supervisor needs no acknowledgement of a change. */
 export const SECRETS_CACHE_MS = 100;
+
+const generations = refine(list(anyText), ({ length }) => length > 0);
+const fileWithKeyring = record({
+  keyring: record({
+    current: anyText,
+    accepted: generations,
+    known: generations,
+    passwords: generations,
+  }),
+});
 
 /**
  * Follows the keyring in `secrets.json`, or in the `host.json` of an agent-only host. `secret`
@@ -17,7 +28,7 @@ export function followKeyring(path: string | undefined, secret: string): () => K
     if (path === undefined || performance.now() < validUntilMs) return keyring;
     validUntilMs = performance.now() + SECRETS_CACHE_MS;
     try {
-      keyring = JSON.parse(readFileSync(path, 'utf8')).keyring ?? keyring;
+      keyring = parseChecked(readFileSync(path, 'utf8'), fileWithKeyring)?.keyring ?? keyring;
     } catch {
       // A lost or damaged file must not stop a running cluster. `mesozoo doctor` reports it.
     }

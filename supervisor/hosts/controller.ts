@@ -13,7 +13,7 @@ import type { CoordClient } from '../../actors/client/contract.ts';
 import type { HostReplies, HostRequest } from '../../protocol/cluster/host-api.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { limits } from '../../protocol/core/limits.ts';
-import { CONFIG_PATH, treePaths } from '../../protocol/znodes/paths.ts';
+import { CONFIG_PATH } from '../../protocol/znodes/paths.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
 import { findLocalIp } from '../../runtime/net/local-address.ts';
 import { encodePublicKey } from '../../runtime/net/tls/host-key.ts';
@@ -53,8 +53,8 @@ import {
 } from './registry/decommission.ts';
 import {
   createEmptyRegistry,
+  followRegistry,
   HostRegistryStore,
-  parseRegistry,
   type VersionedRegistry,
 } from './registry/store.ts';
 import { buildRotationView, removeHostAndRotate } from './rotation/progress.ts';
@@ -241,12 +241,9 @@ export class HostController {
 
   private watch(): void {
     if (this.watches.length > 0) return;
-    const { tree } = this.deps;
+    const { tree, reporter } = this.deps;
     this.watches = [
-      tree.follow('get', treePaths.hostRegistry, (answer) => {
-        if (answer.ok && answer.value.kind === 'get')
-          void this.applyRegistry(parseRegistry(answer.value.data, answer.value.version));
-      }),
+      followRegistry(tree, reporter, (registry) => void this.applyRegistry(registry)),
       tree.follow('get', CONFIG_PATH, () => this.onCoordsChanged()),
     ];
     this.refreshTimer = setInterval(() => {

@@ -2,7 +2,6 @@
 import { realpathSync, rmSync } from 'node:fs';
 import type { SecretSource } from '../../protocol/auth/keyring.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
 import { createConnection } from '../../runtime/nats/client-connection.ts';
 import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
 import { version } from '../../runtime/process/version.ts';
@@ -21,7 +20,7 @@ import {
   outcomeSchema,
   type Release,
 } from '../hosts/model/rollout.ts';
-import { HostRegistryStore, parseRegistry } from '../hosts/registry/store.ts';
+import { followRegistry, HostRegistryStore } from '../hosts/registry/store.ts';
 import {
   getReleasePath,
   ownRoot,
@@ -74,11 +73,9 @@ export class HostUpgrader {
   follow({ client, ports }: TreeSession, systemSecret: SecretSource): void {
     const connection = createConnection(ports, DEFAULT_CLUSTER, () => Promise.resolve());
     this.store = new HostRegistryStore(connection, systemSecret);
-    client.follow('get', treePaths.hostRegistry, (answer) => {
-      if (!answer.ok || answer.value.kind !== 'get') return;
-      const { rollout } = parseRegistry(answer.value.data, answer.value.version);
-      this.onOrder(getOrderId(rollout, this.deps.host.key));
-    });
+    followRegistry(client, this.deps.reporter, ({ rollout }) =>
+      this.onOrder(getOrderId(rollout, this.deps.host.key)),
+    );
   }
 
   /** Completes the predecessor's order, if any, and then accepts new ones. */

@@ -1,6 +1,7 @@
 /** What our clients read from servers behind real sockets. */
 import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
+import { mkdtempSync } from 'node:fs';
 import { createServer as createHttpServer, type RequestListener } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
 import { createServer, type Socket } from 'node:net';
@@ -20,6 +21,7 @@ import { DockerExec } from '../../runtime/agent/containers/docker/exec.ts';
 import { ensureImage } from '../../runtime/agent/containers/docker/images.ts';
 import { ContainerInventory } from '../../runtime/agent/containers/docker/inventory.ts';
 import { post, withRetries } from '../../runtime/agent/task-files/client.ts';
+import { getLoginSocketAddress, proveAccount } from '../../runtime/auth/local-auth.ts';
 import { CertificateAuthority } from '../../runtime/net/tls/authority.ts';
 import { fingerprintKey } from '../../runtime/net/tls/host-key.ts';
 import { host, listen } from '../../runtime/proxy/testing/fixture.ts';
@@ -152,6 +154,21 @@ test('the join server', async () => {
     samples: [{ isRegistered: true, tasks: 0 }, refusal],
     parse: requestWith(() => callJoinServer(server, 'agent', () => ({}))),
     runs: 8,
+  });
+});
+
+test('the login server', async () => {
+  const natsPort = await listen(createServer());
+  const server = createServer((socket) => {
+    const challenge = JSON.stringify({ directory: mkdtempSync(join(directory, 'proof-')) });
+    socket.on('error', ignore).resume().end(`${challenge}\n${reply}\n`);
+  });
+  await once(server.listen(getLoginSocketAddress(natsPort)), 'listening');
+  onTestFinished(() => void server.close());
+  await fuzzTarget({
+    samples: [{ login: { user: 'local', password: `u_${'0'.repeat(40)}` } }, refusal],
+    parse: requestWith(() => proveAccount(natsPort, { timeoutMs: 10_000 })),
+    runs: 30,
   });
 });
 

@@ -1,11 +1,17 @@
-/** The supervisor's files in the data directory. */
+/** The supervisor's files in the data directory, and its registry of hosts. */
 import { generateKeyPairSync } from 'node:crypto';
+import { Seal } from '../../actors/shared/auth/seal.ts';
+import { followKeyring } from '../../runtime/auth/secrets-file.ts';
 import { readSchedule } from '../../supervisor/backup/schedule.ts';
 import { readCrashReason } from '../../supervisor/children/log-file.ts';
 import { createClusterRecord, DataDirectory } from '../../supervisor/config/data-directory.ts';
+import { installSecret } from '../../supervisor/config/keyring.ts';
+import { buildHostStatus } from '../../supervisor/hosts/join/client.ts';
 import { loadOrCreateKey, readAgentOnlyEnv } from '../../supervisor/hosts/model/enrollment.ts';
+import { createEmptyRegistry, parseRegistry } from '../../supervisor/hosts/registry/store.ts';
 import { readCachedUsers } from '../../supervisor/logins/login-manager.ts';
 import { NatsConfiguration } from '../../supervisor/nats/configuration.ts';
+import { openServerLogins } from '../../supervisor/nats/server-logins.ts';
 import { createScratchDirectory, fuzz } from './fuzzer.ts';
 
 const { directory, write } = createScratchDirectory();
@@ -52,6 +58,14 @@ const files: Record<string, [sample: object | string, read: (path: string) => un
     },
     () => new NatsConfiguration(new ReadOnlyDirectory(directory), secrets).write(),
   ],
+  'nats/server-logins.json': [
+    { coord: login, master: login, agent: login },
+    () => openServerLogins(data, true),
+  ],
+  'reread/secrets.json': [
+    installSecret(secrets, 'id', 's_6'),
+    (path) => new Seal(followKeyring(path, 's_5')).deriveName('a'),
+  ],
   'logs/coord-1.log': [{ message: 'crashed', code: 'DISK_FULL', reason: 'full' }, readCrashReason],
 };
 
@@ -64,3 +78,12 @@ for (const [name, [sample, read]] of Object.entries(files))
       runs: 60,
     },
   });
+
+const host = { ...server, name: 'one', isTrusted: true, coords: [1], masters: 1, agents: 1 };
+fuzz({
+  'the host registry': {
+    samples: [{ ...createEmptyRegistry(), hosts: [host] }],
+    parse: (bytes) => buildHostStatus(parseRegistry(bytes, 1), server.publicKey),
+    errors: ['INTERNAL'],
+  },
+});

@@ -1,12 +1,32 @@
 /** A master recovers from a tree in which one znode is damaged, schedules, and answers queries. */
-import { expect, test } from 'vitest';
-import { parseJson } from '../../actors/client/recipes/services.ts';
+import { expect, expectTypeOf, test } from 'vitest';
+import { z } from 'zod';
+import { discover, parseJson, Registration } from '../../actors/client/recipes/services.ts';
+import { SharedConfig } from '../../actors/client/recipes/shared-config.ts';
+import { recipeWorld } from '../../actors/client/recipes/testing/recipe-world.ts';
 import { web } from '../../actors/framework/services/testing/service-cluster.ts';
+import type { Definition, Progress } from '../../actors/framework/tasks/cron/store.ts';
 import { MemoryHistory } from '../../actors/framework/tasks/history/memory-store.ts';
+import type { TaskStateNode } from '../../actors/framework/tasks/model/task-codec.ts';
+import { ArchivedTasks } from '../../actors/framework/tasks/store/archived-tasks.ts';
 import { TestFramework } from '../../actors/framework/testing/test-framework.ts';
+import type { FrameworkNode } from '../../actors/master/model/framework.ts';
+import type { LaunchNode } from '../../actors/master/model/launch.ts';
 import { SmallCluster } from '../../actors/master/testing/small-cluster.ts';
+import { Seal } from '../../actors/shared/auth/seal.ts';
+import type { Checked } from '../../protocol/core/checks.ts';
 import { InvariantError } from '../../protocol/core/errors.ts';
+import type { TaskId } from '../../protocol/core/ids.ts';
+import type * as shapes from '../../protocol/znodes/stored-records.ts';
+import { systemRandom } from '../../runtime/basics/random.ts';
 import { fuzz } from './fuzzer.ts';
+
+// A shape that is stricter than its record's type would make recovery skip valid records.
+expectTypeOf<TaskStateNode>().toExtend<Checked<typeof shapes.storedTaskState>>();
+expectTypeOf<Definition>().toExtend<Checked<typeof shapes.storedSchedule>>();
+expectTypeOf<Progress>().toExtend<Checked<typeof shapes.storedProgress>>();
+expectTypeOf<LaunchNode>().toExtend<Checked<typeof shapes.storedLaunch>>();
+expectTypeOf<FrameworkNode>().toExtend<Checked<typeof shapes.storedFramework>>();
 
 const REQUESTS: readonly (readonly [endpoint: string, request: object])[] = [
   ['user.add', { name: 'ada' }],
@@ -83,7 +103,56 @@ test('the main fields of the records are null', () => {
   recover(new Map([...tree].map(([path, data]) => [path, damage(data)])));
 });
 
+/** The history stores an ended task's state in the same form. */
+const ended = records
+  .map(([, data]) => data)
+  .filter((data) => Buffer.from(data).includes('"task":{"order"'));
+const instancePath = '/services/web/one';
+const recipes = watchWithRecipes();
+
+function watchWithRecipes() {
+  const { cluster, open, write } = recipeWorld();
+  const program = open('reader');
+  const readers = new Set<string>();
+  new Registration(program, 'web', { id: 'one' });
+  discover(program.client, 'web', () => readers.add('discovery'));
+  const onRead = () => readers.add('configuration');
+  new SharedConfig(program, instancePath, z.object({ id: z.string() })).watch({
+    changed: onRead,
+    invalid: onRead,
+  });
+  cluster.run(1000);
+  return { cluster, write, readers };
+}
+
+const seal = new Seal('s_1');
+
 fuzz({
+  'a service instance or a shared configuration': {
+    samples: [{ id: 'one', hostname: 'h', ports: [80], address: 'h', port: 80, payload: {} }],
+    parse(bytes) {
+      recipes.write('set', { path: instancePath, data: String(bytes.subarray(0, 10_000)) });
+      recipes.cluster.run(50);
+      expect(recipes.readers).toEqual(new Set(['discovery', 'configuration']));
+      recipes.readers.clear();
+    },
+    runs: 30,
+  },
+  'a record of the task history': {
+    samples: ended,
+    parse(bytes) {
+      const history = { get: () => ({ body: String(bytes) }) };
+      new ArchivedTasks(history as never, () => undefined).get('t1' as TaskId);
+    },
+    errors: ['NO_HISTORY'],
+  },
+  'a sealed payload or a file grant': {
+    samples: [
+      seal.seal({ variables: { A: 'b' }, files: [] }, systemRandom),
+      seal.sign({ to: 'artifacts', submission: 's', agentId: 'a', untilMs: 1 }),
+    ],
+    parse: (bytes) => [seal.unseal(String(bytes)), seal.verify(String(bytes))],
+  },
   'one record is mutated': {
     samples: records.map(([, data]) => data),
     parse(bytes, index) {

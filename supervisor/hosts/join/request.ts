@@ -53,7 +53,7 @@ export async function callJoinServer<Name extends JoinApiMethod>(
     assertKey(socket, server, address);
     socket.setTimeout(waitMs + REPLY_TIMEOUT_MS);
     const reply = await postJson(socket, name, request(socket.localAddress ?? ''));
-    if (reply.error !== undefined) throw new MesozooError(reply.error.code, reply.error.message);
+    if (reply.error !== undefined) throw MesozooError.fromBody(reply.error);
     return reply as JoinApiReplies[Name];
   } catch (cause) {
     if (cause instanceof MesozooError) throw cause;

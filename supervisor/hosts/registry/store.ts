@@ -2,6 +2,8 @@
  * Reads and writes the host registry znode, and reads the cluster's clock. Several supervisors
  * write the znode, so every update is a compare-and-set on its version.
  */
+
+import type { CoordClient } from '../../../actors/client/contract.ts';
 import { systemAcl } from '../../../actors/client/system-acl.ts';
 import { type Keyring, type SecretSource, toSystemDigest } from '../../../protocol/auth/keyring.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
@@ -12,6 +14,7 @@ import type {
   ZnodeRequestName,
 } from '../../../protocol/znodes/znode-api.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import type { Reporter } from '../../core/reporter.ts';
 import { type HostRegistry, registrySchema } from '../model/registry.ts';
 import { findOrder, type Order, type Report } from '../model/rollout.ts';
 
@@ -29,8 +32,34 @@ export const createEmptyRegistry = (): VersionedRegistry => ({
   version: -1,
 });
 
+/** Throws INTERNAL. */
 export function parseRegistry(data: Uint8Array | string, version: number): VersionedRegistry {
-  return { ...registrySchema.parse(JSON.parse(Buffer.from(data).toString())), version };
+  try {
+    return { ...registrySchema.parse(JSON.parse(Buffer.from(data).toString())), version };
+  } catch (cause) {
+    throw new MesozooError(
+      'INTERNAL',
+      `the host registry in ${treePaths.hostRegistry} is not valid: undo the last write to it, or restore a backup`,
+      { cause },
+    );
+  }
+}
+
+/** Watches the registry. An invalid one is reported, because it must not stop every supervisor. */
+export function followRegistry(
+  tree: Pick<CoordClient, 'follow'>,
+  reporter: Pick<Reporter, 'error'>,
+  onChange: (registry: VersionedRegistry) => void,
+): { stop(): void } {
+  return tree.follow('get', treePaths.hostRegistry, (answer) => {
+    if (!answer.ok || answer.value.kind !== 'get') return;
+    try {
+      onChange(parseRegistry(answer.value.data, answer.value.version));
+    } catch (error) {
+      if (!(error instanceof MesozooError)) throw error;
+      reporter.error(error.message);
+    }
+  });
 }
 
 export class HostRegistryStore {

@@ -210,8 +210,8 @@ function getTimeout(
 
 function toCheckEvent({ state, attempt }: InstanceTask, { request }: Version): InstanceEvent {
   if (state === 'TASK_UNREACHABLE') return 'AGENT_UNREACHABLE';
-  if (state !== 'TASK_RUNNING') return 'CHECKS_FAILED';
-  const { healthy = true, ready = request.readinessCheck === undefined, suspendedAtMs } = attempt!;
+  if (state !== 'TASK_RUNNING' || attempt === undefined) return 'CHECKS_FAILED';
+  const { healthy = true, ready = request.readinessCheck === undefined, suspendedAtMs } = attempt;
   return healthy && ready && suspendedAtMs === undefined ? 'CHECKS_PASSED' : 'CHECKS_FAILED';
 }
 

@@ -25,7 +25,12 @@ export const configRecord = z.object({
 export const versionRecord = z.object({
   number: z.int(),
   request: z.looseObject({ constraints: objects }).refine(storedRequest),
-  settings: z.object({ name: z.string(), config: objects, update: anyObject, shutdown: anyObject }),
+  settings: z.object({
+    name: z.string(),
+    config: objects,
+    update: z.object({ deadlineSeconds: z.number() }),
+    shutdown: anyObject,
+  }),
   digests: anyObject,
   pins: objects,
 });

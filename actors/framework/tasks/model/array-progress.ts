@@ -1,5 +1,6 @@
 /** The progress of a job array: which of its elements exist, and how they ended. */
 
+import { assert } from '../../../../protocol/core/errors.ts';
 import {
   getArrayIndices,
   IndexSet,
@@ -62,6 +63,7 @@ export class ArrayProgress {
 
   constructor({ array, held }: TaskRequest, stored?: ArrayNode) {
     this.elements = getArrayIndices(array!);
+    assert(this.elements !== undefined, 'the indices of the array are not valid');
     this.held = (stored === undefined ? held : stored.held) ?? false;
     this.artifacts = stored?.artifacts;
     this.used = stored?.used;

@@ -4,7 +4,7 @@ import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import type { HistoryStore } from '../../../ports/history-store.ts';
 import { getLastNumber, type Task } from '../model/task.ts';
-import { restoreTask, type TaskStateNode } from '../model/task-codec.ts';
+import { decodeTaskState, restoreTask, type TaskStateNode } from '../model/task-codec.ts';
 
 /**
  * Reads tasks from the history. The results are read-only copies that are not in the task store.
@@ -48,7 +48,16 @@ export class ArchivedTasks {
   private read(id: TaskId): Task | undefined {
     const record = this.history.get(id);
     if (record === undefined || !('body' in record)) return undefined;
-    const state = JSON.parse(record.body) as TaskStateNode;
+    try {
+      return this.restore(id, decodeTaskState(Buffer.from(record.body)));
+    } catch (cause) {
+      // SQLite has no checksums, so a flipped bit is noticed only here.
+      const message = `the history's record of task ${id} is damaged: check the leading master's disk`;
+      throw new MesozooError('NO_HISTORY', message, { cause });
+    }
+  }
+
+  private restore(id: TaskId, state: TaskStateNode): Task | undefined {
     const node = state.task!;
     if (node.element === undefined) return restoreTask(id, node, state, undefined);
     const array = this.getLive(node.element.array) ?? this.get(node.element.array);

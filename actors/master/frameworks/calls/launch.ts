@@ -137,8 +137,10 @@ export class LaunchHandler {
 
   private newAttemptId(framework: Framework, taskId: string): AttemptId {
     const attemptId = createAttemptId(framework, taskId, this.deps.clock.wallMs(), ++this.count);
-    if (attemptId === undefined)
-      throw new TypeError(`task id ${taskId} of a bundled framework is not a valid attempt id`);
+    assert(
+      attemptId !== undefined,
+      `task id ${taskId} of a bundled framework is not a valid attempt id`,
+    );
     return attemptId;
   }
 
