@@ -17,7 +17,8 @@ import {
 const anyRecord = record({});
 const anyList = check<readonly unknown[]>(Array.isArray);
 const port = refine(integer(), (value) => value <= 65_535);
-const time = refine(anyNumber, (value) => !Number.isNaN(new Date(value).getTime()));
+/** The range of JavaScript dates. */
+const time = refine(anyNumber, (value) => Math.abs(value) <= 8.64e15);
 const resources = record({ ports: list(tuple(port, port)) });
 const probe = optional(record({ port: check((value) => value !== null) }));
 const taskCheck = optional(record({ tcp: probe, http: probe }));
