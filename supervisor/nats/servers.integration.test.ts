@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../runtime/basics/log.ts';
 import { connectTransport } from '../../runtime/nats/nats.ts';
 import { reservePort } from '../../tests/support/nats-server.ts';
@@ -13,7 +13,7 @@ import { NatsServers } from './servers.ts';
 
 const host = '127.0.0.1';
 
-/** Starts an inner and an outer server with a route between them. */
+/** Starts the inner server, and adds an outer one with a route to it, as the first join does. */
 async function startServers() {
   const data = new DataDirectory(mkdtempSync(join(tmpdir(), 'mesozoo-nats-')));
   const [inner, outer, routePort] = [await reservePort(), await reservePort(), await reservePort()];
@@ -22,7 +22,6 @@ async function startServers() {
     await Promise.all(children.map((child) => child.stop(1_000)));
     rmSync(data.path, { recursive: true });
   });
-  let isRunning = false;
   const servers = new NatsServers({
     server: await ensureNatsServer(console.log),
     configuration: new NatsConfiguration(data, {
@@ -35,21 +34,22 @@ async function startServers() {
     port: inner,
     name: 'test',
     stopGraceMs: 1_000,
-    isRunning: () => isRunning,
+    isRunning: () => true,
     addChild: (name, command) => {
       const spec = { name, command, env: {}, log: data.resolve(`${name}.log`) };
       children.push(new Child(spec, { onChange: () => undefined, onExit: () => undefined }));
       return children.at(-1)!;
     },
   });
+  children[0]!.start();
+  const signal = vi.spyOn(children[0]!, 'signal');
   const cluster = { name: 'test', host, port: routePort };
   const routed = { ...cluster, port: await reservePort(), routes: [`nats://${host}:${routePort}`] };
   await servers.configure('routes', {
     settings: { cluster },
     outer: { settings: { server_name: 'outer', host, port: outer, cluster: routed } },
   });
-  for (const child of children) child.start();
-  isRunning = true;
+  expect(signal, 'a reload while the clients reconnect').not.toHaveBeenCalledWith('SIGHUP');
   return { servers, inner, outer, listProcesses: () => children.map(({ identity }) => identity) };
 }
 

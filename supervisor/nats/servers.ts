@@ -77,9 +77,13 @@ export class NatsServers {
     configuration.write();
     this.appliedRevision = configuration.revision;
     if (!isRunning()) return void this.addOuter();
-    if (configuration.outer !== undefined && !this.innerHasRoutes) await this.restart(this.inner);
-    if (isRunning()) this.addOuter()?.start();
-    await this.reloadAll();
+    const needsRestart = configuration.outer !== undefined && !this.innerHasRoutes;
+    if (needsRestart) await this.restart(this.inner);
+    const added = isRunning() ? this.addOuter() : undefined;
+    added?.start();
+    // nats-server 2.9 may hide a subscription from its routes if it arrives during a reload, and
+    // all clients subscribe just after a start.
+    await this.reloadAll([needsRestart ? this.inner : undefined, added]);
   }
 
   /**
@@ -102,7 +106,12 @@ export class NatsServers {
     }
   }
 
-  private async reloadAll(): Promise<void> {
+  /** Servers that have just `started` have read the files, and are only waited for. */
+  private async reloadAll(started: readonly (Child | undefined)[] = []): Promise<void> {
+    const reload = async (child: Child | undefined, port: number, host?: string) => {
+      await waitUntilListening(child, port, host);
+      if (!started.includes(child)) child?.signal('SIGHUP');
+    };
     const { outer } = this.deps.configuration;
     await reload(this.inner, this.deps.port);
     if (outer !== undefined) await reload(this.outer, outer.port, outer.host);
@@ -122,12 +131,15 @@ export class NatsServers {
   }
 }
 
-/** Waits until the server listens, because an earlier SIGHUP would terminate it. */
-async function reload(child: Child | undefined, port: number, host?: string): Promise<void> {
+/** An earlier SIGHUP would terminate the server. */
+async function waitUntilListening(
+  child: Child | undefined,
+  port: number,
+  host?: string,
+): Promise<void> {
   const deadlineMs = performance.now() + START_MS;
   while (child?.identity !== undefined && performance.now() < deadlineMs) {
     if (await acceptsConnections(port, host)) break;
     await pause(POLL_MS);
   }
-  child?.signal('SIGHUP');
 }
