@@ -4,6 +4,8 @@ import { LongestFirstSequencer } from './tests/support/sequencer.ts';
 const exclude = ['**/node_modules/**', '.mesozoo/**'];
 const slow = '**/*.slow.test.ts';
 const integration = '**/*.integration.test.ts';
+const system = '**/*.system.test.ts';
+const guest = '**/*.guest.test.ts';
 const workload = '**/*.workload.test.ts';
 /**
  * Node imports the files itself, which takes a fifth less cpu time than Vite's module runner. A
@@ -30,7 +32,7 @@ export default defineConfig({
         test: {
           name: 'quick',
           include: ['**/*.test.ts'],
-          exclude: [...exclude, slow, integration, workload],
+          exclude: [...exclude, slow, integration, system, guest, workload],
           // Sharing a process, and the code that V8 has compiled, more than halves the run time.
           isolate: false,
           experimental: { ...nativeImports, nodeLoader: false },
@@ -48,6 +50,20 @@ export default defineConfig({
         },
       },
       { extends: true, test: { name: 'integration', include: [integration], exclude } },
+      { extends: true, test: { name: 'system', include: [system], exclude } },
+      {
+        extends: true,
+        test: {
+          name: 'guest',
+          include: [guest],
+          exclude,
+          // The guest has one emulated cpu, and a case may boot it several times.
+          fileParallelism: false,
+          expect: { poll: { timeout: 300_000, interval: 2000 } },
+          testTimeout: 1_200_000,
+          hookTimeout: 1_800_000,
+        },
+      },
       {
         extends: true,
         test: {
