@@ -1,4 +1,6 @@
-/** `npm run bench:agent`: measures an agent's cost of starting, monitoring and recovering tasks. */
+/**
+ * `npm run bench -- agent`: measures an agent's cost of starting, monitoring and recovering tasks.
+ */
 
 import { formatCapabilities } from '../../actors/agent/model/capabilities.ts';
 import { ProcessFixture } from '../../tests/limits/process-fixture.ts';
@@ -26,7 +28,7 @@ if (
   ![rounds, tasks].every((count) => Number.isInteger(count) && count >= 1)
 ) {
   console.error(
-    `usage: npm run bench:agent -- [--rounds N] [--tasks N] [--json] [--only ${names.join('|')}]`,
+    `usage: npm run bench -- agent [--rounds N] [--tasks N] [--json] [--only ${names.join('|')}]`,
   );
   process.exit(2);
 }

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:busy -- [--burners 30] [--seconds 60] [--rounds 1]`: keeps the host busy with
+ * `npm run bench -- busy [--burners 30] [--seconds 60] [--rounds 1]`: keeps the host busy with
  * programs that only burn cpu time, and submits tasks that depend on one waiting task, each once.
  * Counts changes of leader and requests without an answer. Then, still under the load, it kills the
  * leading master and freezes the next. `MESOZOO_CPU_PRIORITY=0` shows the timeouts alone.

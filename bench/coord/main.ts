@@ -1,6 +1,6 @@
 /**
- * `npm run bench:coord -- --against zookeeper` runs the same loads, in ZooKeeper's protocol, against
- * three coords and three ZooKeeper servers. All run on this host and sync every write.
+ * `npm run bench -- coord --against zookeeper` runs the same loads, in ZooKeeper's protocol,
+ * against three coords and three ZooKeeper servers. All run on this host and sync every write.
  * `--against DIRECTORY` compares with the coords of another checkout instead.
  *
  * Both ensembles run throughout. They are warmed up, and then measured in turn, load by load, so that
@@ -42,7 +42,7 @@ const wellFormed =
   (servers ?? []).every(({ host, port }) => host !== '' && port >= 1 && port <= 65_535);
 if (!wellFormed) {
   console.error(
-    `usage: npm run bench:coord -- [--against zookeeper|DIRECTORY] [--servers host:port,…] [--rounds N] [--seconds N] [--warm-up SECONDS] [--no-failover] [--json] [--loads ${Object.keys(loads).join(',')}]`,
+    `usage: npm run bench -- coord [--against zookeeper|DIRECTORY] [--servers host:port,…] [--rounds N] [--seconds N] [--warm-up SECONDS] [--no-failover] [--json] [--loads ${Object.keys(loads).join(',')}]`,
   );
   process.exit(2);
 }

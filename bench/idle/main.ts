@@ -1,5 +1,5 @@
 /**
- * `npm run bench:idle -- [--against REVISION] [--rounds 3] [--settle-seconds 30] [--seconds 30]
+ * `npm run bench -- idle [--against REVISION] [--rounds 3] [--settle-seconds 30] [--seconds 30]
  * [--port-offset 10000]`: measures the resource use of an idle `npm start` cluster after its example
  * has run. Versions run one at a time.
  */

@@ -1,6 +1,6 @@
 /**
- * `npm run bench`: runs the general benchmarks and prints the median and range of the rounds.
- * Starts its own clusters on this host as `npm start` does, with `fdatasync` enabled.
+ * `npm run bench -- general`: runs the general benchmarks and prints the median and range of the
+ * rounds. Starts its own clusters on this host as `npm start` does, with `fdatasync` enabled.
  */
 
 import { readOptions } from '../options.ts';
@@ -36,7 +36,7 @@ const measures = {
 const unknown = values.only?.find((name) => !(name in measures));
 if (unknown !== undefined || !(rounds >= 1) || !(seconds >= 1)) {
   console.error(
-    `usage: npm run bench -- [--rounds N] [--seconds N] [--json] [--only ${Object.keys(measures).join('|')}]`,
+    `usage: npm run bench -- general [--rounds N] [--seconds N] [--json] [--only ${Object.keys(measures).join('|')}]`,
   );
   process.exit(2);
 }

@@ -1,4 +1,4 @@
-/** `npm run bench:mesos`: measures the cost of the Mesos HTTP API on real processes. */
+/** `npm run bench -- mesos`: measures the cost of the Mesos HTTP API on real processes. */
 import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
 import { measureFrameworks, measureState } from './large-master.ts';
@@ -23,7 +23,7 @@ if (
   ![rounds, tasks].every((count) => Number.isInteger(count) && count >= 1)
 ) {
   console.error(
-    `usage: npm run bench:mesos -- [--rounds N] [--tasks N] [--json] [--only ${names.join('|')}]`,
+    `usage: npm run bench -- mesos [--rounds N] [--tasks N] [--json] [--only ${names.join('|')}]`,
   );
   process.exit(2);
 }

@@ -1,8 +1,9 @@
 /**
- * `npm run bench:policies` plays a workload through the real allocator in virtual time, under each
- * policy with and without backfill, and through an independent model of EASY backfilling. The
+ * `npm run bench -- policies` plays a workload through the real allocator in virtual time, under
+ * each policy with and without backfill, and through an independent model of EASY backfilling. The
  * workload is a file in the Standard Workload Format (`--trace`), or else one generated trace per
- * seed, without and with GPUs. It prints the median and range over the seeds, and draws the medians.
+ * seed, without and with GPUs. It prints the median and range over the seeds, and draws the
+ * medians.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -139,6 +140,6 @@ function formatValues(values: readonly number[], digits: number): string {
 }
 
 function fail(message: string): never {
-  console.error(`bench:policies: ${message}`);
+  console.error(`policies: ${message}`);
   process.exit(2);
 }

@@ -1,8 +1,8 @@
 /**
- * `npm run bench:scheduler`: measures the master's cpu time at large cluster sizes, next to figures
- * published for other schedulers. Agents and frameworks are emulated, and the allocator is measured
- * once per policy. Reports the median and range of the rounds. Other load on the host inflates even
- * cpu time, because caches are shared.
+ * `npm run bench -- scheduler`: measures the master's cpu time at large cluster sizes, next to
+ * figures published for other schedulers. Agents and frameworks are emulated, and the allocator is
+ * measured once per policy. Reports the median and range of the rounds. Other load on the host
+ * inflates even cpu time, because caches are shared.
  */
 
 import { type PolicyName, policyNames } from '../../actors/master/scheduling/policies/contract.ts';
@@ -119,7 +119,7 @@ const isKnown = only.every((name) => name === 'leader' || Object.hasOwn(rows, na
 if (policies.length === 0 || !isKnown || !(rounds >= 1) || !(agents >= 1)) {
   const names = [...Object.keys(rows), 'leader'].join(',');
   console.error(
-    `usage: npm run bench:scheduler -- [--policies ${policyNames.join(',')}] [--only ${names}] [--rounds N] [--agents N]\n\n--agents: cluster size for the leader benchmark`,
+    `usage: npm run bench -- scheduler [--policies ${policyNames.join(',')}] [--only ${names}] [--rounds N] [--agents N]\n\n--agents: cluster size for the leader benchmark`,
   );
   process.exit(2);
 }

@@ -1,7 +1,7 @@
 /**
- * `npm run bench:services`: runs one service on mesozoo, and on Nomad with Traefik, through planned
- * changes and faults. The systems take turns, with a new cluster in each round. The method is in
- * docs/guides/services-and-nomad.md.
+ * `npm run bench -- services`: runs one service on mesozoo, and on Nomad with Traefik, through
+ * planned changes and faults. The systems take turns, with a new cluster in each round. The method
+ * is in docs/guides/services-and-nomad.md.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -35,7 +35,7 @@ if (
   !options.system.every((name) => Object.hasOwn(systems, name))
 ) {
   console.error(
-    `usage: npm run bench:services -- [--rounds N] [--only ${Object.keys(scenarios).join()}]`,
+    `usage: npm run bench -- services [--rounds N] [--only ${Object.keys(scenarios).join()}]`,
     `[--system ${Object.keys(systems).join('|')}]`,
   );
   process.exit(2);

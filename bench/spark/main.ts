@@ -1,6 +1,6 @@
 /**
- * `npm run bench:spark`: the same `spark-submit` on mesozoo and on Spark standalone, with executors
- * of one core. Which system goes first alternates between rounds.
+ * `npm run bench -- spark`: the same `spark-submit` on mesozoo and on Spark standalone, with
+ * executors of one core. Which system goes first alternates between rounds.
  *
  * The mixed load is a Spark application with an idle phase, and a batch array of cpu-bound
  * elements. On mesozoo they share all cores, with half guaranteed to Spark. In the static split,

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:tasks`: measures task overhead and submission latency, and compares them with
+ * `npm run bench -- tasks`: measures task overhead and submission latency, and compares them with
  * other task runners, which are fetched with apt-get and pip into a temporary directory. Runners
  * are measured one at a time. Other load on the host affects rates and latencies, but hardly cpu
  * time.
@@ -61,7 +61,7 @@ if (
   ![rounds, tasks, submissions, requests].every((count) => Number.isInteger(count) && count >= 1)
 ) {
   console.error(
-    'usage: npm run bench:tasks -- [--rounds N] [--tasks N] [--submissions N] [--json]',
+    'usage: npm run bench -- tasks [--rounds N] [--tasks N] [--submissions N] [--json]',
     '[--requests N] [--against REVISION]',
     `[--only ${names.join('|')}] [--peers none|${Object.keys(peers).join()}]`,
   );

@@ -1,4 +1,7 @@
-/** `npm run bench:web-ui`: measures the task list in headless Chromium, on a real master with 100,000 tasks. */
+/**
+ * `npm run bench -- web-ui`: measures the task list in headless Chromium, on a real master with
+ * 100,000 tasks.
+ */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
 import type { Browser, Page } from 'puppeteer-core';
@@ -16,7 +19,7 @@ const values = readOptions({
 });
 const [rounds, tasks, ended] = [Number(values.rounds), Number(values.tasks), Number(values.ended)];
 if (![rounds - 1, tasks - 1, ended, tasks - ended].every((n) => Number.isInteger(n) && n >= 0)) {
-  console.error('usage: npm run bench:web-ui -- [--rounds N] [--tasks N] [--ended N] [--json]');
+  console.error('usage: npm run bench -- web-ui [--rounds N] [--tasks N] [--ended N] [--json]');
   process.exit(2);
 }
 

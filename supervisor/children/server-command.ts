@@ -8,7 +8,7 @@ export type ServerKind = 'coord' | 'master' | 'agent';
 /**
  * A young generation that fits the CPU cache. Compared with V8's default, a coord under load uses
  * 20 % less CPU and 25 % less memory; a master uses the same CPU and 30 MB less. Keep in step with
- * docker-compose.yml and `npm run bench:scheduler`.
+ * docker-compose.yml and `npm run bench -- scheduler`.
  */
 const SMALL_YOUNG_GENERATION = ['--max-semi-space-size=8'];
 

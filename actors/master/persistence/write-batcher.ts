@@ -26,8 +26,8 @@ interface Batch {
 
 /**
  * Pipeline depth: one multi is being committed while the other is in transit. Further changes
- * accumulate into fewer, larger multis. In `npm run bench -- --only tasks` on a busy host, a depth
- * of eight gave no more throughput and a higher median latency.
+ * accumulate into fewer, larger multis. In `npm run bench -- general --only tasks` on a busy host,
+ * a depth of eight gave no more throughput and a higher median latency.
  */
 const IN_FLIGHT_MAX = 2;
 /**

@@ -1,4 +1,4 @@
-/** The loads that `bench:coord` runs against each ensemble. */
+/** The loads that `npm run bench -- coord` runs against each ensemble. */
 
 export interface Load {
   readonly title: string;

@@ -1,6 +1,6 @@
 /**
- * `npm run bench:burst`: a coord's resident memory when idle, with a burst of znodes, and when idle
- * again after they have been deleted. Each round has a new coord.
+ * `npm run bench -- burst`: a coord's resident memory when idle, with a burst of znodes, and when
+ * idle again after they have been deleted. Each round has a new coord.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

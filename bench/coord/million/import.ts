@@ -1,5 +1,5 @@
 /**
- * `npm run bench:import`: fills a standalone ZooKeeper with a million znodes. Then compares its
+ * `npm run bench -- import`: fills a standalone ZooKeeper with a million znodes. Then compares its
  * start from those files with `zk import` plus `up` for one coord, each until the first read.
  */
 import { execFile } from 'node:child_process';

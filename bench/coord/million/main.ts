@@ -1,5 +1,5 @@
 /**
- * `npm run bench:million`: runs three coords with a million znodes. Measures the create rate,
+ * `npm run bench -- million`: runs three coords with a million znodes. Measures the create rate,
  * memory use, the longest event loop pause during snapshots and catch-up, and the recovery time of
  * one member and of the ensemble after kill -9.
  */
@@ -29,7 +29,7 @@ const [znodes, sets, rounds] = [values.znodes, values.sets, values.rounds].map(N
 ];
 if (![sets, rounds].every((count) => count >= 1) || !(znodes >= ZNODES_MIN)) {
   console.error(
-    `usage: npm run bench:million -- [--znodes N] [--sets N] [--rounds N] [--json], at least ${ZNODES_MIN} znodes`,
+    `usage: npm run bench -- million [--znodes N] [--sets N] [--rounds N] [--json], at least ${ZNODES_MIN} znodes`,
   );
   process.exit(2);
 }

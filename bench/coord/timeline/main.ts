@@ -1,5 +1,5 @@
 /**
- * `npm run bench:timeline -- --out FILE.svg [--against zookeeper]`: charts sets per second over a
+ * `npm run bench -- timeline --out FILE.svg [--against zookeeper]`: charts sets per second over a
  * minute in which servers are killed and paused, and prints the longest outage.
  */
 import { writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { STEP_MS, Throughput } from './throughput.ts';
 
 const values = readOptions({ out: { type: 'string' }, against: { type: 'string' } });
 if (values.out === undefined || ![undefined, 'zookeeper'].includes(values.against)) {
-  console.error('usage: npm run bench:timeline -- --out FILE.svg [--against zookeeper]');
+  console.error('usage: npm run bench -- timeline --out FILE.svg [--against zookeeper]');
   process.exit(2);
 }
 

@@ -39,7 +39,7 @@ import type { QueueEntry, RequestGroup, RequestQueue } from './request-queue.ts'
 import { isReservedFor, ReservedPoolIndex } from './reserved-resources.ts';
 
 /**
- * Limits one turn of the master's loop to about 10 ms, as measured by `npm run bench:scheduler`.
+ * Limits one turn of the master's loop to about 10 ms, as measured by `npm run bench -- scheduler`.
  */
 export const PLACEMENTS_PER_TURN = 500;
 

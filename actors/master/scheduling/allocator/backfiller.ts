@@ -25,7 +25,7 @@ const EXAMINED_MAX = 5_000;
 const EXAMINED_PER_GROUP_MIN = 10;
 /**
  * Requests up to this long backfill shortest first, and longer ones in the policy's order. Sorting
- * all by length gains little more in `npm run bench:policies`, and costs utilisation.
+ * all by length gains little more in `npm run bench -- policies`, and costs utilisation.
  */
 const SHORT_MS = 30 * 60_000;
 /** How long the request or the agents of a suspended reservation may take to return. */

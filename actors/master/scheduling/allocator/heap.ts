@@ -1,7 +1,7 @@
 /**
  * A priority queue for mostly ordered input. Items that arrive in order are appended to a sorted array, at the cost of
  * one comparison; only the others go into a binary heap. With a plain binary heap (the package heap-js), placements in
- * `npm run bench:scheduler` took 12 to 23 % more cpu time, depending on the policy.
+ * `npm run bench -- scheduler` took 12 to 23 % more cpu time, depending on the policy.
  */
 export class Heap<Item> {
   private readonly isBefore: (a: Item, b: Item) => boolean;

@@ -3,7 +3,7 @@
  * behind others for weeks, because the user's small ones start and so use up the user's share.
  */
 
-/** In `npm run bench:policies`, a day halves the longest wait; less raises the mean slowdown. */
+/** In `npm run bench -- policies`, a day halves the longest wait; less raises the mean slowdown. */
 export const AGED_MS = 24 * 3_600_000;
 const SCAN_INTERVAL_MS = 1_000;
 

@@ -1,0 +1,72 @@
+/** The benchmarks of `npm run bench`. */
+
+export interface Benchmark {
+  readonly name: string;
+  /** The entry point, relative to this directory. */
+  readonly file: string;
+  readonly measures: string;
+  /** Added to NODE_OPTIONS. */
+  readonly nodeOptions?: string;
+}
+
+export const benchmarks: readonly Benchmark[] = [
+  {
+    name: 'general',
+    file: 'measure/main.ts',
+    measures: 'znodes and tasks over NATS, start, failover and inspection',
+  },
+  {
+    name: 'coord',
+    file: 'coord/main.ts',
+    measures: "the quorum in ZooKeeper's protocol, beside ZooKeeper",
+  },
+  {
+    name: 'timeline',
+    file: 'coord/timeline/main.ts',
+    measures: 'writes per second through failures, as a chart',
+  },
+  {
+    name: 'million',
+    file: 'coord/million/main.ts',
+    measures: 'three coords with a million znodes',
+  },
+  {
+    name: 'burst',
+    file: 'coord/million/burst.ts',
+    measures: "a coord's memory after a burst of znodes",
+  },
+  { name: 'import', file: 'coord/million/import.ts', measures: "the import of ZooKeeper's data" },
+  {
+    name: 'scheduler',
+    file: 'scheduler/main.ts',
+    measures: "the master's cpu time in large clusters",
+    // As the supervisor starts a master.
+    nodeOptions: '--max-semi-space-size=8',
+  },
+  {
+    name: 'policies',
+    file: 'policies/main.ts',
+    measures: 'waiting times and utilisation under each policy',
+  },
+  {
+    name: 'tasks',
+    file: 'tasks/main.ts',
+    measures: 'the overhead of a task, beside other schedulers',
+  },
+  {
+    name: 'agent',
+    file: 'agent/main.ts',
+    measures: "an agent's cost of starting, monitoring and recovering tasks",
+  },
+  {
+    name: 'services',
+    file: 'services/main.ts',
+    measures: 'a service through updates and failures, beside Nomad',
+  },
+  { name: 'mesos', file: 'mesos/main.ts', measures: "the cost of Mesos' HTTP API" },
+  { name: 'mpi', file: 'mpi/main.ts', measures: 'an MPI job, beside Slurm' },
+  { name: 'spark', file: 'spark/main.ts', measures: 'a Spark job, beside Spark standalone' },
+  { name: 'idle', file: 'idle/main.ts', measures: 'cpu time and memory of an idle cluster' },
+  { name: 'busy', file: 'busy/main.ts', measures: 'a cluster on an overloaded host' },
+  { name: 'web-ui', file: 'web-ui/main.ts', measures: 'the task list with 100,000 tasks' },
+];
