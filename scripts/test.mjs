@@ -20,6 +20,10 @@ const tiers = {
     await run.step('set-up: nats-server', 'node', 'supervisor/nats/ensure-nats-server.ts');
     await run.vitest('workloads', ['--project=workloads']);
   },
+  guest: async () => {
+    await run.step('set-up: nats-server', 'node', 'supervisor/nats/ensure-nats-server.ts');
+    await run.vitest('the guest with systemd', ['--project=guest']);
+  },
   all: async () => {
     // The slow tier only computes, so it takes the cpu time that the other steps leave idle.
     const quick = runQuick();
