@@ -76,7 +76,7 @@ x-agent-environment: &agent-environment
   MESOZOO_HTTP_SECRET: ${MESOZOO_CLIENT_SECRET:?generate the secrets first with "npm run secrets"}
 
 x-nats: &nats
-  image: nats:2.10-alpine
+  image: ${MESOZOO_NATS_IMAGE:-nats:2.10-alpine}
   command: [nats-server, --config, /etc/mesozoo/nats-cluster.conf]
   cpu_shares: *control-plane-shares
   restart: unless-stopped
@@ -124,7 +124,7 @@ services:
   # nothing. A coord that has lost its volume therefore finds no bootstrap record, and rejoins through the others.
   bootstrap:
     <<: *mesozoo
-    build: { context: ., dockerfile: infra/Dockerfile }
+    build: { context: ., dockerfile: infra/Dockerfile, args: [MESOZOO_NODE_IMAGE] }
     pull_policy: missing
     entrypoint: [flock, --shared, --no-fork, /data/coord-1]
     command: [node, supervisor/install/compose/bootstrap.ts, 1=/data/coord-1, 2=/data/coord-2, 3=/data/coord-3]

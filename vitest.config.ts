@@ -7,6 +7,7 @@ const integration = '**/*.integration.test.ts';
 const system = '**/*.system.test.ts';
 const guest = '**/*.guest.test.ts';
 const workload = '**/*.workload.test.ts';
+const setupFiles = ['tests/prerequisites/check-file.ts'];
 /**
  * Node imports the files itself, which takes a fifth less cpu time than Vite's module runner. A
  * module's exports can then be replaced only with `vi.mock`, which needs `nodeLoader`.
@@ -44,19 +45,20 @@ export default defineConfig({
           name: 'slow',
           include: [slow],
           exclude,
-          // `npm test` gives this tier only idle cpu time, so a test may wait for all other tiers.
+          // `test:system` gives this tier only idle cpu time, so a test may wait for all other tiers.
           testTimeout: 3_600_000,
           experimental: nativeImports,
         },
       },
       { extends: true, test: { name: 'integration', include: [integration], exclude } },
-      { extends: true, test: { name: 'system', include: [system], exclude } },
+      { extends: true, test: { name: 'system', include: [system], exclude, setupFiles } },
       {
         extends: true,
         test: {
           name: 'guest',
           include: [guest],
           exclude,
+          setupFiles,
           // The guest has one emulated cpu, and a case may boot it several times.
           fileParallelism: false,
           expect: { poll: { timeout: 300_000, interval: 2000 } },
@@ -70,6 +72,7 @@ export default defineConfig({
           name: 'workloads',
           include: [workload],
           exclude,
+          setupFiles,
           // One file can fill a small host, and its hooks install large programs such as Spark.
           fileParallelism: false,
           testTimeout: 600_000,

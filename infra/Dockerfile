@@ -1,13 +1,15 @@
 # One image for coords, masters, agents and the command line. The container's command selects one:
 #   node actors/coord/main.ts · node actors/master/main.ts · node actors/agent/main.ts · mesozoo status
 
-FROM node:24-bookworm-slim AS dependencies
+ARG MESOZOO_NODE_IMAGE=node:24-bookworm-slim
+
+FROM ${MESOZOO_NODE_IMAGE} AS dependencies
 WORKDIR /mesozoo
 COPY package.json package-lock.json ./
 COPY scripts/package.json scripts/
 RUN npm ci --omit=dev --workspaces=false --ignore-scripts --no-audit --no-fund
 
-FROM node:24-bookworm-slim
+FROM ${MESOZOO_NODE_IMAGE}
 WORKDIR /mesozoo
 ENV NODE_ENV=production \
     NODE_COMPILE_CACHE=/var/cache/mesozoo \

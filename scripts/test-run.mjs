@@ -4,12 +4,14 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { constants, cpus, setPriority, tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { compileCache, root } from '../cli/launcher/install.mjs';
+import { killLeftoverProcesses, runMarker } from './leftover-processes.mjs';
 
 const SLOWEST_FILES_SHOWN = 10;
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
 const environment = {
   ...process.env,
+  ...runMarker,
   // Tools start with "env node", so our Node comes first. Debian installs nats-server in /usr/sbin.
   PATH: `${root}/node_modules/.bin:${process.env.PATH}:/usr/local/sbin:/usr/sbin:${root}/.mesozoo/bin`,
   NODE_COMPILE_CACHE: compileCache,
@@ -23,10 +25,40 @@ export class TestRun {
   #failures = [];
   #files = [];
   #stages = [];
+  /** Says which tests were skipped, and how to run them. */
+  #skips = [];
+  #maySkip;
+
+  /** Without `maySkip`, a skipped test fails the run. */
+  constructor({ maySkip }) {
+    this.#maySkip = maySkip;
+  }
 
   /** Runs a command that counts as one test. */
   async step(title, ...command) {
     this.#totals[(await this.#spawn(title, command)) ? 'passed' : 'failed'] += 1;
+  }
+
+  /**
+   * Installs what the test files need, and returns those that can run. Each of the others counts as
+   * one skipped test. `command` is what the user has typed.
+   */
+  async installPrerequisites(files, { maySudo, command }) {
+    const path = join(this.#reports, 'prerequisites.json');
+    const options = [`--report=${path}`, ...(maySudo ? ['--install'] : [])];
+    const script = 'tests/prerequisites/main.ts';
+    await this.step('set-up: prerequisites', 'node', script, ...options, ...files);
+    if (!existsSync(path)) return [];
+    const skipped = JSON.parse(readFileSync(path, 'utf8'));
+    for (const [name, remedy] of new Map(skipped.flatMap(({ missing }) => missing))) {
+      const affected = skipped.filter(({ missing }) => new Map(missing).has(name));
+      this.#skips.push(`Skipped without ${name}: ${remedy}.`);
+      this.#skips.push(...affected.map(({ file }) => `  ${file}`));
+    }
+    if (skipped.length > 0 && process.getuid() !== 0)
+      this.#skips.push(`To install the Debian packages with sudo: ${command} -- --install`);
+    this.#totals.skipped += skipped.length;
+    return files.filter((file) => !skipped.some((each) => each.file === file));
   }
 
   /** Runs Vitest and counts its tests. With `isBackground` it gets only otherwise idle cpu time. */
@@ -40,31 +72,41 @@ export class TestRun {
     this.#totals.skipped += report.numPendingTests ?? 0;
     // A file that fails to load has no tests to count, but must fail the run.
     this.#totals.failed += Math.max(report.numFailedTests ?? 0, succeeded ? 0 : 1);
-    for (const { name, startTime, endTime, message, assertionResults } of report.testResults ??
-      []) {
+    for (const result of report.testResults ?? []) {
+      const { name, status: fileStatus, startTime, endTime, message, assertionResults } = result;
       const file = relative(root, name);
       this.#files.push({ file, seconds: (endTime - startTime) / 1000 });
       if (message) this.#failures.push(`  ${file}\n    ${message.slice(0, 500)}`);
-      for (const { status, fullName, failureMessages } of assertionResults)
+      for (const { status, fullName, failureMessages } of assertionResults) {
         if (status === 'failed')
           this.#failures.push(`  ${file}: ${fullName}\n    ${failureMessages[0]?.slice(0, 500)}`);
+        // A failed hook also skips the tests of its file. Root is the only other condition.
+        else if (status === 'skipped' && fileStatus !== 'failed')
+          this.#skips.push(`Skipped, run the command as root: ${file}: ${fullName}`);
+      }
     }
   }
 
-  /** Prints the summary, whose last line is "N passed, N failed". Returns the exit code. */
-  finish() {
+  /** Prints the summary, whose last line is "N passed, N failed". Resolves with the exit code. */
+  async finish() {
     rmSync(this.#reports, { recursive: true, force: true });
     const totals = this.#totals;
-    if (process.env.CI && totals.skipped > 0) {
+    if (!this.#maySkip && totals.skipped > 0) {
       totals.failed += 1;
-      this.#failures.push('FAILED: tests were skipped, which CI does not allow. Some need root.');
+      this.#failures.push('FAILED: tests were skipped, which this run does not allow.');
+    }
+    const leftovers = await killLeftoverProcesses();
+    if (leftovers.length > 0) {
+      totals.failed += 1;
+      this.#failures.push('FAILED: tests left these processes running. They are killed now.');
+      this.#failures.push(...leftovers.map((commandLine) => `  ${commandLine.slice(0, 300)}`));
     }
     console.log('\nSlowest test files:');
     const slowest = this.#files.sort((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_FILES_SHOWN);
     for (const { file, seconds } of slowest)
       console.log(`${seconds.toFixed(1).padStart(7)} s  ${file}`);
     this.#printStages();
-    for (const failure of this.#failures) console.log(failure);
+    for (const line of [...this.#skips, ...this.#failures]) console.log(line);
     console.log(
       `\nAll steps took ${((Date.now() - this.#startedMs) / 60_000).toFixed(1)} minutes.`,
     );

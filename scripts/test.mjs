@@ -1,124 +1,139 @@
 /**
- * `npm test` runs every tier except `workloads`; `npm run test:TIER` runs one. Installs what the
- * tier needs first, and ends with the line "N passed, N failed". Plain JavaScript, because it starts
- * on the host's Node.
+ * Runs one of the commands below, and ends with the line "N passed, N failed". CONTRIBUTING.md
+ * describes them. Plain JavaScript, because it starts on the host's Node.
  */
 import { readdirSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { join } from 'node:path';
+import { join, relative, resolve } from 'node:path';
 import { ensureInstalled, root } from '../cli/launcher/install.mjs';
 import { TestRun } from './test-run.mjs';
 
-const tiers = {
-  quick: runQuick,
-  slow: runSlow,
-  integration: async () => {
-    await installTestPrograms();
-    await runIntegration();
-  },
-  workloads: async () => {
-    await run.step('set-up: nats-server', 'node', 'supervisor/nats/ensure-nats-server.ts');
-    await run.vitest('workloads', ['--project=workloads']);
-  },
-  guest: async () => {
-    await run.step('set-up: nats-server', 'node', 'supervisor/nats/ensure-nats-server.ts');
-    await run.vitest('the guest with systemd', ['--project=guest']);
-  },
-  all: async () => {
-    // The slow tier only computes, so it takes the cpu time that the other steps leave idle.
-    const quick = runQuick();
-    await Promise.all([
-      quick.then(() => runSlow({ isBackground: true })),
-      Promise.all([quick, installTestPrograms()]).then(runIntegration),
-    ]);
-  },
-};
 /** By default Vitest leaves one core free, which is half of a small host. */
 const ALL_CORES = '--maxWorkers=100%';
 /** Tests of real processes wait much of the time, so more files run at once than there are cores. */
 const ALL_CORES_AND_ONE = `--maxWorkers=${availableParallelism() + 1}`;
 const SERIAL = '--no-file-parallelism';
-/** Suites that `runIntegration` schedules by name. */
-const SUITE_PATH = /^tests\/(chaos|limits)\//;
+const USAGE = `usage: npm test | npm run test:quick | test:integration | test:slow
+       npm run test:system | test:workloads | test:guest [-- [--install] [PATH…]]
 
-const [tier = 'all', ...extra] = process.argv.slice(2);
-if (!Object.hasOwn(tiers, tier) || extra.length > 0) {
-  console.error(
-    'usage: npm test | npm run test:quick | test:slow | test:integration | test:workloads',
-  );
-  console.error('To run single files: npx vitest run FILE…');
+--install  uses sudo to install the system packages that are missing
+PATH       selects the test files that begin with it
+
+To run single files of any tier: npx vitest run FILE…`;
+
+/** These need nothing but Node and Perl, and must not skip a test. */
+const selfContained = {
+  default: async () => {
+    await Promise.all([runStaticChecks(), prepareServers()]);
+    await runQuickTests();
+    await runIntegrationTests();
+  },
+  quick: async () => {
+    await runStaticChecks();
+    await runQuickTests();
+  },
+  integration: async () => {
+    await prepareServers();
+    await runIntegrationTests();
+  },
+  slow: () => runSlowTests(),
+};
+/** These need the programs of tests/prerequisites/table.ts. */
+const withPrerequisites = {
+  system: async () => {
+    // The slow tier only computes, so it takes the cpu time that the other steps leave idle.
+    await Promise.all([paths.length === 0 && runSlowTests(true), runSystemTests()]);
+  },
+  workloads: async () => runFiles('workloads', 'workloads', await selectRunnableFiles('workload')),
+  guest: async () => runFiles('the systemd guest', 'guest', await selectRunnableFiles('guest')),
+};
+
+const [name = 'default', ...args] = process.argv.slice(2);
+const paths = args
+  .filter((each) => each !== '--install')
+  .map((path) => relative(root, resolve(path)));
+const maySkip = Object.hasOwn(withPrerequisites, name);
+const isValid = maySkip
+  ? !paths.some((path) => path.startsWith('-'))
+  : Object.hasOwn(selfContained, name) && args.length === 0;
+if (!isValid) {
+  console.error(USAGE);
   process.exit(2);
 }
 await ensureInstalled({ dev: true });
-const run = new TestRun();
-await tiers[tier]();
-process.exit(run.finish());
+const run = new TestRun({ maySkip: maySkip && !process.env.CI });
+await { ...selfContained, ...withPrerequisites }[name]();
+process.exit(await run.finish());
 
-/** Needs neither root nor a download. */
-async function runQuick() {
+async function runStaticChecks() {
   await Promise.all([
     run.step('types', 'tsc', '--noEmit', '--checkers', '1'),
     run
       .step('types of the web UI', 'tsc', '--noEmit', '--checkers', '1', '-p', 'web')
       .then(() => run.step('lint and format', 'biome', 'check', '.')),
   ]);
-  await run.vitest('quick tests', ['--project=quick', ALL_CORES]);
 }
 
-function runSlow(options) {
-  return run.vitest('simulation and Paxos', ['--project=slow', ALL_CORES], options);
+async function prepareServers() {
+  await run.step('set-up: nats-server', 'node', 'supervisor/nats/ensure-nats-server.ts');
+  // Also a check: a program that cannot be bundled would silently run from its sources.
+  await run.step('bundles', 'node', 'scripts/bundle-main.mjs', 'node_modules/.cache/mesozoo');
 }
 
-/** Ends before the integration tests start, because its disk writes would stall their clusters. */
-async function installTestPrograms() {
-  const install = (title, ...script) => run.step(`set-up: ${title}`, 'node', ...script);
-  // apt-get runs only once at a time.
-  const installDebianPackages = async () => {
-    await install('nats-server', 'supervisor/nats/ensure-nats-server.ts');
-    await install('browser', 'tests/support/ensure-browser.ts');
-    await install('ZooKeeper clients', 'tests/zookeeper/support/ensure-third-party-clients.ts');
-    await install('discovery clients', 'tests/services/discovery/programs.ts');
-    await install('archivers', 'tests/support/ensure-archivers.ts');
-    await install('a kernel with cgroups v2', 'tests/limits/kernel.ts');
-    await install('MPICH', 'tests/workloads/mpi/ensure-mpi.ts');
-    await install('Spark', 'tests/workloads/spark/ensure-spark.ts');
-    await install('dig', 'tests/services/ensure-dig.ts');
-    await install('network tools', 'tests/hosts/programs.ts');
-    await install('container images', 'tests/chaos/compose/ensure-images.ts');
-  };
-  // The second build reuses the standard library that the first has compiled.
-  const buildGoPrograms = async () => {
-    await install('the latest nats-server', 'tests/hosts/latest-nats.ts');
-    await install('Mesos clients', 'tests/mesos/clients/ensure-clients.ts');
-  };
-  const installOthers = async () => {
-    // Also a check: a program that cannot be bundled would silently run from its sources.
-    await install('bundles', 'scripts/bundle-main.mjs', 'node_modules/.cache/mesozoo');
-    await install('Slurm clients', 'tests/cluster/slurm/ensure-python-tools.ts');
-  };
-  await Promise.all([installDebianPackages(), buildGoPrograms(), installOthers()]);
-  // Last, because `npm pack` has a time limit.
-  await install('npm pack', 'tests/support/ensure-package.ts');
+function runQuickTests() {
+  return run.vitest('unit tests and short simulations', ['--project=quick', ALL_CORES]);
 }
 
-async function runIntegration() {
-  const project = '--project=integration';
-  const runSuite = (name) => run.vitest(`tests/${name}`, [project, `tests/${name}/`, SERIAL]);
+function runIntegrationTests() {
+  return run.vitest('real processes', ['--project=integration', ALL_CORES_AND_ONE]);
+}
+
+function runSlowTests(isBackground = false) {
+  return run.vitest('simulation and Paxos', ['--project=slow', ALL_CORES], { isBackground });
+}
+
+async function runSystemTests() {
+  const files = await selectRunnableFiles('system');
+  const [chaos, limits] = ['tests/chaos/', 'tests/limits/'].map((directory) =>
+    files.filter((file) => file.startsWith(directory)),
+  );
+  const others = files.filter((file) => !chaos.includes(file) && !limits.includes(file));
   // The kernel gives all containers together the cpu share of one server process, so another test's
   // cluster would starve them.
-  await runSuite('chaos');
-  // Vitest's --exclude does not apply to projects, so the remaining files are listed.
-  const others = listIntegrationTests().filter((path) => !SUITE_PATH.test(path));
-  await run.vitest('clusters, clients and components', [project, ALL_CORES_AND_ONE, ...others]);
+  await runFiles('tests/chaos', 'system', chaos, SERIAL);
+  await runFiles('clusters, clients and components', 'system', others, ALL_CORES_AND_ONE);
   // These measure cpu limits, so nothing of equal priority runs beside them.
-  await runSuite('limits');
+  await runFiles('tests/limits', 'system', limits, SERIAL);
 }
 
-function listIntegrationTests() {
+async function runFiles(title, project, files, ...options) {
+  // Without a file, Vitest would run the whole project.
+  if (files.length > 0) await run.vitest(title, [`--project=${project}`, ...options, ...files]);
+}
+
+/**
+ * Installs what the selected `*.SUFFIX.test.ts` need, and returns those that can run. It ends before
+ * any of them starts, because its disk writes would stall their clusters.
+ */
+async function selectRunnableFiles(suffix) {
+  const files = listFiles()
+    .filter((file) => file.endsWith(`.${suffix}.test.ts`))
+    .filter((file) => paths.length === 0 || paths.some((path) => file.startsWith(path)));
+  if (files.length === 0) {
+    console.error(`No *.${suffix}.test.ts begins with ${paths.join(' or ')}.\n\n${USAGE}`);
+    process.exit(2);
+  }
+  await prepareServers();
+  return run.installPrerequisites(files, {
+    maySudo: args.includes('--install'),
+    command: `npm run test:${name}`,
+  });
+}
+
+function listFiles() {
   return readdirSync(root, { withFileTypes: true })
     .filter((entry) => entry.isDirectory() && !/^(\.|node_modules$)/.test(entry.name))
     .flatMap(({ name }) =>
       readdirSync(join(root, name), { recursive: true }).map((path) => `${name}/${path}`),
-    )
-    .filter((path) => path.endsWith('.integration.test.ts'));
+    );
 }

@@ -6,13 +6,14 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { createTask, RESOURCES, TestAgent } from '../../tests/executors/agent.ts';
 import { IMAGE, TestEngine } from '../../tests/executors/engine.ts';
-import { ensurePrograms } from '../../tests/executors/programs.ts';
+import { requirePrerequisites } from '../../tests/prerequisites/install.ts';
 import type { Figure } from '../report.ts';
 
 const STARTS_MAX = 20;
 
 export async function measureContainers(rounds: number, tasks: number): Promise<Figure[]> {
-  if ((await ensurePrograms()) !== undefined) return [];
+  if (process.getuid?.() !== 0) return [];
+  await requirePrerequisites('Docker');
   const starts = Math.min(tasks, STARTS_MAX);
   const engine = await TestEngine.open();
   const data = join(engine.directory, 'agent');

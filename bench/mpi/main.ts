@@ -10,8 +10,9 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { commandsDirectory } from '../../cli/slurm/command.ts';
 import { startCluster } from '../../tests/cluster/harness.ts';
+import { requirePrerequisites } from '../../tests/prerequisites/install.ts';
 import { startRealSlurm } from '../../tests/support/slurm/real-slurm.ts';
-import { ALLREDUCE_SOURCE, ensureMpich } from '../../tests/workloads/mpi/ensure-mpi.ts';
+import { ALLREDUCE_SOURCE } from '../../tests/workloads/mpi/libraries.ts';
 import { median } from '../load/histogram.ts';
 import { readOptions } from '../options.ts';
 import { printFigures } from '../report.ts';
@@ -44,7 +45,7 @@ async function timeJob(cwd: string, env: NodeJS.ProcessEnv) {
   return { result, exit: performance.now() - startMs };
 }
 
-await ensureMpich();
+await requirePrerequisites('MPICH');
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-mpi-'));
 const running: { stop(): Promise<unknown> }[] = [];
 try {

@@ -8,9 +8,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { which } from '../../supervisor/core/programs.ts';
 import { registerInterruptCleanup } from '../../tests/cluster/interrupt-cleanup.ts';
-import { installPackages } from '../../tests/support/packages.ts';
+import { requirePrerequisites } from '../../tests/prerequisites/install.ts';
 import { median } from '../load/histogram.ts';
 import { readOptions } from '../options.ts';
 import { formatMedianAndRange, printTable } from '../report.ts';
@@ -41,8 +40,7 @@ if (
   process.exit(2);
 }
 
-await ensureProgram('go', 'golang-go');
-if (only.includes('proxy')) await ensureProgram('wrk', 'wrk');
+await requirePrerequisites('load generators');
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-bench-'));
 const removeDirectory = registerInterruptCleanup(async () =>
   rmSync(directory, { recursive: true }),
@@ -65,13 +63,6 @@ try {
 }
 printResults();
 process.exit();
-
-async function ensureProgram(program: string, debianPackage: string): Promise<void> {
-  const isInstalled = () => which(program) !== undefined;
-  if (isInstalled() || (await installPackages([debianPackage], isInstalled, console.error))) return;
-  console.error(`${program} is not on PATH: install the package ${debianPackage}`);
-  process.exit(1);
-}
 
 async function runRound(system: System): Promise<void> {
   const contender = await systems[system](backendPath);

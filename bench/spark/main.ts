@@ -12,7 +12,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ensureJar } from '../../cli/spark/jar.ts';
 import { startCluster } from '../../tests/cluster/harness.ts';
-import { ensureSpark, SPARK_4 } from '../../tests/workloads/spark/ensure-spark.ts';
+import { requirePrerequisites } from '../../tests/prerequisites/install.ts';
+import { ensureSpark, SPARK_4 } from '../../tests/workloads/spark/distribution.ts';
 import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
 import { startStandalone } from './standalone.ts';
@@ -27,6 +28,7 @@ const options = readOptions({
   elements: { type: 'string', default: `${50 * half}` },
   json: { type: 'boolean', default: false },
 });
+await requirePrerequisites('Spark');
 const env = { ...process.env, ...(await ensureSpark(options.spark)), SPARK_LOCAL_IP: '127.0.0.1' };
 const jar = await ensureJar({ env, stderr: process.stderr });
 /** An element of the array computes for one second of cpu time. */

@@ -1,5 +1,5 @@
 /**
- * The NATS permissions of a joined host's agent (decision 50). tests/cluster/hostile-agent.integration.test.ts
+ * The NATS permissions of a joined host's agent (decision 50). tests/cluster/hostile-agent.system.test.ts
  * checks that everything else is denied.
  */
 import { ANY_HOST, createSubjects, hostInboxPrefix } from './subjects.ts';

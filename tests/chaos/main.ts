@@ -6,7 +6,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { ensureContainers } from './compose/availability.ts';
+import { openDocker } from '../prerequisites/docker.ts';
+import { requirePrerequisites } from '../prerequisites/install.ts';
 import { ContainerCluster, chaosDirectory } from './compose/cluster.ts';
 import { faults, readFaults } from './faults/table.ts';
 import { measureFigures } from './figures.ts';
@@ -22,11 +23,9 @@ Without --minutes each fault runs once. The faults:
 ${faults.map(({ name, description }) => `  ${name.padEnd(24)}${description}`).join('\n')}`;
 
 const options = readOptions();
-const { missing } = ensureContainers();
-if (missing !== undefined) {
-  console.error(`Cannot run containers on this host: ${missing}.`);
-  process.exit(69);
-}
+await requirePrerequisites('root', 'Docker', 'Docker Compose');
+// An engine that this starts exits with this process.
+await openDocker();
 if (options.figures) process.exit(await measureFigures(options.rounds));
 
 console.log(`seed ${options.seed}`);

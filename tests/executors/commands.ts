@@ -1,6 +1,6 @@
 /**
  * Tests of the process, sandbox and container executors without a cluster, beyond those in
- * conformance.integration.test.ts.
+ * conformance.system.test.ts.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';

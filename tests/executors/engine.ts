@@ -12,7 +12,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { Engine } from '../../runtime/agent/containers/docker/engine.ts';
 import { which } from '../../supervisor/core/programs.ts';
-import { BUSYBOX } from './programs.ts';
+import { BUSYBOX } from '../prerequisites/docker.ts';
 
 export const IMAGE = 'busybox:test';
 const run = promisify(execFile);

@@ -7,11 +7,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { readCertificate } from '../../runtime/net/tls/renewal.ts';
 import { DataDirectory } from '../../supervisor/config/data-directory.ts';
-import { which } from '../../supervisor/core/programs.ts';
-import { ensureBrowser } from '../support/browser.ts';
-import { installPackages } from '../support/packages.ts';
+import { ensureLatestNats } from './latest-nats.ts';
+import { natsPrograms } from './nats-programs.ts';
 import { type Host, Network } from './network.ts';
-import { ensurePrograms, natsPrograms } from './programs.ts';
 
 const DATA = '/var/lib/mesozoo';
 const CA = `${DATA}/tls/https-ca.pem`;
@@ -24,9 +22,6 @@ const readExpiryMs = (host: Host) =>
   readCertificate(host.path(`${DATA}/tls/certificate.pem`))!.validToDate.getTime();
 const listChildren = (host: Host) => new DataDirectory(host.path(DATA)).readProcesses().children;
 const waitUntil = (atMs: number) => expect.poll(Date.now, pollOptions).toBeGreaterThan(atMs + 1000);
-
-const missing = await ensurePrograms();
-if (missing !== undefined) throw new Error(`the TLS tests cannot run: ${missing}`);
 
 describe('TLS', { timeout }, () => {
   let network: Network;
@@ -52,10 +47,7 @@ describe('TLS', { timeout }, () => {
   }
 
   beforeAll(async () => {
-    const areInstalled = () => ['certutil', 'javac'].every((each) => which(each) !== undefined);
-    if (!areInstalled())
-      await installPackages(['libnss3-tools', 'default-jdk-headless'], areInstalled, console.log);
-    await ensureBrowser(console.log);
+    await ensureLatestNats();
     network = new Network(0);
     const env = { MESOZOO_CERTIFICATE_DAYS: '0.0004' };
     first = await network.add('first', { ...env, MESOZOO_HTTP_HOST: '0.0.0.0' });

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The init process of the test kernel (rootless-and-cgroup-v2.integration.test.ts). Its directory holds `node`, and
+# The init process of the test kernel (rootless-and-cgroup-v2.system.test.ts). Its directory holds `node`, and
 # run-cases.ts bundled as `cases.mjs`.
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin
 cd "$(dirname "$0")"

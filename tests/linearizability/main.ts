@@ -1,5 +1,5 @@
 /**
- * `npm run histories`: the long form of tests/cluster/linearizability.integration.test.ts. Exits with 1
+ * `npm run histories`: the long form of tests/cluster/linearizability.system.test.ts. Exits with 1
  * on a violation.
  */
 import { parseArgs } from 'node:util';

@@ -18,7 +18,9 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
-import { ensureLatestNats, latestNats } from '../hosts/latest-nats.ts';
+import { latestNats } from '../hosts/latest-nats.ts';
+import { requirePrerequisites } from '../prerequisites/install.ts';
+import { listPrerequisites } from '../prerequisites/table.ts';
 import { ensureJars } from '../zookeeper/support/maven.ts';
 import { NEWEST } from './versions.ts';
 
@@ -31,11 +33,6 @@ const SUITES =
     .split(/\s+/)
     .map((prefix) => `tests/${prefix}`);
 const NETWORK_TESTS = ['runtime/net/', 'runtime/nats/', 'runtime/proxy/', 'tests/fuzz/sockets'];
-const INSTALLERS = [
-  'tests/zookeeper/support/ensure-third-party-clients.ts',
-  'tests/services/discovery/programs.ts',
-  'tests/mesos/clients/ensure-clients.ts',
-];
 const root = resolve(import.meta.dirname, '../..');
 const cache = join(root, 'node_modules/.cache');
 
@@ -79,11 +76,11 @@ function replaceNatsClient(copy: string): void {
   writeFileSync(join(modules, 'nats/package.json'), '{"main": "index.mjs"}');
 }
 
-console.log('Installing the clients and servers …');
-const missing = await ensureLatestNats();
-if (missing !== undefined) throw new Error(missing);
-for (const script of INSTALLERS)
-  execFileSync(process.execPath, [script], { cwd: root, stdio: 'inherit' });
+const files = globSync(
+  [...SUITES, ...NETWORK_TESTS].map((prefix) => `${prefix}*`),
+  { cwd: root },
+);
+await requirePrerequisites('latest nats-server', 'Maven', ...files.flatMap(listPrerequisites));
 // The shell needs commons-cli, and TLS needs Netty. The first name keeps the server's cache apart.
 const classPath = await ensureJars(
   `org.apache.zookeeper:zookeeper-jute:${NEWEST.zooKeeper}`,
@@ -114,7 +111,7 @@ try {
     process.argv.length > 2
       ? process.argv.slice(2)
       : ['--maxWorkers=3', ...SUITES, ...NETWORK_TESTS];
-  const vitest = ['run', '--project=integration', '--project=quick', ...args];
+  const vitest = ['run', '--project=system', '--project=integration', '--project=quick', ...args];
   process.exitCode = spawnSync('vitest', vitest, options).status ?? 1;
 } finally {
   rmSync(copy, { recursive: true, force: true });

@@ -5,14 +5,14 @@ import { basename, join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseEnv } from 'node:util';
 import { connect } from 'nats';
-import { expect, onTestFinished, test } from 'vitest';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
 import type { ClusterState } from '../../protocol/cluster/cluster-api.ts';
 import { readBackup } from '../../supervisor/backup/backup-file.ts';
 import { writeSecrets } from '../../supervisor/install/compose/secrets.ts';
-import { ensureContainers } from '../chaos/compose/availability.ts';
 import { reservePublishedPorts } from '../chaos/compose/published-ports.ts';
 import { requestJson } from '../cluster/harness.ts';
 import { ConnectionEndedError, ZooKeeperClient } from '../cluster/zookeeper-client.ts';
+import { openDocker } from '../prerequisites/docker.ts';
 import { create } from '../zookeeper/wire/requests.ts';
 import { openShell } from './shell.ts';
 
@@ -22,8 +22,9 @@ const MAINTENANCE = 'docker compose run --rm maintenance';
 const RESTORE = `${MAINTENANCE} backup restore`;
 const PATIENT = { timeout: 120_000, interval: 1000 };
 
+afterAll(await openDocker());
+
 async function openProject() {
-  expect(ensureContainers()).toEqual({});
   const shell = await openShell();
   const { directory, env, run } = shell;
   const ignored = /^(node_modules|backups|tests|\.git|\.mesozoo|\.env)$/;

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import { registerInterruptCleanup } from '../cluster/interrupt-cleanup.ts';
-import { ensurePackages } from '../hosts/programs.ts';
+import { requirePrerequisites } from '../prerequisites/install.ts';
 import { SoakCluster } from './cluster.ts';
 import { faults } from './faults.ts';
 import { Journal } from './journal.ts';
@@ -43,8 +43,7 @@ if (!(options.minutes >= 0)) command.error('--minutes must be a number, at least
 if (existsSync(directory)) command.error(`--out: ${directory} exists; name a new directory`);
 // The path becomes part of shell commands.
 if (/[^\w./-]/.test(directory)) command.error('--out may contain only letters, digits and _./-');
-const missing = await ensurePackages();
-if (missing !== undefined) command.error(`Cannot create the hosts: ${missing}.`);
+await requirePrerequisites('root', 'network tools');
 
 mkdirSync(directory, { recursive: true });
 console.log(`seed ${options.seed}, results in ${directory}`);

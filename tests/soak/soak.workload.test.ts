@@ -3,13 +3,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { ensurePackages } from '../hosts/programs.ts';
 import { SoakCluster, sendSignal } from './cluster.ts';
 import { type Fault, faults } from './faults.ts';
 import { Runner } from './runner.ts';
 
 test('a soak run reports a lost znode, a repeated attempt and a crash, and nothing else (needs root)', async () => {
-  expect(await ensurePackages()).toBeUndefined();
   const cluster = new SoakCluster(mkdtempSync(join(tmpdir(), 'mesozoo-soak-')));
   onTestFinished(async () => {
     await cluster.network.close();

@@ -1,7 +1,7 @@
-/** Finds and launches a headless browser: an installed one, or else Debian's Chromium. */
+/** Finds and launches a headless browser. */
 import { existsSync } from 'node:fs';
 import puppeteer, { type Browser } from 'puppeteer-core';
-import { getRootRunner, succeeds, which } from '../../supervisor/core/programs.ts';
+import { which } from '../../supervisor/core/programs.ts';
 
 /** Chromium without its user interface, which the full browser draws even when it is headless. */
 const HEADLESS_SHELL = 'chromium-headless-shell';
@@ -21,34 +21,6 @@ export function findBrowser(): string | undefined {
   }
   return existsSync(macProgram) ? macProgram : undefined;
 }
-
-/** Returns the browser's path, or undefined if none can be installed. In CI it throws instead. */
-export async function ensureBrowser(
-  progress: (message: string) => void,
-): Promise<string | undefined> {
-  const installed = findBrowser();
-  if (installed !== undefined) return installed;
-  const apt = which('apt-get');
-  const asRoot = apt === undefined ? undefined : getRootRunner();
-  if (apt !== undefined && asRoot !== undefined) {
-    progress(`Installing Chromium (apt-get install ${HEADLESS_SHELL})`);
-    const install = () =>
-      succeeds(...asRoot(apt, ['install', '-y', '--no-install-recommends', HEADLESS_SHELL]));
-    if ((await install()) || ((await succeeds(...asRoot(apt, ['update']))) && (await install())))
-      return findBrowser();
-  }
-  if (process.env.CI)
-    throw new Error('CI is set, but there is no Chromium to test the web UI with.');
-  return undefined;
-}
-
-/**
- * The reason why browser tests are skipped on this host, if they are. They are never skipped in CI.
- */
-export const browserMissing =
-  findBrowser() !== undefined || process.env.CI
-    ? undefined
-    : 'skipped: web UI tests (Chromium is missing; install it with "sudo apt-get install chromium")';
 
 export async function launchBrowser(): Promise<Browser> {
   const executablePath = findBrowser();

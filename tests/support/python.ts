@@ -3,10 +3,10 @@
  * requirements change.
  */
 import { execFile, spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
+import { userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { installPackages } from './packages.ts';
 
 const run = promisify(execFile);
 
@@ -17,7 +17,6 @@ const run = promisify(execFile);
 export async function ensureVirtualenv(
   name: string,
   requirements: string,
-  progress: (message: string) => void,
   pythonPath?: string,
 ): Promise<string> {
   const directory = resolve(import.meta.dirname, '../../node_modules/.cache', name);
@@ -25,11 +24,8 @@ export async function ensureVirtualenv(
   const required = readFileSync(requirements, 'utf8');
   const isInstalled = existsSync(installed) && existsSync(join(bin, 'python'));
   if (isInstalled && readFileSync(installed, 'utf8') === required) return bin;
-  if ((pythonPath ?? findPython()) === undefined)
-    await installPackages(['python3-venv'], () => findPython() !== undefined, progress);
   const python = pythonPath ?? findPython();
   if (python === undefined) throw new Error('Install Python 3.11 or later with the venv module.');
-  progress(`Installing ${requirements} from PyPI into ${directory}`);
   await run(python, ['-m', 'venv', '--clear', directory]);
   const install = ['-m', 'pip', 'install', '--quiet', '--no-compile', '-r', requirements];
   await run(join(bin, 'python'), install);
@@ -37,7 +33,22 @@ export async function ensureVirtualenv(
   return bin;
 }
 
-function findPython(): string | undefined {
+/** Returns the bin directory of a virtualenv with what examples/python needs. */
+export function ensurePythonModule(): Promise<string> {
+  const requirements = resolve(import.meta.dirname, '../../examples/python/requirements.txt');
+  return ensureVirtualenv('python-module', requirements);
+}
+
+/** pymesos needs http-parser, which does not compile with Python later than 3.10. */
+export function findPython310(): string | undefined {
+  const pyenv = process.env.PYENV_ROOT ?? join(userInfo().homedir, '.pyenv');
+  return [...globSync(`${pyenv}/versions/3.10.*/bin/python`), 'python3.10'].find((python) =>
+    spawnSync(python, ['--version'], { encoding: 'utf8' }).stdout?.startsWith('Python 3.10.'),
+  );
+}
+
+/** Returns the command of Python 3.11 or later with the venv module. */
+export function findPython(): string | undefined {
   const check = 'import sys, ensurepip; sys.exit(sys.version_info < (3, 11))';
   return ['python3.11', 'python3', '/usr/bin/python3'].find(
     (python) => spawnSync(python, ['-c', check]).status === 0,

@@ -1,6 +1,6 @@
 /**
  * How far the leader trusts the agent of a joined host. Its NATS permissions are tested in
- * tests/cluster/hostile-agent.integration.test.ts.
+ * tests/cluster/hostile-agent.system.test.ts.
  */
 import { describe, expect, test } from 'vitest';
 import type { StatusUpdate } from '../../../protocol/agents/messages.ts';

@@ -1,7 +1,7 @@
-import { chmodSync, chownSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { readStartTime } from '../../../supervisor/core/process-identity.ts';
 import { DEFAULT_URL, resolveAddress } from './address.ts';
 
@@ -56,8 +56,11 @@ describe('in a directory whose cluster runs with a port offset', () => {
     expect(await urlOf()).toBe(DEFAULT_URL);
   });
 
-  test.runIf(process.getuid?.() === 0)('it is ignored if another user owns it', async () => {
-    chownSync(record(), 65534, 65534);
+  test('it is ignored if another user owns it', async () => {
+    record();
+    const otherUid = process.getuid!() + 1;
+    const getuid = vi.spyOn(process, 'getuid').mockReturnValue(otherUid);
+    onTestFinished(() => getuid.mockRestore());
     expect(await urlOf()).toBe(DEFAULT_URL);
   });
 });

@@ -3,6 +3,6 @@ import { join } from 'node:path';
 import { ensureVirtualenv } from '../../support/python.ts';
 
 /** Returns the virtualenv's bin directory. Rejects with pip's output. */
-export function ensurePythonTools(progress: (message: string) => void): Promise<string> {
-  return ensureVirtualenv('slurm-tools', join(import.meta.dirname, 'requirements.txt'), progress);
+export function ensurePythonTools(): Promise<string> {
+  return ensureVirtualenv('slurm-tools', join(import.meta.dirname, 'requirements.txt'));
 }

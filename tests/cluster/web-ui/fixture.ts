@@ -1,4 +1,4 @@
-/** The fixture that the cases of tests/cluster/web-ui.integration.test.ts share: one cluster and one browser. */
+/** The fixture that the cases of tests/cluster/web-ui.system.test.ts share: one cluster and one browser. */
 import type { ClusterPage } from '../../../web/testing/cluster-page.ts';
 import type { PageSettings } from '../../../web/testing/page.ts';
 import type { TestCluster } from '../harness.ts';

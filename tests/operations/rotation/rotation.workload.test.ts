@@ -14,7 +14,7 @@ import { JoinApiClient } from '../../../supervisor/hosts/join/client.ts';
 import { readEnrollment } from '../../../supervisor/hosts/model/enrollment.ts';
 import { getHostPorts } from '../../../supervisor/hosts/model/ports.ts';
 import { ensureLatestNats, latestNats } from '../../hosts/latest-nats.ts';
-import { ensureVirtualenv } from '../../support/python.ts';
+import { ensurePythonModule } from '../../support/python.ts';
 import { openShell } from '../shell.ts';
 import {
   expectSecrets,
@@ -39,11 +39,7 @@ async function crash(host: Shell): Promise<void> {
 /** The program's own password changes while it follows the progress. */
 async function rotateFromPython(host: Shell): Promise<void> {
   const module = join(import.meta.dirname, '../../../examples/python');
-  const bin = await ensureVirtualenv(
-    'python-module',
-    join(module, 'requirements.txt'),
-    console.log,
-  );
+  const bin = await ensurePythonModule();
   const program = `import asyncio, mesozoo
 async def main():
     async with mesozoo.connect() as cluster:
@@ -83,7 +79,7 @@ function verifiesHttps(port: number, ca: string): Promise<boolean> {
 test.each(['installed', 'latest'])(
   'a trusted host that leaves keeps nothing of use, and an absent host catches up (%s NATS)',
   async (nats) => {
-    if (nats === 'latest') expect(await ensureLatestNats()).toBeUndefined();
+    if (nats === 'latest') await ensureLatestNats();
     const path = nats === 'latest' ? `PATH=${dirname(latestNats.path)}:$PATH` : '';
     const first = await openShell();
     // The servers do not recognize this short form of loopback, and so turn on HTTPS.

@@ -8,7 +8,9 @@ import { text } from 'node:stream/consumers';
 import type { TestCluster } from '../../cluster/harness.ts';
 import { ensureCondaProgram } from '../../support/conda.ts';
 import { reservePort } from '../../support/nats-server.ts';
-import { discoveryClassPath, prometheusPath } from './programs.ts';
+import { curatorClassPath } from '../../zookeeper/support/third-party-clients.ts';
+
+const discoveryClassPath = `${curatorClassPath}:/usr/share/java/curator-x-discovery.jar:/usr/share/java/jackson-core.jar`;
 
 const GUIDE = join(import.meta.dirname, '../../../docs/guides/service-discovery.md');
 const children: ChildProcess[] = [];
@@ -40,7 +42,7 @@ export async function startPrometheus(cluster: TestCluster) {
   });
   const storage = `--storage.tsdb.path=${join(cluster.directory, 'prometheus')}`;
   start(
-    prometheusPath,
+    'prometheus',
     `--config.file=${file}`,
     `--web.listen-address=${address}`,
     storage,

@@ -9,8 +9,8 @@ import { globSync, renameSync, writeFileSync } from 'node:fs';
 import { hostname, userInfo } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
+import { unpack } from '../../prerequisites/debian.ts';
 import { reservePort } from '../nats-server.ts';
-import { unpack } from '../packages.ts';
 
 export interface SlurmOptions {
   /** Settings of the nodes n1, n2 and so on, in the syntax of slurm.conf, such as `CPUs=4`. */

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { ALLREDUCE_SOURCE, ensureAllLibraries } from './ensure-mpi.ts';
+import { ALLREDUCE_SOURCE, ensurePypiLibraries } from './libraries.ts';
 
 export const CLI_DIRECTORY = join(import.meta.dirname, '../../../cli');
 export const SETUP = `export PATH="$PATH:${CLI_DIRECTORY}" OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1`;
@@ -27,7 +27,7 @@ export function defineMpiTests(
       ${script}`);
 
   beforeAll(async () => {
-    ({ intel, mpich5 } = await ensureAllLibraries());
+    ({ intel, mpich5 } = await ensurePypiLibraries());
     directory = mkdtempSync(join(tmpdir(), 'mesozoo-mpi-'));
     // Intel MPI and MPICH 5 have MPICH 4's ABI, so they need no headers of their own.
     await shell(`cd ${directory}; mkdir mpich4 mpich5 intel openmpi

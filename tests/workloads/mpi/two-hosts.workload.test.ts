@@ -2,8 +2,9 @@ import { symlinkSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { commandsDirectory } from '../../../cli/slurm/command.ts';
 import { quoteShellWord } from '../../../protocol/core/shell-quote.ts';
+import { ensureLatestNats } from '../../hosts/latest-nats.ts';
+import { natsPrograms } from '../../hosts/nats-programs.ts';
 import { Network } from '../../hosts/network.ts';
-import { ensurePrograms, natsPrograms } from '../../hosts/programs.ts';
 import { CLI_DIRECTORY, defineMpiTests } from './cases.ts';
 
 const network = new Network(1);
@@ -15,7 +16,7 @@ async function shell(script: string): Promise<string[]> {
 }
 
 beforeAll(async () => {
-  expect(await ensurePrograms()).toBeUndefined();
+  await ensureLatestNats();
   const env = { MESOZOO_CPUS: '3', MESOZOO_GPUS: '2', MESOZOO_MEM: '8192' };
   const [first, second] = [await network.add('first', env), await network.add('second', env)];
   for (const host of network.hosts) symlinkSync(process.execPath, host.path('/usr/local/bin/node'));

@@ -5,8 +5,8 @@ import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startCluster, type TestCluster } from '../../cluster/harness.ts';
+import { ensureSpark } from './distribution.ts';
 import { launcher, quickJavaEnv } from './driver.ts';
-import { ensureSpark } from './ensure-spark.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
 const guide = readFileSync(join(root, 'docs/guides/spark.md'), 'utf8');

@@ -8,8 +8,8 @@ import { createCommandRunners } from '../../cluster/command-runner.ts';
 import { startCluster, type TestCluster } from '../../cluster/harness.ts';
 import { createAuthority } from '../../support/certificates.ts';
 import { reservePort } from '../../support/nats-server.ts';
+import { ensureSpark } from './distribution.ts';
 import { startDriver } from './driver.ts';
-import { ensureSpark } from './ensure-spark.ts';
 
 let cluster: TestCluster;
 const { mesozoo } = createCommandRunners(() => cluster.natsUrl);

@@ -8,8 +8,8 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { TaskView } from '../../../protocol/tasks/task-views.ts';
 import { longMasterSessionEnv, startCluster, type TestCluster } from '../../cluster/harness.ts';
 import { reservePort } from '../../support/nats-server.ts';
+import { ensureSpark, SPARK_3, SPARK_4 } from './distribution.ts';
 import { launcher, SUMS, startDriver } from './driver.ts';
-import { ensureSpark, SPARK_3, SPARK_4 } from './ensure-spark.ts';
 
 const hostnames = ['127.0.0.1', '127.0.0.2', '127.0.0.3'];
 let cluster: TestCluster;

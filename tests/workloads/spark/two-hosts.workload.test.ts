@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ensureJar } from '../../../cli/spark/jar.ts';
 import type { TaskView } from '../../../protocol/tasks/task-views.ts';
+import { natsPrograms } from '../../hosts/nats-programs.ts';
 import { Network } from '../../hosts/network.ts';
-import { ensurePackages, natsPrograms } from '../../hosts/programs.ts';
+import { ensureSpark } from './distribution.ts';
 import { launcher, quickJavaEnv } from './driver.ts';
-import { ensureSpark } from './ensure-spark.ts';
 
 const HOST_OPTIONS = '--no-link --data /var/lib/mesozoo';
 const network = new Network(1);
@@ -16,7 +16,6 @@ const listTasks = async (options = ''): Promise<TaskView[]> =>
   JSON.parse(await run(`mesozoo ps --json ${options}`));
 
 beforeAll(async () => {
-  expect(await ensurePackages()).toBeUndefined();
   const { SPARK_HOME, PYSPARK_PYTHON } = await ensureSpark();
   // The hosts cannot reach Maven Central.
   const jar = await ensureJar({ env: { ...process.env, SPARK_HOME }, stderr: process.stderr });

@@ -7,8 +7,8 @@ import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { commandsDirectory } from '../../../cli/slurm/command.ts';
 import { listGuideSteps } from '../../guide-steps.ts';
+import { natsPrograms } from '../../hosts/nats-programs.ts';
 import { Network } from '../../hosts/network.ts';
-import { ensurePackages, natsPrograms } from '../../hosts/programs.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
 const HOST_OPTIONS = '--no-link --data /var/lib/mesozoo';
@@ -22,7 +22,6 @@ export function createExampleHosts(exampleName: string, guideName: string) {
   const sections = readFileSync(join(root, 'docs/guides', guideName), 'utf8').split(/^## /m);
 
   beforeAll(async () => {
-    expect(await ensurePackages()).toBeUndefined();
     cpSync(join(root, 'examples', exampleName), directory, { recursive: true });
     for (const name of ['node1', 'node2', 'node3']) await network.add(name, env);
     const hostsFile = join(network.directory, 'hosts');

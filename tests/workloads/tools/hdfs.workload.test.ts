@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, expect, test } from 'vitest';
 import { runMaven } from '../../zookeeper/support/maven.ts';
+import { ensureSpark } from '../spark/distribution.ts';
 import { quickJavaEnv } from '../spark/driver.ts';
-import { ensureSpark } from '../spark/ensure-spark.ts';
 import { createExampleHosts } from './example-hosts.ts';
 
 const { hosts, directory, run, runSection } = createExampleHosts('hdfs', 'hdfs.md');

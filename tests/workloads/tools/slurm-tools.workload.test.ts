@@ -10,8 +10,8 @@ const pollOptions = { timeout: 90_000, interval: 1000 };
 
 const install = (name: string) =>
   name === 'dask'
-    ? ensurePythonTools(console.log)
-    : ensureVirtualenv(name, join(import.meta.dirname, `${name}.txt`), console.log);
+    ? ensurePythonTools()
+    : ensureVirtualenv(name, join(import.meta.dirname, `${name}.txt`));
 
 beforeEach(() => {
   onTestFailed(async () =>

@@ -4,10 +4,11 @@
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { which } from '../../../supervisor/core/programs.ts';
+import { UNPACKED_ROOT } from '../../prerequisites/debian.ts';
 import { reservePort } from '../../support/nats-server.ts';
 
 export const REALM = 'EXAMPLE.COM';
@@ -52,6 +53,8 @@ export async function startRealm(): Promise<Realm> {
          kdc_listen = ${address}
          kdc_tcp_listen = ${address}
        }
+     [dbmodules]
+       db_module_dir = ${globSync(`${UNPACKED_ROOT}/usr/lib/*/krb5/plugins/kdb`)[0] ?? directory}
      [logging]
        default = FILE:${directory}/log`,
   );

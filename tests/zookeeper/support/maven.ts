@@ -3,13 +3,8 @@ import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { which } from '../../../supervisor/core/programs.ts';
-import { installPackages } from '../../support/packages.ts';
 
 export async function runMaven(directory: string, ...args: string[]): Promise<void> {
-  const hasMaven = () => which('mvn') !== undefined;
-  if (!hasMaven() && !(await installPackages(['maven'], hasMaven, console.log)))
-    throw new Error('Install Maven.');
   await promisify(execFile)('mvn', ['-q', ...args], { cwd: directory });
 }
 

@@ -1,5 +1,5 @@
 /**
- * Task secrets across master failures. tests/cluster/secrets.integration.test.ts checks that their
+ * Task secrets across master failures. tests/cluster/secrets.system.test.ts checks that their
  * values do not leak.
  */
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';

@@ -1,0 +1,21 @@
+name: Long drills
+on:
+  schedule: [{ cron: '17 2 * * 1,4' }]
+  workflow_dispatch:
+permissions: { contents: read }
+
+jobs:
+  drill:
+    strategy:
+      fail-fast: false
+      matrix:
+        command:
+          - npm run test:workloads
+          - npm run test:guest
+          - npm run test:long
+          - npm run test:newest
+          - npm run fuzz -- --minutes 30
+          - npm run soak -- --minutes 60
+    uses: ./.github/workflows/debian.yml
+    with:
+      command: ${{ matrix.command }}

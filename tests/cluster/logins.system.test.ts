@@ -1,0 +1,137 @@
+/**
+ * Authentication after `npm start` on a host with several accounts: the command line, NATS clients,
+ * HTTP, Python and frameworks.
+ */
+import { execFile } from 'node:child_process';
+import { chmodSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { connect } from 'nats';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { subscribe } from '../../runtime/framework.ts';
+import { reservePortOffset } from '../support/nats-server.ts';
+import { ensurePythonModule } from '../support/python.ts';
+import { reconfig } from '../zookeeper/wire/requests.ts';
+import { ZooKeeperClient } from './zookeeper-client.ts';
+
+const root = resolve(import.meta.dirname, '../..');
+const entry = join(root, 'cli/launcher/mesozoo.mjs');
+let directory: string;
+let offset: number;
+let natsUrl: string;
+let upOutput: string;
+let python: string;
+
+function run(args: readonly string[], extraEnv: Readonly<Record<string, string>> = {}) {
+  const env = { ...process.env, MESOZOO_NATS: natsUrl, ...extraEnv };
+  return new Promise<{ code: unknown; stdout: string; stderr: string }>((done) =>
+    execFile(args[0]!, args.slice(1), { env, cwd: directory }, (error, stdout, stderr) =>
+      done({ code: error?.code ?? 0, stdout: stdout.trim(), stderr }),
+    ),
+  );
+}
+const mesozoo = (...args: string[]) => run([process.execPath, entry, ...args]);
+
+/**
+ * Runs the command as `nobody`. The clone may be inaccessible to that account, so it is
+ * bind-mounted elsewhere.
+ */
+function asNobody(...args: string[]) {
+  const clone = join(directory, 'clone');
+  const switchUser = 'setpriv --reuid nobody --regid "$(id -g nobody)" --clear-groups';
+  const script = `mount --rbind "$0" ${clone} && exec ${switchUser} ${clone}/cli/mesozoo "$@"`;
+  return run(['unshare', '--mount', 'sh', '-c', script, root, ...args], { HOME: '/nonexistent' });
+}
+
+async function httpGet(port: number, path: string, login?: { user: string; password: string }) {
+  const authorization = `Basic ${btoa(`${login?.user}:${login?.password}`)}`;
+  const response = await fetch(`http://127.0.0.1:${port + offset}${path}`, {
+    headers: login && { authorization },
+  });
+  return `${response.status} ${await response.text()}`;
+}
+
+beforeAll(async () => {
+  python = join(await ensurePythonModule(), 'python');
+  directory = mkdtempSync(join(tmpdir(), 'mesozoo-logins-'));
+  chmodSync(directory, 0o777);
+  mkdirSync(join(directory, 'clone'));
+  offset = await reservePortOffset(1, [4222, 5050, 5051, 5150, 5151, 5251]);
+  natsUrl = `nats://127.0.0.1:${4222 + offset}`;
+  const up = await mesozoo(
+    ...['up', '--detach', '--no-example', '--coords', '1', '--anonymous', 'off'],
+    ...['--data', 'data', '--port-offset', String(offset)],
+  );
+  upOutput = up.stdout + up.stderr;
+}, 300_000);
+afterAll(async () => {
+  await mesozoo('down', '--data', 'data');
+  rmSync(directory, { recursive: true });
+});
+
+it('every port requires credentials, and the account that started the cluster is logged in as local', async () => {
+  expect(upOutput).toMatch('credentials are required, because the cluster was started with');
+  expect(upOutput).not.toMatch('#login=');
+  await expect(connect({ servers: natsUrl })).rejects.toThrow('Authorization');
+  for (const port of [5050, 5150, 5051])
+    await expect.poll(() => httpGet(port, '/state')).toMatch(/^40[13] /);
+  const zooKeeper = new ZooKeeperClient([{ host: '127.0.0.1', port: 2181 + offset }], 0, 30_000);
+  expect((await zooKeeper.request(reconfig({}))).error).toBe(-102);
+  zooKeeper.disconnect();
+
+  expect((await mesozoo('whoami')).stdout).toBe('local');
+  const login = JSON.parse((await mesozoo('whoami', '--credentials', '--json')).stdout);
+  await expect.poll(() => httpGet(5150, '/whoami', login)).toBe('200 {"owner":"local"}');
+});
+
+it("a user's tasks, frameworks and Python programs act as that user", async () => {
+  await mesozoo('user', 'add', 'c.i', '--account', String(process.getuid!()));
+  const asUser = { MESOZOO_OWNER: 'c.i' };
+  const submitArgs = ['submit', '--', process.execPath, entry, 'whoami'];
+  expect((await run([process.execPath, entry, ...submitArgs], asUser)).stdout).toBe('c.i');
+
+  const program = `import asyncio, mesozoo
+async def main():
+    async with mesozoo.connect() as cluster:
+        print((await cluster.request("user.get", {}))["name"])
+asyncio.run(main())`;
+  const module = { PYTHONPATH: join(root, 'examples/python') };
+  expect((await run([python, '-Bc', program], { ...module, ...asUser })).stdout).toBe('c.i');
+  const whoami = await run([process.execPath, entry, 'whoami', '--env', '--json'], asUser);
+  const variables = JSON.parse(whoami.stdout);
+  expect((await run([python, '-Bc', program], { ...module, ...variables })).stdout).toBe('c.i');
+
+  const framework = await subscribe({ nats: variables.MESOZOO_NATS, info: { name: 'his' } });
+  await framework.close();
+  expect((await mesozoo('audit')).stdout).toMatch(/c\.i +NATS \S+ +framework/);
+}, 120_000);
+
+it.runIf(process.getuid?.() === 0)(
+  'a second account becomes a user with its first command, until the user is removed',
+  async () => {
+    expect((await asNobody('submit', '--', 'id', '-un')).stdout).toBe('nobody');
+    const login = JSON.parse((await asNobody('whoami', '--credentials', '--json')).stdout);
+    await expect.poll(() => httpGet(5150, '/whoami', login)).toBe('200 {"owner":"nobody"}');
+    const client = await connect({
+      servers: natsUrl,
+      reconnect: false,
+      user: login.user,
+      pass: login.password,
+      inboxPrefix: login.inboxPrefix,
+    });
+    const response = await client.request('mz.as.nobody.user.get', '{}', { timeout: 30_000 });
+    expect(response.json()).toMatchObject({ name: 'nobody', isOperator: false });
+    expect(await asNobody('log-level')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(
+        'NATS does not allow the user nobody to send requests on mz.log.level',
+      ),
+    });
+
+    await mesozoo('user', 'rm', 'nobody');
+    await client.closed();
+    expect((await asNobody('ps')).stderr).toMatch('the user nobody was removed');
+    await expect.poll(() => httpGet(5150, '/whoami', login)).toMatch(/^401 /);
+  },
+  120_000,
+);

@@ -1,0 +1,329 @@
+/**
+ * Installs a cluster on several hosts with 30 ms between them: the first from the npm package, the
+ * others with the join command. The tests build on each other and must run in order.
+ *
+ * `test:system` runs them once, with Debian's nats-server and the latest one in the same cluster. `npm
+ * run test:hosts` also runs them with each version alone, and adds the slow faults.
+ */
+import { execFile } from 'node:child_process';
+import {
+  copyFileSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFailed, test } from 'vitest';
+import type { HostReplies } from '../../protocol/cluster/host-api.ts';
+import { buildArchives, getArchivesDirectory } from '../../supervisor/install/archives.ts';
+import { isLong } from '../long-form.ts';
+import { ensureLatestNats } from './latest-nats.ts';
+import { findLibfaketime, natsPrograms } from './nats-programs.ts';
+import { type Host, Network } from './network.ts';
+
+const ROUND_TRIP_MS = 30;
+const timeout = 400_000;
+const pollOptions = { timeout: 120_000, interval: 500 };
+const SMALL = '--cpus 0.1 --mem 64';
+const DATA = '/var/lib/mesozoo';
+
+/** Pairs of nats-server versions: for the first host, and for the hosts that join. */
+const servers = [
+  ['debian', 'latest'],
+  ...(isLong
+    ? ([
+        ['debian', 'debian'],
+        ['latest', 'latest'],
+      ] as const)
+    : []),
+] as const;
+
+const skewClock = (offset: string) => ({
+  LD_PRELOAD: findLibfaketime(),
+  FAKETIME: offset,
+  FAKETIME_DONT_FAKE_MONOTONIC: '1',
+  NO_FAKE_STAT: '1',
+});
+
+/**
+ * The long form uses the system's Node, so the first command must fetch a newer one if that is too
+ * old.
+ */
+async function installWithNpm(host: Host, directory: string): Promise<void> {
+  const archives = getArchivesDirectory(directory);
+  const file = join(directory, 'mesozoo.tgz');
+  copyFileSync(join(archives, (await buildArchives(archives)).package.digest), file);
+  const PATH = process.env
+    .PATH!.split(':')
+    .filter((each) => !isLong || !each.includes('node_modules'))
+    .join(':');
+  const run = (program: string, ...args: string[]) =>
+    promisify(execFile)(program, args, { cwd: directory, env: { ...process.env, PATH } });
+  await run('npm', 'install', '--global', '--no-audit', '--prefix', host.path('/usr/local'), file);
+  await run(host.path('/usr/local/bin/mesozoo'), '--version');
+  const { stdout } = await run('node', '-p', 'process.execPath');
+  symlinkSync(stdout.trim(), host.path('/usr/local/bin/node'));
+}
+
+async function stopLikeSystemd(host: Host): Promise<void> {
+  const { pid } = JSON.parse(readFileSync(host.path(`${DATA}/processes.json`), 'utf8')).supervisor;
+  await host.runOk(`kill -QUIT ${pid}; while kill -0 ${pid}; do sleep 0.1; done`);
+}
+
+function showLogs({ hosts }: Network): void {
+  for (const host of hosts) {
+    const logs = host.path(`${DATA}/logs`);
+    for (const name of existsSync(logs) ? readdirSync(logs) : []) {
+      const last = readFileSync(join(logs, name), 'utf8').trimEnd().split('\n').slice(-8);
+      console.log(`── ${host.name}: ${name}\n${last.map((line) => line.slice(0, 300)).join('\n')}`);
+    }
+  }
+}
+
+await ensureLatestNats();
+
+describe.each(servers)(
+  `with the %s nats-server on the first host and the %s one on the others`,
+  { timeout },
+  (firstVersion, othersVersion) => {
+    let network: Network;
+    let first: Host;
+    let second: Host;
+    let third: Host;
+    /** Runs only an agent. */
+    let far: Host;
+    /** The host on which the operator runs commands. */
+    let operatorHost: Host;
+    let farJoinCommand: string;
+
+    const operator = (args: string) => operatorHost.runOk(`mesozoo ${args}`);
+    const listHosts = async () =>
+      (JSON.parse(await operator('machines --json')) as HostReplies['list']).hosts;
+    const getState = async ({ name }: Host) =>
+      (await listHosts()).find((each) => each.name === name)?.state;
+    const expectProxyToReach = (from: Host, { name }: Host) =>
+      expect.poll(() => from.runOk('curl -sS 127.0.0.1:8080'), pollOptions).toBe(name);
+    const runHostnameOn = ({ name }: Host) => operator(`submit ${SMALL} --on ${name} -- hostname`);
+
+    /**
+     * Starts a task that records each of its starts and runs until `finish`. `finish` asserts the
+     * number of starts and that the task succeeds.
+     */
+    async function startBlockingTask(on: Host, name: string) {
+      const file = join(network.directory, name);
+      const script = `echo began >>${file}; until [ -e ${file}.end ]; do sleep 0.2; done; echo ended`;
+      // Do not export libfaketime's variables: they refer to shared memory that is removed when the
+      // command exits.
+      const options = `-d --export NONE ${SMALL} --on ${on.name}`;
+      const taskId = await operator(`submit ${options} -- '${script}'`);
+      await expect
+        .poll(() => existsSync(file), pollOptions)
+        .toBe(true)
+        .then(undefined, async (cause) => {
+          throw new Error(await operator(`explain ${taskId}`), { cause });
+        });
+      const finish = async (starts = 1) => {
+        writeFileSync(`${file}.end`, '');
+        await operator(`wait ${taskId}`);
+        expect(readFileSync(file, 'utf8')).toBe('began\n'.repeat(starts));
+      };
+      return { taskId, finish };
+    }
+
+    beforeAll(async () => {
+      network = new Network(ROUND_TRIP_MS);
+      first = await network.add('first');
+      second = await network.add('second', skewClock('+3h'));
+      third = await network.add('third');
+      far = await network.add('far', skewClock('-2d'));
+      operatorHost = first;
+      for (const host of [first, second, third]) {
+        const { path } = natsPrograms[host === first ? firstVersion : othersVersion];
+        symlinkSync(path, host.path('/usr/local/bin/nats-server'));
+      }
+      // Only `far` has to download Node from the cluster.
+      for (const host of [second, third])
+        symlinkSync(process.execPath, host.path('/usr/local/bin/node'));
+      await installWithNpm(first, network.directory);
+    }, timeout);
+    beforeEach(() => onTestFailed(() => showLogs(network)));
+    afterAll(() => network.close(), timeout);
+
+    test('the hosts have network latency and skewed clocks', async () => {
+      const pinged = await far.runOk(`ping -c 3 -i 0.2 -w 60 ${first.address}`);
+      const shortestMs = Number(/= ([\d.]+)\//.exec(pinged)?.[1]);
+      expect(shortestMs).toBeGreaterThan(ROUND_TRIP_MS - 4);
+      const getSkewHours = async (host: Host) =>
+        Math.round((Number(await host.runOk('date +%s')) - Date.now() / 1000) / 3600);
+      expect([await getSkewHours(second), await getSkewHours(far)]).toEqual([3, -48]);
+    });
+
+    test("the package runs a cluster: the example, the web UI, Slurm's commands and a framework", async () => {
+      const output = await operator(`up --detach --masters 1 --data ${DATA}`);
+      expect(output).toContain(`nats-server ${natsPrograms[firstVersion].version}`);
+      expect(output).toContain('the harvest is in');
+      const home = '/usr/local/lib/node_modules/mesozoo';
+      const page = await first.runOk(
+        `node ${import.meta.dirname}/load-web-ui.mjs http://localhost:5050/`,
+      );
+      expect(page).toMatch(/^200 \/web\/lib\/preact[\s\S]*^200 \/web\/cluster\/main/m);
+      expect(page).not.toMatch(/^(?!200)/m);
+      expect(await first.runOk(`${home}/cli/slurm/bin/srun hostname`)).toBe('first');
+      await first.runOk(`cp ${home}/examples/hello-framework.ts .`);
+      expect(await operator('run hello-framework.ts')).toContain('three TASK_FINISHED');
+    });
+
+    test('the package runs a service behind its proxy', async () => {
+      const file = join(network.directory, 'web.json');
+      const command = `node -e 'http.createServer((_, r) => r.end(os.hostname())).listen(process.env.PORT0)'`;
+      const resources = { cpus: 0.1, mem: 128, ports: 1 };
+      const service = { name: 'web', command, resources, count: 'per-agent', listen: 8080 };
+      writeFileSync(file, JSON.stringify(service));
+      await operator(`service apply ${file}`);
+      await expectProxyToReach(first, first);
+    });
+
+    test('the join command adds a host that runs tasks', async () => {
+      farJoinCommand = await operator('invite');
+      const joinStartMs = performance.now();
+      await far.runOk(farJoinCommand);
+      expect(await runHostnameOn(far)).toBe('far');
+      const seconds = ((performance.now() - joinStartMs) / 1000).toFixed(1);
+      console.log(`From the join command to the first task's output: ${seconds} s`);
+    });
+
+    test("each proxy reaches the other host's instance, even one from before the join", async () => {
+      await expectProxyToReach(far, first);
+      await expectProxyToReach(first, far);
+      await operator('service rm web');
+    });
+
+    test('a used join token installs nothing', async () => {
+      const { code, all } = await second.run(farJoinCommand);
+      expect({ code, all }).toEqual({
+        code: 1,
+        all: expect.stringContaining('has already been used'),
+      });
+      expect(readdirSync(second.path('/usr/local/lib'))).toEqual([]);
+    });
+
+    test('a task survives an upgrade of its host and a network partition', async () => {
+      const { taskId, finish } = await startBlockingTask(far, 'upgrade');
+      writeFileSync(far.path('/usr/local/lib/mesozoo/.digest'), 'of a former version');
+      expect(await far.runOk(`${await operator('invite')} --install-only`)).toContain(
+        'previous version',
+      );
+      await stopLikeSystemd(far);
+      await far.runOk('mesozoo up --detach');
+      far.partition();
+      await expect.poll(() => operator(`explain ${taskId}`), pollOptions).toMatch(/unreachable/i);
+      far.heal();
+      await finish();
+      expect(await operator(`logs ${taskId}`)).toBe('ended');
+    });
+
+    test('a task is restarted after an orderly shutdown of its host', async () => {
+      const { finish } = await startBlockingTask(far, 'shutdown');
+      const systemctl = far.path('/usr/local/bin/systemctl');
+      writeFileSync(systemctl, '#!/bin/sh\necho stopping\n', { mode: 0o755 });
+      await stopLikeSystemd(far);
+      rmSync(systemctl);
+      await far.runOk('mesozoo up --detach');
+      await finish(2);
+    });
+
+    test('three hosts run one coord each', async () => {
+      for (const host of [second, third])
+        await host.runOk(await operator('invite --coord --master'));
+      const coords = async () => (await listHosts()).map((host) => host.coords.length);
+      await expect.poll(coords, pollOptions).toEqual([1, 0, 1, 1]);
+      expect(await runHostnameOn(second)).toBe('second');
+    });
+
+    test('HTTP ports require TLS from other hosts, and an agent-only host has its own CA', async () => {
+      const curl = async (from: Host, args: string) => (await from.run(`curl -sS ${args}`)).all;
+      const getMetrics = (from: Host, ca: string, { address }: Host, port: number) =>
+        curl(from, `--cacert ${DATA}/tls/${ca}-ca.pem https://${address}:${port}/metrics`);
+      const metric = 'mesozoo_certificate_expiry_timestamp_seconds{';
+      await expect
+        .poll(() => getMetrics(far, 'https', second, 5050), pollOptions)
+        .toContain(metric);
+      expect(await getMetrics(second, 'agents', far, 5051)).toContain(metric);
+      expect(await getMetrics(second, 'https', far, 5051)).toContain('curl: (60)');
+      expect(await curl(far, `${second.address}:5050/metrics`)).toContain('use https://');
+      expect(await curl(second, `${far.address}:5051/metrics`)).toContain('use https://');
+      expect(await curl(far, `${far.address}:5051/metrics`)).toContain(metric);
+      const listRedirectSchemes = async () => {
+        const args = "-w '%{redirect_url}' localhost:5050/redirect";
+        const urls = await Promise.all([first, second, third].map((host) => curl(host, args)));
+        return urls.map((url) => url.split(':')[0]).sort();
+      };
+      await expect.poll(listRedirectSchemes, pollOptions).toEqual(['http', 'https', 'https']);
+    });
+
+    if (isLong) {
+      test('each coord host can be partitioned, and rejoins', async () => {
+        for (const host of [first, second, third]) {
+          operatorHost = host === first ? third : first;
+          host.partition();
+          await expect.poll(() => getState(host), pollOptions).toBe('away');
+          expect(await runHostnameOn(far)).toBe('far');
+          host.heal();
+          await expect.poll(() => getState(host), pollOptions).toBe('up');
+          expect(await runHostnameOn(host)).toBe(host.name);
+        }
+      });
+
+      test('the cluster recovers after all hosts lose power', async () => {
+        await operator('zk create /kept yes');
+        await Promise.all(network.hosts.map((host) => host.powerOff()));
+        await Promise.all(network.hosts.map((host) => host.powerOn()));
+        const up = `mesozoo up --detach --no-example --masters 1 --data ${DATA}`;
+        await Promise.all(
+          network.hosts.map((host) => host.runOk(host === first ? up : 'mesozoo up --detach')),
+        );
+        expect(await operator('zk get /kept')).toBe('yes');
+        for (const host of network.hosts) expect(await runHostnameOn(host)).toBe(host.name);
+      });
+    }
+
+    test('the first host is lost permanently: tasks continue, and it is removed from another host', async () => {
+      const { finish } = await startBlockingTask(third, 'loss');
+      await first.powerOff();
+      operatorHost = second;
+      await expect.poll(() => getState(first), pollOptions).toBe('away');
+      await finish();
+      expect(await runHostnameOn(far)).toBe('far');
+      await operator('leave first --now --no-rotate');
+      await expect
+        .poll(async () => (await listHosts()).map(({ name }) => name), pollOptions)
+        .toEqual(['far', 'second', 'third']);
+    });
+
+    test('a host leaves after its task has ended; its systemd unit is removed, and a copy of its key is useless', async () => {
+      await far.runOk('mesozoo up --at-boot');
+      const units = () => readdirSync(far.path('/etc/systemd/system'), { recursive: true }).sort();
+      const wants = 'multi-user.target.wants';
+      expect(units()).toEqual(['mesozoo.service', wants, `${wants}/mesozoo.service`]);
+      await far.runOk(
+        `mkdir stolen && cp -R ${DATA}/tls ${DATA}/*.json stolen && rm stolen/processes.json`,
+      );
+      const { finish } = await startBlockingTask(far, 'leave');
+      const left = far.runOk('mesozoo leave');
+      await expect.poll(() => getState(far), pollOptions).toBe('leaving');
+      await finish();
+      expect(await left).toContain('its key is revoked');
+      expect(units()).toEqual([wants]);
+      expect((await far.run('mesozoo up --data stolen')).all).toContain(
+        'has been removed from the cluster',
+      );
+      await expect
+        .poll(async () => (await listHosts()).map(({ name }) => name), pollOptions)
+        .toEqual(['second', 'third']);
+    });
+  },
+);

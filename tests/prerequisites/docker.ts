@@ -1,0 +1,71 @@
+/** Provides the Docker engine, plug-ins and base images that the tests of docker-compose.yml need. */
+import { execFile, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { parseEnv, promisify } from 'node:util';
+import { which } from '../../supervisor/core/programs.ts';
+
+export const BUSYBOX = '/bin/busybox';
+const LOG_CHARACTERS_SHOWN = 2000;
+const root = resolve(import.meta.dirname, '../..');
+const run = promisify(execFile);
+
+export function hasStaticBusybox(): boolean {
+  return existsSync(BUSYBOX) && spawnSync('ldd', [BUSYBOX]).status !== 0;
+}
+
+/**
+ * Starts an engine unless one is running, and provides what is missing of the plug-ins and images.
+ * Sets this process' variables that select them. Resolves with a function that stops the engine, if
+ * this call started it.
+ */
+export async function openDocker(): Promise<() => Promise<void>> {
+  const close = (await isEngineRunning()) ? async () => undefined : await startEngine();
+  try {
+    const { stdout } = await run(join(import.meta.dirname, 'docker-images.sh'));
+    Object.assign(process.env, parseEnv(stdout));
+    return close;
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+/** Also fills the build cache with the npm packages of infra/Dockerfile. */
+export async function prepareImages(): Promise<void> {
+  const close = await openDocker();
+  const stage = ['--file=infra/Dockerfile', '--target=dependencies', '--output=type=cacheonly'];
+  const build = ['buildx', 'build', '--quiet', '--build-arg=MESOZOO_NODE_IMAGE', ...stage, '.'];
+  await run('docker', build, { cwd: root }).finally(close);
+}
+
+function isEngineRunning(): Promise<boolean> {
+  return run('docker', ['version']).then(
+    () => true,
+    () => false,
+  );
+}
+
+async function startEngine(): Promise<() => Promise<void>> {
+  // In its own session, the engine survives Ctrl-C until the containers are removed. The kernel
+  // stops it if this process exits first.
+  const engine = spawn('setpriv', ['--pdeathsig=TERM', which('dockerd')!, '--log-level=warn'], {
+    stdio: ['ignore', 'ignore', 'pipe'],
+    detached: true,
+  });
+  const exited = once(engine, 'exit');
+  let log = '';
+  engine.stderr.on('data', (data) => {
+    log = `${log}${data}`.slice(-LOG_CHARACTERS_SHOWN);
+  });
+  while (!(await isEngineRunning())) {
+    if (engine.exitCode !== null) throw new Error(`dockerd did not start:\n${log}`);
+    await pause(200);
+  }
+  return async () => {
+    engine.kill('SIGTERM');
+    await exited;
+  };
+}

@@ -1,0 +1,224 @@
+/**
+ * Everything that a system test, a workload, a guest test or a benchmark needs besides Node, Perl
+ * and nats-server. `npm test` needs none of it. install.ts has the rule for installing.
+ */
+import { join } from 'node:path';
+import { buildArchives, getArchivesDirectory } from '../../supervisor/install/archives.ts';
+import { ensurePythonTools } from '../cluster/slurm/python-tools.ts';
+import { ensureLatestNats } from '../hosts/latest-nats.ts';
+import { ensureMesosGo, ensureNpmClients, ensurePymesos } from '../mesos/clients/install.ts';
+import { findBrowser } from '../support/browser.ts';
+import { ensureCondaProgram, explainMissingProgram } from '../support/conda.ts';
+import { findGo } from '../support/go.ts';
+import { ensurePythonModule, findPython, findPython310 } from '../support/python.ts';
+import { ensureSpark } from '../workloads/spark/distribution.ts';
+import { UNPACKED_ROOT } from './debian.ts';
+import { hasStaticBusybox, prepareImages } from './docker.ts';
+
+/** Shows that a package is present: a program on the PATH, an absolute path pattern, or a check. */
+export type Evidence = string | (() => boolean);
+
+export interface Prerequisite {
+  /** Path prefixes of the test files that need it. */
+  readonly suites: readonly string[];
+  /** Debian packages that are installed on the host. */
+  readonly packages?: Readonly<Record<string, Evidence>>;
+  /** Debian packages that would start a service. They are only unpacked, below `UNPACKED_ROOT`. */
+  readonly unpacked?: Readonly<Record<string, Evidence>>;
+  /** Returns the remedy if something is missing that only the user can provide. */
+  readonly explainMissing?: () => string | undefined;
+  /** A download or build that installs no system package. Repeating it must be cheap. */
+  readonly download?: readonly [description: string, run: () => Promise<unknown>];
+}
+
+const jar = (name: string) => `/usr/share/java/${name}.jar`;
+const library = (name: string) => `/usr/lib/*/${name}.so.*`;
+const pythonModule = (name: string) => `/usr/lib/python3/dist-packages/${name}`;
+const jdk = { 'default-jdk-headless': 'javac' };
+const virtualenv = { 'python3-venv': () => findPython() !== undefined };
+const explainMissingGo = () => (findGo() ? undefined : 'install Go 1.24 or later');
+
+const COMPOSE_SUITES = ['tests/chaos/', 'tests/operations/compose.'];
+/** These run hosts in network namespaces. */
+const HOST_SUITES = [
+  ...['tests/hosts/', 'tests/soak/', 'tests/workloads/tools/'],
+  ...['tests/workloads/mpi/two-hosts.', 'tests/workloads/spark/two-hosts.'],
+];
+const JAVA_CLIENT_SUITES = [
+  ...['c-client', 'java-client', 'kerberos/', 'libraries/', 'membership', 'observers'],
+  ...['ours', 'recorded', 'sasl', 'support/', 'tls'],
+].map((name) => `tests/zookeeper/${name}`);
+
+const table = {
+  root: {
+    suites: [
+      ...COMPOSE_SUITES,
+      ...HOST_SUITES,
+      'tests/executors/',
+      'tests/limits/',
+      'tests/guest/',
+    ],
+    explainMissing: () => (process.getuid?.() === 0 ? undefined : 'run the command as root'),
+  },
+  'common tools': {
+    suites: [''],
+    packages: { curl: 'curl', git: 'git', openssl: 'openssl', procps: 'pgrep', python3: 'python3' },
+  },
+  archivers: {
+    suites: ['runtime/agent/fetcher/'],
+    packages: { bzip2: 'bzip2', 'xz-utils': 'xz', zip: 'zip' },
+  },
+  dig: { suites: ['runtime/proxy/dns.'], packages: { 'bind9-dnsutils': 'dig' } },
+  systemd: { suites: ['supervisor/boot/'], packages: { systemd: 'systemd-analyze' } },
+  Chromium: {
+    suites: ['web/', 'tests/cluster/web-ui.', 'tests/mesos/clients/', 'tests/hosts/tls.'],
+    packages: { 'chromium-headless-shell': () => findBrowser() !== undefined },
+  },
+  certutil: { suites: ['tests/hosts/tls.'], packages: { ...jdk, 'libnss3-tools': 'certutil' } },
+  Docker: {
+    suites: [...COMPOSE_SUITES, 'tests/executors/'],
+    packages: {
+      'busybox-static': hasStaticBusybox,
+      bubblewrap: 'bwrap',
+      iptables: 'iptables',
+      runc: 'runc',
+      'libdevmapper1.02.1': library('libdevmapper'),
+    },
+    unpacked: { 'docker.io': 'dockerd', containerd: 'containerd', tini: 'docker-init' },
+  },
+  'Docker Compose': {
+    suites: COMPOSE_SUITES,
+    packages: { mmdebstrap: 'mmdebstrap' },
+    download: ["Docker's plug-ins and the base images", prepareImages],
+  },
+  'latest nats-server': {
+    suites: [
+      'tests/hosts/',
+      'tests/workloads/mpi/two-hosts.',
+      'tests/operations/rotation/rotation.w',
+    ],
+    explainMissing: explainMissingGo,
+    download: ['the latest nats-server, built with Go', ensureLatestNats],
+  },
+  'network tools': {
+    suites: HOST_SUITES,
+    packages: {
+      iproute2: 'ip',
+      nftables: 'nft',
+      'iputils-ping': 'ping',
+      'vde-switch': 'vde_switch',
+      'vde-wirefilter': 'wirefilter',
+      faketime: 'faketime',
+    },
+  },
+  'test kernel': {
+    suites: ['tests/limits/rootless-and-cgroup-v2.', 'tests/guest/'],
+    packages: { 'user-mode-linux': 'linux.uml', 'busybox-static': hasStaticBusybox },
+  },
+  "ZooKeeper's clients": {
+    suites: [...JAVA_CLIENT_SUITES, 'tests/services/discovery/', 'tests/operations/migration/'],
+    packages: {
+      ...jdk,
+      'libzookeeper-java': jar('zookeeper'),
+      'zookeeper-bin': '/usr/lib/zookeeper/bin/cli_mt',
+      'libcurator-recipes-java': jar('curator-recipes'),
+      'libcurator-discovery-java': jar('curator-x-discovery'),
+      'python3-kazoo': pythonModule('kazoo'),
+    },
+  },
+  Patroni: {
+    suites: ['tests/zookeeper/libraries/patroni.'],
+    packages: {
+      'python3-dateutil': pythonModule('dateutil'),
+      'python3-pkg-resources': pythonModule('pkg_resources'),
+      'python3-psutil': pythonModule('psutil'),
+      'python3-psycopg2': pythonModule('psycopg2'),
+      'python3-urllib3': pythonModule('urllib3'),
+      'python3-yaml': pythonModule('yaml'),
+    },
+    unpacked: { patroni: join(UNPACKED_ROOT, pythonModule('patroni')) },
+  },
+  Kerberos: {
+    suites: ['tests/zookeeper/kerberos/'],
+    packages: {
+      'libkadm5srv-mit12': library('libkadm5srv_mit'),
+      'libverto-libev1': library('libverto-libev'),
+      libss2: library('libss'),
+    },
+    unpacked: { 'krb5-kdc': 'krb5kdc', 'krb5-admin-server': 'kadmin.local' },
+  },
+  Maven: {
+    suites: [
+      ...['tests/operations/migration/kafka.', 'tests/operations/migration/zookeeper.'],
+      'tests/workloads/tools/hdfs.',
+    ],
+    packages: { ...jdk, maven: 'mvn' },
+  },
+  Prometheus: {
+    suites: ['tests/services/discovery/', 'tests/operations/alerts.'],
+    unpacked: { prometheus: 'promtool' },
+  },
+  Traefik: {
+    suites: ['tests/services/discovery/'],
+    explainMissing: () => explainMissingProgram('traefik'),
+    download: ['Traefik from conda-forge', () => ensureCondaProgram('traefik')],
+  },
+  Spark: {
+    suites: ['tests/workloads/spark/', 'tests/workloads/tools/hdfs.'],
+    packages: { ...jdk, ...virtualenv },
+    download: ['Spark from PyPI', ensureSpark],
+  },
+  "Slurm's clients": {
+    suites: ['tests/cluster/slurm/tools.', 'tests/workloads/tools/slurm-tools.'],
+    packages: virtualenv,
+    download: ['Snakemake, submitit and dask-jobqueue from PyPI', ensurePythonTools],
+  },
+  'Python module': {
+    suites: [
+      'tests/cluster/python.',
+      'tests/cluster/logins.',
+      'tests/operations/rotation/rotation.w',
+    ],
+    packages: virtualenv,
+    download: ['nats-py from PyPI', ensurePythonModule],
+  },
+  "Mesos' clients": {
+    suites: ['tests/mesos/clients/'],
+    explainMissing: () =>
+      explainMissingGo() ?? (findPython310() ? undefined : 'install Python 3.10, for pymesos'),
+    download: [
+      "Mesos' clients from npm, PyPI and Go",
+      () => Promise.all([ensureNpmClients(), ensureMesosGo(), ensurePymesos()]),
+    ],
+  },
+  MPICH: {
+    suites: ['tests/workloads/mpi/'],
+    packages: { gcc: 'gcc', mpich: 'mpiexec.mpich', 'libmpich-dev': '/usr/include/*/mpich/mpi.h' },
+  },
+  'Open MPI': {
+    suites: ['tests/workloads/mpi/one-host.', 'tests/workloads/mpi/two-hosts.'],
+    packages: {
+      ...virtualenv,
+      'openmpi-bin': 'mpirun.openmpi',
+      'libopenmpi-dev': '/usr/lib/*/openmpi/include/mpi.h',
+      'libpmi2-0-dev': '/usr/lib/*/libpmi2.so',
+    },
+  },
+  'npm package': {
+    suites: [...HOST_SUITES, 'tests/cluster/join-leave.', 'tests/operations/'],
+    download: ["mesozoo's own npm package", () => buildArchives(getArchivesDirectory(''))],
+  },
+  /** Only where user-mode-linux does not run. */
+  QEMU: { suites: [], packages: { 'qemu-system-x86': 'qemu-system-x86_64' } },
+  'load generators': { suites: [], packages: { 'golang-go': 'go', wrk: 'wrk' } },
+} satisfies Record<string, Prerequisite>;
+
+export type PrerequisiteName = keyof typeof table;
+export const prerequisites: Readonly<Record<PrerequisiteName, Prerequisite>> = table;
+
+/** `file` is relative to the repository's root. */
+export function listPrerequisites(file: string): PrerequisiteName[] {
+  return (Object.keys(table) as PrerequisiteName[]).filter((name) =>
+    prerequisites[name].suites.some((prefix) => file.startsWith(prefix)),
+  );
+}
