@@ -115,6 +115,15 @@ const table = {
     suites: ['tests/limits/rootless-and-cgroup-v2.', 'tests/guest/'],
     packages: { 'user-mode-linux': 'linux.uml', 'busybox-static': hasStaticBusybox },
   },
+  guest: {
+    suites: ['tests/guest/'],
+    packages: {
+      mmdebstrap: 'mmdebstrap',
+      e2fsprogs: 'mke2fs',
+      iproute2: 'ip',
+      'openssh-client': 'ssh',
+    },
+  },
   "ZooKeeper's clients": {
     suites: [...JAVA_CLIENT_SUITES, 'tests/services/discovery/', 'tests/operations/migration/'],
     packages: {
