@@ -46,12 +46,8 @@ import { makeTraversable } from '../../runtime/storage/traversable.ts';
 import { Seal } from '../shared/auth/seal.ts';
 import { AgentActor } from './agent.ts';
 import { relayThroughLeader } from './master/presence/joined-host-presence.ts';
-import {
-  type Capability,
-  formatCapabilities,
-  requireIsolation,
-  toAttributes,
-} from './model/capabilities.ts';
+import { formatCapabilities, requireIsolation, toAttributes } from './model/capabilities.ts';
+import { requireDeviceNodes } from './model/gpus.ts';
 import type { AgentPorts } from './model/ports.ts';
 
 void runProcess({
@@ -76,11 +72,14 @@ void runProcess({
     const storage = openFileStorage(join(config.data, 'state'));
     const cgroups = new CgroupManager(config);
     const processes = new ContainerProcesses(sandboxes, log, cgroups, config);
-    const capabilities: Capability[] = [...cgroups.getCapabilities()];
-    capabilities.push(...(await processes.probeContainerCapabilities()));
+    const containerCapabilities = await processes.probeContainerCapabilities();
     const nvidia = new Nvidia(config);
     const { gpus, capability } = await nvidia.find(process.env.CUDA_VISIBLE_DEVICES);
-    capabilities.push(capability);
+    const capabilities = [
+      ...cgroups.getCapabilities().map((each) => requireDeviceNodes(each, gpus)),
+      ...containerCapabilities,
+      capability,
+    ];
     log.info('isolation', { capabilities: formatCapabilities(capabilities) });
     const stop = new ShutdownTrigger(config);
     if (config.isolation === 'required' && !stop.onlyCleansUp) requireIsolation(capabilities);

@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { isGone, readStat } from '../../runtime/agent/linux/proc.ts';
 import { AWAIT_GO, ProcessFixture, until } from './process-fixture.ts';
 
-type Cases = Readonly<Record<string, (fixture: ProcessFixture) => Promise<void>>>;
+export type Cases = Readonly<Record<string, (fixture: ProcessFixture) => Promise<void>>>;
 
 const MIB = 1024 * 1024;
 const take = (mib: number) => `dd if=/dev/zero of=/dev/null bs=${mib}M count=1`;

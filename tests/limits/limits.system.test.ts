@@ -6,6 +6,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { requireIsolation, toAttributes } from '../../actors/agent/model/capabilities.ts';
 import { isGone, readStat } from '../../runtime/agent/linux/proc.ts';
 import { cleanupCases, limitCases } from './cases.ts';
+import { deviceCases } from './device-cases.ts';
 import { AWAIT_GO, ProcessFixture, until } from './process-fixture.ts';
 
 function createFixture(options?: ProcessFixture['options']): ProcessFixture {
@@ -39,20 +40,9 @@ describe('without cgroups', () => {
 });
 
 describe('with cgroups', () => {
-  it.each(Object.entries({ ...cleanupCases, ...limitCases }))('%s', (_, check) =>
+  it.each(Object.entries({ ...cleanupCases, ...limitCases, ...deviceCases }))('%s', (_, check) =>
     check(createFixture()),
   );
-
-  it('an unassigned device is denied if the agent reports that capability', async () => {
-    const fixture = createFixture();
-    const canClose = toAttributes(fixture.cgroups.getCapabilities())['limits.devices'] === 'yes';
-    const devices = { closed: ['/dev/zero', '/dev/full', '/dev/gone'], given: ['/dev/full'] };
-    const look = 'for name in zero full urandom; do head -c0 /dev/$name && echo $name; done';
-    expect((await fixture.run(look, { devices })).output).toBe(
-      `${canClose ? '' : 'zero\n'}full\nurandom\n`,
-    );
-    expect((await fixture.run(look)).output).toBe('zero\nfull\nurandom\n');
-  });
 
   it('another account gets its own groups, cannot regain root, and cannot start in an inaccessible directory', async () => {
     const fixture = createFixture();

@@ -66,6 +66,24 @@ export class ProcessFixture {
     return { ...end, output: task.output() };
   }
 
+  /** Runs `command` inside a running task, as a health check does. Resolves with its stdout. */
+  exec(sandbox: string, command: string): Promise<string> {
+    const spec = { sandbox, argv: ['/bin/sh', '-c', command], env: { PATH: '/usr/bin:/bin' } };
+    let output = '';
+    return new Promise((done) =>
+      this.processes.execInTask(
+        { ...spec, input: 'stream' },
+        {
+          output: (stream, bytes) => {
+            if (stream === 'stdout') output += Buffer.from(bytes);
+          },
+          drained: () => undefined,
+          ended: () => done(output),
+        },
+      ),
+    );
+  }
+
   /** Resolves only when no cgroup is left. */
   async close(): Promise<void> {
     for (const identity of this.launched) this.processes.signal(identity, 'SIGKILL');

@@ -53,9 +53,9 @@ it(
       RUN_MS,
     );
     for (const uid of [0, NOBODY]) expect(output).toContain(`all cases hold for uid ${uid}`);
-    expect(
-      output.match(/has: cgroups v2, limits.mem, limits.cpus, limits.processes;/g),
-    ).toHaveLength(2);
+    const limits = 'has: cgroups v2, limits.mem, limits.cpus, limits.processes';
+    expect(output).toContain(`${limits}, limits.devices; lacks: none`);
+    expect(output).toContain(`${limits}; lacks: limits.devices (with cgroup v2, only root can`);
     expect(output).toContain('groups left: 0');
   },
   TEST_TIMEOUT_MS,

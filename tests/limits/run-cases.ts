@@ -4,6 +4,7 @@
  */
 import { formatCapabilities, toAttributes } from '../../actors/agent/model/capabilities.ts';
 import { cleanupCases, limitCases } from './cases.ts';
+import { deviceCases } from './device-cases.ts';
 import { ProcessFixture } from './process-fixture.ts';
 
 // Running commands do not keep the event loop alive.
@@ -13,7 +14,12 @@ const first = new ProcessFixture();
 const capabilities = first.cgroups.getCapabilities();
 await first.close();
 console.log(formatCapabilities(capabilities));
-const cases = { ...cleanupCases, ...(toAttributes(capabilities).cgroups !== 'no' && limitCases) };
+const attributes = toAttributes(capabilities);
+const cases = {
+  ...cleanupCases,
+  ...(attributes.cgroups !== 'no' && limitCases),
+  ...(attributes['limits.devices'] !== 'no' && deviceCases),
+};
 for (const [name, check] of Object.entries(cases)) {
   if (!chosen.test(name)) continue;
   console.log(name);

@@ -1,5 +1,6 @@
 /** The GPUs of a host, and their assignment to an attempt. */
 import type { LaunchSpec } from '../../ports/processes.ts';
+import type { Capability } from './capabilities.ts';
 
 export interface Gpu {
   /** The id for CUDA and Docker: the UUID, or the index if `nvidia-smi` reported none. */
@@ -51,6 +52,14 @@ export function withGpus(spec: LaunchSpec, gpus: AssignedGpus | undefined): Laun
       given: [...getDeviceNodes(gpus.assigned), ...gpus.sharedNodes],
     },
   };
+}
+
+/** Withdraws `limits.devices` if a GPU has no known device node, because any task can open that GPU. */
+export function requireDeviceNodes(capability: Capability, gpus: HostGpus | undefined): Capability {
+  const open = gpus?.all.find(({ deviceNode }) => deviceNode === undefined);
+  if (capability.name !== 'limits.devices' || capability.missing || !open) return capability;
+  const missing = `no device node is known for the GPU ${open.id}: check --nvidia-smi and --gpu-devices`;
+  return { ...capability, missing };
 }
 
 function getDeviceNodes(gpus: readonly Gpu[]): string[] {

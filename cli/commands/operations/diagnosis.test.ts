@@ -19,3 +19,22 @@ test('doctor reports failures, other versions, failing logs and wrong clocks', (
     expect.stringMatching(/^warning the clock of agent-1 is 1m 30s behind/),
   ]);
 });
+
+test('doctor names the hosts on which a task can open the GPUs of others', () => {
+  const agent = (hostname: string, gpus: number, restricts: string) => ({
+    hostname,
+    version,
+    total: { gpus },
+    attributes: { 'limits.devices': restricts },
+  });
+  const report = {
+    health: { status: 'degraded', problems: [] },
+    masters: [],
+    coords: [],
+    processes: [],
+    state: { agents: [agent('a', 2, 'no'), agent('b', 2, 'yes'), agent('c', 0, 'no')] },
+  } as unknown as ClusterReport;
+  expect(Array.from(checkCluster(report), ({ text }) => text)).toEqual([
+    expect.stringContaining('the GPUs of other tasks on a:'),
+  ]);
+});

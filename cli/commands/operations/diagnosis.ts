@@ -83,6 +83,14 @@ export function* checkCluster({ health, masters, coords, state, processes }: Clu
     yield warning(
       `this command is version ${version}, but processes run ${[...others].join(', ')}: see "mesozoo status", and restart the outdated ones`,
     );
+  const unprotected = (state?.agents ?? []).filter(
+    ({ total, attributes }) => total.gpus > 0 && attributes['limits.devices'] === 'no',
+  );
+  const hosts = new Set(unprotected.map(({ hostname }) => hostname));
+  if (hosts.size > 0)
+    yield warning(
+      `a task can open the GPUs of other tasks on ${[...hosts].join(', ')}: the agent needs root, and nvidia-smi to find the devices; see "isolation" in its log`,
+    );
   if (processes === undefined)
     yield warning(
       'logs and clocks were not checked: run this command as the account that runs the cluster',

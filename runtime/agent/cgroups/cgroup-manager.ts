@@ -19,7 +19,13 @@ import type { LaunchSpec } from '../../../actors/ports/processes.ts';
 import { anyText, list, parseChecked, table } from '../../../protocol/core/checks.ts';
 import { Cgroup } from './cgroup.ts';
 import { listChildCgroups, remove } from './files.ts';
-import { type ByController, type Controller, type ProbeResult, probe } from './probe.ts';
+import {
+  type ByController,
+  type Controller,
+  type ProbeResult,
+  probe,
+  V2_CONTROLLERS,
+} from './probe.ts';
 import { buildSettings, buildWeight, type Settings } from './settings.ts';
 
 export interface CgroupOptions {
@@ -110,7 +116,7 @@ export class CgroupManager {
    */
   private parentSettings(): Settings {
     const { version, bases } = this.probed;
-    const enabled = Object.keys(bases).filter((name) => version === 2 && name !== 'cgroup');
+    const enabled = V2_CONTROLLERS.filter((name) => version === 2 && name in bases);
     return [
       ...enabled.map((name) => ['cgroup.subtree_control', `+${name}`] as const),
       ...(bases.cpu === undefined ? [] : buildWeight(version, availableParallelism())),

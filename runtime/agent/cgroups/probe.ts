@@ -7,6 +7,7 @@ import { accessSync, constants, existsSync, mkdirSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import { readPriorityLevels } from '../../basics/cpu-priority.ts';
+import { attachDeviceProgram, DEVICE_PROGRAM } from './device-program.ts';
 import { read, readWords, remove, tryToWrite, write } from './files.ts';
 import { type Hierarchy, parseHierarchies } from './mounts.ts';
 import {
@@ -20,7 +21,7 @@ import {
 
 /**
  * In cgroup v2, `cgroup` means the core interface, which tracks processes and CPU time without any
- * controller.
+ * controller, and `devices` stands for a BPF program.
  */
 export type Controller = 'memory' | 'cpu' | 'cpuacct' | 'pids' | 'devices' | 'cgroup';
 export type ByController = Partial<Record<Controller, string>>;
@@ -39,7 +40,7 @@ const TRIAL_LIMITS = {
   cgroupLimits: { cpus: 1, cpusMax: 0.01, memMiBMax: 64, processesMax: 64 },
   devices: { closed: ['/dev/zero'], given: [] },
 };
-const V2_CONTROLLERS = ['memory', 'cpu', 'pids'] as const;
+export const V2_CONTROLLERS = ['memory', 'cpu', 'pids'] as const;
 /** The cgroup v2 leaf into which the control plane moves. */
 const CONTROL_PLANE_LEAF = 'supervisor';
 /** The kernel's ratio between the cpu weights of two adjacent nice values. */
@@ -75,7 +76,7 @@ function probeVersion1(all: readonly Hierarchy[], name: string, root?: string): 
 }
 
 function probeVersion2(hierarchy: Hierarchy, name: string, root?: string): ProbeResult {
-  const errors: ByController = { devices: 'cgroup v2 has no devices controller' };
+  const errors: ByController = {};
   const probed: ProbeResult = { version: 2, bases: {}, errors, files: new Set() };
   const base = root === undefined ? chooseBase(hierarchy) : join(hierarchy.top, root);
   probeController(probed, 'cgroup', base, name);
@@ -86,6 +87,8 @@ function probeVersion2(hierarchy: Hierarchy, name: string, root?: string): Probe
       probeController(probed, controller, base, name);
     else errors[controller] = `the controller is not delegated to ${base}`;
   }
+  if (errors.cgroup !== undefined) errors.devices = errors.cgroup;
+  else probeController(probed, 'devices', base, name);
   // Nice values do not count between cgroups, and the leaf is a sibling of the tasks' parent.
   const cpus = availableParallelism() * WEIGHT_PER_NICE_LEVEL ** readPriorityLevels();
   for (const [file, value] of buildWeight(2, cpus))
@@ -160,7 +163,10 @@ function writeAll(group: string, settings: Settings): string[] {
   const existing = settings.filter(
     ([file]) => !SWAP_FILES.includes(file) || existsSync(join(group, file)),
   );
-  for (const [file, value] of existing) write(join(group, file), value);
+  for (const [file, value] of existing) {
+    if (file === DEVICE_PROGRAM) attachDeviceProgram(group, String(value));
+    else write(join(group, file), value);
+  }
   return existing.map(([file]) => file);
 }
 

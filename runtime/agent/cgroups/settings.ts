@@ -4,6 +4,7 @@
  */
 import { statSync } from 'node:fs';
 import type { LaunchSpec } from '../../../actors/ports/processes.ts';
+import { buildDeviceProgram, DEVICE_PROGRAM, type Device } from './device-program.ts';
 
 export type Version = 1 | 2;
 /** Control files and their values, in write order. Each file name begins with its controller. */
@@ -30,7 +31,7 @@ export function buildSettings(
       ? []
       : buildQuota(version, Math.round(cpusMax * PERIOD_MICROSECONDS))),
     ...(processesMax === undefined ? [] : [['pids.max', processesMax] as const]),
-    ...(devices === undefined || version === 2 ? [] : buildDeviceDenials(devices)),
+    ...(devices === undefined ? [] : buildDeviceDenials(version, devices)),
   ];
 }
 
@@ -67,22 +68,25 @@ function buildQuota(version: Version, microseconds: number): Settings {
   return [[version === 1 ? 'cpu.cfs_quota_us' : 'cpu.max', microseconds]];
 }
 
-function buildDeviceDenials({ closed, given }: NonNullable<LaunchSpec['devices']>): Settings {
-  const open = new Set(given.flatMap(getDeviceId));
-  return closed
-    .flatMap(getDeviceId)
-    .filter((device) => !open.has(device))
-    .map((device) => ['devices.deny', `${device} rwm`]);
+function buildDeviceDenials(
+  version: Version,
+  { closed, given }: NonNullable<LaunchSpec['devices']>,
+): Settings {
+  const open = new Set(given.flatMap(findDevice).map(formatDevice));
+  const denied = closed.flatMap(findDevice).filter((device) => !open.has(formatDevice(device)));
+  if (version === 1) return denied.map((device) => ['devices.deny', `${formatDevice(device)} rwm`]);
+  return denied.length === 0 ? [] : [[DEVICE_PROGRAM, buildDeviceProgram(denied)]];
 }
 
-/**
- * Returns the device's type and numbers (`c 195:0`), decoded as in makedev(3); empty if the path is
- * not a device.
- */
-function getDeviceId(path: string): string[] {
+/** Decodes the device's numbers as in makedev(3). Returns nothing if the path is not a device. */
+function findDevice(path: string): Device[] {
   const node = statSync(path, { throwIfNoEntry: false });
   if (!node?.isCharacterDevice() && !node?.isBlockDevice()) return [];
   const major = (node.rdev >>> 8) & 0xfff;
   const minor = (node.rdev & 0xff) | ((node.rdev >>> 12) & 0xfff00);
-  return [`${node.isBlockDevice() ? 'b' : 'c'} ${major}:${minor}`];
+  return [{ type: node.isBlockDevice() ? 'b' : 'c', major, minor }];
+}
+
+function formatDevice({ type, major, minor }: Device): string {
+  return `${type} ${major}:${minor}`;
 }

@@ -1,16 +1,20 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
+import { assignGpus, requireDeviceNodes } from '../../../actors/agent/model/gpus.ts';
 import { Nvidia, type NvidiaOptions } from './nvidia.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'mesozoo-nvidia-'));
 afterAll(() => rmSync(root, { recursive: true }));
 
+type Host = Partial<NvidiaOptions> & { nodes?: string[]; timeoutMs?: number };
+
 const THREE = 'echo a warning; for n in 0 1 2; do echo "$n, GPU-$n-ab, Tesla T4, 15360"; done';
 
-function pretended(script: string, options: Partial<NvidiaOptions> = {}, timeoutMs = 60_000) {
+function pretended(script: string, { nodes = [], timeoutMs = 60_000, ...options }: Host = {}) {
   const gpuDevices = mkdtempSync(join(root, 'dev'));
+  for (const name of nodes) writeFileSync(join(gpuDevices, name), '');
   const nvidiaSmi = join(gpuDevices, 'nvidia-smi');
   writeFileSync(nvidiaSmi, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
   return new Nvidia({ nvidiaSmi, gpuDevices, agentsPerHost: 1, ...options }, timeoutMs);
@@ -28,13 +32,34 @@ it.each([
 });
 
 it.each([
-  ['absent-smi was not found', () => pretended('', { nvidiaSmi: 'absent-smi' })],
+  [
+    'absent-smi was not found',
+    () => pretended('', { nvidiaSmi: 'absent-smi', nodes: ['nvidia0'] }),
+  ],
   ['nvidia-smi lists no GPU', () => pretended('echo "1, 2, [N/A]"')],
   ['nvidia-smi exited with 6: No devices', () => pretended('echo No devices; exit 6')],
-  ['nvidia-smi timed out after 0.2 s', () => pretended('sleep 60', {}, 200)],
+  ['nvidia-smi timed out after 0.2 s', () => pretended('sleep 60', { timeoutMs: 200 })],
 ])('finds no GPU because %s', async (missing, make) => {
   expect(await make().find()).toEqual({ capability: { name: 'gpu', missing } });
   expect((await make().busy()).size).toBe(0);
+});
+
+it('the GPUs are denied to every task if nvidia-smi fails', async () => {
+  const { gpus } = await pretended('exit 6', { nodes: ['nvidia0', 'nvidia3', 'nvidiactl'] }).find();
+  expect(gpus?.own).toEqual([]);
+  expect(assignGpus(gpus!, []).closedNodes.map((path) => basename(path))).toEqual([
+    'nvidia0',
+    'nvidia3',
+  ]);
+});
+
+it.each([
+  [['nvidia0', 'nvidia1', 'nvidia2'], undefined],
+  [['nvidia0', 'nvidia2'], expect.stringContaining('no device node is known for the GPU GPU-1-ab')],
+])('limits.devices needs the node of every GPU: %j', async (nodes, missing) => {
+  const { gpus } = await pretended(THREE, { nodes }).find();
+  expect(requireDeviceNodes({ name: 'limits.devices' }, gpus).missing).toEqual(missing);
+  expect(requireDeviceNodes({ name: 'limits.mem' }, gpus).missing).toBeUndefined();
 });
 
 it('GPUs that are declared but not detected are identified by index', async () => {

@@ -60,8 +60,14 @@ export class Nvidia {
     // Some of these nodes are created only when CUDA is first used.
     const sharedNodes = SHARED_NODES.map((name) => resolve(this.options.gpuDevices, name));
     if (rows.length === 0) {
-      if (!count)
-        return { capability: { name: 'gpu', missing: error ?? 'nvidia-smi lists no GPU' } };
+      if (!count) {
+        // Tasks of this agent's previous run, or of another agent, may be using the devices.
+        const all = this.findProgram() ? this.listUnidentifiedGpus() : [];
+        return {
+          ...(all.length > 0 && { gpus: { all, own: [], sharedNodes } }),
+          capability: { name: 'gpu', missing: error ?? 'nvidia-smi lists no GPU' },
+        };
+      }
       // Without UUIDs, CUDA's indices cannot be mapped to device nodes, so no node is denied.
       const all = Array.from({ length: count }, (_, index) => ({ id: String(index), index }));
       return { gpus: { all, own: all, sharedNodes }, capability: { name: 'gpu' } };
@@ -97,10 +103,8 @@ export class Nvidia {
   }
 
   private async runQuery(query: string): Promise<QueryResult> {
-    const { nvidiaSmi } = this.options;
-    const directories = nvidiaSmi.includes('/') ? ['.'] : (process.env.PATH ?? '').split(':');
-    const path = directories.map((directory) => resolve(directory, nvidiaSmi)).find(existsSync);
-    if (path === undefined) return { output: '', error: `${nvidiaSmi} was not found` };
+    const path = this.findProgram();
+    if (path === undefined) return { output: '', error: `${this.options.nvidiaSmi} was not found` };
     const seconds = this.timeoutMs / 1000;
     // timeout(1) also kills the children if nvidia-smi is a script.
     const argv = [
@@ -128,6 +132,20 @@ export class Nvidia {
       output,
       error: `nvidia-smi exited with ${status}: ${output.trim().split('\n')[0]!.slice(0, 200)}`,
     };
+  }
+
+  private findProgram(): string | undefined {
+    const { nvidiaSmi } = this.options;
+    const directories = nvidiaSmi.includes('/') ? ['.'] : (process.env.PATH ?? '').split(':');
+    return directories.map((directory) => resolve(directory, nvidiaSmi)).find(existsSync);
+  }
+
+  /** Lists the GPUs by their device nodes alone, which suffices to deny access to them. */
+  private listUnidentifiedGpus(): Gpu[] {
+    const { gpuDevices } = this.options;
+    return (existsSync(gpuDevices) ? readdirSync(gpuDevices) : [])
+      .filter((name) => /^nvidia\d+$/.test(name))
+      .map((name, index) => ({ id: name, index, deviceNode: resolve(gpuDevices, name) }));
   }
 
   private findDeviceNode(name: string): string | undefined {

@@ -5,6 +5,7 @@
 #   group                       the name of the cgroup under each parent
 #   join_files                  instead of the above: the files through which to join another command's cgroups
 use strict;
+our %NUMBER;
 
 my ($ENOENT, $EINVAL, $O_WRONLY) = (2, 22, 1);
 my $ATTEMPTS_MAX = 20;
@@ -46,11 +47,25 @@ sub create_in_parents {
   mkdir "$_/$name", 0755 or -d "$_/$name" or die "$_/$name: $!\n" for @parents;
   my @settings = split /\t/, $settings;
   while (my ($file, $value) = splice @settings, 0, 2) {
+    attach_device_program("$parent{cgroup}/$name", $value), next if $file eq 'devices.program';
     my $handle = open_to_write(control_path($file, $name));
     # cgroup v1 rejects a quota above the agent's own, which applies anyway.
     syswrite $handle, $value or $! == $EINVAL && $file eq 'cpu.cfs_quota_us' or die "$file: $!\n";
   }
   return 1;
+}
+
+# The program (device-program.ts) lives as long as the cgroup. With ALLOW_MULTI, the programs of the cgroups above still
+# apply, and one that the command attaches below can only deny more.
+sub attach_device_program {
+  my ($PROG_LOAD, $PROG_ATTACH, $PROGRAM_TYPE, $ATTACH_TYPE, $ALLOW_MULTI) = (5, 8, 15, 6, 2);
+  my ($directory, $code, $license) = ($_[0], pack('H*', $_[1]), 'Apache-2.0');
+  open my $cgroup, '<', $directory or die "$directory: $!\n";
+  my $load = pack 'L L p p', $PROGRAM_TYPE, length($code) / 8, $code, $license;
+  my $descriptor = syscall $NUMBER{bpf}, $PROG_LOAD, $load, length $load;
+  $descriptor >= 0 and open my $program, '<&=', $descriptor or die "the kernel refuses a BPF program for devices: $!\n";
+  my $attach = pack 'L4', fileno $cgroup, $descriptor, $ATTACH_TYPE, $ALLOW_MULTI;
+  syscall($NUMBER{bpf}, $PROG_ATTACH, $attach, length $attach) == 0 or die "$directory refuses a BPF program: $!\n";
 }
 
 sub rename_cgroups {

@@ -4,17 +4,17 @@
  */
 import { MesozooError } from '../../../protocol/core/errors.ts';
 
-const CALLS = ['setsid', 'wait4', 'prlimit', 'prctl', 'setgroups', 'setresgid', 'setresuid'];
+const CALLS = ['setsid', 'wait4', 'prlimit', 'prctl', 'setgroups', 'setresgid', 'setresuid', 'bpf'];
 const REQUESTS = ['SO_PEERCRED', 'TIOCSPTLCK', 'TIOCGPTN', 'TIOCSWINSZ'];
 const GENERIC_REQUESTS = [17, 0x40045431, 0x80045430, 0x5414];
-const GENERIC = [157, 260, 261, 167, 159, 149, 147, ...GENERIC_REQUESTS];
+const GENERIC = [157, 260, 261, 167, 159, 149, 147, 280, ...GENERIC_REQUESTS];
 const NUMBERS: Partial<Record<NodeJS.Architecture, readonly number[]>> = {
-  x64: [112, 61, 302, 157, 116, 119, 117, ...GENERIC_REQUESTS],
+  x64: [112, 61, 302, 157, 116, 119, 117, 321, ...GENERIC_REQUESTS],
   arm64: GENERIC,
   riscv64: GENERIC,
   loong64: GENERIC,
-  ppc64: [66, 114, 325, 171, 81, 169, 164, 21, 0x80045431, 0x40045430, 0x80087467],
-  s390x: [66, 114, 334, 172, 206, 210, 208, ...GENERIC_REQUESTS],
+  ppc64: [66, 114, 325, 171, 81, 169, 164, 361, 21, 0x80045431, 0x40045430, 0x80087467],
+  s390x: [66, 114, 334, 172, 206, 210, 208, 351, ...GENERIC_REQUESTS],
 };
 
 /** Returns `NAME=NUMBER` strings. Throws LAUNCH_FAILED. */

@@ -63,6 +63,11 @@ export async function runProgram(
   }
 }
 
+/** Returns the absolute path of a Perl script of this directory. */
+export function findScript(name: string): string {
+  return join(import.meta.dirname, name);
+}
+
 /** Encodes a message for `read_message` in wrapper.pl. Fields must not contain NUL. */
 export function encodeMessage(fields: readonly string[]): string {
   const text = `${fields.join('\0')}\0`;
@@ -86,10 +91,9 @@ async function fork(): Promise<Socket> {
 }
 
 async function startLauncher(): Promise<Launcher> {
-  const script = join(import.meta.dirname, 'wrapper.pl');
   const child = spawn(
     findProgram('perl'),
-    [script, 'launcher', readBootId(), ...getKernelNumbers()],
+    [findScript('wrapper.pl'), 'launcher', readBootId(), ...getKernelNumbers()],
     {
       cwd: '/',
       env: {},
