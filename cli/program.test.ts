@@ -84,7 +84,7 @@ describe('usage', () => {
     const result = await new FakeCluster().run('--version');
     expect(result).toMatchObject({
       exitCode: 0,
-      stdout: expect.stringMatching(/^\d+\.\d+\.\d+(\+[0-9a-f]{8})?\n$/),
+      stdout: expect.stringMatching(/^\d+\.\d+\.\d+(-dev)?(\+[0-9a-f]{8})?\n$/),
     });
   });
 });

@@ -8,6 +8,7 @@ import { pack } from '../../protocol/core/codec.ts';
 import { formatVersions } from '../../protocol/core/formats.ts';
 import { fromMesos } from '../../protocol/resources/mesos-resources.ts';
 import type { ExplainReply } from '../../protocol/tasks/task-views.ts';
+import { treePaths } from '../../protocol/znodes/paths.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 function started(options = {}) {
@@ -258,6 +259,31 @@ describe('an agent with another protocol version', () => {
     agent.register();
     cluster.run(1000);
     expect(agent.started).toEqual([cluster.attempt(id)]);
+  });
+});
+
+describe('the cluster version', () => {
+  test('rises while the master leads, shuts out older agents, and never falls', () => {
+    const cluster = new SmallCluster();
+    const finalize = (data: string) => {
+      cluster.coord.write('set', { path: treePaths.root, data });
+      cluster.run(1000);
+      return cluster.ask('cluster.state', {}).clusterVersion;
+    };
+    cluster.coord.write('set', { path: treePaths.root, data: '' });
+    const master = cluster.master('m1');
+    cluster.run(1000);
+    const agent = cluster.agent('a1', master);
+    agent.version = '1.0.0+f6744b8a';
+    agent.register();
+    expect(finalize('')).toBe('1.0');
+    const before = cluster.submit({ name: 'before', resources: { cpus: 0.1 } });
+    expect(finalize('1.1')).toBe('1.1');
+    cluster.submit({ name: 'after', resources: { cpus: 0.1 } });
+    expect(finalize('')).toBe('1.1');
+    agent.register();
+    cluster.run(1000);
+    expect(agent.started).toEqual([cluster.attempt(before)]);
   });
 });
 

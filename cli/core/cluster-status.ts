@@ -5,11 +5,13 @@
 
 import type { ClusterState, Metrics } from '../../protocol/cluster/cluster-api.ts';
 import { assessHealth, type CoordReport, type Health } from '../../protocol/cluster/health.ts';
+import { isOlderMinorRelease } from '../../protocol/core/cluster-version.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
 import type { ZnodeReplies } from '../../protocol/znodes/znode-api.ts';
 import type { Connection, RequestOptions } from '../../runtime/nats/client-connection.ts';
 import { queryCoords } from '../../supervisor/coords/members.ts';
+import type { ProcessRelease } from '../../supervisor/upgrade/upgrade.ts';
 import { decodeReplyData } from '../format/reply-bytes.ts';
 
 /** A master, as described by the MasterInfo in its election znode. */
@@ -105,4 +107,26 @@ export async function orUndefined<Value>(reply: Promise<Value>): Promise<Value |
     if (error instanceof MesozooError) return undefined;
     throw error;
   }
+}
+
+type Processes = Pick<AssessedStatus, 'masters' | 'coords' | 'state'>;
+
+/** Leaves out unreachable agents, which may have been upgraded or retired meanwhile. */
+export function listProcessReleases({ masters, coords, state }: Processes): ProcessRelease[] {
+  const agents = state?.agents.filter((agent) => agent.state !== 'unreachable') ?? [];
+  return [
+    ...coords.map(({ id, version }) => ({ name: `coord ${id}`, version })),
+    ...masters.map(({ id, version }) => ({ name: `master ${id}`, version })),
+    ...agents.map(({ agentId, version }) => ({ name: `agent ${agentId}`, version })),
+  ];
+}
+
+/** Returns undefined unless a process runs a later minor release than the cluster version. */
+export function describePendingFinalization(processes: Processes): string | undefined {
+  const clusterVersion = processes.state?.clusterVersion;
+  if (clusterVersion === undefined) return undefined;
+  const isLater = ({ version = '' }: ProcessRelease) =>
+    isOlderMinorRelease(clusterVersion, version);
+  if (!listProcessReleases(processes).some(isLater)) return undefined;
+  return `the upgrade is not finalized, so the cluster version is still ${clusterVersion} and features with new formats are refused: once every host is upgraded, run "mesozoo upgrade finalize"`;
 }

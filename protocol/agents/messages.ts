@@ -27,6 +27,7 @@ import {
   table,
   text,
 } from '../core/checks.ts';
+import { CLUSTER_VERSION_PATTERN } from '../core/cluster-version.ts';
 import { limits } from '../core/limits.ts';
 import type { ExecutorInfo, ExecutorProgram, StatusDetails } from '../frameworks/executor-api.ts';
 import type { FrameworkInfo } from '../frameworks/framework-info.ts';
@@ -88,11 +89,15 @@ const origin = record({
 });
 export type Origin = Checked<typeof origin>;
 
-/**
- * While the cluster has no users, an agent need not map the principals of its credentials file to
- * users.
- */
-const userFields = { hasUsers: optional(flag) };
+const clusterFields = {
+  /**
+   * While the cluster has no users, an agent need not map the principals of its credentials file to
+   * users.
+   */
+  hasUsers: optional(flag),
+  /** Absent from a master of release 1.0. */
+  clusterVersion: optional(refine(longText, (text) => CLUSTER_VERSION_PATTERN.test(text))),
+};
 
 /** The user who was authorized to attach or exec. Absent for `local`. */
 const user = optional(record({ name: longText, credentialVersion: optional(longText) }));
@@ -116,11 +121,11 @@ const masterMessages = {
      * its tasks.
      */
     isRejected: optional(flag),
-    ...userFields,
+    ...clusterFields,
   },
   /** The master does not know the agent, which must register again. */
   registerAgain: {},
-  ping: userFields,
+  ping: clusterFields,
   /**
    * The agent validates `info` separately, so that it can reject an invalid task with a status
    * update.

@@ -39,6 +39,8 @@ export interface FrameworkView {
 }
 export interface ClusterState {
   readonly cluster: string;
+  /** The minor release that was last finalized, such as `1.1`. Absent from a master of 1.0. */
+  readonly clusterVersion?: string;
   readonly leader: { readonly masterId: string; readonly epoch: number; readonly since: number };
   readonly agents: readonly AgentView[];
   readonly frameworks: readonly FrameworkView[];

@@ -277,6 +277,10 @@ export const errorCatalogue = {
     definite: true,
     meaning: 'an upgrade has stopped; remove the cause and repeat it',
   },
+  NOT_FINALIZED: {
+    definite: true,
+    meaning: 'the feature needs a newer cluster version; run "mesozoo upgrade finalize"',
+  },
   BAD_BACKUP: {
     definite: true,
     meaning: 'the file is not a backup, is damaged, or has another format or passphrase',

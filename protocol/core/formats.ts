@@ -7,18 +7,20 @@ import { MesozooError } from './errors.ts';
 export const formatVersions = {
   /** `cluster.json`, which also stands for the supervisor's other files. */
   dataDirectory: 3,
-  /** A coord's identity file, log segments and snapshot files. */
+  /** A coord's identity file. */
+  coordIdentity: 3,
+  /** A coord's log segments and snapshot files. */
   coordFiles: 2,
   /** The operations in one slot of the log. */
   logEntry: 1,
   /** The znodes and sessions inside a snapshot or a backup. */
   znodeTree: 1,
-  /** The masters' records under `/mesozoo`. That znode's data is the version; empty means 1. */
+  /** The masters' records under `/mesozoo`. That znode's data is the cluster version. */
   systemZnodes: 1,
   /** The SQLite schema of the task history. */
   history: 1,
   /** An agent's identity file, which also stands for its checkpoint and its wrappers' records. */
-  agentFiles: 1,
+  agentFiles: 2,
   backup: 1,
   /** Messages between coords. */
   coordProtocol: 1,
@@ -32,12 +34,27 @@ export const formatVersions = {
 export type FormatName = keyof typeof formatVersions;
 
 /**
+ * Release 1.0's number for each format that has changed since. This release reads both, and writes
+ * the earlier one until the upgrade is finalized (cluster-version.ts).
+ */
+export const previousFormatVersions = {
+  /** Both files now have the cluster version. Release 1.0 would ignore it, but not the number. */
+  coordIdentity: 2,
+  agentFiles: 1,
+} as const satisfies Partial<Record<FormatName, number>>;
+
+function isSupported(name: FormatName, found: unknown): boolean {
+  const previous: Partial<Record<FormatName, number>> = previousFormatVersions;
+  return found === formatVersions[name] || (found !== undefined && found === previous[name]);
+}
+
+/**
  * Throws UNSUPPORTED_FORMAT unless this release reads version `found`. `source` is the subject of
  * the message, such as a path.
  */
 export function assertFormat(name: FormatName, found: unknown, source: string): void {
+  if (isSupported(name, found)) return;
   const supported = formatVersions[name];
-  if (found === supported) return;
   const isNumber = typeof found === 'number';
   const remedy =
     isNumber && found > supported
@@ -55,7 +72,7 @@ export function assertFormat(name: FormatName, found: unknown, source: string): 
  */
 export function listIncompatibleFormats(running: Readonly<Record<string, unknown>>): string[] {
   return Object.entries(formatVersions)
-    .filter(([name, own]) => name in running && running[name] !== own)
+    .filter(([name]) => name in running && !isSupported(name as FormatName, running[name]))
     .map(([name, own]) => `${name} ${own} instead of ${running[name]}`);
 }
 

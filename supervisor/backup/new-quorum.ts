@@ -1,9 +1,11 @@
 /** Starts a quorum from a given state, in a data directory whose cluster is stopped (decision 74). */
+
 import { statSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { systemAcl } from '../../actors/client/system-acl.ts';
 import type { StateImage } from '../../actors/coord/znodes/image.ts';
 import { toSystemDigest } from '../../protocol/auth/keyring.ts';
+import { assertClusterVersion, decodeClusterVersion } from '../../protocol/core/cluster-version.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import type { MemberId } from '../../protocol/core/ids.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
@@ -78,6 +80,8 @@ export async function writeQuorum(
   lastNumber = Math.max(...coords),
   clusterVersion = version,
 ): Promise<void> {
+  const root = image.tree.find(treePaths.root);
+  assertClusterVersion(decodeClusterVersion(root?.data), 'the znode tree');
   const record = {
     ...createClusterRecord(coords),
     version: clusterVersion,

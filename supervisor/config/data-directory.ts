@@ -238,11 +238,19 @@ export class DataDirectory {
     this.write('coords.json', record);
   }
 
+  /** Records a finalized upgrade, after which older releases refuse the directory. */
+  raiseVersion(finalized: string): void {
+    const cluster = this.readCluster()!;
+    if (!isOlderRelease(finalized, cluster.version))
+      this.write('cluster.json', { ...cluster, version: finalized });
+  }
+
   markInitialized(cluster: ClusterRecord, seen: Iterable<number>): ClusterRecord {
     const initialized = new Set([...cluster.initializedCoords, ...seen]);
     if (initialized.size === cluster.initializedCoords.length) return cluster;
     const updated = {
-      ...cluster,
+      // An upgrade may have been finalized since `cluster` was read.
+      ...(this.readCluster() ?? cluster),
       initializedCoords: [...initialized].sort((one, other) => one - other),
     };
     this.write('cluster.json', updated);

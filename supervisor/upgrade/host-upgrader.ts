@@ -136,7 +136,7 @@ export class HostUpgrader {
         return this.restart(order, root, action.isForced);
       }
       case 'finalize':
-        data.write('cluster.json', { ...data.readCluster(), version: action.release.version });
+        data.raiseVersion(action.release.version);
         rmSync(getReleasePath(data, 'previous'), { force: true });
         await removeUnusedReleases(data).catch((cause: Error) =>
           this.deps.reporter.error(`cannot delete old releases (${cause.message})`),

@@ -1,4 +1,5 @@
 /** The command's part of a rollout: sends orders to the hosts, and checks health between them. */
+
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -6,6 +7,7 @@ import type { ClusterState } from '../../protocol/cluster/cluster-api.ts';
 import { assessHealth } from '../../protocol/cluster/health.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { ComposeVolumes } from '../backup/compose-volumes.ts';
 import { applySecretOverrides, type DataDirectory } from '../config/data-directory.ts';
 import { getKeyring } from '../config/keyring.ts';
 import { findLocalCluster } from '../coords/local.ts';
@@ -41,6 +43,8 @@ export interface RolloutDeps extends RolloutOptions {
   readonly data: DataDirectory;
   readonly connection: Connection;
   readonly store: HostRegistryStore;
+  /** False with `--nats` and under Docker Compose, where no supervisor takes orders. */
+  readonly hasHosts: boolean;
 }
 
 export interface RolloutHost extends Partial<Report> {
@@ -56,22 +60,20 @@ export async function withRollout<Result>(
   act: (rollout: Rollout) => Promise<Result>,
 ): Promise<Result> {
   const refuse = (reason: string) => new MesozooError('WRONG_DATA_DIRECTORY', reason);
-  const cluster = findLocalCluster(data);
-  if (cluster === undefined)
+  const { natsUrl } =
+    (data instanceof ComposeVolumes ? data.readProcesses() : findLocalCluster(data)) ?? {};
+  if (natsUrl === undefined)
     throw refuse(
       `no cluster is running from ${data.path}: start it, or name its directory with --data DIR`,
     );
   if (readEnrollment(data)?.hostSecret !== undefined)
     throw refuse('this host has only an agent: run the command on a host with a coord or master');
-  if (!data.readProcesses().children.some(({ name }) => name === 'nats'))
-    throw refuse(
-      'the supervisor runs no nats-server: a cluster with --nats must be restarted by hand',
-    );
+  const hasHosts = data.readProcesses().children.some(({ name }) => name === 'nats');
   const secrets = () => applySecretOverrides(data.loadSecrets());
-  const connection = await connectOperator(cluster.natsUrl, secrets, data);
+  const connection = await connectOperator(natsUrl, secrets, data);
   try {
     const store = new HostRegistryStore(connection, () => getKeyring(secrets()));
-    return await act(new Rollout({ ...options, data, connection, store }));
+    return await act(new Rollout({ ...options, data, connection, store, hasHosts }));
   } finally {
     await connection.close();
   }
@@ -83,14 +85,16 @@ export class Rollout {
   readonly connection: Connection;
   readonly store: HostRegistryStore;
   readonly options: RolloutOptions;
+  readonly hasHosts: boolean;
   private readonly id = randomUUID();
   private hasWritten = false;
 
-  constructor({ data, connection, store, ...options }: RolloutDeps) {
+  constructor({ data, connection, store, hasHosts, ...options }: RolloutDeps) {
     this.data = data;
     this.connection = connection;
     this.store = store;
     this.options = options;
+    this.hasHosts = hasHosts;
   }
 
   async read(): Promise<RolloutRecord> {
@@ -108,6 +112,7 @@ export class Rollout {
 
   /** Lists followers, leaders and agent-only hosts, in this order, with their last reports. */
   async listHosts(): Promise<RolloutHost[]> {
+    if (!this.hasHosts) return [];
     const { hosts, rollout } = await this.store.read();
     const standalone = { id: '', name: deriveHostName(hostname()), isTrusted: true };
     const rank = (host: RolloutHost) => (host.isTrusted ? Number(host.hasLeader ?? 0) : 2);
@@ -121,7 +126,7 @@ export class Rollout {
 
   /** Hosts report only once the record exists. Creating it takes over from no command. */
   async requestFirstReports(): Promise<void> {
-    if ((await this.store.read()).rollout !== undefined) return;
+    if (!this.hasHosts || (await this.store.read()).rollout !== undefined) return;
     await this.store.update((old) => ({ ...old, rollout: old.rollout ?? rolloutSchema.parse({}) }));
     const findSilent = async () => (await this.listHosts()).find(({ version }) => !version)?.name;
     // A host that is away is listed without a version.

@@ -5,8 +5,9 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { LATEST_CLUSTER_VERSION } from '../../protocol/core/cluster-version.ts';
 import { formatVersions, listIncompatibleFormats } from '../../protocol/core/formats.ts';
-import { isOlderRelease } from '../../runtime/process/version.ts';
+import { isOlderRelease, releaseVersion } from '../../runtime/process/version.ts';
 import { DataDirectory } from '../config/data-directory.ts';
 import { addInvitation, type HostRegistry, registrySchema } from '../hosts/model/registry.ts';
 import { MIXED, reportSchema } from '../hosts/model/rollout.ts';
@@ -15,12 +16,15 @@ import { CLI_FILE } from '../install/release-links.ts';
 import { assertRoom, stageRelease } from '../install/releases.ts';
 import { Rollout } from './rollout.ts';
 import { removeUnusedReleases } from './unused-releases.ts';
-import { finalizeUpgrade, rollBackUpgrade } from './upgrade.ts';
+import { finalizeUpgrade, type ProcessRelease, rollBackUpgrade } from './upgrade.ts';
 
 const target = { version: '2.0.0', digest: '0'.repeat(64) };
 
+const finalize = (rollout: Rollout, ...processes: ProcessRelease[]) =>
+  finalizeUpgrade(rollout, async () => processes);
+
 /** An upgraded cluster in memory, whose hosts answer at once. A host without a version is away. */
-function createCluster() {
+function createCluster(rollout: object = { state: 'upgraded', target }) {
   const names = ['leader', 'worker', 'follower'];
   const versions = new Map(names.map((name) => [name, target.version]));
   const steps: string[] = [];
@@ -34,10 +38,12 @@ function createCluster() {
         joined: { atMs: 0, invitation: '' },
       },
     })),
-    rollout: { state: 'upgraded', target },
+    rollout,
   });
   const store = {
     read: async () => registry,
+    readClusterVersion: async () => (steps.includes('raise') ? LATEST_CLUSTER_VERSION : '1.0'),
+    raiseClusterVersion: async () => void steps.push('raise'),
     async update(change: (registry: HostRegistry) => HostRegistry) {
       // Twice, as after a lost reply.
       registry = change(change(registry));
@@ -56,7 +62,12 @@ function createCluster() {
   };
   const connect = () =>
     Object.assign(
-      new Rollout({ store, reporter: { success: () => undefined }, timeoutMs: 0 } as never),
+      new Rollout({
+        store,
+        hasHosts: true,
+        reporter: { success: () => undefined },
+        timeoutMs: 0,
+      } as never),
       {
         waitUntilHealthy: async () => void steps.push('health'),
       },
@@ -79,14 +90,33 @@ test('finalizing needs the release on every host, and then lets hosts join', asy
   const invitation = { id: '', coord: false, master: false, expiresAtMs: 1, isUsed: false };
   const invite = () => addInvitation(getRegistry(), invitation, 0);
   versions.delete('worker');
-  await expect(finalizeUpgrade(connect())).rejects.toThrow('no report from worker');
+  await expect(finalize(connect())).rejects.toThrow('no report from worker');
   versions.set('worker', '1.0.0');
-  await expect(finalizeUpgrade(connect())).rejects.toThrow('host worker is 1.0.0');
+  await expect(finalize(connect())).rejects.toThrow('host worker is 1.0.0');
   expect(steps).toEqual([]);
   expect(invite).toThrow('is not finalized');
   versions.set('worker', target.version);
-  await finalizeUpgrade(connect());
+  await finalize(connect());
   expect(invite().rollout).toMatchObject({ state: 'idle', clusterVersion: target.version });
+});
+
+test('an upgrade by hand is finalized once no older process runs, the hosts before the tree', async () => {
+  const { steps, versions, connect } = createCluster({ state: 'idle' });
+  versions.set('worker', '1.0.0');
+  await expect(finalize(connect())).rejects.toThrow('supervisor of host worker runs 1.0.0');
+  versions.set('worker', target.version);
+  for (const version of ['1.0.0+f6744b8a', undefined])
+    await expect(finalize(connect(), { name: 'coord 2', version })).rejects.toThrow('coord 2 runs');
+  steps.length = 0;
+  await finalize(connect(), { name: 'coord 2', version: target.version });
+  expect(steps.join(', ')).toBe(
+    'health, finalize follower, finalize leader, finalize worker, raise',
+  );
+  expect(await finalize(connect())).toBe('no upgrade is in progress');
+});
+
+test('the latest cluster version is that of this release', () => {
+  expect(releaseVersion.split('.', 2).join('.')).toBe(LATEST_CLUSTER_VERSION);
 });
 
 test('a later command takes over, unless it is refused', async () => {
@@ -95,7 +125,7 @@ test('a later command takes over, unless it is refused', async () => {
   await first.update(() => ({ state: 'finalizing' }));
   await expect(rollBackUpgrade(connect())).rejects.toThrow('partly finalized');
   await first.queryHosts();
-  await finalizeUpgrade(connect());
+  await finalize(connect());
   await expect(first.queryHosts()).rejects.toThrow('taken over');
 });
 
@@ -165,6 +195,8 @@ test.each([
   ['2.0.0', '1.10.0', false],
   ['1.0.0+11111111', '1.0.0+22222222', false],
   ['1.0.0', MIXED, false],
+  ['1.0.0', '1.1.0-dev+11111111', true],
+  ['1.1.0', '1.1.0-dev+11111111', false],
 ])('%s is older than %s: %s', (one, other, isOlder) => {
   expect(isOlderRelease(one, other)).toBe(isOlder);
 });

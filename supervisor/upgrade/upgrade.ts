@@ -1,9 +1,14 @@
 /** The steps of `mesozoo upgrade` (decision 78). Each rejects with MesozooError, and can be repeated. */
+
 import { hash } from 'node:crypto';
 import { transition } from 'xstate';
 import { type UpgradeEvent, upgradeMachine } from '../../machines/supervisor/upgrade.ts';
+import {
+  isOlderMinorRelease,
+  LATEST_CLUSTER_VERSION,
+} from '../../protocol/core/cluster-version.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
-import { isOlderRelease } from '../../runtime/process/version.ts';
+import { isOlderRelease, version as ownVersion } from '../../runtime/process/version.ts';
 import {
   describeUpgrade,
   MIXED,
@@ -13,12 +18,19 @@ import {
 import { readPackage, stageRelease } from '../install/releases.ts';
 import type { Rollout } from './rollout.ts';
 
+export interface ProcessRelease {
+  /** For messages, such as `coord 2`. */
+  readonly name: string;
+  readonly version: string | undefined;
+}
+
 /** Resolves with a closing message. A dry run ends before the first restart. */
 export async function upgradeCluster(
   rollout: Rollout,
   path: string,
   isDryRun = false,
 ): Promise<string> {
+  assertHasHosts(rollout);
   const content = await readPackage(path);
   const digest = hash('sha256', content);
   const version = await stageRelease(rollout.data, digest, async () => content);
@@ -57,6 +69,7 @@ export async function upgradeCluster(
 }
 
 export async function rollBackUpgrade(rollout: Rollout): Promise<string> {
+  assertHasHosts(rollout);
   const release = (await sendEvent(rollout, 'ROLLBACK_REQUESTED')).target!;
   const hosts = (await rollout.queryHosts()).filter(
     ({ version }) => version === release.version || version === MIXED,
@@ -69,17 +82,57 @@ export async function rollBackUpgrade(rollout: Rollout): Promise<string> {
   return `the upgrade to ${release.version} is rolled back`;
 }
 
-export async function finalizeUpgrade(rollout: Rollout): Promise<string> {
+/** Also finalizes an upgrade by hand, to the release of this command. */
+export async function finalizeUpgrade(
+  rollout: Rollout,
+  listProcesses: () => Promise<readonly ProcessRelease[]>,
+): Promise<string> {
+  const { store, data } = rollout;
   const record = await rollout.read();
-  if (record.state === 'idle') return describeUpgrade(record);
-  const release = applyEvent(record, 'FINALIZE_REQUESTED').target!;
-  await assertAllRun(rollout, release);
+  const isByHand = record.state === 'idle';
+  if (isByHand && !isOlderMinorRelease(await store.readClusterVersion(), LATEST_CLUSTER_VERSION))
+    return describeUpgrade(record);
+  const target = isByHand ? undefined : applyEvent(record, 'FINALIZE_REQUESTED').target!;
+  const release = target ?? { version: ownVersion };
+  if (target === undefined) assertNoneOlder(await listSupervisors(rollout), release.version);
+  else await assertAllRun(rollout, target);
   await rollout.waitUntilHealthy();
-  await sendEvent(rollout, 'FINALIZE_REQUESTED', release);
-  await rollout.send(await rollout.listHosts(), { type: 'finalize', release });
-  await rollout.update(() => ({ clusterVersion: release.version }));
-  await sendEvent(rollout, 'HOSTS_DONE');
+  assertNoneOlder(await listProcesses(), release.version);
+  if (target !== undefined) await sendEvent(rollout, 'FINALIZE_REQUESTED', target);
+  // Every data directory must refuse the old release before a new format can be written.
+  if (rollout.hasHosts) {
+    await rollout.send(await rollout.listHosts(), { type: 'finalize', release });
+    await rollout.update(() => ({ clusterVersion: release.version }));
+  } else if (data.exists()) data.raiseVersion(release.version);
+  await store.raiseClusterVersion(LATEST_CLUSTER_VERSION);
+  if (target !== undefined) await sendEvent(rollout, 'HOSTS_DONE');
   return `the cluster version is ${release.version}`;
+}
+
+async function listSupervisors(rollout: Rollout): Promise<ProcessRelease[]> {
+  return (await rollout.queryHosts()).map(({ name, version }) => ({
+    name: `the supervisor of host ${name}`,
+    version: version === MIXED ? undefined : version,
+  }));
+}
+
+function assertNoneOlder(processes: readonly ProcessRelease[], version: string): void {
+  const older = processes.find(
+    (each) => each.version === undefined || isOlderRelease(each.version, version),
+  );
+  if (older !== undefined)
+    throw new MesozooError(
+      'UPGRADE_FAILED',
+      `${older.name} runs ${older.version ?? 'an unknown release, or is down'}: restart it with ${version} or remove it, and finalize again`,
+    );
+}
+
+function assertHasHosts({ hasHosts }: Rollout): void {
+  if (!hasHosts)
+    throw new MesozooError(
+      'WRONG_DATA_DIRECTORY',
+      'the supervisor runs no nats-server: a cluster with --nats or under Docker Compose must be restarted by hand, and then finalized with "mesozoo upgrade finalize"',
+    );
 }
 
 async function assertAllRun(rollout: Rollout, { version }: Release): Promise<void> {

@@ -189,13 +189,17 @@ function upgrade(ending: 'finalize' | 'rollback'): Fault {
     unaffected: ['response', 'task'],
     async run({ cluster, host }) {
       const steps = cluster.journal.read().step.length;
-      const target = releaseVersion.replace(/\d+$/, (patch) => String(Number(patch) + steps + 1));
+      const target = releaseVersion.replace(/(\d+)(-dev)?$/, (_, patch) =>
+        String(Number(patch) + steps + 1),
+      );
       const file = join(cluster.network.directory, 'release.tgz');
       const run = (args: string) =>
         host.runOk(`mesozoo upgrade ${args} --data ${DATA}`, 3 * TIMEOUT_MS);
       const readVersions = async () =>
         [
-          ...new Set((await host.run('mesozoo status')).out.match(/(?<= )\d+\.\d+\.\d+(?=\+|$)/gm)),
+          ...new Set(
+            (await host.run('mesozoo status')).out.match(/(?<= )\d+\.\d+\.\d+(-dev)?(?=\+|$)/gm),
+          ),
         ].join();
       const waitForVersion = (expected: string) =>
         waitFor(async () => {

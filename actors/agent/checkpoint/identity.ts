@@ -7,10 +7,18 @@
  */
 
 import { newAgentId, parseJoinedHost } from '../../../protocol/agents/agent-ids.ts';
-import { anyText, check, integer, record, unpackChecked } from '../../../protocol/core/checks.ts';
+import {
+  anyText,
+  check,
+  integer,
+  optional,
+  record,
+  unpackChecked,
+} from '../../../protocol/core/checks.ts';
+import { assertClusterVersion } from '../../../protocol/core/cluster-version.ts';
 import { pack } from '../../../protocol/core/codec.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { assertFormat, formatVersions } from '../../../protocol/core/formats.ts';
+import { assertFormat, previousFormatVersions } from '../../../protocol/core/formats.ts';
 import type { AgentId, Epoch } from '../../../protocol/core/ids.ts';
 import type { Logger, Random, Storage } from '../../ports/actor.ts';
 import { frame, readFrames } from './frames.ts';
@@ -24,10 +32,17 @@ export interface AgentIdentity {
   readonly cluster: string;
   readonly agentId: AgentId;
   readonly epoch: Epoch;
+  /** Absent until a master has sent one. It keeps older releases out of this directory. */
+  readonly clusterVersion?: string | undefined;
 }
 
 const isIdentity = check<AgentIdentity>(
-  record({ cluster: anyText, agentId: anyText, epoch: integer() }),
+  record({
+    cluster: anyText,
+    agentId: anyText,
+    epoch: integer(),
+    clusterVersion: optional(anyText),
+  }),
 );
 
 interface IdentityScope {
@@ -53,6 +68,8 @@ export function readIdentity(
     log.error('identity file is corrupt: starting as a new agent', { file: FILE });
     return undefined;
   }
+  if (identity.clusterVersion !== undefined)
+    assertClusterVersion(identity.clusterVersion, "the agent's data directory");
   if (identity.cluster !== cluster)
     throw new MesozooError(
       'WRONG_DATA_DIRECTORY',
@@ -66,7 +83,9 @@ export function readIdentity(
 export function newIdentity(random: Random, scope: IdentityScope): AgentIdentity {
   const unique = [...random.bytes(8)].map((byte) => byte.toString(16).padStart(2, '0')).join('');
   const agentId = newAgentId(unique, scope);
-  return { format: formatVersions.agentFiles, cluster: scope.cluster, agentId, epoch: NO_EPOCH };
+  // The cluster may not be finalized.
+  const format = previousFormatVersions.agentFiles;
+  return { format, cluster: scope.cluster, agentId, epoch: NO_EPOCH };
 }
 
 export function saveIdentity(storage: Storage, identity: AgentIdentity, saved: () => void): void {

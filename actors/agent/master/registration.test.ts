@@ -2,6 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { pack } from '../../../protocol/core/codec.ts';
 import type { AttemptId } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
+import { silentLog } from '../../testing/silent-log.ts';
+import { readIdentity } from '../checkpoint/identity.ts';
 import { AgentWorld, launchMessage, master, total } from '../testing/world.ts';
 
 const getState = (world: AgentWorld) => {
@@ -28,6 +30,21 @@ describe('registration', () => {
     world.run(4_000);
     expect(world.messages('register').length).toBe(after);
     expect(world.messages('epochAccepted').at(-1)).toMatchObject({ epoch: 10 });
+  });
+
+  it('stores the cluster version in a format that release 1.0 refuses, and never lowers it', () => {
+    const world = AgentWorld.registered();
+    const ping = (clusterVersion: string) => {
+      world.sendFromMaster({ type: 'ping', clusterVersion });
+      world.run(100);
+      return readIdentity(world.storage, { cluster: 'mz' }, silentLog);
+    };
+    expect(ping('1.0')).toMatchObject({ format: 1 });
+    expect(ping('1.1')).toMatchObject({ format: 2, clusterVersion: '1.1', epoch: 10 });
+    world.tree.lead('m2', 11);
+    world.restart();
+    expect(ping('1.0')).toMatchObject({ format: 2, clusterVersion: '1.1', epoch: 11 });
+    expect(() => ping('1.99')).toThrow('has the cluster version "1.99"');
   });
 
   it('resets its backoff when a recovering leader announces that it is ready', () => {

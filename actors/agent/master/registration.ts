@@ -12,7 +12,12 @@ import type {
   MasterMessage,
   MasterMessages,
 } from '../../../protocol/agents/messages.ts';
+import {
+  FIRST_CLUSTER_VERSION,
+  isOlderMinorRelease,
+} from '../../../protocol/core/cluster-version.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
+import { formatVersions } from '../../../protocol/core/formats.ts';
 import type { AgentId, Epoch, MasterId } from '../../../protocol/core/ids.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
@@ -209,6 +214,7 @@ export class Registration {
     if (message.isRejected && !this.isRejected) this.deps.log.warn(REJECTED_MESSAGE);
     this.isRejected = message.isRejected === true;
     this.hasUsers = message.hasUsers === true;
+    this.raiseClusterVersion(message.clusterVersion);
     if (epoch <= this.epoch) {
       this.onEpochStored(epoch, abandon);
       return;
@@ -216,9 +222,8 @@ export class Registration {
     // The epoch may already be on its way to disk. Save again anyway, because this reply has the
     // newer `abandon` list.
     this.highestEpoch = epoch;
-    const identity = { ...this.identity, epoch };
-    saveIdentity(this.deps.storage, identity, () => {
-      if (epoch > this.identity.epoch) this.identity = identity;
+    saveIdentity(this.deps.storage, { ...this.identity, epoch }, () => {
+      if (epoch > this.identity.epoch) this.identity = { ...this.identity, epoch };
       this.onEpochStored(epoch, abandon);
     });
   }
@@ -232,6 +237,7 @@ export class Registration {
   ping(message: MasterMessages['ping']): void {
     const externallyUsed = this.deps.externallyUsed();
     this.hasUsers = message.hasUsers === true;
+    this.raiseClusterVersion(message.clusterVersion);
     this.send(message.masterId, {
       type: 'pong',
       epoch: message.epoch,
@@ -275,6 +281,16 @@ export class Registration {
       this.send(leader.masterId, { type: 'register', info, epoch, attempts: brief });
       this.sentAllUpdates = false;
     }
+  }
+
+  private raiseClusterVersion(clusterVersion = FIRST_CLUSTER_VERSION): void {
+    const { clusterVersion: known = FIRST_CLUSTER_VERSION } = this.identity;
+    if (!isOlderMinorRelease(known, clusterVersion)) return;
+    this.identity = { ...this.identity, format: formatVersions.agentFiles, clusterVersion };
+    // A newer epoch may be on its way to disk, and must not be overwritten.
+    saveIdentity(this.deps.storage, { ...this.identity, epoch: this.highestEpoch }, () =>
+      this.deps.log.info('cluster version stored', { clusterVersion }),
+    );
   }
 
   private announceDraining(): void {

@@ -17,8 +17,9 @@ import {
   record,
   refine,
 } from '../../../protocol/core/checks.ts';
+import { assertClusterVersion } from '../../../protocol/core/cluster-version.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { assertFormat, formatVersions } from '../../../protocol/core/formats.ts';
+import { assertFormat, previousFormatVersions } from '../../../protocol/core/formats.ts';
 import type { DiskId, MemberId, Slot } from '../../../protocol/core/ids.ts';
 import type { Configuration } from '../../../protocol/znodes/operations.ts';
 import type { SaveCallback, Storage } from '../../ports/actor.ts';
@@ -42,6 +43,8 @@ export interface Identity {
    */
   readonly configuration: Configuration;
   readonly log: LogExtent;
+  /** Absent until the member has applied one. It keeps older releases off this disk. */
+  readonly clusterVersion?: string | undefined;
 }
 
 export interface LogExtent {
@@ -71,6 +74,7 @@ const isIdentity = check<Identity>(
     disk: anyText,
     mayVote: flag,
     configuration: isConfiguration,
+    clusterVersion: optional(anyText),
     log: record({
       first: integer(),
       last: integer(),
@@ -131,7 +135,7 @@ export function bootstrapIdentity(bootstrap: Bootstrap, member: MemberId): Ident
     );
   }
   return {
-    format: formatVersions.coordFiles,
+    format: previousFormatVersions.coordIdentity,
     clusterId: bootstrap.clusterId,
     member,
     disk: bootstrapDisk(bootstrap.clusterId, member),
@@ -151,7 +155,7 @@ export function bootstrapIdentity(bootstrap: Bootstrap, member: MemberId): Ident
  */
 export function joiningIdentity(clusterId: string, member: MemberId, disk: DiskId): Identity {
   return {
-    format: formatVersions.coordFiles,
+    format: previousFormatVersions.coordIdentity,
     clusterId,
     member,
     disk,
@@ -187,8 +191,10 @@ export function decodeIdentity(content: Uint8Array): Identity {
   const damaged = () => new MesozooError('LOG_DAMAGED', `the file "${IDENTITY_FILE}" is damaged`);
   const identity = parseJson(text);
   if (checksum !== checksumLine(text) || !hasFormat(identity)) throw damaged();
-  assertFormat('coordFiles', identity.format, "the coord's data directory");
+  assertFormat('coordIdentity', identity.format, "the coord's data directory");
   if (!isIdentity(identity)) throw damaged();
+  if (identity.clusterVersion !== undefined)
+    assertClusterVersion(identity.clusterVersion, "the coord's data directory");
   return identity;
 }
 

@@ -4,7 +4,12 @@
  * share the next sync.
  */
 
+import {
+  FIRST_CLUSTER_VERSION,
+  isOlderMinorRelease,
+} from '../../../protocol/core/cluster-version.ts';
 import { assert, MesozooError } from '../../../protocol/core/errors.ts';
+import { formatVersions } from '../../../protocol/core/formats.ts';
 import type { Ballot, Slot } from '../../../protocol/core/ids.ts';
 import type { Storage, StorageFailure } from '../../ports/actor.ts';
 import type { LogRecord, Value } from '../paxos/model/contract.ts';
@@ -118,6 +123,14 @@ export class CoordLog {
   /** Stores the cluster id that a joining member has learned from its peers. */
   setClusterId(clusterId: string): void {
     this.replaceIdentity({ ...this.currentIdentity, clusterId });
+  }
+
+  /** Stores a finalized cluster version, unless the disk has it or a later one. */
+  raiseClusterVersion(clusterVersion: string): void {
+    const { clusterVersion: stored = FIRST_CLUSTER_VERSION } = this.currentIdentity;
+    if (!isOlderMinorRelease(stored, clusterVersion)) return;
+    const format = formatVersions.coordIdentity;
+    this.replaceIdentity({ ...this.currentIdentity, format, clusterVersion });
   }
 
   /** Records that a fetched snapshot covers the gap between the end of the log and `slot`. */

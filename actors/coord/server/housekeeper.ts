@@ -15,7 +15,7 @@ import type { PeerMessage } from '../peers/peer-messages.ts';
 import { encodeOperation } from '../znodes/codec/operation-codec.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';
 import type { Components } from './components.ts';
-import { planSystemTree } from './system-tree.ts';
+import { planSystemTree, readClusterVersion } from './system-tree.ts';
 
 export interface HousekeeperDeps {
   readonly ports: Ports;
@@ -69,6 +69,7 @@ export class Housekeeper {
       }
     }
     if (components.log.identity.clusterId === '') requestClusterId();
+    components.log.raiseClusterVersion(readClusterVersion(this.deps.tree()));
     const readiness = this.readiness(status, isCurrent);
     for (const api of components.clientApis) api.sweep(readiness);
     components.snapshots.snapshotIfDue(this.deps.tree());

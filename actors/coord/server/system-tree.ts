@@ -1,9 +1,16 @@
 /** The znodes that mesozoo itself needs. The leader creates those that are missing. */
 
 import type { SecretSource } from '../../../protocol/auth/keyring.ts';
+import {
+  CLUSTER_VERSION_PATTERN,
+  decodeClusterVersion,
+  FIRST_CLUSTER_VERSION,
+  LATEST_CLUSTER_VERSION,
+} from '../../../protocol/core/cluster-version.ts';
 import type { ZnodeOperation } from '../../../protocol/znodes/operations.ts';
 import { taskBuckets, treePaths } from '../../../protocol/znodes/paths.ts';
 import { systemAcl } from '../../client/system-acl.ts';
+import { superIdentity } from '../api/identities.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';
 
 const NO_DATA = new Uint8Array(0);
@@ -18,7 +25,18 @@ const SYSTEM_PATHS: readonly string[] = [
   treePaths.frameworks,
 ];
 
-/** Returns the operations that create the missing system znodes; empty if all exist. */
+/** Returns the version that this member has applied. */
+export function readClusterVersion(state: ZnodeState): string {
+  const root = state.exists(treePaths.root) && state.view(treePaths.root, [superIdentity]);
+  const found = decodeClusterVersion(root?.data);
+  // A coord must keep serving after a wrong write by hand, so that it can be corrected.
+  return CLUSTER_VERSION_PATTERN.test(found) ? found : FIRST_CLUSTER_VERSION;
+}
+
+/**
+ * Returns the operations that create the missing system znodes; empty if all exist. A new cluster
+ * has no older release to return to, so it starts finalized.
+ */
 export function planSystemTree(state: ZnodeState, systemDigest: SecretSource): ZnodeOperation[] {
   const missing = SYSTEM_PATHS.filter((path) => state.exists(path) === undefined);
   if (missing.length === 0) return [];
@@ -26,7 +44,7 @@ export function planSystemTree(state: ZnodeState, systemDigest: SecretSource): Z
   return missing.map((path) => ({
     kind: 'create',
     path,
-    data: NO_DATA,
+    data: path === treePaths.root ? new TextEncoder().encode(LATEST_CLUSTER_VERSION) : NO_DATA,
     acl,
     ephemeral: false,
     sequential: false,

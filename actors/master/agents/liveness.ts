@@ -19,6 +19,7 @@ import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
+import type { ClusterVersionStore } from '../state/cluster-version.ts';
 import type { EventBus } from '../state/event-bus.ts';
 import type { FrameworkStore } from '../state/framework-store.ts';
 import type { LeaderStatus } from '../state/leader-status.ts';
@@ -38,6 +39,7 @@ export interface LivenessMonitorDeps {
   readonly dispatcher: LaunchDispatcher;
   readonly frameworkStore: FrameworkStore;
   readonly maintenance: MaintenanceStore;
+  readonly clusterVersion: ClusterVersionStore;
   readonly users: UserStore;
   readonly leader: LeaderStatus;
 }
@@ -160,7 +162,11 @@ export class LivenessMonitor {
     // Pings at the tick that is closest to the due time.
     if (nowMs - agent.pingedAtMs < pingIntervalMs - tickMs / 2) return;
     agent.pingedAtMs = nowMs;
-    this.deps.messenger.send(agent.id, { type: 'ping', hasUsers: !this.deps.users.isEmpty });
+    this.deps.messenger.send(agent.id, {
+      type: 'ping',
+      hasUsers: !this.deps.users.isEmpty,
+      clusterVersion: this.deps.clusterVersion.current,
+    });
   }
 
   private loseContact(agent: Agent, reason: TaskReason, explanation: string): void {

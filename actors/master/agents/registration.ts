@@ -15,7 +15,6 @@
  */
 
 import type { AgentInfo, AttemptReport } from '../../../protocol/agents/messages.ts';
-import { formatVersions } from '../../../protocol/core/formats.ts';
 import type { AgentId, AttemptId, Epoch, FrameworkId } from '../../../protocol/core/ids.ts';
 import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
 import { isFinal } from '../../../protocol/tasks/task-states.ts';
@@ -33,6 +32,7 @@ import type { WriteBatcher } from '../persistence/write-batcher.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
+import type { ClusterVersionStore } from '../state/cluster-version.ts';
 import type { EventBus } from '../state/event-bus.ts';
 import type { LeaderStatus } from '../state/leader-status.ts';
 
@@ -49,6 +49,7 @@ export interface RegistrationHandlerDeps {
   readonly updates: StatusUpdateHandler;
   readonly messenger: AgentMessenger;
   readonly users: UserStore;
+  readonly clusterVersion: ClusterVersionStore;
   readonly writes: WriteBatcher;
   readonly dispatcher: LaunchDispatcher;
   readonly leader: LeaderStatus;
@@ -74,8 +75,8 @@ export class RegistrationHandler {
     // For a new agent, one info line is enough; it is logged on activation.
     const level = agent.chart.state === 'awaited' ? 'debug' : 'info';
     log[level]('agent registers', { agentId, hostname, was: agent.chart.state });
-    if (info.protocolVersion !== formatVersions.agentProtocol)
-      log.warn('agent has another protocol version and gets no tasks; upgrade it', {
+    if (!agents.isCompatible(info))
+      log.warn('agent runs an incompatible release and gets no tasks; upgrade it', {
         agentId,
         hostname,
         version,
@@ -132,6 +133,16 @@ export class RegistrationHandler {
     const level = isExpected && agents.size > AGENTS_LOGGED_MAX ? 'debug' : 'info';
     log[level]('agent is active', { agentId, hostname, attempts: agent.attempts.size });
     this.deps.dispatcher.resend(agent, true);
+  }
+
+  /** An agent of an older release may have registered while the upgrade was being finalized. */
+  closeOutdatedAgents(): void {
+    const { agents, offers, ledger } = this.deps;
+    for (const { id, info } of agents.all()) {
+      if (info === undefined || agents.isCompatible(info)) continue;
+      offers.rescindOfAgent(id);
+      ledger.close(id);
+    }
   }
 
   /** Processes the reported attempts, and returns those that the agent must abandon. */
@@ -231,6 +242,7 @@ export class RegistrationHandler {
         abandon,
         ...(isRejected && { isRejected }),
         hasUsers: !this.deps.users.isEmpty,
+        clusterVersion: this.deps.clusterVersion.current,
       }),
     );
   }

@@ -63,6 +63,7 @@ import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import { policies } from '../scheduling/policies/policies.ts';
 import { AgentMessenger } from '../state/agent-messenger.ts';
 import { AgentRegistry } from '../state/agent-registry.ts';
+import { ClusterVersionStore } from '../state/cluster-version.ts';
 import { EventBus } from '../state/event-bus.ts';
 import { FrameworkStore } from '../state/framework-store.ts';
 import type { LaunchStore } from '../state/launch-store.ts';
@@ -122,6 +123,7 @@ export function createBaseLayer(deps: KernelDeps) {
         master.onLeadershipLost(`write to the quorum failed: ${error.code}: ${error.message}`),
       () => clock.monotonicMs(),
     ),
+    clusterVersion: new ClusterVersionStore(),
     users: new UserStore({ clock, random, log, digest, localAccount }),
     audit: new AuditLog(clock, log),
     seal,
@@ -143,7 +145,7 @@ export function addStateLayer(
     injectedBugs: below.injectedBugs,
   });
   const maintenance = new MaintenanceStore(log);
-  const agents = new AgentRegistry(clock, ledger, maintenance);
+  const agents = new AgentRegistry(clock, ledger, maintenance, below.clusterVersion);
   const messenger = new AgentMessenger(transport, subjects, options.masterId, epoch, seal);
   return {
     ...below,
@@ -216,6 +218,7 @@ export function addAgentLayer(below: ReturnType<typeof addLaunchLayer>) {
     relay,
     directories,
     liveness,
+    registration,
     catalog,
     coords: new CoordStatusCollector(
       { ...below, gatherMs: timing.coordStatusWaitMs },

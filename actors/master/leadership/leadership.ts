@@ -149,6 +149,7 @@ export class Leadership implements ServingLeadership {
       log,
       frameworks: this.kernel.frameworks,
       stores: [
+        this.kernel.clusterVersion,
         this.kernel.operators,
         this.kernel.schedule,
         this.kernel.backfillStore,
@@ -214,6 +215,7 @@ export class Leadership implements ServingLeadership {
     this.launchLoader.end();
     this.aclMigration.end();
     this.messages?.unsubscribe();
+    kernel.clusterVersion.end();
     kernel.joinedHosts.end();
     kernel.secrets.end();
     kernel.writes.end();
@@ -234,6 +236,7 @@ export class Leadership implements ServingLeadership {
   clusterState(): Omit<ClusterState, 'coords'> {
     return {
       cluster: this.deps.options.cluster,
+      clusterVersion: this.kernel.clusterVersion.current,
       leader: this.leader,
       agents: this.kernel.agents.listViews(),
       frameworks: this.kernel.frameworks.listViews(),
@@ -369,6 +372,7 @@ export class Leadership implements ServingLeadership {
       (delivery) => kernel.inbox.receive(delivery),
     );
     kernel.joinedHosts.begin((delivery, host) => kernel.inbox.receive(delivery, host));
+    kernel.clusterVersion.follow(kernel.client, () => kernel.registration.closeOutdatedAgents());
     // Runs the first tick soon, for deadlines that expired while there was no leader.
     this.scheduleTick(false);
     this.deps.master.onRecovered();

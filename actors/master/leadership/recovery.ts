@@ -3,7 +3,6 @@
  * launches from the znodes.
  */
 
-import { assertFormat } from '../../../protocol/core/formats.ts';
 import type { AttemptId, FrameworkId } from '../../../protocol/core/ids.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import { type ReadRecord, TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
@@ -38,7 +37,6 @@ export class Recovery {
     this.reader.start(
       treePaths.root,
       () => {
-        this.reader.get(treePaths.root, assertRecordsReadable);
         for (const store of this.deps.stores) store.recover(this.reader);
         this.deps.reservations.recover(this.reader, this.deps.log);
         this.reader.children(treePaths.frameworks, (id) => this.readFramework(id as FrameworkId));
@@ -87,12 +85,6 @@ export class Recovery {
   private logUnreadable(id: string, error: unknown): void {
     this.deps.log.error('skipping unreadable znode', { id, error: String(error) });
   }
-}
-
-/** Stops the master, which would otherwise skip newer records as unreadable and kill their tasks. */
-function assertRecordsReadable(rootData: Uint8Array | undefined): void {
-  const format = Number(new TextDecoder().decode(rootData) || 1);
-  assertFormat('systemZnodes', format, `the cluster's state in ${treePaths.root}`);
 }
 
 /**

@@ -5,6 +5,7 @@ import type { InspectedGroup, Inspection } from '../../ports/inspection.ts';
 import { Ledger } from '../scheduling/ledger/ledger.ts';
 import { Roles } from '../scheduling/roles/roles.ts';
 import { AgentRegistry } from './agent-registry.ts';
+import { ClusterVersionStore } from './cluster-version.ts';
 import { MaintenanceStore } from './maintenance.ts';
 
 const id = 'a1' as AgentId;
@@ -12,7 +13,15 @@ const id = 'a1' as AgentId;
 function createRegistry() {
   const { clock, log } = new VirtualWorld().ports('master');
   const maintenance = new MaintenanceStore(log);
-  return { maintenance, agents: new AgentRegistry(clock, new Ledger(new Roles()), maintenance) };
+  return {
+    maintenance,
+    agents: new AgentRegistry(
+      clock,
+      new Ledger(new Roles()),
+      maintenance,
+      new ClusterVersionStore(),
+    ),
+  };
 }
 
 test('a drain that an earlier leader has recorded applies when the agent registers', () => {

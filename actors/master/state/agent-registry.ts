@@ -7,6 +7,7 @@ import { agentStatusMachine } from '../../../machines/scheduling/agent-status.ts
 import type { AgentInfo, AgentMessages } from '../../../protocol/agents/messages.ts';
 import { canRunAs } from '../../../protocol/auth/accounts.ts';
 import type { AgentView } from '../../../protocol/cluster/cluster-api.ts';
+import { isOlderMinorRelease } from '../../../protocol/core/cluster-version.ts';
 import { formatVersions } from '../../../protocol/core/formats.ts';
 import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
@@ -19,6 +20,7 @@ import { MeasuredSum, NO_USAGE, toUsageQuantities } from '../model/measured-usag
 import type { OpenAgent } from '../scheduling/ledger/allocation.ts';
 import { subtractOrNothing } from '../scheduling/ledger/allocation.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
+import type { ClusterVersionStore } from './cluster-version.ts';
 import { type MaintenanceStore, toDrainView } from './maintenance.ts';
 
 export class AgentRegistry {
@@ -27,14 +29,21 @@ export class AgentRegistry {
   readonly usage = new MeasuredSum();
   private readonly ledger: Ledger;
   private readonly maintenance: MaintenanceStore;
+  private readonly clusterVersion: ClusterVersionStore;
 
   private readonly clock: Clock;
   private inspected: InspectedCollection<Agent> | undefined;
 
-  constructor(clock: Clock, ledger: Ledger, maintenance: MaintenanceStore) {
+  constructor(
+    clock: Clock,
+    ledger: Ledger,
+    maintenance: MaintenanceStore,
+    clusterVersion: ClusterVersionStore,
+  ) {
     this.clock = clock;
     this.ledger = ledger;
     this.maintenance = maintenance;
+    this.clusterVersion = clusterVersion;
   }
 
   get(id: AgentId): Agent | undefined {
@@ -113,12 +122,17 @@ export class AgentRegistry {
     this.inspected?.unregister();
   }
 
-  /**
-   * Opens the agent for allocation, unless it is stopping, drained, or has another protocol
-   * version.
-   */
+  /** Whether the agent has this protocol version, and is not older than the cluster version. */
+  isCompatible({ protocolVersion, version }: AgentInfo): boolean {
+    return (
+      protocolVersion === formatVersions.agentProtocol &&
+      !isOlderMinorRelease(version, this.clusterVersion.current)
+    );
+  }
+
+  /** Opens the agent for allocation, unless it is stopping, drained or incompatible. */
   open({ id, chart, info, externallyUsed }: Agent): void {
-    if (chart.state !== 'active' || info?.protocolVersion !== formatVersions.agentProtocol) return;
+    if (chart.state !== 'active' || info === undefined || !this.isCompatible(info)) return;
     const { hostname, attributes, account } = info;
     const total = subtractExternalUse(info, externallyUsed);
     const agent: OpenAgent = { agentId: id, hostname, attributes, total, account, externallyUsed };

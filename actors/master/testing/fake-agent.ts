@@ -55,6 +55,7 @@ export class FakeAgent {
   account: Account | undefined;
   /** Tests change it to simulate an agent of another version. */
   protocolVersion: number | undefined = formatVersions.agentProtocol;
+  version = '1';
   /** If set, every launch is rejected with this reason. */
   refusal: TaskReason | undefined;
   /** The grace periods of the kill messages received. */
@@ -135,7 +136,7 @@ export class FakeAgent {
         total: this.total,
         attributes: this.attributes,
         account: this.account,
-        version: '1',
+        version: this.version,
         protocolVersion: this.protocolVersion,
       },
       attempts: [...this.attempts.values()].map(({ message, state, unacknowledged }) => ({

@@ -2,6 +2,7 @@
  * Test fixture: real masters with a fake quorum and fake agents in a virtual world. Seeded runs
  * with real coords and agents are in `simulation/`.
  */
+import { LATEST_CLUSTER_VERSION } from '../../../protocol/core/cluster-version.ts';
 import { decode, encode, type PayloadFormat } from '../../../protocol/core/codec.ts';
 import type { ErrorBody } from '../../../protocol/core/errors.ts';
 import type { AttemptId, MasterId, TaskId } from '../../../protocol/core/ids.ts';
@@ -47,6 +48,7 @@ export class SmallCluster {
     const buckets = taskBuckets.map((bucket) => `${tasks}/${bucket}`);
     for (const path of [masters, root, agents, tasks, frameworks, ...buckets])
       this.coord.write('create', { path });
+    this.coord.write('set', { path: root, data: LATEST_CLUSTER_VERSION });
     this.client.subscribe('mz.task.events.*', ({ payload }) => {
       this.events.push(decode(payload).value as unknown as TaskEvent);
     });

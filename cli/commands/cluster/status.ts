@@ -9,6 +9,7 @@ import { formatDuration, formatMebibytes } from '../../../protocol/core/format.t
 import { taskStates } from '../../../protocol/tasks/task-states.ts';
 import {
   type AssessedStatus,
+  describePendingFinalization,
   type MasterEntry,
   orUndefined,
   readHealth,
@@ -68,6 +69,8 @@ Examples:
         );
       else
         for (const { message } of health.problems) context.report(`mesozoo: ${sanitize(message)}`);
+      const pending = describePendingFinalization(status);
+      if (pending !== undefined) context.report(`mesozoo: ${sanitize(pending)}`);
       for (const reply of (await failingLogs) ?? [])
         context.report(`mesozoo: ${sanitize(formatLogFailure(reply))}`);
       return healthExitCodes[health.status];

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { LATEST_CLUSTER_VERSION } from '../../../protocol/core/cluster-version.ts';
 import { version } from '../../../runtime/process/version.ts';
 import { type ClusterReport, checkCluster } from './diagnosis.ts';
 
@@ -37,4 +38,15 @@ test('doctor names the hosts on which a task can open the GPUs of others', () =>
   expect(Array.from(checkCluster(report), ({ text }) => text)).toEqual([
     expect.stringContaining('the GPUs of other tasks on a:'),
   ]);
+});
+
+test('doctor reports an upgrade that is not finalized', () => {
+  const check = (clusterVersion: string) => {
+    const health = { status: 'healthy', problems: [] };
+    const state = { clusterVersion, agents: [] };
+    const report = { health, state, masters: [{ version }], coords: [], processes: [] };
+    return Array.from(checkCluster(report as unknown as ClusterReport), ({ text }) => text);
+  };
+  expect(check('1.0')).toEqual(['healthy', expect.stringContaining('mesozoo upgrade finalize')]);
+  expect(check(LATEST_CLUSTER_VERSION)).toEqual(['healthy']);
 });

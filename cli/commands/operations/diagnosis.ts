@@ -1,4 +1,5 @@
 /** What `mesozoo doctor` prints and `mesozoo debug` saves: the checks of this host and its cluster. */
+
 import type { Command } from 'commander';
 import { formatDuration } from '../../../protocol/core/format.ts';
 import { readServers } from '../../../runtime/nats/servers.ts';
@@ -15,7 +16,12 @@ import {
   warning,
 } from '../../../supervisor/diagnostics/finding.ts';
 import { CLOCK_TOLERANCE_MS, checkHost } from '../../../supervisor/diagnostics/host-checks.ts';
-import { type AssessedStatus, orUndefined, readHealth } from '../../core/cluster-status.ts';
+import {
+  type AssessedStatus,
+  describePendingFinalization,
+  orUndefined,
+  readHealth,
+} from '../../core/cluster-status.ts';
 import { isImplicitSource } from '../../core/config/address.ts';
 import type { Platform } from '../../core/context.ts';
 import { addClusterOptions, resolveClusterOptions } from '../../core/options.ts';
@@ -91,6 +97,8 @@ export function* checkCluster({ health, masters, coords, state, processes }: Clu
     yield warning(
       `a task can open the GPUs of other tasks on ${[...hosts].join(', ')}: the agent needs root, and nvidia-smi to find the devices; see "isolation" in its log`,
     );
+  const pending = describePendingFinalization({ masters, coords, state });
+  if (pending !== undefined) yield warning(pending);
   if (processes === undefined)
     yield warning(
       'logs and clocks were not checked: run this command as the account that runs the cluster',

@@ -1,16 +1,26 @@
 /** `mesozoo upgrade …`: moves all hosts to another release, one at a time. */
+
 import type { Command } from 'commander';
+import type { ClusterState } from '../../../protocol/cluster/cluster-api.ts';
+import { listSilentCoords } from '../../../protocol/cluster/health.ts';
+import {
+  isOlderMinorRelease,
+  LATEST_CLUSTER_VERSION,
+} from '../../../protocol/core/cluster-version.ts';
 import { listIncompatibleFormats } from '../../../protocol/core/formats.ts';
+import { ComposeVolumes, resolveClusterData } from '../../../supervisor/backup/compose-volumes.ts';
 import { assertOwnAccount } from '../../../supervisor/backup/new-quorum.ts';
-import { resolveDataDirectory } from '../../../supervisor/config/options.ts';
+import { queryCoords } from '../../../supervisor/coords/members.ts';
 import { describeUpgrade } from '../../../supervisor/hosts/model/rollout.ts';
 import { type Rollout, withRollout } from '../../../supervisor/upgrade/rollout.ts';
 import {
   finalizeUpgrade,
+  type ProcessRelease,
   rollBackUpgrade,
   upgradeCluster,
 } from '../../../supervisor/upgrade/upgrade.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
+import { listProcessReleases, readMasters } from '../../core/cluster-status.ts';
 import type { CommandDeps } from '../../core/run-command.ts';
 import { formatTable } from '../../format/table.ts';
 import { createTerminal } from '../../up/terminal.ts';
@@ -24,13 +34,14 @@ interface Options {
 }
 
 const TIMEOUT_SECONDS = 120;
+const QUERY_MS = 10_000;
 
 export function addUpgrade(program: Command, { platform }: CommandDeps): void {
   const reporter = createTerminal((text) => platform.stdout.write(text), false);
   const run = async (options: Options, act: (rollout: Rollout) => Promise<string>) => {
     const { force, timeout = TIMEOUT_SECONDS } = options;
-    const data = resolveDataDirectory(options);
-    assertOwnAccount(data);
+    const data = resolveClusterData(options, platform.env);
+    if (!(data instanceof ComposeVolumes)) assertOwnAccount(data);
     reporter.line(await withRollout(data, { reporter, force, timeoutMs: timeout * 1000 }, act));
   };
   const upgrade = program
@@ -68,8 +79,11 @@ Examples:
   addStep('rollback', 'return every host to its previous release').action((options: Options) =>
     run(options, rollBackUpgrade),
   );
-  addStep('finalize', 'make the upgrade permanent; older releases then refuse the data').action(
-    (options: Options) => run(options, finalizeUpgrade),
+  addStep(
+    'finalize',
+    'make an upgrade permanent, also one by hand; older releases then refuse the data',
+  ).action((options: Options) =>
+    run(options, (rollout) => finalizeUpgrade(rollout, () => listProcesses(rollout))),
   );
   add('status', 'show the state of the upgrade, and the version that each host last reported')
     .option('--json', 'print JSON')
@@ -80,10 +94,27 @@ Examples:
   });
 }
 
+/** Includes silent coords, because one of an older release could not follow the quorum later. */
+async function listProcesses({ connection }: Rollout): Promise<ProcessRelease[]> {
+  const options = { retryTimeoutMs: QUERY_MS, idempotent: true };
+  const [coords, masters, state] = await Promise.all([
+    queryCoords(connection, QUERY_MS),
+    readMasters(connection, options),
+    connection.request<ClusterState>(connection.subjects.clusterState(), {}, options),
+  ]);
+  return [
+    ...listSilentCoords(coords).map((id) => ({ name: `coord ${id}`, version: undefined })),
+    ...listProcessReleases({ coords, masters, state }),
+  ];
+}
+
 async function formatStatus(rollout: Rollout, { json }: Options): Promise<string> {
   await rollout.requestFirstReports();
   const record = await rollout.read();
-  const { state, target, clusterVersion = rollout.data.readCluster()!.version } = record;
+  const { state, target, clusterVersion: recorded = rollout.data.readCluster()!.version } = record;
+  // A data directory may be newer than the tree: after a restore, or on a host that joined later.
+  const stored = await rollout.store.readClusterVersion();
+  const clusterVersion = isOlderMinorRelease(stored, recorded) ? `${stored}.0` : recorded;
   const hosts = (await rollout.listHosts()).map(({ name, version, error }) => ({
     name,
     version,
@@ -98,5 +129,9 @@ async function formatStatus(rollout: Rollout, { json }: Options): Promise<string
     ],
     hosts,
   );
-  return `${table}the cluster version is ${clusterVersion}\n${describeUpgrade(record)}`;
+  const isByHand = state === 'idle' && isOlderMinorRelease(stored, LATEST_CLUSTER_VERSION);
+  const next = isByHand
+    ? `once every process runs ${LATEST_CLUSTER_VERSION}, run "mesozoo upgrade finalize"`
+    : describeUpgrade(record);
+  return `${hosts.length > 0 ? table : ''}the cluster version is ${clusterVersion}\n${next}`;
 }

@@ -22,7 +22,9 @@ const actionSchema = z.discriminatedUnion('type', [
     release: releaseSchema,
     isForced: z.boolean().optional(),
   }),
-  z.object({ type: z.enum(['stage', 'upgrade', 'finalize']), release: releaseSchema }),
+  z.object({ type: z.enum(['stage', 'upgrade']), release: releaseSchema }),
+  /** An upgrade by hand has no package. */
+  z.object({ type: z.literal('finalize'), release: releaseSchema.partial({ digest: true }) }),
 ]);
 export type Action = z.infer<typeof actionSchema>;
 

@@ -6,6 +6,10 @@
 import type { CoordClient } from '../../../actors/client/contract.ts';
 import { systemAcl } from '../../../actors/client/system-acl.ts';
 import { type Keyring, type SecretSource, toSystemDigest } from '../../../protocol/auth/keyring.ts';
+import {
+  decodeClusterVersion,
+  isOlderMinorRelease,
+} from '../../../protocol/core/cluster-version.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type {
@@ -96,6 +100,21 @@ export class HostRegistryStore {
     return this.lastClusterTimeMs;
   }
 
+  async readClusterVersion(): Promise<string> {
+    return (await this.readRoot()).clusterVersion;
+  }
+
+  /** Never lowers the cluster version. Rejects with MesozooError. */
+  async raiseClusterVersion(finalized: string): Promise<void> {
+    for (;;) {
+      const { clusterVersion, version } = await this.readRoot();
+      if (!isOlderMinorRelease(clusterVersion, finalized)) return;
+      await this.request('set', { path: treePaths.root, data: finalized, version }).catch(
+        ignoreCodes('BAD_VERSION'),
+      );
+    }
+  }
+
   /** Writes an empty system znode, and creates it if necessary. */
   async touch(path: string): Promise<ZnodeReplies['set']['stat']> {
     const written =
@@ -126,6 +145,11 @@ export class HostRegistryStore {
       rollout: rollout && { ...rollout, reports: { ...rollout.reports, [hostKey]: report } },
     }));
     return findOrder(updated.rollout, hostKey);
+  }
+
+  private async readRoot() {
+    const { data, stat } = await this.request('get', { path: treePaths.root });
+    return { clusterVersion: decodeClusterVersion(Buffer.from(data ?? '')), version: stat.version };
   }
 
   private async compareAndSet(

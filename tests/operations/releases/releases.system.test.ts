@@ -7,8 +7,10 @@ import { openShell } from '../shell.ts';
 
 const fixtures = globSync('*.tgz', { cwd: import.meta.dirname });
 
-test('this minor release has a fixture', () => {
-  expect(fixtures).toContain(releaseVersion.replace(/\d+$/, '0.tgz'));
+test('the latest minor release has a fixture', () => {
+  const [major, minor] = releaseVersion.split('.');
+  const isUnreleased = releaseVersion.endsWith('.0-dev');
+  expect(fixtures).toContain(`${major}.${Number(minor) - Number(isUnreleased)}.0.tgz`);
 });
 
 test.each(fixtures)(

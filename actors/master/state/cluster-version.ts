@@ -1,0 +1,47 @@
+/** The leader's view of the cluster version, which `mesozoo upgrade finalize` writes to the tree. */
+import {
+  assertClusterVersion,
+  decodeClusterVersion,
+  FIRST_CLUSTER_VERSION,
+  isOlderMinorRelease,
+} from '../../../protocol/core/cluster-version.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { CoordClient } from '../../client/contract.ts';
+import type { TreeReader } from '../../client/tree-reader.ts';
+
+export class ClusterVersionStore {
+  private version = FIRST_CLUSTER_VERSION;
+  private watch: { stop(): void } | undefined;
+
+  /** Never decreases. */
+  get current(): string {
+    return this.version;
+  }
+
+  recover(reader: TreeReader): void {
+    reader.get(treePaths.root, (data) => this.update(data));
+  }
+
+  /** Calls `onRaised` after each finalization. */
+  follow(client: CoordClient, onRaised: () => void): void {
+    this.watch = client.follow('get', treePaths.root, (answer) => {
+      if (answer.ok && answer.value.kind === 'get' && this.update(answer.value.data)) onRaised();
+    });
+  }
+
+  end(): void {
+    this.watch?.stop();
+  }
+
+  /**
+   * Returns whether the version has risen. A later release's version stops the master, which would
+   * otherwise skip newer records as unreadable and kill their tasks.
+   */
+  private update(data: Uint8Array | undefined): boolean {
+    const found = decodeClusterVersion(data);
+    assertClusterVersion(found, `the cluster's state in ${treePaths.root}`);
+    if (!isOlderMinorRelease(this.version, found)) return false;
+    this.version = found;
+    return true;
+  }
+}

@@ -1,0 +1,54 @@
+/**
+ * The cluster version, and the features that depend on it (decision 87). It is a minor release such
+ * as `1.1`: no older release runs in the cluster any more, so that release's formats may be written.
+ * It is the data of the znode `/mesozoo`, and only `mesozoo upgrade finalize` raises it.
+ */
+import { MesozooError } from './errors.ts';
+
+/** The cluster version that this release gives a new cluster, and a finalized one. */
+export const LATEST_CLUSTER_VERSION = '1.1';
+/** That of data without a cluster version, which release 1.0 wrote. */
+export const FIRST_CLUSTER_VERSION = '1.0';
+
+export const CLUSTER_VERSION_PATTERN = /^\d{1,4}\.\d{1,4}$/;
+
+/** What an earlier release would misread, with the cluster version from which it may be written. */
+const features = {
+  largeRequests: { since: '1.1', name: 'a request above the default jute.maxbuffer' },
+} as const satisfies Record<string, { since: string; name: string }>;
+export type Feature = keyof typeof features;
+
+export function isFeatureEnabled(feature: Feature, clusterVersion: string): boolean {
+  return !isOlderMinorRelease(clusterVersion, features[feature].since);
+}
+
+/** Returns the refusal, NOT_FINALIZED, of a feature that is not enabled. */
+export function refuseFeature(feature: Feature, clusterVersion: string): MesozooError {
+  const { name, since } = features[feature];
+  return new MesozooError(
+    'NOT_FINALIZED',
+    `${name} needs the cluster version ${since}, because release ${clusterVersion} could not read it after a rollback: upgrade every host, and run "mesozoo upgrade finalize"`,
+  );
+}
+
+/** Compares the first two numbers of releases or cluster versions. Other text has no order. */
+export function isOlderMinorRelease(one: string, other: string): boolean {
+  const [first, second] = [one, other].map((text) => /^(\d+)\.(\d+)/.exec(text));
+  if (!first || !second) return false;
+  return (Number(first[1]) - Number(second[1]) || Number(first[2]) - Number(second[2])) < 0;
+}
+
+/** Decodes the data of `/mesozoo`. Returns any text as it is; see `assertClusterVersion`. */
+export function decodeClusterVersion(data: Uint8Array | undefined): string {
+  return new TextDecoder().decode(data) || FIRST_CLUSTER_VERSION;
+}
+
+/** Throws UNSUPPORTED_FORMAT unless this release may use `source`, which has this cluster version. */
+export function assertClusterVersion(found: string, source: string): void {
+  if (CLUSTER_VERSION_PATTERN.test(found) && !isOlderMinorRelease(LATEST_CLUSTER_VERSION, found))
+    return;
+  throw new MesozooError(
+    'UNSUPPORTED_FORMAT',
+    `${source} has the cluster version ${JSON.stringify(found.slice(0, 20))}, but this is release ${LATEST_CLUSTER_VERSION}: upgrade mesozoo on this host`,
+  );
+}
