@@ -10,7 +10,7 @@ const SHORT_MS = 2;
 function createWorld() {
   const host = { bootId: 'first' };
   const world = new EndToEndCluster({
-    total: { ...NOTHING, cpus: 1, mem: 1024 },
+    total: { ...NOTHING, cpus: 1, mem: 1024, gpus: 1, ports: [[31000, 31009]] },
     uptime: () => ({ bootId: host.bootId, ms: 0 }),
   });
   const { cluster, processes } = world;
@@ -58,6 +58,8 @@ test.each<[string, number, Partial<SubmitInput>]>([
   ['that are long', 100, {}],
   ['with a time limit', SHORT_MS, { timeoutSeconds: 60 }],
   ['that must not run again', SHORT_MS, { requeue: false }],
+  ['with a GPU', SHORT_MS, { resources: { gpus: 1 } }],
+  ['with a port', SHORT_MS, { resources: { ports: 1 } }],
 ])('tasks %s are not prefetched', (_, runMs, more) => {
   const { world, submitAll, listStarted, countPrefetched } = createWorld();
   const ids = submitAll(new Array<number>(20).fill(runMs), more);
@@ -86,6 +88,21 @@ test('the tasks behind an unexpectedly long one are queued again, without a coun
   expect(listStarted()).toEqual(ids);
   expect(cluster.get(ids[11]!)).toMatchObject({ state: 'TASK_FINISHED', attempts: 1 });
   expect(world.processes.launches.filter(({ env }) => env.MESOZOO_RESTARTS)).toEqual([]);
+});
+
+test('a returned task is not prefetched again, because its attempt id has been used', () => {
+  const { world, cluster, submitAll, listStarted, runUntilStarted } = createWorld();
+  // The series of the long task is longer than it takes to trust the run times again.
+  const ids = submitAll([...short(34), 1500, ...short(30)]);
+  runUntilStarted(ids[34]!);
+  const returned = ids.slice(35).filter((id) => cluster.get(id).state === 'TASK_STAGING');
+  expect(returned.length).toBeGreaterThan(20);
+  world.run(5000);
+  expect(listStarted()).toEqual(ids);
+  for (const id of returned)
+    expect(cluster.listStates(id).join()).toBe(
+      'TASK_QUEUED,TASK_STAGING,TASK_QUEUED,TASK_STAGING,TASK_RUNNING,TASK_FINISHED',
+    );
 });
 
 test('an array ends although elements were returned', () => {

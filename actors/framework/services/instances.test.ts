@@ -112,6 +112,34 @@ test('an instance keeps its volume, which two versions never use at once', () =>
   expect(world.bounds).toEqual({ readyMin: 2, runningMax: 3 });
 });
 
+test('an update that also scales up gives a volume to no second instance', () => {
+  const volumes = [{ name: 'data', sizeMiB: 10 }];
+  world.deploy({ count: 1, volumes });
+  // The unready instance is retired at once, while the higher count leaves room for another.
+  world.setReady(world.running[0]!, false);
+  world.running[0]!.agent.slowToKill = true;
+  world.apply({ count: 2, volumes, command: 'v2' });
+  world.run(5_000);
+  expect(world.running.map(({ index, command }) => `${index} ${command}`)).toEqual([
+    '0 v1',
+    '1 v2',
+  ]);
+});
+
+test('after a failover, an update does not rely on an instance whose agent is missing', () => {
+  const update = { maxSurge: 0, maxUnavailable: 1 };
+  world.deploy({ update });
+  world.running.find(({ index }) => index === 2)!.agent.silent = true;
+  world.failOver();
+  world.apply({ update, command: 'v2' });
+  world.run(1_000);
+  expect(world.status.instances.map(({ state }) => state)).toEqual([
+    'available',
+    'available',
+    'draining',
+  ]);
+});
+
 test.each([
   [undefined, {}],
   [0, {}],
