@@ -70,7 +70,7 @@ async function stop(): Promise<void> {
 
 beforeEach(async () => {
   data = new DataDirectory(mkdtempSync(join(tmpdir(), 'mesozoo-users-')));
-  hostFiles = createHostFiles({ 'etc/passwd': passwdLine('root', 0), 'etc/shadow': '' });
+  hostFiles = createHostFiles({ 'etc/passwd': passwdLine('root', 0) });
   reports = [];
   await start(await reservePort());
 });
@@ -214,10 +214,17 @@ test('NATS and HTTP require credentials while a second account can log in', asyn
   expect(starter.login?.user).toBe('local');
   await starter.close();
 
-  hostFiles.write('etc/passwd', '');
+  hostFiles.write('etc/passwd', passwdLine('root', 0));
   await expect.poll(() => canConnect()).toBe(true);
   await expect.poll(http!.getAnonymous!).toBe('loopback');
 }, 120_000);
+
+test('an account that changes no file in /etc ends anonymous access too', async () => {
+  const anonymous = await connectAs();
+  hostFiles.write('homed', passwdLine('ada', 60_100));
+  await anonymous.closed();
+  expect(await canConnect()).toBe(false);
+}, 60_000);
 
 test('a command gets an error when NATS denies a request or revokes its login', async () => {
   tree.set({ ada: {} });

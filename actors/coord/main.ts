@@ -73,9 +73,8 @@ void runProcess({
     );
     const port = config.zookeeperPort ?? settings.clientPort;
     // If NATS requires credentials, unauthenticated ZooKeeper clients must not reconfigure the
-    // quorum either.
-    const anonymousProbe =
-      port !== undefined && settings.reconfigByAnyone && new AnonymousProbe(config.nats, log);
+    // quorum or read the system's znodes either.
+    const anonymousProbe = port !== undefined && new AnonymousProbe(config.nats, log);
     if (anonymousProbe) await anonymousProbe.start();
     const isLocked = () => anonymousProbe && !anonymousProbe.isAllowed();
     const tls = settings.secure && openClientTls(settings.secure, log);

@@ -15,8 +15,8 @@ import { clientContexts } from './client-contexts.ts';
 import { type CommandLocation, linkCommand } from './command-link.ts';
 import { isDetached, notifyParentReady, startDetached, writeDetached } from './detach.ts';
 import { showExample } from './example.ts';
-import { printSummary } from './summary.ts';
-import { createTerminal, type Terminal, wantsColour } from './terminal.ts';
+import { printSummary, printUnitLogins } from './summary.ts';
+import { createTerminal, type Terminal, wantsColour, writeStdout } from './terminal.ts';
 
 /** Overrides the options that concern only the first supervisor of a process. */
 const AFTER_HANDOVER = {
@@ -46,7 +46,7 @@ export function addUp(program: Command): void {
     .addOption(
       new Option(
         '--anonymous <mode>',
-        'allow clients without credentials: on, off, or auto to allow them while no other account can log in to this host (default: auto)',
+        'allow clients without credentials: on, off, or auto to allow them only if this host has no other ordinary account with a shell, and not in a system service (default: auto)',
       ).env('MESOZOO_ANONYMOUS'),
     )
     .option(
@@ -123,7 +123,9 @@ export async function runUp(
   );
   if (options.atBoot && !isDetached()) {
     linkIfInteractive(options);
-    if (await startAtBoot(data, rawOptions, createStdoutTerminal())) return;
+    const terminal = createStdoutTerminal();
+    if (await startAtBoot(data, rawOptions, terminal))
+      return printUnitLogins({ terminal, options, data, command: undefined });
     const { supervisor } = data.readProcesses();
     if (supervisor !== undefined && isAlive(supervisor)) return;
   }
@@ -132,7 +134,7 @@ export async function runUp(
   // and stopping it in order.
   for (const stream of [process.stdout, process.stderr])
     stream.removeAllListeners('error').on('error', () => undefined);
-  const write = isDetached() ? writeDetached : (text: string) => process.stdout.write(text);
+  const write = isDetached() ? writeDetached : writeStdout;
   const terminal = createTerminal(write, wantsColour(process.stdout));
   const command = linkIfInteractive(options);
   terminal.line(
@@ -182,5 +184,5 @@ export function addDown(program: Command): void {
 }
 
 export function createStdoutTerminal(): Terminal {
-  return createTerminal((text) => process.stdout.write(text), wantsColour(process.stdout));
+  return createTerminal(writeStdout, wantsColour(process.stdout));
 }

@@ -5,9 +5,12 @@
 import { fork } from 'node:child_process';
 import { spawnWithLog } from '../../runtime/basics/log-file.ts';
 import type { DataDirectory } from '../../supervisor/config/data-directory.ts';
+import { writeStdout } from './terminal.ts';
 
 /** A message from the background supervisor to the waiting parent process. */
-export type DetachedMessage = { readonly text: string } | { readonly ready: true };
+export type DetachedMessage =
+  | { readonly text: string; readonly terminalText?: string }
+  | { readonly ready: true };
 
 const DETACHED_VARIABLE = 'MESOZOO_DETACHED';
 
@@ -26,7 +29,7 @@ export function startDetached(data: DataDirectory, args: string[]): Promise<numb
   );
   return new Promise((resolve) => {
     child.on('message', (message: DetachedMessage) => {
-      if ('text' in message) process.stdout.write(message.text);
+      if ('text' in message) writeStdout(message.text, message.terminalText);
       else {
         child.disconnect();
         child.unref();
@@ -40,9 +43,9 @@ export function startDetached(data: DataDirectory, args: string[]): Promise<numb
 /**
  * Writes the background supervisor's output to its log and, while it is connected, to the parent.
  */
-export function writeDetached(text: string): void {
+export function writeDetached(text: string, terminalText = text): void {
   process.stdout.write(text);
-  sendToParent({ text });
+  sendToParent({ text, terminalText });
 }
 
 export function notifyParentReady(): void {

@@ -2,13 +2,19 @@
  * Prints the summary that follows a successful `mesozoo up`: the cluster's addresses and the
  * commands to try next.
  */
+
+import { pathToFileURL } from 'node:url';
+import type { Login } from '../../protocol/auth/logins.ts';
+import { LOCAL_USER } from '../../protocol/auth/owners.ts';
+import { quoteShellWordIfNeeded } from '../../protocol/core/shell-quote.ts';
 import type { Cluster } from '../../supervisor/cluster/cluster.ts';
 import type { DataDirectory } from '../../supervisor/config/data-directory.ts';
+import { getHttpPort } from '../../supervisor/config/http-ports.ts';
 import { formatAddressLines, LOOPBACK } from '../../supervisor/config/member-ports.ts';
 import { resolveDataDirectory, type UpOptions } from '../../supervisor/config/options.ts';
 import { DEFAULT_DATA_DIRECTORY, formatPath, getCommandName } from '../../supervisor/core/paths.ts';
+import { formatWebUiUrl, loginFiles, readLocalLogin } from '../../supervisor/logins/login-files.ts';
 import type { ReadyCluster } from '../../supervisor/supervisor.ts';
-import { formatWebUiUrl } from '../format/web-ui-url.ts';
 import type { CommandLocation } from './command-link.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -29,24 +35,48 @@ export function printSummary(deps: SummaryDeps, ready: ReadyCluster): void {
   }
 }
 
+/** Prints the logins of a cluster that a systemd unit has started, whose summary is in the journal. */
+export function printUnitLogins(deps: SummaryDeps): void {
+  const { terminal, options, data } = deps;
+  const [login, { natsUrl }] = [readLocalLogin(data), data.readProcesses()];
+  if (login === undefined || natsUrl === undefined || options.nats !== undefined) return;
+  terminal.line();
+  if (options.masters > 0)
+    printWebUiLink(deps, getHttpPort('master', 1, options.portOffset), login);
+  printNatsLogin(deps, natsUrl);
+}
+
+/** Output that is not a terminal may be a log, so it gets the link to a file that has the login. */
+function printWebUiLink(
+  { terminal, data, command }: SummaryDeps,
+  port: number,
+  login: Login | undefined,
+): void {
+  const host = `localhost:${port}`;
+  const line = `Web UI: ${terminal.bold(formatWebUiUrl(host, login))}`;
+  const page = terminal.bold(pathToFileURL(data.resolve(loginFiles.webUi)).href);
+  const hint = `logs you in at ${formatWebUiUrl(host)}; "${command?.name ?? getCommandName()} ui" prints a link for any browser`;
+  if (login === undefined) terminal.line(line);
+  else terminal.secretLine(`Web UI: ${page}   (${hint})`, line);
+}
+
+function printNatsLogin({ terminal, data }: SummaryDeps, natsUrl: string): void {
+  const file = quoteShellWordIfNeeded(data.resolve(loginFiles.password));
+  terminal.line('To log a NATS client in:');
+  terminal.line(
+    `  export NATS_URL=${natsUrl} NATS_USER=${LOCAL_USER} NATS_PASSWORD="$(cat ${file})"`,
+  );
+}
+
 function printAddresses(deps: SummaryDeps, { cluster, logins }: ReadyCluster): void {
   const { terminal, data, command } = deps;
-  const name = command?.name ?? getCommandName();
-  const needsLogin = logins?.anonymousDisabledReason !== undefined;
-  // The link contains the login only on a terminal: a service's output goes to a journal that other
-  // users can read.
-  const login = needsLogin && process.stdout.isTTY ? logins.local : undefined;
-  const linkHint =
-    needsLogin && login === undefined ? `   (run "${name} ui" for a link that logs you in)` : '';
+  const isAnonymous = logins?.anonymousDisabledReason === undefined;
   const port = cluster.httpPorts.masters[0];
   if (port !== undefined)
-    terminal.line(
-      `Web UI: ${terminal.bold(formatWebUiUrl(`localhost:${port}`, login))}${linkHint}\n`,
-    );
-  const natsHint = needsLogin
-    ? `run "${name} whoami --credentials" for a login`
-    : 'no credentials needed; try a request to mz.task.submit';
-  terminal.line(`NATS clients: ${cluster.natsUrl}   (${natsHint})`);
+    printWebUiLink(deps, port, isAnonymous ? undefined : readLocalLogin(data));
+  terminal.line();
+  terminal.line(`NATS clients: ${cluster.natsUrl}`);
+  if (logins !== undefined) printNatsLogin(deps, cluster.natsUrl);
   for (const line of [
     ...formatAddressLines(cluster.memberPorts, cluster.memberHosts),
     formatMesosLine(cluster),

@@ -8,19 +8,25 @@ import type { Reporter } from '../../supervisor/core/reporter.ts';
 
 export interface Terminal extends Reporter {
   readonly coloured: boolean;
+  /** Prints `terminalText`, which may contain a secret, on a terminal, and `text` anywhere else. */
+  secretLine(text: string, terminalText: string): void;
   dim(text: string): string;
   bold(text: string): string;
 }
 
 const SUBJECT_WIDTH = 9;
 
-export function createTerminal(write: (text: string) => void, coloured: boolean): Terminal {
+export function createTerminal(
+  write: (text: string, terminalText?: string) => void,
+  coloured: boolean,
+): Terminal {
   const style = (format: Parameters<typeof styleText>[0], text: string) =>
     coloured ? styleText(format, text, { validateStream: false }) : text;
   const line = (text = '') => write(`${text}\n`);
   return {
     coloured,
     line,
+    secretLine: (text, terminalText) => write(`${text}\n`, `${terminalText}\n`),
     success: (subject, detail = '') =>
       line(
         `  ${style('green', '✓')} ${style('bold', subject.padEnd(SUBJECT_WIDTH))} ${detail}`.trimEnd(),
@@ -30,6 +36,10 @@ export function createTerminal(write: (text: string) => void, coloured: boolean)
     dim: (text) => style('dim', text),
     bold: (text) => style('bold', text),
   };
+}
+
+export function writeStdout(text: string, terminalText = text): void {
+  process.stdout.write(process.stdout.isTTY ? terminalText : text);
 }
 
 export function wantsColour(stream: NodeJS.WriteStream): boolean {

@@ -3,12 +3,16 @@
     python avmesos_framework.py http://localhost:5050 COMMAND
 """
 import getpass
+import os
 import sys
 
 from avmesos.client import MesosClient
 
 master, command = sys.argv[1:]
 client = MesosClient([master], frameworkName="hello", frameworkUser=getpass.getuser())
+# The login that `npm start` prints is valid for HTTP too.
+if "NATS_USER" in os.environ:
+    client.requests_auth = (os.environ["NATS_USER"], os.environ["NATS_PASSWORD"])
 waiting = [
     {
         "name": "hello",

@@ -3,6 +3,7 @@
     python pymesos_framework.py MASTER [TASKS [FILE]]
 
 MASTER is `localhost:5050` or `zk://localhost:2181/mesos`. With FILE, tasks end only once that file exists.
+The login that `npm start` prints, NATS_USER and NATS_PASSWORD, is valid for HTTP too.
 """
 import getpass
 import os
@@ -90,6 +91,7 @@ if sys.argv[1] == "executor":
     pymesos.MesosExecutorDriver(Squarer(), use_addict=True).run()
 else:
     framework = {"user": getpass.getuser(), "name": "squares"}
+    login = {"principal": os.getenv("NATS_USER"), "secret": os.getenv("NATS_PASSWORD")}
     pymesos.MesosSchedulerDriver(
-        Squares(*sys.argv[2:]), framework, sys.argv[1], use_addict=True, implicit_acknowledgements=False
+        Squares(*sys.argv[2:]), framework, sys.argv[1], use_addict=True, implicit_acknowledgements=False, **login
     ).run()

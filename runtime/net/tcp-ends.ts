@@ -28,31 +28,41 @@ export function getTcpEnds(socket: Socket): TcpEnds {
  * False if /proc does not show it.
  */
 export function hasPeerEnd(pids: readonly number[], ends: TcpEnds): boolean {
-  const [first] = pids;
-  for (let read = 0; first !== undefined && read < READS_MAX; read++) {
-    const inode =
-      findInode(`/proc/${first}/net/tcp`, ends) ?? findInode(`/proc/${first}/net/tcp6`, ends);
-    if (inode !== undefined) return pids.some((pid) => hasOpen(pid, `socket:[${inode}]`));
+  const inode = pids[0] === undefined ? undefined : findPeerSocket(pids[0], ends)?.inode;
+  return inode !== undefined && pids.some((pid) => hasOpen(pid, `socket:[${inode}]`));
+}
+
+/** Returns the account that created the peer's socket; undefined if /proc does not show it. */
+export function findPeerUid(ends: TcpEnds): number | undefined {
+  return findPeerSocket('self', ends)?.uid;
+}
+
+function findPeerSocket(pid: number | 'self', ends: TcpEnds) {
+  for (let read = 0; read < READS_MAX; read++) {
+    const found =
+      findSocket(`/proc/${pid}/net/tcp`, ends) ?? findSocket(`/proc/${pid}/net/tcp6`, ends);
+    if (found !== undefined) return found;
   }
-  return false;
+  return undefined;
 }
 
 /**
- * A line of the table has a number, the local and remote addresses, six more fields, and the inode
- * (proc_net(5)).
+ * A line of the table has a number, the local and remote addresses, four more fields, the uid, a
+ * timeout, and the inode (proc_net(5)). A closed socket has the inode 0, and may show the uid 0.
  */
-function findInode(table: string, ends: TcpEnds): string | undefined {
+function findSocket(table: string, ends: TcpEnds): { uid: number; inode: string } | undefined {
   const end = (port: number) => `(\\w+):${port.toString(16).toUpperCase().padStart(4, '0')}`;
   const line = new RegExp(
-    `: ${end(ends.peerPort)} ${end(ends.ownPort)}(?: +\\S+){6} +([1-9]\\d*)`,
+    `: ${end(ends.peerPort)} ${end(ends.ownPort)}(?: +\\S+){4} +(\\d+) +\\S+ +([1-9]\\d*)`,
     'g',
   );
-  return ignoreErrors(() => readFileSync(table, 'latin1'))
+  const match = ignoreErrors(() => readFileSync(table, 'latin1'))
     ?.matchAll(line)
     .find(
       ([, from, to]) =>
         parseHexAddress(from!) === ends.peerAddress && parseHexAddress(to!) === ends.ownAddress,
-    )?.[3];
+    );
+  return match && { uid: Number(match[3]), inode: match[4]! };
 }
 
 /** `hex` consists of 32-bit words in host byte order. */

@@ -60,7 +60,6 @@ export async function startAtBoot(
   await waitUntilReady(systemd, unit, data);
   reporter.success('running', data.readProcesses().natsUrl);
   reporter.line();
-  reporter.line('Web UI:     mesozoo ui');
   reporter.line(`Logs:       ${systemd.formatCommand('journalctl', '-u', unit)}`);
   reporter.line(
     `Upgrade:    ${systemd.formatCommand('systemctl', 'restart', unit)}   (tasks keep running)`,

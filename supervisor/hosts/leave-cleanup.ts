@@ -5,6 +5,7 @@
 import { rmSync } from 'node:fs';
 import { removeUnit } from '../boot/at-boot.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
+import { loginFiles } from '../logins/login-files.ts';
 import { type ClientContexts, readEnrollment, writeEnrollment } from './model/enrollment.ts';
 
 /** Call this only after all children have stopped. */
@@ -20,7 +21,7 @@ export async function cleanUpAfterLeave(
     keyring: undefined,
     hasLeft: true,
   });
-  for (const name of ['secrets.json', 'nats', 'tls'])
+  for (const name of ['secrets.json', 'nats', 'tls', ...Object.values(loginFiles)])
     rmSync(data.resolve(name), { recursive: true, force: true });
   await contexts.remove(enrollment);
   removeUnit(data);

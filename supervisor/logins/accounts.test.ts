@@ -5,40 +5,39 @@ const STARTER = 1000;
 const passwd = (...more: string[]) => ({
   'etc/passwd': [passwdLine('root', 0), passwdLine('me', STARTER), ...more].join(''),
 });
-const shadow = (ada: string) => ({ 'etc/shadow': `root:$y$a:1\nme:$y$b:1\nada:${ada}:1\n` });
-const ada = passwdLine('ada', 1001);
+const nsswitch = (text: string) => ({ ...passwd(), 'etc/nsswitch.conf': text });
+const cgroup = (path: string) => ({ ...passwd(), 'proc/self/cgroup': `0::${path}\n` });
 const ADA = 'ada can log in to this host';
+const SERVICE = 'the cluster runs as a system service';
 
 test.each<[string, Record<string, string>, string | undefined]>([
-  ['the starter and root', { ...passwd(), ...shadow('!') }, undefined],
-  ['a password', { ...passwd(ada), ...shadow('$y$c') }, ADA],
-  ['an empty password', { ...passwd(ada), ...shadow('') }, ADA],
-  ['a locked password, as in cloud images', { ...passwd(ada), ...shadow('!$y$c') }, undefined],
-  ['a key', { ...passwd(ada), ...shadow('*'), 'home/ada/.ssh/authorized_keys': 'ssh-' }, ADA],
-  ['no key', { ...passwd(ada), ...shadow('*'), 'home/ada/.ssh/authorized_keys': '' }, undefined],
-  ['no shell', { ...passwd(passwdLine('ada', 1001, '/bin/false')), ...shadow('$y$c') }, undefined],
-  ['a service', { ...passwd(passwdLine('ada', 999)), ...shadow('$y$c') }, undefined],
+  ['the starter and root', passwd(), undefined],
+  ['a locked password', { ...passwd(passwdLine('ada', 1001)), 'etc/shadow': 'ada:!:1\n' }, ADA],
+  ['an empty shell, which means /bin/sh', passwd(passwdLine('ada', 1001, '')), ADA],
+  ['a uid above UID_MAX', passwd(passwdLine('ada', 200_000)), ADA],
+  ['no shell', passwd(passwdLine('ada', 1001, '/bin/false')), undefined],
+  ['system accounts', passwd(passwdLine('postgres', 999), passwdLine('nobody', 65_534)), undefined],
+  ['a lower UID_MIN', { ...passwd(passwdLine('ada', 999)), 'etc/login.defs': 'UID_MIN\t500' }, ADA],
   [
-    'another range',
-    { ...passwd(passwdLine('ada', 999)), ...shadow('$y$c'), 'etc/login.defs': 'UID_MIN\t500\n' },
+    'a raised UID_MIN',
+    { ...passwd(passwdLine('ada', 1001)), 'etc/login.defs': 'UID_MIN 5000' },
     ADA,
   ],
+  ['an account of systemd-homed', { ...passwd(), homed: passwdLine('ada', 60_100) }, ADA],
+  ['sources that list', nsswitch('passwd: files [SUCCESS=merge] systemd # ldap'), undefined],
+  ['sssd', nsswitch('passwd: sss files'), 'the accounts from sss cannot be listed'],
+  ['an unknown source', nsswitch(' passwd:files aad'), 'the accounts from aad cannot be listed'],
+  ['NIS through compat', passwd('+::::::\n'), 'the accounts from nis cannot be listed'],
+  ['no files at all', {}, 'the accounts in /etc/passwd cannot be listed'],
   [
-    'an unreadable shadow file',
-    passwd(ada),
-    'ada may be able to log in to this host (only root can check)',
+    'a getent that fails',
+    { ...passwd(), getent: '#!/bin/sh\nexit 3' },
+    'the accounts cannot be listed with "getent passwd"',
   ],
-  [
-    'a directory service',
-    { ...passwd(), 'etc/nsswitch.conf': 'passwd: files ldap\n' },
-    'accounts from ldap can log in to this host',
-  ],
-  [
-    'a directory service that is not running',
-    { ...passwd(), 'etc/nsswitch.conf': 'passwd: sss # ldap' },
-    undefined,
-  ],
-  ['no files at all', {}, undefined],
-])('finds other accounts that can log in, with %s', (_, files, who) => {
-  expect(createHostFiles(files).accounts.describeOtherLogins(STARTER)).toBe(who);
+  ['a system unit', cgroup('/system.slice/mesozoo.service'), SERVICE],
+  ['a cgroup inside a system unit', cgroup('/mesozoo.slice/other.service/servers'), SERVICE],
+  ['a user unit', cgroup('/user.slice/user@1000.service/app.slice/mesozoo.service'), undefined],
+  ['a login session', cgroup('/user.slice/user-1000.slice/session-3.scope'), undefined],
+])('looks for other people on a host with %s', async (_, files, reason) => {
+  expect(await createHostFiles(files).accounts.describeOtherPeople(STARTER)).toBe(reason);
 });

@@ -23,13 +23,14 @@ import { getKeyring } from '../config/keyring.ts';
 import type { Reporter } from '../core/reporter.ts';
 import type { TreeSession } from '../nats/tree-session.ts';
 import { Accounts } from './accounts.ts';
+import { writeLoginFiles } from './login-files.ts';
 import { startLoginServer } from './login-server.ts';
 import { describeOtherTaskAccounts, resolveOwner } from './rules.ts';
 
 export interface LoginManagerDeps {
   readonly data: DataDirectory;
   /** The cluster must run its own nats-server. */
-  readonly cluster: Pick<Cluster, 'natsPort' | 'natsConfiguration' | 'configureNats'>;
+  readonly cluster: Pick<Cluster, 'natsPort' | 'httpPorts' | 'natsConfiguration' | 'configureNats'>;
   readonly secrets: Secrets;
   /**
    * `on` overrides the check of local accounts, but anonymous access still ends when another host
@@ -45,7 +46,9 @@ export interface LoginManagerDeps {
 const USERS_CACHE_FILE = 'nats/users.json';
 const RETRY_DELAY_MS = 1_000;
 const TREE_TIMEOUT_MS = 6_000;
-const ACCOUNT_FILES = /^(passwd|shadow|nsswitch\.conf|login\.defs)$/;
+const ACCOUNT_FILES = /^(passwd|nsswitch\.conf|login\.defs)$/;
+/** Finds accounts that change no watched file, such as those of systemd-homed. */
+const ACCOUNTS_POLL_MS = 5_000;
 
 export class LoginManager {
   private readonly deps: LoginManagerDeps;
@@ -60,6 +63,11 @@ export class LoginManager {
   private usersWatch: { stop(): void } | undefined;
   private loginServer: { close(): void } | undefined;
   private watcher: FSWatcher | undefined;
+  private pollTimer: NodeJS.Timeout | undefined;
+  /** The result of the last check of this host's accounts. */
+  private otherPeople: string | undefined;
+  private lastCheck = Promise.resolve();
+  private isClosed = false;
   private writeTimer: NodeJS.Timeout | undefined;
   private hasReportedFailure = false;
 
@@ -73,6 +81,10 @@ export class LoginManager {
 
   /** Call this before nats-server starts. Rejects with PORT_TAKEN. */
   async open(): Promise<void> {
+    if (this.deps.anonymous === 'auto') {
+      this.watchAccounts();
+      await this.checkAccounts();
+    }
     await this.write();
     if (process.platform !== 'linux') return;
     this.loginServer = await startLoginServer(this.deps.cluster.natsPort, (uid, owner) =>
@@ -80,7 +92,7 @@ export class LoginManager {
     );
   }
 
-  /** Watches the users and local accounts. Called for each new NATS connection. */
+  /** Watches the users. Called for each new NATS connection. */
   follow(tree: TreeSession): void {
     this.usersWatch?.stop();
     this.tree = tree;
@@ -89,7 +101,6 @@ export class LoginManager {
       this.hasReadTree = true;
       this.scheduleWrite(0);
     });
-    if (this.deps.anonymous === 'auto') this.watcher ??= this.watchAccounts();
   }
 
   /** Changes the passwords of roles and users in one reload. Rejects on a disk error. */
@@ -102,10 +113,6 @@ export class LoginManager {
   /** The NATS logins of `local` and all users. */
   get natsLogins(): readonly NatsLogin[] {
     return userLogins(DEFAULT_CLUSTER, this.digest, this.users);
-  }
-
-  get local(): Login {
-    return this.getNewestLogin(LOCAL_USER)!;
   }
 
   /** Undefined while anonymous connections are accepted. */
@@ -121,7 +128,7 @@ export class LoginManager {
     const reason =
       this.deps.anonymous === 'on'
         ? 'because of --anonymous on'
-        : 'as long as no other account can log in to this host';
+        : 'as long as this host has no other ordinary account with a shell';
     return `clients without credentials act as "${LOCAL_USER}" with full access, ${reason}`;
   }
 
@@ -131,24 +138,37 @@ export class LoginManager {
   }
 
   close(): void {
+    this.isClosed = true;
     clearTimeout(this.writeTimer);
+    clearInterval(this.pollTimer);
     this.usersWatch?.stop();
     this.watcher?.close();
     this.loginServer?.close();
   }
 
-  private watchAccounts(): FSWatcher | undefined {
-    const reportWatchError = (error: unknown) =>
-      this.deps.reporter.error(
-        `cannot watch the local accounts; changes take effect at the next start: ${String(error)}`,
-      );
+  private watchAccounts(): void {
+    const recheck = async (isFileChanged: boolean) => {
+      await this.checkAccounts();
+      if (!this.isClosed && (isFileChanged || this.otherPeople !== undefined))
+        this.scheduleWrite(0);
+    };
+    const poll = () => this.anonymousDisabledReason === undefined && void recheck(false);
+    this.pollTimer = setInterval(poll, ACCOUNTS_POLL_MS);
     try {
       const changed = (_: string, file: string | null) =>
-        ACCOUNT_FILES.test(file ?? '') && this.scheduleWrite(0);
-      return watch(this.accounts.directory, changed).on('error', reportWatchError);
-    } catch (error) {
-      return void reportWatchError(error);
+        ACCOUNT_FILES.test(file ?? '') && void recheck(true);
+      this.watcher = watch(this.accounts.directory, changed).on('error', () => undefined);
+    } catch {
+      // The account has exhausted its inotify watches. The poll finds a new account too.
     }
+  }
+
+  /** Checks run in order, so that an older result never replaces a newer one. */
+  private checkAccounts(): Promise<void> {
+    this.lastCheck = this.lastCheck.then(async () => {
+      this.otherPeople = await this.accounts.describeOtherPeople(this.ownUid);
+    });
+    return this.lastCheck;
   }
 
   /**
@@ -180,22 +200,25 @@ export class LoginManager {
     });
     if (this.tree !== undefined && wasOn !== (this.anonymousDisabledReason === undefined))
       this.deps.reporter.success('logins', this.summary);
-    this.deps.data.write(USERS_CACHE_FILE, [...this.users]);
+    const { data, cluster } = this.deps;
+    data.write(USERS_CACHE_FILE, [...this.users]);
+    // Not the newest login, whose name has a prefix while a rotation is prepared.
+    const logins = deriveLogins(this.digest, this.users, LOCAL_USER);
+    const login = logins.find(({ user }) => user === LOCAL_USER)!;
+    writeLoginFiles(data, login, cluster.httpPorts.masters[0]);
   }
 
   private findReasonToDisableAnonymous(): string | undefined {
     const { accounts, ownUid } = this;
     if (this.deps.anonymous === 'on') return undefined;
     if (this.deps.anonymous === 'off') return 'the cluster was started with --anonymous off';
-    return (
-      accounts.describeOtherLogins(ownUid) ??
-      describeOtherTaskAccounts(this.users, accounts.list(), ownUid)
-    );
+    return this.otherPeople ?? describeOtherTaskAccounts(this.users, accounts.list(), ownUid);
   }
 
   private async resolveLogin(uid: number, requestedOwner?: string): Promise<Login | undefined> {
     const isStarter = uid === this.ownUid;
-    if (isStarter && (requestedOwner ?? LOCAL_USER) === LOCAL_USER) return this.local;
+    if (isStarter && (requestedOwner ?? LOCAL_USER) === LOCAL_USER)
+      return this.getNewestLogin(LOCAL_USER);
     const isAnonymousOn = this.anonymousDisabledReason === undefined;
     const account = await this.accounts.findByUid(uid);
     if (account === undefined) {

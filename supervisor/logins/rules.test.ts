@@ -13,7 +13,6 @@ const users = new Map([
 const createAccount = (name: string, uid = 1001) => ({
   name,
   uid,
-  home: '',
   isHuman: name !== 'www',
 });
 

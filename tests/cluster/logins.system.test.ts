@@ -2,16 +2,17 @@
  * Authentication after `npm start` on a host with several accounts: the command line, NATS clients,
  * HTTP, Python and frameworks.
  */
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { chmodSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { connect } from 'nats';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { subscribe } from '../../runtime/framework.ts';
 import { reservePortOffset } from '../support/nats-server.ts';
 import { ensurePythonModule } from '../support/python.ts';
-import { reconfig } from '../zookeeper/wire/requests.ts';
+import { getData, reconfig } from '../zookeeper/wire/requests.ts';
 import { ZooKeeperClient } from './zookeeper-client.ts';
 
 const root = resolve(import.meta.dirname, '../..');
@@ -77,6 +78,7 @@ it('every port requires credentials, and the account that started the cluster is
     await expect.poll(() => httpGet(port, '/state')).toMatch(/^40[13] /);
   const zooKeeper = new ZooKeeperClient([{ host: '127.0.0.1', port: 2181 + offset }], 0, 30_000);
   expect((await zooKeeper.request(reconfig({}))).error).toBe(-102);
+  expect((await zooKeeper.request(getData('/mesozoo/agents'))).error).toBe(-102);
   zooKeeper.disconnect();
 
   expect((await mesozoo('whoami')).stdout).toBe('local');
@@ -134,4 +136,23 @@ it.runIf(process.getuid?.() === 0)(
     await expect.poll(() => httpGet(5150, '/whoami', login)).toMatch(/^401 /);
   },
   120_000,
+);
+
+it.runIf(process.getuid?.() === 0)(
+  "the inspector's events are not served to another account",
+  async () => {
+    const args = [entry, 'inspect', '--serve', '--port', '0', '--nats', natsUrl];
+    const inspector = spawn(process.execPath, args);
+    onTestFinished(() => void inspector.kill());
+    const { port } = new URL(String((await once(inspector.stdout, 'data'))[0]).trim());
+    const script = `use IO::Socket::INET; my $socket = IO::Socket::INET->new("127.0.0.1:${port}");
+print $socket join "\\r\\n", "GET /live HTTP/1.1", "Host: localhost", "Connection: Upgrade",
+  "Upgrade: websocket", "Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: ${'A'.repeat(22)}==", "", "";
+print scalar <$socket>`;
+    const connectAs = async (uid: string) =>
+      (await run(['setpriv', '--reuid', uid, 'perl', '-e', script])).stdout;
+    expect(await connectAs('0')).toContain(' 101 ');
+    expect(await connectAs('nobody')).toContain(' 403 ');
+  },
+  60_000,
 );

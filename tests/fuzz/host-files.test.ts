@@ -19,7 +19,7 @@ import { createScratchDirectory, fuzz } from './fuzzer.ts';
 const { directory, write } = createScratchDirectory();
 const checkpoint = new ContainerCheckpoint(directory);
 const artifacts = new ArtifactStore(join(directory, 'artifacts'));
-const readAccounts = () => new Accounts(directory).describeOtherLogins(0);
+const readAccounts = () => new Accounts(directory).list();
 
 function readCgroup(): void {
   for (const parents of [{ cgroup: directory }, { cpuacct: directory }]) {
@@ -82,9 +82,11 @@ const files: Record<string, [sample: object | string, read: (path: string) => un
     () => readLimits(`..${directory}`),
   ],
   'etc/passwd': ['ada:x:1000:1000:Ada:/home/ada:/bin/sh\n', readAccounts],
-  'etc/shadow': ['ada:!:19000:0:99999:7:::\n', readAccounts],
   'etc/login.defs': ['UID_MIN 1000\nUID_MAX 60000\n', readAccounts],
-  'etc/nsswitch.conf': ['passwd: files sss # a\n', readAccounts],
+  'etc/nsswitch.conf': [
+    'passwd: files sss # a\n',
+    () => new Accounts(directory, 'false').describeOtherPeople(0),
+  ],
 };
 
 for (const [name, [sample, read]] of Object.entries(files))

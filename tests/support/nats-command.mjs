@@ -19,7 +19,8 @@ if (rest.length === 0 || rest.length > (command === 'sub' ? 1 : 2))
   fail(`wrong arguments: ${rest}`);
 const write = (bytes) => process.stdout.write(`${Buffer.from(bytes).toString()}\n`);
 
-const nats = await connect({ servers: process.env.NATS_URL });
+const { NATS_URL: servers, NATS_USER: user, NATS_PASSWORD: pass } = process.env;
+const nats = await connect({ servers, user, pass });
 if (command === 'req') write((await nats.request(subject, body, { timeout: 5000 })).data);
 else if (command === 'pub') nats.publish(subject, body);
 else {

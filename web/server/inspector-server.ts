@@ -11,13 +11,16 @@
 
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { WebSocketServer } from 'ws';
 import type { Clock, Random, Transport } from '../../actors/ports/actor.ts';
+import { isLoopback } from '../../actors/shared/http/server.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { validateHostAndOrigin } from '../../runtime/net/http/guard.ts';
 import type { HttpTls } from '../../runtime/net/http/tls-port.ts';
 import { acceptTls } from '../../runtime/net/http/tls-port.ts';
+import { findPeerUid, getTcpEnds } from '../../runtime/net/tcp-ends.ts';
 import { buildHeaders, type ServedFile, StaticFiles } from './files.ts';
 import { EventHub } from './inspector/event-hub.ts';
 import { rejectUpgrade } from './reject-upgrade.ts';
@@ -47,6 +50,8 @@ export interface InspectionServer {
 const RECEIVED_BYTES_MAX = 64 * 1024;
 /** Maximum number of concurrent WebSocket clients. */
 const CLIENTS_MAX = 64;
+const OTHER_ACCOUNT =
+  'this inspector serves only the account that started it: start your own, or use the web UI';
 
 /** Throws BAD_ARGUMENT when the address cannot be listened on. */
 export async function serveInspection(options: InspectionServerOptions): Promise<InspectionServer> {
@@ -63,6 +68,8 @@ export async function serveInspection(options: InspectionServerOptions): Promise
     const rejection = validateHostAndOrigin(getHostAndOrigin(request), [host]);
     const url = parseUrl(request);
     if (rejection !== undefined) return rejectUpgrade(socket, '403 Forbidden', rejection);
+    if (isLoopback(host) && !isFromOwnAccount(request.socket))
+      return rejectUpgrade(socket, '403 Forbidden', OTHER_ACCOUNT);
     if (url.pathname !== '/live' && url.pathname !== '/stately')
       return rejectUpgrade(socket, '404 Not Found', 'WebSockets are at /live and /stately');
     if (sockets.clients.size >= CLIENTS_MAX)
@@ -103,6 +110,16 @@ export async function serveInspection(options: InspectionServerOptions): Promise
       clearTimeout(forceClose);
     },
   };
+}
+
+/**
+ * The events are read with an operator's login, so loopback alone is no reason to trust a client.
+ * Only Linux shows the owner of a socket.
+ */
+function isFromOwnAccount(socket: Socket): boolean {
+  if (process.platform !== 'linux') return true;
+  const uid = findPeerUid(getTcpEnds(socket));
+  return uid === 0 || uid === process.getuid!();
 }
 
 async function listen(http: Server, host: string, port: number): Promise<void> {

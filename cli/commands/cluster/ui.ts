@@ -2,12 +2,12 @@
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
 import { MesozooError } from '../../../protocol/core/errors.ts';
+import { formatWebUiUrl } from '../../../supervisor/logins/login-files.ts';
 import { readMasters } from '../../core/cluster-status.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
-import { formatWebUiUrl } from '../../format/web-ui-url.ts';
 
 export function addUi(program: Command, deps: CommandDeps): void {
   const command = program

@@ -60,6 +60,16 @@ test.each([
     get('/', 'Sec-Fetch-Site: cross-site', 'Sec-Fetch-Dest: document', 'Sec-Fetch-User: ?1'),
     /^\S+ 200/,
   ],
+  [
+    'a redirect from the login file',
+    get('/', 'Sec-Fetch-Site: cross-site', 'Sec-Fetch-Dest: document'),
+    /^\S+ 200/,
+  ],
+  [
+    "another site's redirect to an endpoint",
+    get('/state', 'Sec-Fetch-Site: cross-site', 'Sec-Fetch-Dest: document'),
+    /^\S+ 403/,
+  ],
   ['a browser', get('/', 'User-Agent: Mozilla/5.0'), /Cross-Origin-Resource-Policy: same-origin/],
 ])('%s', async (_, bytes, expected) => {
   await expect.poll((await serve()).send(bytes).received).toMatch(expected);

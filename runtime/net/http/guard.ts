@@ -47,10 +47,12 @@ function isOwnName(name: string, names: readonly string[]): boolean {
 
 /**
  * Rejects embedding by another origin. A script is fetched without an Origin header, and with
- * `?jsonp=` the page could read it. A user's click on a link is allowed.
+ * `?jsonp=` the page could read it. A user's click on a link is allowed, and so is any navigation
+ * to `/`, a static page to which the login file of the web UI redirects.
  */
 export function validateFetchMetadata(
   headers: Readonly<Record<string, unknown>>,
+  target: string | undefined,
 ): string | undefined {
   const {
     'sec-fetch-site': site,
@@ -58,6 +60,6 @@ export function validateFetchMetadata(
     'sec-fetch-user': byUser,
   } = headers;
   const isForeign = site === 'cross-site' || site === 'same-site';
-  const isClick = destination === 'document' && byUser === '?1';
-  return isForeign && !isClick ? 'cross-origin requests are not allowed' : undefined;
+  const isVisit = destination === 'document' && (byUser === '?1' || target === '/');
+  return isForeign && !isVisit ? 'cross-origin requests are not allowed' : undefined;
 }

@@ -205,7 +205,7 @@ function estimateQueuedBytes({ headers, readableHighWaterMark }: IncomingMessage
  */
 function guardOrigin(
   { host, ownNames }: HttpAddress,
-  { headers }: IncomingMessage,
+  { headers, url }: IncomingMessage,
   response: ServerResponse,
 ): string | undefined {
   if (ownNames === undefined) return undefined;
@@ -215,7 +215,7 @@ function guardOrigin(
     response.setHeader('Cross-Origin-Resource-Policy', 'same-origin');
   // Health checks of load balancers send no Host header; browsers always do.
   const parsed = { host: headers.host || 'localhost', origin: headers.origin };
-  return validateHostAndOrigin(parsed, [host, ...ownNames]) ?? validateFetchMetadata(headers);
+  return validateHostAndOrigin(parsed, [host, ...ownNames]) ?? validateFetchMetadata(headers, url);
 }
 
 /** Returns undefined for a malformed path. The request target may be an absolute URL. */

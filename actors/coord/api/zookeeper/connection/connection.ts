@@ -281,6 +281,7 @@ export class ClientConnection implements TcpHandlers {
   // ── Output ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   notify(type: number, path: string, zxid: number): void {
+    if (this.requests.credentials.isWithheld(path, 'read')) return;
     const { out } = this;
     out.reply(specialXids.notification, zxid, 0);
     out.int(type);

@@ -4,7 +4,7 @@ import { isRetired, type SecretSource } from '../../../../../protocol/auth/keyri
 import type { ErrorCode } from '../../../../../protocol/core/errors.ts';
 import type { Identity } from '../../../../../protocol/znodes/operations.ts';
 import type { Logger, TcpConnection } from '../../../../ports/actor.ts';
-import { findSystemIdentity } from '../../identities.ts';
+import { findSystemIdentity, superIdentity } from '../../identities.ts';
 import type { GatewaySettings } from '../config/settings.ts';
 import type { SaslExchange } from '../sasl/exchange.ts';
 import {
@@ -14,6 +14,7 @@ import {
   WRONG_ENSEMBLE,
   withIdentities,
 } from './auth.ts';
+import { type Access, isSystemPath } from './system-paths.ts';
 
 export interface CredentialsOptions {
   readonly tcp: TcpConnection;
@@ -43,6 +44,13 @@ export class Credentials {
       return false;
     return satisfiesEnforcedAuth(this.identities, this.options.settings);
   }
+
+  /** Whether the path is denied to this connection whatever its ACL says. */
+  readonly isWithheld = (path: string, access: Access): boolean =>
+    isSystemPath(path, access) &&
+    this.systemSecret === undefined &&
+    !this.identities.some(({ scheme }) => scheme === superIdentity.scheme) &&
+    this.options.settings.isLocked?.() === true;
 
   /** Handles an `auth` packet. Returns `wrongEnsemble` if the client expects another ensemble. */
   addAuth(scheme: string, credentials: Buffer): 'accepted' | 'rejected' | 'wrongEnsemble' {

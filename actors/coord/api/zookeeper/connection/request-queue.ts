@@ -39,7 +39,7 @@ export class RequestQueue {
   private readonly connection: ClientConnection;
   private readonly options: ConnectionOptions;
   private readonly out: JuteWriter;
-  private readonly credentials: Credentials;
+  readonly credentials: Credentials;
   private readonly waiting = new Denque<QueuedRequest>();
   /** True while a barrier or a read index is pending. Later frames wait in `blockedFrames`. */
   private isBlocked = false;
@@ -138,6 +138,7 @@ export class RequestQueue {
     try {
       const { operation, types, refused } = parseWrite(type, reader, {
         identities: this.identities,
+        isWithheld: this.credentials.isWithheld,
         settings: this.options.settings,
         paths: quorum.state().paths,
       });
@@ -273,6 +274,7 @@ export class RequestQueue {
         state,
         session: this.connection.session,
         identities: this.identities,
+        isWithheld: this.credentials.isWithheld,
         watches: this.options.watches,
         notify: this.notifyLate,
       });

@@ -11,6 +11,7 @@ export interface ReadContext {
   readonly state: ZnodeState;
   readonly session: SessionId;
   readonly identities: readonly Identity[];
+  readonly isWithheld: (path: string, access: 'read') => boolean;
   readonly watches: WatchTable;
   /** Sends an event for an earlier change, ahead of the current reply. */
   readonly notify: (type: number, path: string) => void;
@@ -29,6 +30,7 @@ const reads: Readonly<Record<number, Read>> = {
   [opcodes.getData]: (reader, out, context) => {
     const path = reader.path(context.state.paths);
     const isWatched = reader.bool();
+    assertReadable(path, context);
     const { data, isNull, stat } = context.state.view(path, context.identities);
     if (isWatched) context.watches.add(context.session, 'data', path);
     out.buffer(isNull ? null : data);
@@ -53,8 +55,10 @@ const reads: Readonly<Record<number, Read>> = {
     out.strings(names);
     out.stat(stat);
   },
-  [opcodes.getAcl]: (reader, out, { state, identities }) => {
-    const { acl, stat } = state.acl(reader.requiredString(), identities);
+  [opcodes.getAcl]: (reader, out, context) => {
+    const path = reader.requiredString();
+    assertReadable(path, context);
+    const { acl, stat } = context.state.acl(path, context.identities);
     out.acl(acl);
     out.stat(stat);
   },
@@ -134,12 +138,15 @@ function readErrorNumber({ code }: MesozooError): number {
   return errorNumber(code === 'BAD_PATH' ? 'NO_NODE' : code);
 }
 
-function children(
-  reader: JuteReader,
-  { state, session, identities, watches }: ReadContext,
-): ReturnType<ZnodeState['children']> {
+function assertReadable(path: string, { isWithheld }: ReadContext): void {
+  if (isWithheld(path, 'read')) throw new MesozooError('NO_AUTH');
+}
+
+function children(reader: JuteReader, context: ReadContext): ReturnType<ZnodeState['children']> {
+  const { state, session, identities, watches } = context;
   const path = reader.requiredString();
   const isWatched = reader.bool();
+  assertReadable(path, context);
   const found = state.children(path, identities, undefined, ALL);
   if (isWatched) watches.add(session, 'child', path);
   return found;
@@ -179,6 +186,7 @@ function multiReadOne(
 ): void {
   const path = reader.requiredString();
   reader.bool();
+  assertReadable(path, context);
   if (type === opcodes.getData) {
     const { data, isNull, stat } = context.state.view(path, context.identities);
     out.buffer(isNull ? null : data);

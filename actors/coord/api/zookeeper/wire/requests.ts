@@ -22,6 +22,7 @@ import { createFlags, opcodes } from './opcodes.ts';
 
 export interface Caller {
   readonly identities: readonly Identity[];
+  readonly isWithheld: (path: string, access: 'write') => boolean;
   readonly settings: GatewaySettings;
   /** The paths of existing znodes, whose strings can be reused. */
   readonly paths: StringInterner;
@@ -73,7 +74,7 @@ function isAllowedInMulti(type: number): boolean {
   return isWrite(type) && type !== opcodes.multi && type !== opcodes.setAcl;
 }
 
-/** Throws MARSHALLING_ERROR, BAD_REQUEST, INVALID_ACL, UNIMPLEMENTED. */
+/** Throws MARSHALLING_ERROR, BAD_REQUEST, INVALID_ACL, NO_AUTH, UNIMPLEMENTED. */
 export function parseWrite(type: number, reader: JuteReader, caller: Caller): ParsedWrite {
   if (type === opcodes.multi) return readMulti(reader, caller);
   return { operation: readOne(type, reader, caller), types: single };
@@ -130,6 +131,13 @@ export function expandMultiResult(
  * Consumes the whole operation even if it rejects it, so that the rest of a multi can be parsed.
  */
 function readOne(type: number, reader: JuteReader, caller: Caller): ZnodeOperation {
+  const operation = readOperation(type, reader, caller);
+  if (operation.kind !== 'check' && caller.isWithheld(operation.path, 'write'))
+    throw new MesozooError('NO_AUTH');
+  return operation;
+}
+
+function readOperation(type: number, reader: JuteReader, caller: Caller): ZnodeOperation {
   switch (type) {
     case opcodes.create:
     case opcodes.create2:
