@@ -321,7 +321,7 @@ export class Supervisor {
     });
     const ready =
       this.host.joinedAs === undefined
-        ? this.monitor?.waitUntilReady(this.startedMs)
+        ? this.monitor?.waitUntilReady()
         : this.host.waitUntilReady();
     await Promise.race([ready, failed]);
     this.failStartup = undefined;

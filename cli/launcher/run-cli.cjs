@@ -4,6 +4,7 @@ const { runCommand, runProgram } = require('./bundle-loader.cjs');
 
 const source = join(__dirname, '../main.ts');
 const [command = ''] = process.argv.slice(2);
+if (command === 'up' || command === 'join') require('./require-linux.cjs');
 
 // One malloc arena saves the supervisor 7 MB, as it does the servers. glibc reads the variable only
 // when a process starts, so the process replaces itself.

@@ -40,6 +40,8 @@ export const hostEndpoints = {
       /** For `mesozoo join`. */
       readonly token: string;
       readonly expiresAtMs: number;
+      /** For people: a risk of adding a host, and its remedy. */
+      readonly warning?: string;
     }>(),
     permission: 'operator',
     audit: auditSettings,

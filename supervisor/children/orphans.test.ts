@@ -28,24 +28,22 @@ async function startProcess(args: readonly string[]) {
 
 it('finds unrecorded children under any path of their directory, and no other process', async () => {
   const [data, other] = [createDirectory(), createDirectory()];
-  const buildNats = (kind: 'program' | 'docker', path: string) =>
-    buildNatsServerCommand({ kind, path, version: '' }, data.resolve('nats/nats.conf'), {
-      port: 1,
-      name: 'n',
-    });
   const commands = [
     [...buildServerCommand('coord'), '--data', data.resolve('coord-2')],
     [...buildServerCommand('master'), '--history', data.resolve('master-1')],
     [...buildServerCommand('agent'), '--name', 'far', '--data', data.resolve('agent-1')],
-    buildNats('program', '/bin/nats-server'),
-    buildNats('docker', '/bin/docker'),
+    buildNatsServerCommand(
+      { path: '/bin/nats-server', version: '' },
+      data.resolve('nats/nats.conf'),
+      1,
+    ),
     [...buildServerCommand('agent'), '--data', other.resolve('agent-7')],
     ['backup-tool', '--data', data.resolve('agent-8')],
   ];
   await Promise.all(commands.map(startProcess));
   symlinkSync(data.path, other.resolve('link'));
   const names = findChildren(new DataDirectory(other.resolve('link'))).map(({ name }) => name);
-  expect(names.sort()).toEqual(['agent-1', 'coord-2', 'master-1', 'nats', 'nats']);
+  expect(names.sort()).toEqual(['agent-1', 'coord-2', 'master-1', 'nats']);
 });
 
 it('down stops a supervisor that has locked the directory but not yet recorded itself', async () => {

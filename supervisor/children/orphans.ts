@@ -72,7 +72,6 @@ export function findChildren(data: DataDirectory): readonly ChildRecord[] {
 const COMMAND_PATTERNS = [
   /\/actors\/(coord|master|agent)\/main\.ts\n(.*\n)*--(data|history)\n(?<directory>\/.*)\/(?<name>\1-\d+)\n/,
   /\/nats-server\n-c\n(?<directory>\/.*)\/(?<name>nats)\/[^/\n]+\n/,
-  /\/docker\nrun\n(.*\n)*-v\n(?<directory>\/.*)\/(?<name>nats):\/config:ro\n/,
 ];
 
 function readChildName(data: DataDirectory, pid: number): string | undefined {

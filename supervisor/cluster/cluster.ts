@@ -89,7 +89,6 @@ export class Cluster {
         server,
         configuration: this.natsConfiguration,
         port: this.natsPort,
-        name: `nats-${options.record.clusterId}`,
         stopGraceMs: stopGraceMs.nats,
         addChild: (name, command) => this.add('nats', name, command),
         isRunning: () => this.hasStarted && !this.isStopping,
@@ -181,6 +180,11 @@ export class Cluster {
       this.record,
       this.record.coords.filter((member) => seen.has(member)),
     );
+  }
+
+  /** Whether no coord has ever responded. */
+  get isNew(): boolean {
+    return this.record.initializedCoords.length === 0;
   }
 
   get areAllCoordsInitialized(): boolean {

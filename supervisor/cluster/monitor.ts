@@ -16,6 +16,8 @@ import { formatAgents, formatCoords, formatMasters } from './status-text.ts';
 const POLL_MS = 60;
 /** If the startup takes longer than this, the monitor reports what it is waiting for. */
 const SLOW_START_MS = 10_000;
+/** A new cluster has no quorum to lose, and its first start also builds the servers' bundles. */
+const SLOW_FIRST_START_MS = 60_000;
 
 export interface ClusterMonitorDeps {
   readonly cluster: Cluster;
@@ -29,10 +31,12 @@ export interface ClusterMonitorDeps {
 export class ClusterMonitor {
   private readonly deps: ClusterMonitorDeps;
   observer: ClusterObserver;
+  private readonly diagnosisDelayMs: number;
   private isAwaitingRecovery = false;
 
   constructor(deps: ClusterMonitorDeps, transport: Transport) {
     this.deps = deps;
+    this.diagnosisDelayMs = deps.cluster.isNew ? SLOW_FIRST_START_MS : SLOW_START_MS;
     this.observer = new ClusterObserver(transport, DEFAULT_CLUSTER);
   }
 
@@ -45,7 +49,9 @@ export class ClusterMonitor {
    * Reports each step once. Resolves when coords and masters have a leader and every local agent is
    * registered.
    */
-  async waitUntilReady(startedMs: number): Promise<void> {
+  async waitUntilReady(): Promise<void> {
+    // Not the supervisor's start, which a download of nats-server may have followed.
+    const startedMs = performance.now();
     const { cluster, reporter, options, logsDirectory, isStopping } = this.deps;
     const pending = new Set(['coords', 'masters', 'agents']);
     const complete = (step: string, detail: string | undefined) => {
@@ -69,7 +75,7 @@ export class ClusterMonitor {
           `waiting for ${[...pending].join(', ')}; logs in ${formatPath(logsDirectory)}`,
         );
       }
-      if (hasReportedDelay && pending.has('coords')) {
+      if (performance.now() - startedMs > this.diagnosisDelayMs && pending.has('coords')) {
         const { message } = findQuorumProblems(await this.observer.listCoords(), false)[0]!;
         if (message !== diagnosis) reporter.progress(message);
         diagnosis = message;

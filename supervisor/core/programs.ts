@@ -1,5 +1,4 @@
-/** Finds and runs external programs, as root where necessary. */
-import { spawn, spawnSync } from 'node:child_process';
+/** Finds external programs. */
 import { accessSync, constants } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
@@ -46,31 +45,4 @@ export function which(program: string): string | undefined {
         return false;
       }
     });
-}
-
-type Run = (program: string, args: readonly string[]) => [string, readonly string[]];
-export const runDirectly: Run = (program, args) => [program, args];
-
-/**
- * Returns a way to run a command as root, directly or through passwordless sudo; undefined if there
- * is none.
- */
-export function getRootRunner(): Run | undefined {
-  if (process.getuid?.() === 0) return runDirectly;
-  const sudo = which('sudo');
-  if (sudo === undefined || spawnSync(sudo, ['-n', 'true'], { stdio: 'ignore' }).status !== 0)
-    return undefined;
-  return (program, args) => [sudo, ['-n', program, ...args]];
-}
-
-export function succeeds(program: string, args: readonly string[], cwd?: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const child = spawn(program, args, {
-      cwd,
-      stdio: 'ignore',
-      env: { ...process.env, DEBIAN_FRONTEND: 'noninteractive' },
-    });
-    child.once('error', () => resolve(false));
-    child.once('exit', (code) => resolve(code === 0));
-  });
 }

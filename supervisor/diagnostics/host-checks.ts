@@ -11,7 +11,7 @@ import { type DataDirectory, SECRETS_REMEDY } from '../config/data-directory.ts'
 import { formatPath } from '../core/paths.ts';
 import { isAlive } from '../core/process-identity.ts';
 import { readEnrollment } from '../hosts/model/enrollment.ts';
-import { findNatsServer } from '../nats/nats-server.ts';
+import { describeMultiHostRisk, findNatsServer, probeNatsServer } from '../nats/nats-server.ts';
 import { collectFindings, error, type Finding, ok, type Verdicts, warning } from './finding.ts';
 import { checkPorts } from './port-checks.ts';
 
@@ -26,7 +26,7 @@ export const CLOCK_TOLERANCE_MS = 2_000;
 /** `portOffset` is that of the next `mesozoo up`. Never rejects. */
 export function checkHost(data: DataDirectory, portOffset: number): Promise<Finding[]> {
   return collectFindings({
-    versions: checkVersions(),
+    versions: checkVersions(data),
     data: checkData(data),
     processes: checkProcesses(data),
     ports: checkPorts(data, portOffset),
@@ -36,10 +36,18 @@ export function checkHost(data: DataDirectory, portOffset: number): Promise<Find
   });
 }
 
-function* checkVersions(): Verdicts {
-  const nats = findNatsServer()?.version ?? 'not installed';
+function* checkVersions(data: DataDirectory): Verdicts {
+  const installed = findNatsServer();
+  const nats = installed?.version ?? 'not installed';
   yield ok(`mesozoo ${version}, Node ${process.versions.node}, nats-server ${nats}`);
   findProgram('perl');
+  const enrollment = readEnrollment(data);
+  if (!enrollment?.servers.length || enrollment.hostSecret !== undefined) return;
+  // The running server may be older than the installed one.
+  const running = findChildren(data).find(({ name }) => name === 'nats');
+  const server = (running && probeNatsServer(`/proc/${running.pid}/exe`)) ?? installed;
+  const risk = server && describeMultiHostRisk(server);
+  if (risk !== undefined) yield warning(risk);
 }
 
 function* checkData(data: DataDirectory): Verdicts {

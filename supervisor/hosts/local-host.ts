@@ -18,7 +18,7 @@ import type { DataDirectory, Secrets } from '../config/data-directory.ts';
 import type { UpOptions } from '../config/options.ts';
 import type { Reporter } from '../core/reporter.ts';
 import type { LoginManager } from '../logins/login-manager.ts';
-import type { NatsServer } from '../nats/nats-server.ts';
+import { describeMultiHostRisk, type NatsServer } from '../nats/nats-server.ts';
 import type { TreeSession } from '../nats/tree-session.ts';
 import { CertificateRenewer } from './certificates.ts';
 import { buildChildArguments, isNeededByOthers } from './child-arguments.ts';
@@ -251,7 +251,8 @@ export class LocalHost {
       if (name === 'invite') this.assertOwnServer();
       const isAlone = name === 'list' && this.controller === undefined;
       const result = isAlone ? EMPTY_HOST_LIST : await (await controller())[name](request);
-      transport.publish(reply, encode(result, 'msgpack'));
+      const warning = name === 'invite' ? describeMultiHostRisk(this.server!) : undefined;
+      transport.publish(reply, encode({ ...result, ...(warning && { warning }) }, 'msgpack'));
     } catch (thrown) {
       const isExpected = thrown instanceof MesozooError;
       if (!isExpected) this.reporter.error((thrown as Error).stack ?? String(thrown));
@@ -272,10 +273,10 @@ export class LocalHost {
   }
 
   private assertOwnServer(): void {
-    if (this.server?.kind === 'program') return;
+    if (this.server !== undefined) return;
     throw new MesozooError(
       'MISSING_PROGRAM',
-      'a multi-host cluster requires a locally installed nats-server that "mesozoo up" runs; --nats and Docker are not supported',
+      'a multi-host cluster requires a locally installed nats-server that "mesozoo up" runs; --nats is not supported',
     );
   }
 

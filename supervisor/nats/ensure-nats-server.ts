@@ -1,12 +1,15 @@
 /**
- * A script that finds or installs nats-server and prints its path and version. Exits with 1 if none
- * is available.
+ * A script that finds or installs nats-server and prints its path and version. With `--current`, it
+ * replaces an outdated one with the makers' release. Exits with 1 if none is available.
  */
+import { parseArgs } from 'node:util';
 import { MesozooError } from '../../protocol/core/errors.ts';
-import { ensureNatsServer } from './nats-server.ts';
+import { ensureCurrentNatsServer, ensureNatsServer } from './nats-server.ts';
 
+const { values } = parseArgs({ options: { current: { type: 'boolean' } } });
 try {
-  const { path, version } = await ensureNatsServer((step) => console.log(`${step} …`));
+  const ensure = values.current ? ensureCurrentNatsServer : ensureNatsServer;
+  const { path, version } = await ensure((step) => console.log(`${step} …`));
   console.log(`${path} ${version}`);
 } catch (error) {
   if (!(error instanceof MesozooError)) throw error;

@@ -1,74 +1,94 @@
 /**
- * Finds a nats-server to run: an installed one, else one from the package manager, else a Docker
- * image.
+ * Finds a nats-server to run: an installed one, else the distribution's package, else the makers'
+ * release. The last two go into `localBinDirectory`, so nothing here needs root.
  */
 
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { MesozooError } from '../../protocol/core/errors.ts';
+import { quoteShellWordIfNeeded } from '../../protocol/core/shell-quote.ts';
+import { isOlderRelease } from '../../runtime/process/version.ts';
 import { probePort } from '../config/port-probe.ts';
-import {
-  getRootRunner,
-  localBinDirectory,
-  runDirectly,
-  succeeds,
-  which,
-} from '../core/programs.ts';
+import { localBinDirectory, which } from '../core/programs.ts';
+import { packageManagers, unpackPackage } from './distribution-package.ts';
+import { NATS_RELEASE, unpackRelease } from './release-download.ts';
 
-const dockerImage = 'nats:2.10-alpine';
+export interface NatsServer {
+  readonly path: string;
+  readonly version: string;
+}
 
-export type NatsServer =
-  | { readonly kind: 'program'; readonly path: string; readonly version: string }
-  | { readonly kind: 'docker'; readonly path: string; readonly version: string };
+type Progress = (step: string) => void;
+
+interface Source {
+  readonly name: string;
+  /** Resolves with the path of the program in the empty `directory`. */
+  unpack(directory: string): Promise<string>;
+}
+
+const OLDEST_SUPPORTED = '2.9.0';
+const ownPath = join(localBinDirectory, 'nats-server');
+const release: Source = { name: `nats-server ${NATS_RELEASE}`, unpack: unpackRelease };
 
 /**
- * `progress` is called before each slow step. Throws MISSING_PROGRAM with installation
- * instructions.
+ * `progress` is called before each slow step. Rejects with MISSING_PROGRAM, which says why each
+ * source has failed.
  */
-export async function ensureNatsServer(progress: (step: string) => void): Promise<NatsServer> {
+export async function ensureNatsServer(progress: Progress): Promise<NatsServer> {
+  const packages = packageManagers
+    .filter((manager) => which(manager) !== undefined)
+    .map((manager) => ({
+      name: `the nats-server package with ${manager}`,
+      unpack: (directory: string) => unpackPackage(manager, directory),
+    }));
+  return findNatsServer() ?? install([...packages, release], progress);
+}
+
+/** Like `ensureNatsServer`, but accepts no server with the reload faults. */
+export async function ensureCurrentNatsServer(progress: Progress): Promise<NatsServer> {
   const present = findNatsServer();
-  if (present !== undefined) return present;
-  for (const install of [extractDebianPackage, installPackage]) {
-    if (!(await install(progress))) continue;
-    const installed = findNatsServer();
-    if (installed !== undefined) return installed;
-  }
-  const docker = which('docker');
-  if (docker !== undefined && spawnSync(docker, ['info'], { stdio: 'ignore' }).status === 0) {
-    progress(`Fetching ${dockerImage} with Docker`);
-    if (await succeeds(docker, ['pull', '--quiet', dockerImage]))
-      return { kind: 'docker', path: docker, version: dockerImage };
-  }
-  throw new MesozooError(
-    'MISSING_PROGRAM',
-    'nats-server is not installed: install it ("sudo apt-get install nats-server", "brew install nats-server", ' +
-      'or from https://github.com/nats-io/nats-server/releases) and start again, or use a running server with --nats URL',
+  return present && !hasReloadFaults(present) ? present : install([release], progress);
+}
+
+/** Prefers the one on the PATH, unless only our own is free of the reload faults. */
+export function findNatsServer(): NatsServer | undefined {
+  const servers = [...new Set([which('nats-server') ?? ownPath, ownPath])].flatMap(
+    (path) => probeNatsServer(path) ?? [],
+  );
+  return servers.find((server) => !hasReloadFaults(server)) ?? servers[0];
+}
+
+/** Returns undefined if the program does not run. */
+export function probeNatsServer(path: string): NatsServer | undefined {
+  const probe = spawnSync(path, ['--version'], { encoding: 'utf8' });
+  if (probe.status !== 0) return undefined;
+  return { path, version: /v?(\d+\.\d+\.\d+)/.exec(probe.stdout)?.[1] ?? '?' };
+}
+
+/** Up to 2.9, a reload can hide subscriptions from the server's routes. */
+export function hasReloadFaults({ version }: NatsServer): boolean {
+  return /^2\.\d\./.test(version);
+}
+
+/** Returns a warning and its remedy if the server is unfit for a cluster of several hosts. */
+export function describeMultiHostRisk(server: NatsServer): string | undefined {
+  if (!hasReloadFaults(server)) return undefined;
+  const [launcher, script] = ['../../cli/mesozoo', './ensure-nats-server.ts'].map((path) =>
+    quoteShellWordIfNeeded(fileURLToPath(new URL(path, import.meta.url))),
+  );
+  return (
+    `nats-server ${server.version} can lose messages between hosts after a change of users or hosts: ` +
+    `get ${NATS_RELEASE} with "${launcher} run ${script} --current" and restart the supervisor, on each host with a coord or master`
   );
 }
 
-/**
- * Builds the server's command line. `variables` lists the environment variables that the
- * configuration refers to.
- */
-export function buildNatsServerCommand(
-  server: NatsServer,
-  config: string,
-  { port, name, variables = [] }: { port: number; name: string; variables?: readonly string[] },
-): string[] {
-  if (server.kind === 'program') return [server.path, '-c', config, '-p', String(port)];
-  return [
-    ...[server.path, 'run', '--rm', '--name', `mesozoo-${name}`],
-    // A container does not inherit the supervisor's priority. Same value as in docker-compose.yml.
-    ...['--cpu-shares', '10240'],
-    // Mount the directory: a mounted file would keep its old content when it is replaced by a
-    // rename.
-    ...['-p', `127.0.0.1:${port}:${port}`, '-v', `${dirname(config)}:/config:ro`],
-    ...variables.flatMap((variable) => ['-e', variable]),
-    ...[dockerImage, '-c', `/config/${basename(config)}`, '-a', '0.0.0.0', '-p', String(port)],
-  ];
+export function buildNatsServerCommand(server: NatsServer, config: string, port: number): string[] {
+  return [server.path, '-c', config, '-p', String(port)];
 }
 
 /** Throws PORT_TAKEN. */
@@ -93,56 +113,41 @@ export function acceptsConnections(port: number, host = '127.0.0.1'): Promise<bo
   });
 }
 
-export function findNatsServer(): NatsServer | undefined {
-  const path = which('nats-server');
-  if (path === undefined) return undefined;
-  const probe = spawnSync(path, ['--version'], { encoding: 'utf8' });
-  if (probe.status !== 0) return undefined;
-  return { kind: 'program', path, version: /v?(\d+\.\d+\.\d+)/.exec(probe.stdout)?.[1] ?? '?' };
+async function install(sources: readonly Source[], progress: Progress): Promise<NatsServer> {
+  const failures: string[] = [];
+  for (const { name, unpack } of sources) {
+    progress(`Downloading ${name}`);
+    const directory = mkdtempSync(join(tmpdir(), 'mesozoo-nats-'));
+    try {
+      return replaceOwnServer(await unpack(directory));
+    } catch (error) {
+      failures.push(`  ${name}: ${(error as Error).message}`);
+    } finally {
+      rmSync(directory, { recursive: true, force: true });
+    }
+  }
+  throw new MesozooError(
+    'MISSING_PROGRAM',
+    `cannot get nats-server:\n${failures.join('\n')}\n` +
+      `Copy the program from https://github.com/nats-io/nats-server/releases to ${ownPath} or the PATH, ` +
+      'or use a running server with --nats URL',
+  );
 }
 
-/**
- * On Debian and its derivatives, unpacks the package into a private directory. This needs no root
- * and starts no service on port 4222.
- */
-async function extractDebianPackage(progress: (step: string) => void): Promise<boolean> {
-  const [apt, unpack] = [which('apt-get'), which('dpkg-deb')];
-  if (apt === undefined || unpack === undefined) return false;
-  progress('Downloading the nats-server package');
-  const directory = mkdtempSync(join(tmpdir(), 'mesozoo-nats-'));
+/** The file appears only when it is complete and runs, also for a concurrent start. */
+function replaceOwnServer(program: string): NatsServer {
+  const temporary = `${ownPath}.${randomUUID()}`;
+  mkdirSync(localBinDirectory, { recursive: true });
   try {
-    const fetch = () => succeeds(apt, ['download', 'nats-server'], directory);
-    const asRoot = getRootRunner();
-    const fetched =
-      (await fetch()) ||
-      (asRoot !== undefined && (await succeeds(...asRoot(apt, ['update']))) && (await fetch()));
-    if (!fetched) return false;
-    if (!(await succeeds('/bin/sh', ['-c', `${unpack} -x nats-server_*.deb .`], directory)))
-      return false;
-    const unpacked = ['usr/sbin', 'usr/bin']
-      .map((binDirectory) => join(directory, binDirectory, 'nats-server'))
-      .find((path) => existsSync(path));
-    if (unpacked === undefined) return false;
-    mkdirSync(localBinDirectory, { recursive: true });
-    copyFileSync(unpacked, join(localBinDirectory, 'nats-server'));
-    return true;
+    writeFileSync(temporary, readFileSync(program), { mode: 0o755, flush: true });
+    const version = probeNatsServer(temporary)?.version;
+    if (version === undefined)
+      throw new MesozooError('MISSING_PROGRAM', `the program does not run in ${localBinDirectory}`);
+    if (isOlderRelease(version, OLDEST_SUPPORTED))
+      throw new MesozooError('MISSING_PROGRAM', `${version} is older than ${OLDEST_SUPPORTED}`);
+    renameSync(temporary, ownPath);
+    return { path: ownPath, version };
   } finally {
-    rmSync(directory, { recursive: true, force: true });
+    rmSync(temporary, { force: true });
   }
-}
-
-async function installPackage(progress: (step: string) => void): Promise<boolean> {
-  const managers: readonly [string, readonly string[], boolean][] = [
-    ['apt-get', ['install', '-y', '--no-install-recommends', 'nats-server'], true],
-    ['apk', ['add', 'nats-server'], true],
-    ['brew', ['install', 'nats-server'], false],
-  ];
-  for (const [name, args, needsRoot] of managers) {
-    const program = which(name);
-    const run = needsRoot ? getRootRunner() : runDirectly;
-    if (program === undefined || run === undefined) continue;
-    progress(`Installing nats-server (${name} ${args.join(' ')})`);
-    if (await succeeds(...run(program, args))) return true;
-  }
-  return false;
 }

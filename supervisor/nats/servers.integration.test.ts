@@ -32,7 +32,6 @@ async function startServers() {
       system: 's',
     }),
     port: inner,
-    name: 'test',
     stopGraceMs: 1_000,
     isRunning: () => true,
     addChild: (name, command) => {

@@ -6,7 +6,12 @@ import { existsSync, rmSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Child } from '../children/child.ts';
 import type { NatsConfiguration, NatsSection } from './configuration.ts';
-import { acceptsConnections, buildNatsServerCommand, type NatsServer } from './nats-server.ts';
+import {
+  acceptsConnections,
+  buildNatsServerCommand,
+  hasReloadFaults,
+  type NatsServer,
+} from './nats-server.ts';
 
 const POLL_MS = 20;
 /**
@@ -19,8 +24,6 @@ export interface NatsServersDeps {
   readonly server: NatsServer;
   readonly configuration: NatsConfiguration;
   readonly port: number;
-  /** The container's name, if the server runs in Docker. */
-  readonly name: string;
   readonly stopGraceMs: number;
   addChild(name: string, command: () => readonly string[]): Child;
   /** Whether the cluster has started and is not stopping. */
@@ -40,11 +43,11 @@ export class NatsServers {
 
   constructor(deps: NatsServersDeps) {
     this.deps = deps;
-    const { server, configuration, port, name } = deps;
+    const { server, configuration, port } = deps;
     this.inner = deps.addChild('nats', () => {
       configuration.write();
       this.innerHasRoutes = configuration.outer !== undefined;
-      return buildNatsServerCommand(server, configuration.path, { port, name });
+      return buildNatsServerCommand(server, configuration.path, port);
     });
     this.addOuter();
   }
@@ -72,7 +75,7 @@ export class NatsServers {
     this.pendingSections.clear();
     if (configuration.revision === this.appliedRevision) return;
     this.appliedRevision = undefined;
-    if (isRunning() && this.outer !== undefined && /^2\.\d\./.test(server.version))
+    if (isRunning() && this.outer !== undefined && hasReloadFaults(server))
       await this.endRevokedSubscriptions();
     configuration.write();
     this.appliedRevision = configuration.revision;

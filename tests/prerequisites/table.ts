@@ -68,6 +68,19 @@ const table = {
     suites: ['runtime/agent/fetcher/'],
     packages: { bzip2: 'bzip2', 'xz-utils': 'xz', zip: 'zip' },
   },
+  'other package managers': {
+    suites: ['supervisor/nats/distribution-package.'],
+    packages: {
+      dnf: 'dnf',
+      'dnf-plugins-core': pythonModule('dnf-plugins/download.py'),
+      'createrepo-c': 'createrepo_c',
+      rpm: 'rpmbuild',
+      rpm2cpio: 'rpm2archive',
+      'pacman-package-manager': 'pacman',
+      makepkg: 'makepkg',
+      'libarchive-tools': 'bsdtar',
+    },
+  },
   dig: { suites: ['runtime/proxy/dns.'], packages: { 'bind9-dnsutils': 'dig' } },
   systemd: { suites: ['supervisor/boot/'], packages: { systemd: 'systemd-analyze' } },
   Chromium: {

@@ -126,8 +126,7 @@ async function launch(port: number, anonymous: boolean): Promise<ChildProcess> {
     MESOZOO_ANONYMOUS_USER: anonymous ? 'client' : '""',
   };
   const config = fileURLToPath(new URL('../../infra/nats.conf', import.meta.url));
-  const run = { port, name: `test-${port}`, variables: Object.keys(env) };
-  const [program, ...args] = buildNatsServerCommand(server, config, run);
+  const [program, ...args] = buildNatsServerCommand(server, config, port);
   const child = spawn(program as string, args, {
     env: { ...process.env, ...env },
     stdio: 'ignore',

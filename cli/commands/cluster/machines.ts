@@ -12,6 +12,7 @@ import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { sanitize } from '../../format/sanitize.ts';
 import { formatTable } from '../../format/table.ts';
 
 export function addInvite(program: Command, deps: CommandDeps): void {
@@ -45,6 +46,7 @@ Examples:
         { coord, master, address },
         { deadlineMs: limits.inviteDeadlineMs + 1_000, isLongRunning: true },
       );
+      if (reply.warning !== undefined) context.report(`mesozoo: ${sanitize(reply.warning)}`);
       if (context.json) context.printJson(reply);
       else {
         context.report('Run this command on the other host within an hour. It works only once:');
