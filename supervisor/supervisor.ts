@@ -42,6 +42,7 @@ import type { Reporter } from './core/reporter.ts';
 import type { TaskStopPolicy } from './core/stop-policy.ts';
 import { LocalHost } from './hosts/local-host.ts';
 import { type ClientContexts, getTlsPaths, readAgentOnlyEnv } from './hosts/model/enrollment.ts';
+import { createLeftError } from './hosts/up-options.ts';
 import { LoginManager } from './logins/login-manager.ts';
 import { connectSupervisor } from './nats/connect.ts';
 import { acceptsConnections, assertPortFree, ensureNatsServer } from './nats/nats-server.ts';
@@ -140,6 +141,9 @@ export class Supervisor {
           stopRequested,
           isStopping: () => this.isStopping,
         });
+      }
+      if (this.host.hasLeft && handover === undefined) throw createLeftError(this.data);
+      if (!this.isStopping) {
         startIdleGc();
         void runScheduledBackups(this.data, this.reporter, this.stopping.signal);
         await stopRequested;

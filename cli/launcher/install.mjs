@@ -101,8 +101,11 @@ async function withInstallLock(install) {
  */
 async function ensurePackageNode() {
   if (runsOnRequiredNode()) return process.execPath;
-  const cache = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'mesozoo');
-  const target = isWritable(modules) ? join(modules, 'node') : join(cache, `node-${NODE_MAJOR}`);
+  // Only if needed, because a uid without an account may have no home directory.
+  const getCache = () => process.env.XDG_CACHE_HOME || join(homedir(), '.cache');
+  const target = isWritable(modules)
+    ? join(modules, 'node')
+    : join(getCache(), 'mesozoo', `node-${NODE_MAJOR}`);
   const node = join(target, 'bin', 'node');
   if (!existsSync(node)) await withInstallLock(() => existsSync(node) || downloadNode(target));
   return node;

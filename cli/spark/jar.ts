@@ -11,10 +11,10 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs';
-import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { MesozooError } from '../../protocol/core/errors.ts';
+import { getHomeDirectory } from '../../runtime/auth/current-account.ts';
 import type { Platform } from '../core/context.ts';
 import { findJdk, findSparkHome } from './installation.ts';
 import { fetchArtifact } from './maven.ts';
@@ -38,7 +38,7 @@ export async function ensureJar({
   const sources = readdirSync(directory).map((name) => join(directory, name));
   const hash = createHash('sha256').update(natsClient.sha256);
   for (const source of sources) hash.update(readFileSync(source));
-  const cache = join(env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'mesozoo');
+  const cache = join(env.XDG_CACHE_HOME || join(getHomeDirectory(), '.cache'), 'mesozoo');
   const path = join(cache, `mesozoo-spark-${hash.digest('hex').slice(0, 12)}.jar`);
   if (existsSync(path)) return path;
 

@@ -1,9 +1,9 @@
 /** Fetches one artifact as Maven would, without needing Maven. */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
-import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { MesozooError } from '../../protocol/core/errors.ts';
+import { getHomeDirectory } from '../../runtime/auth/current-account.ts';
 import type { Platform } from '../core/context.ts';
 
 const MAVEN_CENTRAL = 'https://repo.maven.apache.org/maven2';
@@ -14,7 +14,7 @@ export async function fetchArtifact(
   { path, sha256 }: { readonly path: string; readonly sha256: string },
   env: Platform['env'],
 ): Promise<Buffer> {
-  const directory = join(env.HOME || homedir(), '.m2');
+  const directory = join(env.HOME || getHomeDirectory(), '.m2');
   const [local, settings] = [join(directory, 'repository', path), join(directory, 'settings.xml')];
   const mirror = existsSync(settings) ? findMirror(readFileSync(settings, 'utf8')) : undefined;
   const source = existsSync(local) ? local : `${mirror ?? MAVEN_CENTRAL}/${path}`;

@@ -150,8 +150,8 @@ export async function runUp(
   const exitCode = await supervisor.run(async (ready) => {
     if (options.example)
       await Promise.race([showExample(ready.cluster.natsUrl, terminal), ready.stopRequested]);
-    if (!ready.isStopping() && handover === undefined)
-      printSummary({ terminal, options, data, command }, ready);
+    if (ready.isStopping()) return;
+    if (handover === undefined) printSummary({ terminal, options, data, command }, ready);
     writeReadyFile(data);
     notifyParentReady();
   });

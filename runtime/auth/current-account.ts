@@ -1,4 +1,4 @@
-import { userInfo } from 'node:os';
+import { homedir, userInfo } from 'node:os';
 
 /**
  * Returns the account name of this process, or its uid if it has no name, as in a container with an
@@ -9,5 +9,14 @@ export function getCurrentAccount(): string {
     return userInfo().username;
   } catch {
     return String(process.getuid?.());
+  }
+}
+
+/** Returns `/`, as Docker does, if HOME is not set and the uid has no account. */
+export function getHomeDirectory(): string {
+  try {
+    return homedir();
+  } catch {
+    return '/';
   }
 }

@@ -3,9 +3,10 @@
  * and by the Prometheus endpoints.
  */
 import { readdirSync, readFileSync, statfsSync } from 'node:fs';
-import { arch, homedir, hostname, release, tmpdir, type, userInfo } from 'node:os';
+import { arch, hostname, release, tmpdir, type } from 'node:os';
 import type { ProcessInfo } from '../../actors/coord/api/zookeeper/stats/server-info.ts';
 import { createGauge, type SingleMetric } from '../../actors/shared/prometheus.ts';
+import { getCurrentAccount, getHomeDirectory } from '../auth/current-account.ts';
 import { countDroppedLines } from '../basics/log.ts';
 import type { ProcessKind } from './config.ts';
 import { installedAt, version } from './version.ts';
@@ -33,8 +34,8 @@ export function readProcessInfo(
       ['os.name', type()],
       ['os.arch', arch()],
       ['os.version', release()],
-      ['user.name', userInfo().username],
-      ['user.home', homedir()],
+      ['user.name', getCurrentAccount()],
+      ['user.home', getHomeDirectory()],
       ['user.dir', process.cwd()],
       // Scripts expect this key, so use it to name the actual runtime.
       ['java.version', `none, Node.js ${process.versions.node}`],

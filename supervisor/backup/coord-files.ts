@@ -1,5 +1,5 @@
 /** Reads a coord's state from its files without changing them, and writes those of a new coord. */
-import { closeSync, existsSync, fstatSync, openSync, readdirSync, readSync } from 'node:fs';
+import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   type Bootstrap,
@@ -19,6 +19,7 @@ import { createLogger } from '../../runtime/basics/log.ts';
 import { systemRandom } from '../../runtime/basics/random.ts';
 import { openFileStorage } from '../../runtime/storage/files.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
+import { listEntries } from '../config/mount-points.ts';
 
 export interface CoordState {
   readonly member: number;
@@ -129,7 +130,7 @@ function openCoord(data: DataDirectory, member: number): OpenedData {
 function openFiles(directory: string, descriptors: Map<string, number>): void {
   if (!existsSync(directory)) return;
   for (let listing = 0; listing < 2; listing++)
-    for (const name of readdirSync(directory)) {
+    for (const name of listEntries(directory)) {
       try {
         if (!descriptors.has(name)) descriptors.set(name, openSync(join(directory, name), 'r'));
       } catch (error) {

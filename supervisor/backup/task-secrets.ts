@@ -7,13 +7,16 @@ import { basename } from 'node:path';
 import { z } from 'zod';
 import { secretsIdPattern } from '../../protocol/tasks/spec/task-secrets.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
+import { LOST_AND_FOUND } from '../config/mount-points.ts';
 
 /** The content of each file, by its name. */
 export const taskSecretsSchema = z.record(z.string().regex(secretsIdPattern), z.base64());
 export type TaskSecrets = z.infer<typeof taskSecretsSchema>;
 
 export function hasMasterData(data: DataDirectory): boolean {
-  return globSync('master-*/*', { cwd: data.path }).length > 0;
+  return globSync('master-*/*', { cwd: data.path }).some(
+    (path) => basename(path) !== LOST_AND_FOUND,
+  );
 }
 
 /** Returns the sets of all local masters, which may be running. */

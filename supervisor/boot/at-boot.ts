@@ -4,11 +4,11 @@
  */
 
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { MesozooError } from '../../protocol/core/errors.ts';
+import { getCurrentAccount } from '../../runtime/auth/current-account.ts';
 import { makeTraversable } from '../../runtime/storage/traversable.ts';
 import { stopSupervisor } from '../children/stop-cluster.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
@@ -44,7 +44,7 @@ export async function startAtBoot(
   const systemd = new Systemd();
   const unit = writeUnit(systemd, data, rawOptions);
   reporter.success('at boot', join(systemd.directory, unit));
-  const { username } = userInfo();
+  const username = getCurrentAccount();
   if (systemd.scope === 'user' && !systemd.enableLinger(username))
     reporter.error(
       `the cluster runs only while ${username} is logged in; to change that, run as root: loginctl enable-linger ${username}`,

@@ -3,9 +3,9 @@
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { MesozooError } from '../../protocol/core/errors.ts';
+import { getHomeDirectory } from '../../runtime/auth/current-account.ts';
 import { renderMarkerLine, type UnitSpec } from './unit.ts';
 
 const REPLY_TIMEOUT_MS = 120_000;
@@ -16,7 +16,7 @@ export class Systemd {
   readonly directory =
     this.scope === 'system'
       ? '/etc/systemd/system'
-      : join(process.env.XDG_CONFIG_HOME || join(homedir(), '.config'), 'systemd', 'user');
+      : join(process.env.XDG_CONFIG_HOME || join(getHomeDirectory(), '.config'), 'systemd', 'user');
   private readonly flags = this.scope === 'user' ? ['--user'] : [];
 
   /** Formats a command line for display. */

@@ -24,6 +24,7 @@ import { isOlderRelease, version } from '../../runtime/process/version.ts';
 import { syncDirectorySync } from '../../runtime/storage/blocking-files.ts';
 import { makeTraversable } from '../../runtime/storage/traversable.ts';
 import type { ProcessIdentity } from '../core/process-identity.ts';
+import { closeNewDisks, isEmptyDirectory } from './mount-points.ts';
 
 const FORMAT = formatVersions.dataDirectory;
 
@@ -177,6 +178,7 @@ export class DataDirectory {
   openCluster(coords: number | undefined): ClusterRecord {
     makeTraversable(this.path);
     mkdirSync(join(this.path, 'logs'), { recursive: true, mode: 0o700 });
+    closeNewDisks(this.path);
     const existing = this.readCluster();
     if (existing === undefined) {
       const created = createClusterRecord(listNumbers(coords ?? 3));
@@ -264,7 +266,9 @@ export class DataDirectory {
   loadSecrets(): Secrets {
     const path = this.secretsPath;
     if (existsSync(path)) return parseSecrets(readFileSync(path, 'utf8'), path);
-    if (readdirSync(this.path).some((name) => /^(coord|master)-\d+$/.test(name)))
+    const hasData = (name: string) =>
+      /^(coord|master)-\d+$/.test(name) && !isEmptyDirectory(this.resolve(name));
+    if (readdirSync(this.path).some(hasData))
       throw new MesozooError(
         'WRONG_DATA_DIRECTORY',
         `${path} is missing, and the cluster cannot use its data without it: ${SECRETS_REMEDY}`,

@@ -1,10 +1,10 @@
 /** Parses and validates the options of `mesozoo up`. */
 
 import { existsSync } from 'node:fs';
-import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { MesozooError } from '../../protocol/core/errors.ts';
+import { getHomeDirectory } from '../../runtime/auth/current-account.ts';
 import { attributes, customResources } from '../../runtime/process/agent-attributes.ts';
 import { isPackage } from '../../runtime/process/version.ts';
 import { DEFAULT_DATA_DIRECTORY } from '../core/paths.ts';
@@ -88,7 +88,9 @@ export function resolveDataDirectory(options: {
 function findDefaultDataDirectory(): string {
   if (!isPackage() || existsSync(DEFAULT_DATA_DIRECTORY)) return DEFAULT_DATA_DIRECTORY;
   const joined =
-    process.getuid?.() === 0 ? '/var/lib/mesozoo' : join(homedir(), '.local/state/mesozoo');
+    process.getuid?.() === 0
+      ? '/var/lib/mesozoo'
+      : join(getHomeDirectory(), '.local/state/mesozoo');
   return existsSync(join(joined, 'tls')) ? joined : DEFAULT_DATA_DIRECTORY;
 }
 

@@ -3,15 +3,26 @@
  * are written to a staging directory, whose rename commits them. The caller holds the supervisor's
  * lock.
  */
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+} from 'node:fs';
+import { basename, join } from 'node:path';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { syncDirectorySync } from '../../runtime/storage/blocking-files.ts';
 import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
 import { DataDirectory } from './data-directory.ts';
+import { isEmptyDirectory, listEntries, replaceContents } from './mount-points.ts';
 
 export const STAGING = 'replacement.new';
 const COMMITTED = 'replacement';
+const COMPLETED = 'replacement.old';
 
 /** Resolves with the directory that keeps the old entries, if there were any. */
 export function replaceEntries(
@@ -45,10 +56,11 @@ export async function replaceTogether(
   return completeReplacements(directories);
 }
 
-/** An interrupted replacement that was not committed does not count. */
+/** An interrupted replacement that was not committed does not count, nor does an empty disk. */
 export function isEmpty({ path }: DataDirectory): boolean {
   return (
-    !existsSync(path) || readdirSync(path).every((name) => [STAGING, 'lost+found'].includes(name))
+    !existsSync(path) ||
+    listEntries(path).every((name) => name === STAGING || isEmptyDirectory(join(path, name)))
   );
 }
 
@@ -87,15 +99,35 @@ function moveCommitted(data: DataDirectory, kept: string): string | undefined {
   const committed = data.resolve(COMMITTED);
   if (!existsSync(committed)) return undefined;
   for (const name of readdirSync(committed)) {
-    if (existsSync(data.resolve(name))) {
-      mkdirSync(kept, { recursive: true, mode: 0o700 });
-      renameSync(data.resolve(name), join(kept, name));
-    }
-    renameSync(join(committed, name), data.resolve(name));
+    const [source, target] = [join(committed, name), data.resolve(name)];
+    if (tryMoveAway(target, kept)) renameSync(source, target);
+    else if (replaceContents(source, target, join(target, basename(kept))))
+      symlinkSync(join('..', name, basename(kept)), join(kept, name));
   }
   syncDirectorySync(data.path);
-  rmSync(committed, { recursive: true });
+  // Copied entries are still here, and a half-deleted one must not be copied again.
+  rmSync(data.resolve(COMPLETED), { recursive: true, force: true });
+  renameSync(committed, data.resolve(COMPLETED));
+  syncDirectorySync(data.path);
+  rmSync(data.resolve(COMPLETED), { recursive: true });
+  if (isEmptyDirectory(kept)) rmSync(kept, { recursive: true });
   return existsSync(kept) ? kept : undefined;
+}
+
+/** Returns false for a directory that must stay: a mount point, a link to one, or one that is empty. */
+function tryMoveAway(path: string, kept: string): boolean {
+  if (!existsSync(path)) return true;
+  mkdirSync(kept, { recursive: true, mode: 0o700 });
+  const isLinkedDirectory = lstatSync(path).isSymbolicLink() && statSync(path).isDirectory();
+  if (isLinkedDirectory || isEmptyDirectory(path)) return false;
+  try {
+    renameSync(path, join(kept, basename(path)));
+    return true;
+  } catch (error) {
+    // EACCES comes first if the directory under the mount belongs to root.
+    if (['EBUSY', 'EACCES'].includes((error as NodeJS.ErrnoException).code!)) return false;
+    throw error;
+  }
 }
 
 /** Returns a UTC time that is valid in file names everywhere: `20261228T201500.000Z`. */

@@ -1,8 +1,8 @@
 /** Finds external programs. */
 import { accessSync, constants } from 'node:fs';
-import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { getHomeDirectory } from '../../runtime/auth/current-account.ts';
 import { isPackage } from '../../runtime/process/version.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
@@ -13,7 +13,7 @@ export const INSTALLATION_BIN = '.mesozoo/bin';
  * replaced by upgrades, so it uses the home directory.
  */
 export const localBinDirectory = isPackage()
-  ? join(homedir(), '.local', 'share', 'mesozoo', 'bin')
+  ? join(getHomeDirectory(), '.local', 'share', 'mesozoo', 'bin')
   : join(root, INSTALLATION_BIN);
 /** Debian installs nats-server in a directory that is only on root's PATH. */
 const systemBinDirectories = [

@@ -123,6 +123,10 @@ export class LocalHost {
     return this.enrollment?.hostSecret && formatNatsUrls(this.enrollment.servers);
   }
 
+  get hasLeft(): boolean {
+    return this.states?.hasLocalHostLeft === true;
+  }
+
   /** Identifies this host in a rollout. */
   get key(): string {
     return getHostKey(this.enrollment);
@@ -222,7 +226,7 @@ export class LocalHost {
 
   /** Called after all children have stopped. */
   async afterStop(): Promise<void> {
-    if (this.states?.hasLocalHostLeft) await cleanUpAfterLeave(this.data, this.contexts);
+    if (this.hasLeft) await cleanUpAfterLeave(this.data, this.contexts);
   }
 
   private async findMissingStep(): Promise<string | undefined> {

@@ -14,11 +14,7 @@ type RawOptions = Readonly<Record<string, unknown>>;
  */
 export function resolveUpOptions(data: DataDirectory, rawOptions: RawOptions): UpOptions {
   const enrollment = readEnrollment(data);
-  if (enrollment?.hasLeft)
-    throw new MesozooError(
-      'WRONG_DATA_DIRECTORY',
-      `the host in ${data.path} has left its cluster: join with a new join token, or use another directory with --data DIR`,
-    );
+  if (enrollment?.hasLeft) throw createLeftError(data);
   if (enrollment === undefined || enrollment.servers.length === 0)
     return parseUpOptions(rawOptions);
   const { portOffset, joined, hostSecret } = enrollment;
@@ -34,4 +30,11 @@ export function resolveUpOptions(data: DataDirectory, rawOptions: RawOptions): U
       );
   const options = parseUpOptions({ ...joined?.options, ...rawOptions });
   return { ...options, ...fixed, example: options.example && joined === undefined };
+}
+
+export function createLeftError(data: DataDirectory): MesozooError {
+  return new MesozooError(
+    'WRONG_DATA_DIRECTORY',
+    `the host in ${data.path} has left its cluster: join with a new join token, or use another directory with --data DIR`,
+  );
 }

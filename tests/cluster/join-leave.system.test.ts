@@ -283,3 +283,18 @@ test(
   },
   TIMEOUT_MS,
 );
+
+test(
+  'a host that was removed while it was stopped fails to start',
+  async () => {
+    expect(await joinAs('absent', await invite())).toMatchObject({ code: 0 });
+    const data = ['--data', getData('absent').path];
+    await mesozoo('down', ...data);
+    await operator('leave', '--now', 'absent');
+    expect(await mesozoo('up', '--detach', '--no-link', ...data)).toMatchObject({
+      code: 1,
+      all: expect.stringContaining('has left its cluster'),
+    });
+  },
+  TIMEOUT_MS,
+);

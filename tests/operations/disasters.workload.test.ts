@@ -166,7 +166,7 @@ test('one host of three recovers, keeps its agents, and fences the other two', a
   expect(await worker.run('cat gate.starts')).toBe('started\n');
 
   // Together, the two have a majority of the old quorum.
-  await Promise.all([first, second].map((host) => host.run(`${UP} || true`)));
+  await Promise.all([first, second].map((host) => host.fail(UP)));
   for (const host of [first, second])
     await expect.poll(() => readEnrollment(getData(host))?.hasLeft, PATIENT).toBe(true);
   await second.run('mesozoo down');

@@ -56,6 +56,7 @@ const table = {
       ...HOST_SUITES,
       'tests/executors/',
       'tests/limits/',
+      'tests/operations/unusual-hosts.',
       'tests/guest/',
     ],
     explainMissing: () => (process.getuid?.() === 0 ? undefined : 'run the command as root'),

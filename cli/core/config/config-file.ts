@@ -4,9 +4,9 @@
  * `--config` or MESOZOO_CONFIG override it.
  */
 import { chmodSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
-import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { MesozooError } from '../../../protocol/core/errors.ts';
+import { getHomeDirectory } from '../../../runtime/auth/current-account.ts';
 import { didYouMean } from '../../../runtime/basics/suggest.ts';
 import type { Config, ContextEntry } from './config-schema.ts';
 
@@ -94,6 +94,7 @@ export function isAccessibleToOthers(path: string): boolean {
 
 /** Resolves a path from the configuration file against that file's directory, and expands `~`. */
 export function resolveConfiguredPath(path: string, configFile: string): string {
-  const home = path === '~' || path.startsWith('~/') ? join(homedir(), path.slice(1)) : path;
+  const home =
+    path === '~' || path.startsWith('~/') ? join(getHomeDirectory(), path.slice(1)) : path;
   return resolve(dirname(configFile), home);
 }

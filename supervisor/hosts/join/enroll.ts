@@ -14,6 +14,7 @@ import { makeTraversable } from '../../../runtime/storage/traversable.ts';
 import { lockForSupervisor } from '../../children/orphans.ts';
 import { ports } from '../../cluster/cluster.ts';
 import type { DataDirectory } from '../../config/data-directory.ts';
+import { moveEntriesAside } from '../../config/mount-points.ts';
 import { probePort } from '../../config/port-probe.ts';
 import {
   type ClientContexts,
@@ -56,7 +57,7 @@ export async function enroll(
   const invitation = hashInvitationSecret(token.secret);
   const existing = readEnrollment(data);
   if (existing?.joined?.invitation === invitation && !existing.hasLeft) return existing;
-  if (existing?.hasLeft) renameSync(data.path, `${data.path}.${existing.id}`);
+  if (existing?.hasLeft) moveAway(data, existing.id);
   else if (existing !== undefined || data.exists())
     throw new MesozooError(
       'WRONG_DATA_DIRECTORY',
@@ -143,5 +144,15 @@ async function requestJoin(data: DataDirectory, token: JoinToken, options: JoinO
           { cause: error },
         );
     }
+  }
+}
+
+/** Keeps the files of a host that has left: beside the directory, or inside if that is a mount point. */
+function moveAway(data: DataDirectory, hostId: string): void {
+  try {
+    renameSync(data.path, `${data.path}.${hostId}`);
+  } catch (error) {
+    if (!['EBUSY', 'EACCES'].includes((error as NodeJS.ErrnoException).code!)) throw error;
+    moveEntriesAside(data.path, data.resolve(`left-${hostId}`));
   }
 }

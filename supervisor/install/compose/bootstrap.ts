@@ -8,7 +8,7 @@
  * their disks, so it cannot be used for coords on several hosts.
  */
 import { randomBytes } from 'node:crypto';
-import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   BOOTSTRAP_FILE,
@@ -21,6 +21,7 @@ import type { MemberId } from '../../../protocol/core/ids.ts';
 import { toExitCode } from '../../../runtime/process/exit-codes.ts';
 import { openFileStorage, TEMPORARY_PREFIX } from '../../../runtime/storage/files.ts';
 import { DataDirectory } from '../../config/data-directory.ts';
+import { listEntries } from '../../config/mount-points.ts';
 import { completeReplacements, STAGING } from '../../config/replacement.ts';
 
 export interface CoordDisk {
@@ -64,7 +65,7 @@ export async function bootstrapCluster(disks: readonly CoordDisk[]): Promise<str
 function hasData(state: string): boolean {
   return (
     existsSync(state) &&
-    readdirSync(state).some((name) => name !== BOOTSTRAP_FILE && !name.startsWith(TEMPORARY_PREFIX))
+    listEntries(state).some((name) => name !== BOOTSTRAP_FILE && !name.startsWith(TEMPORARY_PREFIX))
   );
 }
 

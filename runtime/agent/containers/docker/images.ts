@@ -2,7 +2,6 @@
  * Finds an image in the engine, or pulls it. The engine deduplicates concurrent pulls of a layer.
  */
 import { readFile } from 'node:fs/promises';
-import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { ImageSpec } from '../../../../actors/ports/containers.ts';
@@ -14,6 +13,7 @@ import {
   optional,
   record,
 } from '../../../../protocol/core/checks.ts';
+import { getHomeDirectory } from '../../../auth/current-account.ts';
 import { type Engine, EngineError } from './engine.ts';
 
 /** The key under which `docker login` stores Docker Hub credentials. */
@@ -63,7 +63,10 @@ async function pull(engine: Engine, image: string, signal: AbortSignal): Promise
 async function readAuthHeader(image: string): Promise<Record<string, string>> {
   const named = /^([^/]*[.:][^/]*|localhost)\//.exec(image)?.[1];
   const serveraddress = named === undefined || named === 'docker.io' ? HUB : named;
-  const file = join(process.env.DOCKER_CONFIG ?? join(homedir(), '.docker'), 'config.json');
+  const file = join(
+    process.env.DOCKER_CONFIG ?? join(getHomeDirectory(), '.docker'),
+    'config.json',
+  );
   const config = await readFile(file, 'utf8')
     .then(JSON.parse)
     .catch(({ code }: NodeJS.ErrnoException) => {
