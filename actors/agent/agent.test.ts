@@ -220,8 +220,7 @@ describe('an agent at its attempt limit', () => {
     const world = AgentWorld.registered();
     world.acknowledges = false;
     const to = `mz.agent.to.${world.agent.agentId}`;
-    const order = (order: object) =>
-      world.transport.deliver(to, pack({ ...master('m1', 10), ...order }));
+    const order = (order: object) => world.deliver(to, pack({ ...master('m1', 10), ...order }));
     const ids = Array.from({ length: limits.attemptsPerAgent }, (_, index) => `t${index}.1`);
     for (const [index, attemptId] of ids.entries()) {
       order({ type: 'kill', attemptId, graceMs: 0 });
@@ -246,7 +245,7 @@ describe('a thousand attempts', () => {
     for (let wave = 0; wave < 20; wave++) {
       for (let count = 0; count < 50; count++) {
         const order = launchMessage(`t${wave}-${count}.1`, { executor: 'noop', resources });
-        world.transport.deliver(to, pack({ ...master('m1', 10), ...order }));
+        world.deliver(to, pack({ ...master('m1', 10), ...order }));
       }
       world.run(50);
     }

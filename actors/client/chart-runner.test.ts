@@ -1,10 +1,10 @@
 /** The client's statecharts as the inspector sees them, and their behaviour under nested events. */
 import { expect, test } from 'vitest';
 import type { Inspection } from '../ports/inspection.ts';
+import { VirtualWorld } from '../testing/virtual-world.ts';
 import { createElection } from './recipes/election.ts';
 import { SessionClient } from './session/session-client.ts';
 import { FakeCoord } from './testing/fake-coord.ts';
-import { VirtualWorld } from './testing/virtual-world.ts';
 
 function setUp(inspectionId?: string) {
   const world = new VirtualWorld();

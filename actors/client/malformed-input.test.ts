@@ -2,9 +2,9 @@
 import { describe, expect, test } from 'vitest';
 import { pack } from '../../protocol/core/codec.ts';
 import type { Logger } from '../ports/actor.ts';
+import { VirtualWorld } from '../testing/virtual-world.ts';
 import { SessionClient } from './session/session-client.ts';
 import { FakeCoord } from './testing/fake-coord.ts';
-import { VirtualWorld } from './testing/virtual-world.ts';
 
 describe('a malformed event', () => {
   const event = { event: 'dataChanged', path: '/a', zxid: 99, number: 1 };

@@ -2,11 +2,11 @@ import { describe, expect, test } from 'vitest';
 import { encode, pack } from '../../protocol/core/codec.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import type { Delivery } from '../ports/actor.ts';
+import { VirtualWorld } from '../testing/virtual-world.ts';
 import { createRequestClient } from './request-client.ts';
 import { type Outcome, RequestMultiplexer } from './request-multiplexer.ts';
 import { connect } from './session/async.ts';
 import { FakeCoord } from './testing/fake-coord.ts';
-import { VirtualWorld } from './testing/virtual-world.ts';
 
 function setUp(result?: (delivery: Delivery) => Uint8Array | undefined) {
   const world = new VirtualWorld();
@@ -77,8 +77,11 @@ describe('a request', () => {
   test('has its own deadline', () => {
     const { world, requests } = setUp(() => undefined);
     const late: number[] = [];
+    const startMs = world.clock.monotonicMs();
     for (const deadlineMs of [500, 100, 300])
-      requests.request('echo', pack({}), deadlineMs, () => late.push(world.clock.monotonicMs()));
+      requests.request('echo', pack({}), deadlineMs, () =>
+        late.push(world.clock.monotonicMs() - startMs),
+      );
     world.run(1_000);
     expect(late).toEqual([100, 300, 500]);
   });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { silentLog } from '../testing/silent-log.ts';
+import { VirtualWorld } from '../testing/virtual-world.ts';
 import type { CoordClient } from './contract.ts';
-import { VirtualWorld } from './testing/virtual-world.ts';
 import { type ReadRecord, type TreeCache, TreeReader } from './tree-reader.ts';
 
 test('each znode is read once, whatever the page size, including reads queued by handlers', () => {

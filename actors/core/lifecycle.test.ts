@@ -1,34 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { setup } from 'xstate';
-import type { Clock } from '../ports/actor.ts';
+import { FakeClock } from '../testing/fake-clock.ts';
 import { Lifecycle } from './lifecycle.ts';
-
-function manualClock() {
-  const timers: { at: number; handler: () => void; cancelled: boolean }[] = [];
-  let now = 0;
-  const clock: Clock = {
-    monotonicMs: () => now,
-    wallMs: () => now,
-    after: (delayMs, handler) => {
-      const timer = { at: now + delayMs, handler, cancelled: false };
-      timers.push(timer);
-      return {
-        cancel: () => {
-          timer.cancelled = true;
-        },
-      };
-    },
-  };
-  const advance = (ms: number) => {
-    now += ms;
-    for (const timer of timers.splice(0)) {
-      if (timer.cancelled) continue;
-      if (timer.at <= now) timer.handler();
-      else timers.push(timer);
-    }
-  };
-  return { clock, advance };
-}
 
 const door = setup({
   types: { events: {} as { type: 'OPENED' } | { type: 'CLOSED' } | { type: 'BROKEN' } },
@@ -45,7 +18,7 @@ const door = setup({
 
 describe('a lifecycle', () => {
   test('runs the chart, with delays on the Clock port', () => {
-    const { clock, advance } = manualClock();
+    const clock = new FakeClock();
     const rings: string[] = [];
     const lifecycle = new Lifecycle(door.provide({ actions: { ring: () => rings.push('ring') } }), {
       id: 'door.1',
@@ -53,14 +26,14 @@ describe('a lifecycle', () => {
     });
     lifecycle.send({ type: 'OPENED' });
     expect([lifecycle.state(), rings]).toEqual(['open', ['ring']]);
-    advance(99);
+    clock.advance(99);
     expect(lifecycle.state()).toBe('open');
-    advance(1);
+    clock.advance(1);
     expect(lifecycle.state()).toBe('closed');
   });
 
   test('throws for an event that its state does not handle, naming chart, state and event', () => {
-    const lifecycle = new Lifecycle(door, { id: 'door.1', clock: manualClock().clock });
+    const lifecycle = new Lifecycle(door, { id: 'door.1', clock: new FakeClock() });
     expect(() => lifecycle.send({ type: 'CLOSED' })).toThrow(
       'door.1: event CLOSED is not possible in state "closed"',
     );
@@ -75,7 +48,7 @@ describe('a lifecycle', () => {
       on: { ENDED: '.over' },
       states: { going: {}, over: { type: 'final' } },
     });
-    const lifecycle = new Lifecycle(life, { id: 'life.1', clock: manualClock().clock });
+    const lifecycle = new Lifecycle(life, { id: 'life.1', clock: new FakeClock() });
     expect(lifecycle.trySend({ type: 'ENDED' })).toBe(true);
     expect(lifecycle.trySend({ type: 'ENDED' })).toBe(false);
   });
@@ -88,12 +61,12 @@ describe('a lifecycle', () => {
         },
       },
     });
-    const lifecycle = new Lifecycle(jammed, { id: 'door.1', clock: manualClock().clock });
+    const lifecycle = new Lifecycle(jammed, { id: 'door.1', clock: new FakeClock() });
     expect(() => lifecycle.send({ type: 'BROKEN' })).toThrow('door.1: BROKEN failed: stuck');
   });
 
   test('resumes from a persisted snapshot', () => {
-    const { clock } = manualClock();
+    const clock = new FakeClock();
     const first = new Lifecycle(door, { id: 'door.1', clock });
     first.send({ type: 'OPENED' });
     const second = new Lifecycle(door, { id: 'door.1', clock, snapshot: first.persist() });

@@ -13,7 +13,6 @@ import { relayThroughLeader } from '../agent/master/presence/joined-host-presenc
 import type { AgentOptions } from '../agent/model/options.ts';
 import type { AgentPorts } from '../agent/model/ports.ts';
 import { FakeProcesses } from '../agent/testing/fake-processes.ts';
-import { type FakeClock, FakeStorage } from '../agent/testing/fakes.ts';
 import { Host } from '../core/host.ts';
 import type { Operation } from '../framework/sdk/scheduler.ts';
 import { TestFramework } from '../framework/testing/test-framework.ts';
@@ -21,15 +20,13 @@ import { SmallCluster } from '../master/testing/small-cluster.ts';
 import type { Http, HttpReply } from '../ports/actor.ts';
 import type { TaskFiles } from '../ports/task-files.ts';
 import { deriveHostSecret } from '../shared/auth/seal.ts';
+import { FakeStorage } from './fake-storage.ts';
 
 export class EndToEndCluster {
   readonly cluster = new SmallCluster();
-  private readonly clock = {
-    ...this.cluster.world.clock,
-    soon: (run: () => void) => void this.cluster.world.clock.after(0, run),
-  };
-  readonly processes = new FakeProcesses(this.clock as unknown as FakeClock);
-  private readonly storage = new FakeStorage(this.clock as unknown as FakeClock);
+  private readonly clock = this.cluster.world.clock;
+  readonly processes = new FakeProcesses(this.clock);
+  private readonly storage = new FakeStorage(this.clock);
   readonly framework: TestFramework;
   private master = this.cluster.master('m1');
   private host!: Host<AgentPorts>;
@@ -136,7 +133,7 @@ export class EndToEndCluster {
       },
     };
     const crash = (error: unknown) => cluster.crashes.push(error);
-    this.host = new Host(ports, { name: 'agent', defer: clock.soon, crash });
+    this.host = new Host(ports, { name: 'agent', defer: (run) => clock.soon(run), crash });
     this.host.start((hosted) => {
       this.agent = new AgentActor(hosted, {
         cluster: 'mz',

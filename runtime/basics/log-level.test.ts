@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { FakeClock, FakeTransport } from '../../actors/agent/testing/fakes.ts';
+import { VirtualWorld } from '../../actors/testing/virtual-world.ts';
 import { encode } from '../../protocol/core/codec.ts';
 import { createLogger } from './log.ts';
 import { serveLogLevel } from './log-level.ts';
@@ -13,8 +13,8 @@ it('the addressed process logs more for a limited time, also in child loggers', 
   const file = join(directory, 'log');
   const log = createLogger({ level: 'warn', file, fields: {} });
   const child = log.child({ part: 'one' }).child({ more: 1 });
-  const clock = new FakeClock();
-  const transport = new FakeTransport(clock);
+  const world = new VirtualWorld();
+  const { clock, transport } = world.ports('agent-1');
   serveLogLevel({ transport, clock, log, cluster: 'mz', kind: 'agent', process: 'agent-1' });
   const requests = [
     { level: 'debug', process: 'agent-2' },
@@ -27,8 +27,8 @@ it('the addressed process logs more for a limited time, also in child loggers', 
     { level: 'reset' },
   ];
   for (const [second, request] of requests.entries()) {
-    transport.deliver('mz.log.level', encode(request, 'json'));
-    clock.advance(1000);
+    transport.publish('mz.log.level', encode(request, 'json'));
+    world.run(1000);
     child.debug(`second ${second}`);
   }
   expect(readFileSync(file, 'utf8').match(/(?<=second )\d/g)).toEqual(['2', '3', '4', '6']);

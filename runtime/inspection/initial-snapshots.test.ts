@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest';
+import { FakeClock } from '../../actors/testing/fake-clock.ts';
 import { InitialSnapshotSender } from './initial-snapshots.ts';
-import { doorMachine, ManualClock } from './testing/world.ts';
+import { doorMachine } from './testing/world.ts';
 
 it('skips a bounded number of unleased actors per page', () => {
-  const clock = new ManualClock();
+  const clock = new FakeClock();
   const snapshot = doorMachine.resolveState({ value: 'closed', context: { opened: 0 } });
   let listed = 0;
   const told: string[] = [];

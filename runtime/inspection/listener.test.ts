@@ -1,8 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { VirtualWorld } from '../../actors/testing/virtual-world.ts';
 import type { InspectionEvent } from '../../protocol/cluster/inspection-api.ts';
 import { decode, encode } from '../../protocol/core/codec.ts';
 import { InspectionListener } from './listener.ts';
-import { Bus, doorMachine, World } from './testing/world.ts';
+import { doorMachine, World } from './testing/world.ts';
 
 let world: World;
 let heard: string[];
@@ -14,7 +15,7 @@ beforeEach(() => {
   troubles = [];
   const numbers = [...Array(200).keys()];
   listener = new InspectionListener({
-    transport: world.bus.transport(),
+    transport: world.connect(),
     clock: world.clock,
     random: { next: () => 0.5, bytes: (count) => new Uint8Array(count).fill(numbers.shift() ?? 0) },
     cluster: 'mz',
@@ -156,7 +157,7 @@ describe('a listener', () => {
     ['no time', event({ createdAt: 'soon' })],
   ])('drops and reports a message with %s, and continues', (_what, payload) => {
     world.door('1');
-    const publisher = world.bus.transport();
+    const publisher = world.connect();
     listener.watch([{ detail: 'list' }]);
     publisher.publish('mz.inspect.master.9', payload);
     expect(troubles).toEqual([
@@ -170,18 +171,11 @@ describe('a listener', () => {
   });
 
   it('drops invalid JSON on the event subjects and on its inbox', () => {
-    const bus = new Bus();
-    const subjects: string[] = [];
-    const transport = bus.transport();
+    const { transport } = new VirtualWorld().ports('listener');
+    transport.isSynchronous = true;
     const told: (string | undefined)[] = [];
     new InspectionListener({
-      transport: {
-        ...transport,
-        subscribe: (subject, handle) => {
-          subjects.push(subject);
-          return transport.subscribe(subject, handle);
-        },
-      },
+      transport,
       clock: world.clock,
       random: { next: () => 0.5, bytes: (count) => new Uint8Array(count) },
       cluster: 'mz',
@@ -190,7 +184,8 @@ describe('a listener', () => {
     });
     const garbage = Buffer.from('{"type":');
     transport.publish('mz.inspect.master.9', garbage);
-    transport.publish(subjects[1]!, garbage);
+    const { subject: inbox } = [...transport.registered][1]!;
+    transport.publish(inbox, garbage);
     expect(told).toEqual([
       expect.stringMatching(/^an event on mz\.inspect\.master\.9 .* neither JSON nor MessagePack/),
       expect.stringMatching(/^an answer .* neither JSON nor MessagePack/),
@@ -211,7 +206,7 @@ describe('a listener', () => {
   });
 
   it('drops a reply without a process name, and an event that is not JSON', () => {
-    const other = world.bus.transport();
+    const other = world.connect();
     other.subscribe('mz.inspect.start', ({ reply }) => other.publish(reply!, Buffer.from('{}')));
     listener.watch([{ detail: 'list' }]);
     expect(troubles).toContainEqual(expect.stringMatching(/^an answer is malformed/));
@@ -250,10 +245,10 @@ describe('a listener', () => {
     listener.watch([{ detail: 'list' }]);
     world.clock.advance(1);
     heard.length = 0;
-    world.bus.connect(false);
+    world.setConnected(false);
     world.clock.advance(30_000);
     expect(heard).toEqual([]);
-    world.bus.connect(true);
+    world.setConnected(true);
     world.clock.advance(100);
     expect(troubles).toEqual(['the connection to NATS is lost', undefined]);
     expect(heard[0]).toBe('actor master-1 master.1 closed active');
@@ -269,7 +264,7 @@ describe('a listener', () => {
     const again = new World();
     const refused: (string | undefined)[] = [];
     const wrong = new InspectionListener({
-      transport: again.bus.transport(),
+      transport: again.connect(),
       clock: again.clock,
       random: { next: () => 0.5, bytes: (count) => new Uint8Array(count) },
       cluster: 'mz',

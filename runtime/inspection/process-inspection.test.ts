@@ -3,13 +3,15 @@ import type { InspectedActor } from '../../actors/ports/inspection.ts';
 import { limits } from '../../protocol/core/limits.ts';
 import { doorMachine, World } from './testing/world.ts';
 
+const START_MS = new World().clock.wallMs();
+
 describe('a lease', () => {
   it('starts with a snapshot, and sends each transition after its event', () => {
     const world = new World();
     const door = world.door('1');
     expect(world.requestLease({})).toEqual({
       process: 'master-1',
-      runId: (1_000_000).toString(36),
+      runId: START_MS.toString(36),
       leaseMs: 10_000,
       actors: 1,
     });
@@ -24,12 +26,12 @@ describe('a lease', () => {
       snapshot: {
         status: 'active',
         value: 'closed',
-        since: 1_000_000,
+        since: START_MS,
         context: { opened: 0 },
         tags: [],
       },
       process: 'master-1',
-      createdAt: '1000000',
+      createdAt: String(START_MS),
     });
     expect(JSON.parse((beginning as { definition: string }).definition)).toMatchObject({
       id: 'door',
@@ -39,7 +41,7 @@ describe('a lease', () => {
     expect(snapshot).toMatchObject({
       type: '@xstate.snapshot',
       event: { type: 'OPENED', by: 'wind' },
-      snapshot: { value: { open: 'ajar' }, tags: ['draughty'], since: 1_000_005 },
+      snapshot: { value: { open: 'ajar' }, tags: ['draughty'], since: START_MS + 5 },
     });
   });
 
@@ -64,8 +66,8 @@ describe('a lease', () => {
     door.send({ type: 'OPENED', by: 'wind' });
     world.clock.advance(1);
     expect(world.received.map((event) => ('snapshot' in event ? event.snapshot : event))).toEqual([
-      { status: 'active', value: 'closed', since: 1_000_000 },
-      { status: 'active', value: { open: 'ajar' }, since: 1_000_001 },
+      { status: 'active', value: 'closed', since: START_MS },
+      { status: 'active', value: { open: 'ajar' }, since: START_MS + 1 },
     ]);
     expect(world.received[1]).toMatchObject({ event: { type: 'OPENED' } });
     expect(JSON.stringify(world.received)).not.toMatch(/definition|wind|context/);
@@ -156,10 +158,10 @@ describe('a lease', () => {
     world.requestLease({ detail: 'list' });
     world.clock.advance(1);
     world.takeSummaries();
-    world.bus.connect(false);
+    world.setConnected(false);
     door.send({ type: 'OPENED' });
     world.clock.advance(1);
-    world.bus.connect(true);
+    world.setConnected(true);
     world.clock.advance(1);
     expect(world.takeSummaries()).toEqual(['actor master.1 {"open":"ajar"}']);
   });

@@ -18,7 +18,7 @@ export const PERFECT_CLOCK: ClockError = { rate: 1, wallOffsetMs: 0 };
 export const WALL_START_MS = 1_800_000_000_000;
 
 export class SimulatedClock implements Clock {
-  private readonly scheduler: Scheduler;
+  readonly scheduler: Scheduler;
   private readonly lifetime: Lifetime;
   private readonly error: ClockError;
   private readonly startMs: number;

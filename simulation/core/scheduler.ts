@@ -43,11 +43,20 @@ export class Scheduler {
     event.run = undefined;
   }
 
+  clear(): void {
+    this.heap.length = 0;
+  }
+
+  /** Advances the time without executing events. Those that become due run late. */
+  skip(us: number): void {
+    this.time += Math.round(us);
+  }
+
   /** Executes the next event; returns false if there is none. */
   step(): boolean {
     for (let event = this.pop(); event !== undefined; event = this.pop()) {
       if (event.run === undefined) continue;
-      this.time = event.timeUs;
+      this.time = Math.max(this.time, event.timeUs);
       this.steps++;
       const run = event.run;
       event.run = undefined;

@@ -24,7 +24,7 @@ import { networkLimits } from './settings.ts';
 /** `behind`: delivered after earlier messages, but later messages do not wait for it. */
 export type Order = 'in order' | 'behind' | 'any';
 
-type Sent =
+export type Sent =
   | { readonly kind: 'publish'; readonly message: Message }
   | { readonly kind: 'subscribe'; readonly subscription: ServerSubscription }
   | { readonly kind: 'unsubscribe'; readonly subscription: ServerSubscription }
@@ -35,8 +35,8 @@ export class SimulatedConnection implements Transport {
   readonly node: string;
   /** The connection does not receive its own messages. */
   readonly noEcho: boolean;
-  readonly maxPayloadBytes: number;
-  private readonly server: SimulatedServer;
+  maxPayloadBytes: number;
+  protected readonly server: SimulatedServer;
   private readonly lifetime: Lifetime;
   private readonly random: SeededRandom;
   private readonly subscriptions = new Set<ServerSubscription>();
@@ -176,9 +176,7 @@ export class SimulatedConnection implements Transport {
     scheduler.after(noticeMs * 1000 + this.random.below(2000), () =>
       this.lifetime.input(() => {
         if (broken !== this.generation) return;
-        this.clientConnected = false;
-        for (const subscription of [...this.draining.keys()]) this.finishDrain(subscription);
-        for (const handler of this.connectionHandlers) handler(false);
+        this.noticeBreak();
         this.reconnectSoon();
       }),
     );
@@ -202,7 +200,20 @@ export class SimulatedConnection implements Transport {
 
   // ── Inside ──────────────────────────────────────────────────────────────────────────────────────────────────
 
-  private reconnect(): void {
+  /** Breaks the connection for both sides at once, until `reconnect`. */
+  protected disconnect(): void {
+    this.generation++;
+    this.unregister();
+    this.noticeBreak();
+  }
+
+  private noticeBreak(): void {
+    this.clientConnected = false;
+    for (const subscription of [...this.draining.keys()]) this.finishDrain(subscription);
+    for (const handler of this.connectionHandlers) handler(false);
+  }
+
+  protected reconnect(): void {
     this.unregister();
     this.generation++;
     this.isBroken = false;
@@ -269,7 +280,7 @@ export class SimulatedConnection implements Transport {
     onDrained();
   }
 
-  private send(sent: Sent): void {
+  protected send(sent: Sent): void {
     if (!this.clientConnected || this.isBroken) return;
     const { scheduler } = this.server;
     const atUs = Math.max(
@@ -284,7 +295,7 @@ export class SimulatedConnection implements Transport {
     });
   }
 
-  private arrive(sent: Sent): void {
+  protected arrive(sent: Sent): void {
     switch (sent.kind) {
       case 'publish':
         this.server.arrived(this, sent.message);

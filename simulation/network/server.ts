@@ -32,10 +32,20 @@ export interface Message {
   readonly error: ErrorBody | undefined;
 }
 
+export type Fate = 'deliver' | 'lose' | 'repeat' | { readonly delayMs: number };
+
+/** Decides the fate of a message for one receiver. `from` and `to` are node names. */
+export type Interceptor = (message: {
+  readonly from: string;
+  readonly to: string;
+  readonly subject: string;
+  readonly payload: Uint8Array;
+}) => Fate;
+
 export interface ServerOptions {
   readonly scheduler: Scheduler;
   readonly random: SeededRandom;
-  readonly trace: Trace;
+  readonly trace: Pick<Trace, 'record'>;
   readonly maxPayloadBytes?: number;
   /** Selects the subjects whose messages may be lost, duplicated and reordered at any time. */
   readonly isUnreliable?: (subject: string) => boolean;
@@ -46,7 +56,7 @@ export interface ServerOptions {
 export class SimulatedServer {
   readonly scheduler: Scheduler;
   readonly random: SeededRandom;
-  readonly trace: Trace;
+  readonly trace: Pick<Trace, 'record'>;
   readonly maxPayloadBytes: number;
   settings: NetworkSettings = GOOD_NETWORK;
   private readonly isUnreliable: (subject: string) => boolean;
@@ -83,6 +93,9 @@ export class SimulatedServer {
   lost = 0;
 
   // ── Faults ──────────────────────────────────────────────────────────────────────────────────────────────────
+
+  /** Injects chosen faults, in addition to the random ones of `settings`. */
+  intercept: Interceptor | undefined;
 
   /** Creates a one-way partition. */
   block(from: string, to: string): void {
@@ -201,7 +214,9 @@ export class SimulatedServer {
       : request
         ? settings.requestRepeatChance
         : 0;
-    if (this.isBlocked(from.node, node) || (lossChance > 0 && random.chance(lossChance))) {
+    const { subject, payload } = message;
+    const fate = this.intercept?.({ from: from.node, to: node, subject, payload });
+    if (fate === 'lose' || this.isBlocked(from.node, node) || random.chance(lossChance)) {
       this.lost++;
       this.trace.record(
         subscription.connection.node,
@@ -230,7 +245,9 @@ export class SimulatedServer {
         });
       });
     const extraUs = late ? random.between(settings.disorderUs[0], settings.disorderUs[1]) : 0;
-    deliver(this.latencyUs(node) + extraUs, late ? 'any' : 'in order');
+    if (typeof fate === 'object') deliver(this.latencyUs(node) + fate.delayMs * 1000, 'any');
+    else deliver(this.latencyUs(node) + extraUs, late ? 'any' : 'in order');
+    if (fate === 'repeat') deliver(2 * this.latencyUs(node), 'behind');
     if (random.chance(repeatChance))
       deliver(
         this.latencyUs(node) + random.between(settings.disorderUs[0], settings.disorderUs[1] + 1),

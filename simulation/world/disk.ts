@@ -26,7 +26,7 @@ interface File {
   cacheOnly?: { readonly from: number; readonly to: number } | undefined;
 }
 
-type Operation = { readonly saved: (failure?: StorageFailure) => void } & (
+export type Operation = { readonly saved: (failure?: StorageFailure) => void } & (
   | {
       readonly kind: 'write';
       readonly name: string;
@@ -58,8 +58,8 @@ export class SimulatedDisk {
    */
   failNext: StorageFailure['code'] | undefined;
   private broken: StorageFailure | undefined;
-  private readonly files = new Map<string, File>();
-  private queue: Operation[] = [];
+  protected readonly stored = new Map<string, File>();
+  protected queue: Operation[] = [];
   private generation = 0;
   private readonly scheduler: Scheduler;
   private readonly random: SeededRandom;
@@ -75,9 +75,7 @@ export class SimulatedDisk {
     this.broken = undefined;
     const issue = (operation: Operation) => {
       for (const name of listFileNames(operation)) checkName(name);
-      if (!lifetime.mayCall()) return;
-      this.queue.push(operation);
-      this.startNextBatch();
+      if (lifetime.mayCall()) this.enqueue(operation);
     };
     const asInput =
       (saved: SaveCallback): SaveCallback =>
@@ -85,7 +83,7 @@ export class SimulatedDisk {
         lifetime.input(() => saved(failure));
     const storage: Storage = {
       list: () =>
-        [...this.files].map(([name, file]) => ({ name, bytes: file.length })).sort(byName),
+        [...this.stored].map(([name, file]) => ({ name, bytes: file.length })).sort(byName),
       read: (name, offset, length) => this.read(name, offset, length),
       append: (name, pieces, saved) =>
         issue({
@@ -139,21 +137,21 @@ export class SimulatedDisk {
       const file = operation.kind === 'write' ? operation.name : undefined;
       if (writing !== undefined && writing !== file) this.sync(writing);
       writing = file;
-      if (index < completeCount) this.write(operation);
+      if (index < completeCount) this.apply(operation);
       else if (operation.kind === 'write') this.writePrefix(operation);
     });
-    if (kind === 'host') for (const file of this.files.values()) this.loseUnsynced(file);
+    if (kind === 'host') for (const file of this.stored.values()) this.loseUnsynced(file);
   }
 
   wipe(): void {
     this.queue = [];
     this.generation++;
-    this.files.clear();
+    this.stored.clear();
   }
 
   /** Flips one bit of synced data and returns its location, or undefined if the disk is empty. */
   rot(names: (name: string) => boolean = () => true): { name: string; offset: number } | undefined {
-    const candidates = [...this.files].filter(([name, file]) => file.synced > 0 && names(name));
+    const candidates = [...this.stored].filter(([name, file]) => file.synced > 0 && names(name));
     if (candidates.length === 0) return undefined;
     const [name, file] = this.random.pick(candidates);
     const offset = this.random.below(file.synced);
@@ -162,20 +160,18 @@ export class SimulatedDisk {
   }
 
   get isEmpty(): boolean {
-    return this.files.size === 0;
+    return this.stored.size === 0;
   }
 
-  // ── Inside ──────────────────────────────────────────────────────────────────────────────────────────────────
-
-  private read(name: string, offset = 0, length?: number): Uint8Array {
-    const file = this.files.get(name);
+  read(name: string, offset = 0, length?: number): Uint8Array {
+    const file = this.stored.get(name);
     if (file === undefined) throw new MesozooError('DISK_FAILED', `no such file: ${name}`);
     const end = length === undefined ? file.length : Math.min(file.length, offset + length);
     return file.content.slice(Math.min(offset, file.length), end);
   }
 
-  private truncate(name: string, bytes: number, rewriteFrom = bytes): void {
-    const file = this.files.get(name);
+  truncate(name: string, bytes: number, rewriteFrom = bytes): void {
+    const file = this.stored.get(name);
     if (file === undefined || bytes > file.length)
       throw new MesozooError('DISK_FAILED', `cannot truncate ${name} to ${bytes} bytes`);
     file.length = bytes;
@@ -186,6 +182,13 @@ export class SimulatedDisk {
     const isWrittenAgain = rewriteFrom <= from;
     file.cacheOnly =
       isWrittenAgain || from >= bytes ? undefined : { from, to: Math.min(to, bytes) };
+  }
+
+  // ── Inside ──────────────────────────────────────────────────────────────────────────────────────────────────
+
+  protected enqueue(operation: Operation): void {
+    this.queue.push(operation);
+    this.startNextBatch();
   }
 
   private startNextBatch(): void {
@@ -219,7 +222,7 @@ export class SimulatedDisk {
     return count;
   }
 
-  private finish(count: number): void {
+  protected finish(count: number): void {
     const done = this.queue.splice(0, count);
     this.syncs++;
     if (this.failNext !== undefined && this.broken === undefined) {
@@ -233,10 +236,10 @@ export class SimulatedDisk {
       if (first?.kind === 'write') this.writeWithoutSync(first);
     }
     for (const operation of done) {
-      if (operation.kind === 'rename' && !this.files.has(operation.from))
+      if (operation.kind === 'rename' && !this.stored.has(operation.from))
         this.broken ??= { code: 'DISK_FAILED', message: `ENOENT: rename ${operation.from}` };
       if (this.broken === undefined) {
-        this.write(operation);
+        this.apply(operation);
         if (operation.kind === 'write') this.sync(operation.name);
       }
       operation.saved(this.broken);
@@ -244,33 +247,28 @@ export class SimulatedDisk {
   }
 
   private sync(name: string): void {
-    const file = this.files.get(name);
+    const file = this.stored.get(name);
     if (file === undefined) return;
     file.synced = file.length;
     file.replaced = [];
   }
 
-  private write(operation: Operation): void {
+  protected apply(operation: Operation): void {
     switch (operation.kind) {
       case 'write':
         this.put(operation, operation.pieces);
         return;
       case 'replace':
-        this.files.set(operation.name, {
-          content: operation.content,
-          length: operation.content.length,
-          synced: operation.content.length,
-          replaced: [],
-        });
+        this.store(operation.name, operation.content);
         return;
       case 'remove':
-        this.files.delete(operation.name);
+        this.stored.delete(operation.name);
         return;
       case 'rename': {
-        const file = this.files.get(operation.from);
+        const file = this.stored.get(operation.from);
         if (file === undefined) return;
-        this.files.delete(operation.from);
-        this.files.set(operation.to, file);
+        this.stored.delete(operation.from);
+        this.stored.set(operation.to, file);
         return;
       }
       default:
@@ -278,10 +276,16 @@ export class SimulatedDisk {
     }
   }
 
+  /** Creates or replaces a file, durably. The disk owns `content` afterwards. */
+  protected store(name: string, content: Uint8Array): void {
+    const { length } = content;
+    this.stored.set(name, { content, length, synced: length, replaced: [] });
+  }
+
   private writeWithoutSync(operation: Operation & { kind: 'write' }): void {
-    const from = operation.at ?? this.files.get(operation.name)?.length ?? 0;
+    const from = operation.at ?? this.stored.get(operation.name)?.length ?? 0;
     const to = from + this.writePrefix(operation);
-    const file = this.files.get(operation.name);
+    const file = this.stored.get(operation.name);
     if (file !== undefined && to > from) file.cacheOnly = { from, to };
   }
 
@@ -294,10 +298,10 @@ export class SimulatedDisk {
   }
 
   private put({ name, at }: Operation & { kind: 'write' }, pieces: readonly Uint8Array[]): void {
-    let file = this.files.get(name);
+    let file = this.stored.get(name);
     if (file === undefined) {
       file = { content: new Uint8Array(1024), length: 0, synced: 0, replaced: [] };
-      this.files.set(name, file);
+      this.stored.set(name, file);
     }
     let offset = at ?? file.length;
     assert(offset <= file.length, `a write would leave a hole in ${name}`);

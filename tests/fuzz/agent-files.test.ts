@@ -8,7 +8,7 @@ import { newIdentity, readIdentity } from '../../actors/agent/checkpoint/identit
 import { Journal } from '../../actors/agent/checkpoint/journal.ts';
 import { encodeRecord, toRecords } from '../../actors/agent/checkpoint/records.ts';
 import { launchMessage } from '../../actors/agent/testing/world.ts';
-import { MemoryStorage } from '../../actors/coord/testing/memory-storage.ts';
+import { FakeStorage } from '../../actors/testing/fake-storage.ts';
 import { silentLog } from '../../actors/testing/silent-log.ts';
 import { countCompleteUtf8Bytes, pack, toJsonData } from '../../protocol/core/codec.ts';
 import { extract } from '../../runtime/agent/fetcher/archives.ts';
@@ -37,8 +37,8 @@ const records = (
   ] as const
 ).map(encodeRecord);
 
-function store(name: string, ...pieces: Uint8Array[]): MemoryStorage {
-  const storage = new MemoryStorage();
+function store(name: string, ...pieces: Uint8Array[]): FakeStorage {
+  const storage = new FakeStorage();
   storage.files.set(name, Buffer.concat(pieces));
   return storage;
 }

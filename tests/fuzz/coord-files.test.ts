@@ -3,7 +3,6 @@ import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { FakeClock } from '../../actors/agent/testing/fakes.ts';
 import {
   BOOTSTRAP_FILE,
   bootstrapIdentity,
@@ -13,7 +12,6 @@ import {
 import { encodeRecords, scanRecords } from '../../actors/coord/log/records.ts';
 import { segmentName } from '../../actors/coord/log/segments.ts';
 import { SnapshotWriter, snapshotName } from '../../actors/coord/log/snapshots.ts';
-import { MemoryStorage } from '../../actors/coord/testing/memory-storage.ts';
 import {
   accept,
   ballot,
@@ -36,6 +34,8 @@ import {
   set,
   setAcl,
 } from '../../actors/coord/znodes/testing/driver.ts';
+import { FakeClock } from '../../actors/testing/fake-clock.ts';
+import { FakeStorage } from '../../actors/testing/fake-storage.ts';
 import { readBackup, writeBackup } from '../../supervisor/backup/backup-file.ts';
 import { createScratchDirectory, fuzz, type Target } from './fuzzer.ts';
 
@@ -62,7 +62,7 @@ const operations = writes.map((body) => {
 });
 const { state } = driver;
 
-const disk = new MemoryStorage();
+const disk = new FakeStorage();
 const { log } = openLog(disk, { preallocateBytes: 8 });
 const next = slot(state.slot + 1);
 const value = { kind: 'configuration', configuration } as const;
@@ -77,8 +77,7 @@ new SnapshotWriter({
 for (; !disk.files.has(snapshotName(state.slot)); clock.advance(1)) disk.settle();
 
 function openWith(name: string, content: Uint8Array): void {
-  const storage = new MemoryStorage();
-  for (const file of disk.files) storage.files.set(...file);
+  const storage = disk.copy();
   storage.files.set(name, content);
   openLog(storage).state.digest();
 }
@@ -121,7 +120,7 @@ fuzz({
   bootstrap: {
     samples: [encodeBootstrap(bootstrap)],
     parse(bytes) {
-      const storage = new MemoryStorage();
+      const storage = new FakeStorage();
       storage.files.set(BOOTSTRAP_FILE, bytes);
       openLog(storage, { bootstrap: false })
         .state.snapshot(2 ** 16)

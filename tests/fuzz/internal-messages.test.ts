@@ -6,9 +6,9 @@ import { expect } from 'vitest';
 import { RequestMultiplexer } from '../../actors/client/request-multiplexer.ts';
 import { SessionClient } from '../../actors/client/session/session-client.ts';
 import { FakeCoord } from '../../actors/client/testing/fake-coord.ts';
-import { VirtualWorld } from '../../actors/client/testing/virtual-world.ts';
 import { decodeMasterAddress } from '../../actors/master/config/master-info.ts';
 import { EMPTY_CATALOG, mergeCatalogs } from '../../actors/ports/service-proxy.ts';
+import { VirtualWorld } from '../../actors/testing/virtual-world.ts';
 import { startRemoteTask } from '../../cli/slurm/steps/remote-nodes.ts';
 import { onMessage } from '../../cli/slurm/steps/wire.ts';
 import { pack } from '../../protocol/core/codec.ts';
@@ -39,14 +39,12 @@ function createReplyingWorld(bytes: Buffer): VirtualWorld {
 /** Runs a session, and passes all that it receives through `replace`. */
 function runSession(replace: (payload: Uint8Array) => Uint8Array): void {
   const world = new VirtualWorld();
-  const route = world.route.bind(world);
-  world.route = (from, delivery) =>
-    route(
-      from,
-      from.name === 'client' ? delivery : { ...delivery, payload: replace(delivery.payload) },
-    );
   new FakeCoord(world);
-  const client = new SessionClient(world.ports('client'), {
+  const ports = world.ports('client');
+  const subscribe = ports.transport.subscribe.bind(ports.transport);
+  ports.transport.subscribe = (subject, handle) =>
+    subscribe(subject, (delivery) => handle({ ...delivery, payload: replace(delivery.payload) }));
+  const client = new SessionClient(ports, {
     cluster: 'mz',
     timeoutMs: 6000,
     reopen: true,

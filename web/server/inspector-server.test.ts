@@ -35,7 +35,7 @@ afterEach(async () => {
 
 function serve(port = 0): Promise<InspectionServer> {
   return serveInspection({
-    transport: world.bus.transport(),
+    transport: world.connect(),
     clock: { ...systemClock, after: (delayMs, run) => world.clock.after(delayMs, run) },
     random: { next: () => 0.5, bytes: (count) => crypto.getRandomValues(new Uint8Array(count)) },
     cluster: 'mz',
@@ -308,14 +308,14 @@ describe('an inspector client', () => {
   it('is warned of a cluster problem, and notified when it is resolved', async () => {
     const page = new Page();
     await until(() => page.messages.length > 0);
-    world.bus.connect(false);
-    world.bus.connect(true);
+    world.setConnected(false);
+    world.setConnected(true);
     await until(() => page.messages.length >= 3);
     expect(page.messages.slice(1)).toEqual([
       { warning: { message: 'the connection to NATS is lost' } },
       { warning: null },
     ]);
-    world.bus.connect(false);
+    world.setConnected(false);
     const later = new Page();
     await until(() => later.messages.length === 2);
     expect(later.messages[1]).toEqual({ warning: { message: 'the connection to NATS is lost' } });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { VirtualWorld } from '../../actors/client/testing/virtual-world.ts';
+import { VirtualWorld } from '../../actors/testing/virtual-world.ts';
 import { createSubjects } from '../../protocol/nats/subjects.ts';
 import { RequestClient } from './request-client.ts';
 

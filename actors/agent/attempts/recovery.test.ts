@@ -94,7 +94,7 @@ describe('agent recovery after kill -9', () => {
     const world = AgentWorld.registered();
     world.crash();
     const other = new AgentWorld({ cluster: 'other' });
-    for (const [name, content] of world.storage.files) other.storage.files.set(name, content);
+    world.storage.copy(other.storage);
     other.start();
     expect(() => other.run(10)).toThrow('belong to the cluster "mz", not "other"');
   });

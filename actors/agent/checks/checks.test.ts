@@ -7,7 +7,7 @@ const command = { type: 'COMMAND', command: { value: 'test -f ok' } };
 const quick = { delay_seconds: 0, interval_seconds: 1, grace_period_seconds: 0 };
 
 function started(info: object, statusCode = 200) {
-  const uptime = () => ({ bootId: 'boot', ms: world.clock.nowMs });
+  const uptime = () => ({ bootId: 'boot', ms: world.clock.monotonicMs() });
   const world: AgentWorld = AgentWorld.registered({ uptime });
   const { processes } = world;
   const answer = (code: number) => {

@@ -29,8 +29,7 @@ class Client {
   }
 
   send(...messages: AttachedClientMessage[]): void {
-    for (const message of messages)
-      this.world.transport.deliver(`mz.task.at.${this.token}`, pack(message));
+    for (const message of messages) this.world.deliver(`mz.task.at.${this.token}`, pack(message));
     this.world.run(1);
   }
 

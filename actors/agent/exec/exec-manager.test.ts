@@ -29,7 +29,7 @@ function running() {
       ...more,
     });
   const send = (message: AttachedClientMessage) => {
-    world.transport.deliver(`mz.task.at.${reply().token}`, pack(message));
+    world.deliver(`mz.task.at.${reply().token}`, pack(message));
     world.run(1);
   };
   return { world, exec, answer: reply, sendFromClient: send, execs: world.processes.execs };

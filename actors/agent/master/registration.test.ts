@@ -57,7 +57,7 @@ describe('registration', () => {
     while (world.messages('register').length === before) world.run(10);
     world.answers = true;
     const leading = { type: 'leading', masterId: 'm1', epoch: 10, hostname: 'h', spreadMs: 500 };
-    world.transport.deliver('mz.agent.all', pack(leading));
+    world.deliver('mz.agent.all', pack(leading));
     world.run(550);
     expect(world.messages('epochAccepted')).toHaveLength(1);
     expect(world.messages('register')).toHaveLength(before + 2);
@@ -68,12 +68,10 @@ describe('registration', () => {
     world.tree.lead('m1', 10);
     world.start();
     let storedFirst: boolean | undefined;
-    const published = world.transport.published;
     let writes = 0;
-    world.transport.published = (subject, payload) => {
+    world.onPublished = (payload) => {
       if (Buffer.from(payload).includes('epochAccepted')) storedFirst = world.storage.done > writes;
       if (Buffer.from(payload).includes('register')) writes = world.storage.done;
-      published(subject, payload);
     };
     world.run(1000);
     expect(storedFirst).toBe(true);
@@ -86,7 +84,7 @@ describe('registration', () => {
     world.restart();
     expect(world.agent.agentId).toBe(agentId);
     world.crash();
-    world.storage.files.clear();
+    world.storage.wipe();
     world.restart();
     expect(world.agent.agentId).not.toBe(agentId);
   });
@@ -142,8 +140,8 @@ describe('registration', () => {
   it('precedes a launch that was in flight while the agent was paused', () => {
     const world = AgentWorld.registered();
     // As after SIGCONT: the message is read before any timer fires.
-    world.clock.nowMs += 20_000;
-    world.transport.deliver(
+    world.clock.skip(20_000);
+    world.deliver(
       `mz.agent.to.${world.agent.agentId}`,
       pack({ ...master('m1', 10), ...launchMessage('a.1') }),
     );
@@ -163,7 +161,7 @@ describe('registration', () => {
       const world = AgentWorld.registered();
       world.sendFromMaster(launchMessage('a.1'));
       // The checkpoint is in progress, and is durable when the agent resumes.
-      world.clock.nowMs += 20_000;
+      world.clock.skip(20_000);
       if (isAbandoned) world.abandon = ['a.1' as AttemptId];
       world.run(0);
       expect(world.processes.launches).toEqual([]);
@@ -224,7 +222,7 @@ describe('registration', () => {
       Buffer.from('{"type":"kill","epoch":10,"masterId":"m1","attemptId":"../a","graceMs":1}'),
       Buffer.from('{"type":"dance","epoch":10,"masterId":"m1"}'),
     ])
-      world.transport.deliver(`mz.agent.to.${world.agent.agentId}`, bytes);
+      world.deliver(`mz.agent.to.${world.agent.agentId}`, bytes);
     world.run(100);
     expect(world.sent.length).toBe(said);
   });

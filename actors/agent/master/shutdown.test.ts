@@ -7,7 +7,7 @@ const HOUR_MS = 3_600_000;
 
 function running(options: Partial<AgentOptions> = {}) {
   const host = { bootId: 'first' };
-  const uptime = () => ({ ...host, ms: world.clock.nowMs });
+  const uptime = () => ({ ...host, ms: world.clock.monotonicMs() });
   const world: AgentWorld = AgentWorld.registered({ uptime, ...options });
   world.launch('a.1', { timeoutMs: 60_000 });
   const last = () =>

@@ -16,10 +16,8 @@ describe('an update', () => {
   it('is on disk before it is sent', () => {
     const world = deaf();
     const sentAt: number[] = [];
-    const { published } = world.transport;
-    world.transport.published = (subject, payload) => {
+    world.onPublished = (payload) => {
       if (Buffer.from(payload).includes('TASK_FINISHED')) sentAt.push(world.storage.done);
-      published(subject, payload);
     };
     world.launch('a.1');
     const before = world.storage.done;

@@ -5,7 +5,7 @@ import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Epoch, MasterId, SessionId } from '../../../protocol/core/ids.ts';
 import type { CoordClient, FollowResult, Result } from '../../client/contract.ts';
 import { computeTiming } from '../../client/session/timing.ts';
-import type { FakeClock } from './fakes.ts';
+import type { FakeClock } from '../../testing/fake-clock.ts';
 
 interface FakeNode {
   data: string;

@@ -13,8 +13,8 @@ import type {
   ProcessIdentity,
   ProcessUsage,
 } from '../../ports/processes.ts';
+import type { FakeClock } from '../../testing/fake-clock.ts';
 import { FakeExec } from './fake-exec.ts';
-import type { FakeClock } from './fakes.ts';
 
 interface FakeProcess {
   readonly spec: LaunchSpec;
@@ -96,7 +96,7 @@ export class FakeProcesses implements Processes {
       this.clock.soon(() => started({ failure }));
       return;
     }
-    const identity = { pid: 100 + this.launches.length, startedAt: `${this.clock.nowMs}` };
+    const identity = { pid: 100 + this.launches.length, startedAt: `${this.clock.monotonicMs()}` };
     this.all.set(spec.sandbox, { spec, identity, signals: [] });
     this.clock.after(this.launchMs, () => started(identity));
   }

@@ -13,13 +13,13 @@ import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
 import { Host } from '../../core/host.ts';
-import { silentLog } from '../../testing/silent-log.ts';
+import { FakeStorage } from '../../testing/fake-storage.ts';
+import { type VirtualTransport, VirtualWorld } from '../../testing/virtual-world.ts';
 import { AgentActor } from '../agent.ts';
 import type { AgentOptions } from '../model/options.ts';
 import type { AgentPorts } from '../model/ports.ts';
 import { FakeCoordClient, FakeTree } from './fake-coord-client.ts';
 import { FakeProcesses } from './fake-processes.ts';
-import { FakeClock, FakeStorage, FakeTransport } from './fakes.ts';
 
 export const total: Resources = { cpus: 4, mem: 1024, disk: 0, gpus: 0, ports: [[31000, 31009]] };
 
@@ -34,10 +34,16 @@ export interface TaskOverrides {
 }
 
 export class AgentWorld {
-  readonly clock = new FakeClock();
+  private readonly network = new VirtualWorld({ latencyMs: 0 });
+  /** Masters and clients. */
+  private readonly peer = this.network.ports('peer', { noEcho: true }).transport;
+  readonly clock = this.network.clock;
   readonly storage = new FakeStorage(this.clock);
   readonly processes = new FakeProcesses(this.clock);
-  readonly transport = new FakeTransport(this.clock);
+  /** That of the running agent. */
+  transport!: VirtualTransport;
+  /** Called for each message of the agent, before the master handles it. */
+  onPublished: (payload: Uint8Array) => void = () => undefined;
   readonly tree = new FakeTree();
   /** The messages that the agent sent to masters, oldest first. */
   readonly sent: { readonly to: string; readonly message: AgentMessage }[] = [];
@@ -59,11 +65,10 @@ export class AgentWorld {
   private readonly options: Partial<AgentOptions>;
   private host: Host<AgentPorts> | undefined;
   private current: AgentActor | undefined;
-  private seed = 1;
 
   constructor(options: Partial<AgentOptions> = {}) {
     this.options = options;
-    this.transport.published = (subject, payload) => this.receive(subject, payload);
+    this.peer.subscribe('>', ({ subject, payload }) => this.receive(subject, payload));
     this.storage.crashed = () => this.crash();
   }
 
@@ -81,14 +86,10 @@ export class AgentWorld {
   }
 
   start(): void {
+    const common = this.network.ports('agent', { noEcho: true });
+    this.transport = common.transport;
     const ports: AgentPorts = {
-      clock: this.clock,
-      random: {
-        next: () => this.random(),
-        bytes: (count) => Uint8Array.from({ length: count }, () => this.random() * 256),
-      },
-      transport: this.transport,
-      log: silentLog,
+      ...common,
       storage: this.storage,
       hostUsage: {
         listeningPorts: () => this.listening,
@@ -129,8 +130,9 @@ export class AgentWorld {
   crash(): void {
     this.host?.abandon();
     this.host = undefined;
+    this.transport.setConnected(false);
     this.clock.clear();
-    this.transport.clear();
+    this.storage.crashAfter(0);
     this.tree.clients.clear();
     this.processes.agentCrashed();
     this.storage.crashAt = Number.POSITIVE_INFINITY;
@@ -160,6 +162,11 @@ export class AgentWorld {
     this.current?.invariants();
   }
 
+  /** Sends a message to the agent, which handles it in the next `run`. */
+  deliver(subject: string, payload: Uint8Array): void {
+    this.peer.publish(subject, payload);
+  }
+
   sendFromMaster(
     sendFromMaster: MasterMessageBody,
     from: { masterId?: string; epoch?: number } = {},
@@ -169,7 +176,7 @@ export class AgentWorld {
       epoch: from.epoch ?? this.tree.leader?.epoch,
       ...sendFromMaster,
     };
-    this.transport.deliver(`mz.agent.to.${this.agent.agentId}`, pack(whole));
+    this.deliver(`mz.agent.to.${this.agent.agentId}`, pack(whole));
     this.run(0);
   }
 
@@ -209,6 +216,7 @@ export class AgentWorld {
   }
 
   private receive(subject: string, payload: Uint8Array): void {
+    this.onPublished(payload);
     if (!subject.startsWith('mz.master.to.')) {
       this.published.push({ subject, message: decode(payload).value });
       return;
@@ -219,10 +227,7 @@ export class AgentWorld {
     const { leader } = this.tree;
     if (leader === undefined || to !== leader.masterId) return;
     const answer = (sendFromMaster: MasterMessageBody) =>
-      this.transport.deliver(
-        `mz.agent.to.${message.agentId}`,
-        pack({ ...leader, ...sendFromMaster }),
-      );
+      this.deliver(`mz.agent.to.${message.agentId}`, pack({ ...leader, ...sendFromMaster }));
     if (message.type === 'register' && this.answers) {
       answer({
         type: 'registered',
@@ -241,11 +246,6 @@ export class AgentWorld {
         attemptId: message.update.attemptId,
         number: message.update.number,
       });
-  }
-
-  private random(): number {
-    this.seed = (this.seed * 48_271) % 2_147_483_647;
-    return this.seed / 2_147_483_647;
   }
 }
 

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
+import { VirtualWorld } from '../../testing/virtual-world.ts';
 import type { Leader } from '../contract.ts';
 import { SessionClient } from '../session/session-client.ts';
 import { FakeCoord } from '../testing/fake-coord.ts';
-import { VirtualWorld } from '../testing/virtual-world.ts';
 import type { ContenderHandle } from './contender.ts';
 import { createElection, watchLeader } from './election.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import { VirtualWorld } from '../../testing/virtual-world.ts';
 import { SessionClient } from '../session/session-client.ts';
 import { FakeCoord } from '../testing/fake-coord.ts';
-import { VirtualWorld } from '../testing/virtual-world.ts';
 import { createLock, createReadLock, createWriteLock } from './lock.ts';
 import { ExclusionChecker, recipeWorld } from './testing/recipe-world.ts';
 import { parseWaitQueue } from './wait-queue.ts';

@@ -2,9 +2,10 @@ import { describe, expect, test } from 'vitest';
 import type { SessionState } from '../../../machines/quorum/session.ts';
 import { pack } from '../../../protocol/core/codec.ts';
 import { limits } from '../../../protocol/core/limits.ts';
+import type { Fate } from '../../../simulation/network/server.ts';
+import { VirtualWorld } from '../../testing/virtual-world.ts';
 import type { CoordClientOptions, Result } from '../contract.ts';
 import { FakeCoord } from '../testing/fake-coord.ts';
-import { type Fate, VirtualWorld } from '../testing/virtual-world.ts';
 import { SessionClient } from './session-client.ts';
 
 function setUp(options: Partial<CoordClientOptions> = {}, members = 3) {
@@ -404,7 +405,7 @@ describe('the session', () => {
     expect(answers).toEqual(['/refused UNAVAILABLE', '/a ok']);
     expect(coord.sessions.size).toBe(0);
     expect(client.state).toBe('closed');
-    expect(world.subscribers.filter((each) => each.owner.name === 'client')).toEqual([]);
+    expect(world.listSubjects('client')).toEqual([]);
   });
 
   test('closes in bounded time when no coord responds', () => {

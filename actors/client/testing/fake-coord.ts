@@ -8,7 +8,7 @@ import { type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
 import { parentPath } from '../../../protocol/znodes/paths.ts';
 import type { SessionEvent, StatBody } from '../../../protocol/znodes/znode-api.ts';
 import type { Delivery } from '../../ports/actor.ts';
-import type { VirtualTransport, VirtualWorld } from './virtual-world.ts';
+import type { VirtualTransport, VirtualWorld } from '../../testing/virtual-world.ts';
 
 type Body = Record<string, unknown>;
 interface Node {

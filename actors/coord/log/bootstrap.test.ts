@@ -1,18 +1,18 @@
 import { describe, expect, it } from 'vitest';
-import { MemoryStorage } from '../testing/memory-storage.ts';
+import { FakeStorage } from '../../testing/fake-storage.ts';
 import { bootstrap, member, openLog } from '../testing/open-log.ts';
 import { BOOTSTRAP_FILE, encodeBootstrap } from './identity.ts';
 
 const bootstrapFile = { clusterId: 'founded', members: [1, 2, 3].map(member) };
 
-function withBootstrapFile(): MemoryStorage {
-  const storage = new MemoryStorage();
+function withBootstrapFile(): FakeStorage {
+  const storage = new FakeStorage();
   storage.replace(BOOTSTRAP_FILE, encodeBootstrap(bootstrapFile), () => undefined);
   storage.settle();
   return storage;
 }
 
-const names = (storage: MemoryStorage) => storage.list().map(({ name }) => name);
+const names = (storage: FakeStorage) => storage.list().map(({ name }) => name);
 
 describe('a bootstrap file on an empty disk', () => {
   it('makes the member part of the new cluster, and is removed once the identity is saved', () => {
@@ -34,20 +34,20 @@ describe('a bootstrap file on an empty disk', () => {
 
   it('remains until the identity is on disk, so a crash in between bootstraps again', () => {
     const storage = withBootstrapFile();
-    storage.crash();
+    storage.crashAfter();
     expect(names(storage)).toEqual([BOOTSTRAP_FILE]);
     expect(openLog(storage, { bootstrap: false }).identity.disk).toBe('founded-1');
   });
 
   it('is lost when the disk is wiped, so the member joins instead', () => {
     openLog(withBootstrapFile(), { bootstrap: false });
-    const { identity } = openLog(new MemoryStorage(), { bootstrap: false });
+    const { identity } = openLog(new FakeStorage(), { bootstrap: false });
     expect(identity).toMatchObject({ clusterId: '', mayVote: false });
     expect(identity.disk).not.toBe('founded-1');
   });
 
   it('has no effect if the disk holds data', () => {
-    const storage = new MemoryStorage();
+    const storage = new FakeStorage();
     openLog(storage);
     storage.replace(BOOTSTRAP_FILE, encodeBootstrap(bootstrapFile), () => undefined);
     storage.settle();
@@ -56,7 +56,7 @@ describe('a bootstrap file on an empty disk', () => {
   });
 
   it('that is damaged does not prevent valid data from being opened, and is removed', () => {
-    const storage = new MemoryStorage();
+    const storage = new FakeStorage();
     openLog(storage);
     storage.replace(BOOTSTRAP_FILE, Buffer.from('{'), () => undefined);
     storage.settle();
@@ -67,7 +67,7 @@ describe('a bootstrap file on an empty disk', () => {
   it.each(['', '{', 'null', '{"clusterId":"","members":[1]}', '{"clusterId":"c"}'])(
     'that is damaged (%j) is rejected',
     (content) => {
-      const storage = new MemoryStorage();
+      const storage = new FakeStorage();
       storage.replace(BOOTSTRAP_FILE, Buffer.from(content), () => undefined);
       storage.settle();
       expect(() => openLog(storage, { bootstrap: false })).toThrow(

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { FakeStorage } from '../../testing/fake-storage.ts';
 import type { Value } from '../paxos/model/contract.ts';
-import { MemoryStorage } from '../testing/memory-storage.ts';
 import { accept, decided, openLog, promise, slot } from '../testing/open-log.ts';
 import { segmentName } from './segments.ts';
 
@@ -9,7 +9,7 @@ const textOf = (value: Value) =>
 
 /** Writes one segment per batch. */
 function written() {
-  const storage = new MemoryStorage();
+  const storage = new FakeStorage();
   const { log } = openLog(storage, { segmentBytes: 64 });
   const batches = [
     [promise(257), accept(1, 257), accept(2, 257, 'old')],

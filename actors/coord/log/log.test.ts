@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { FakeStorage } from '../../testing/fake-storage.ts';
 import type { LogRecord } from '../paxos/model/contract.ts';
-import { MemoryStorage } from '../testing/memory-storage.ts';
 import {
   accept,
   ballot,
@@ -17,8 +17,8 @@ import { encodeRecords, HEADER_BYTES, recordAt, recordKinds, scanRecords } from 
 import { segmentName } from './segments.ts';
 
 /** Writes each group as one batch with its own sync. */
-function written(batches: readonly (readonly LogRecord[])[], segmentBytes?: number): MemoryStorage {
-  const storage = new MemoryStorage();
+function written(batches: readonly (readonly LogRecord[])[], segmentBytes?: number): FakeStorage {
+  const storage = new FakeStorage();
   const { log } = openLog(storage, { ...(segmentBytes !== undefined && { segmentBytes }) });
   batches.forEach((batch, index) => {
     log.append(batch, index + 1);
@@ -116,7 +116,7 @@ describe('the log', () => {
   });
 
   it('has one batch in flight, and collects later records into the next', () => {
-    const storage = new MemoryStorage();
+    const storage = new FakeStorage();
     const { log, saved } = openLog(storage);
     for (let token = 1; token <= 3; token++) {
       log.append([accept(token, 257)], token);
@@ -131,7 +131,7 @@ describe('the log', () => {
   });
 
   it('defers a commit index record until the next batch or the lazy flush', () => {
-    const storage = new MemoryStorage();
+    const storage = new FakeStorage();
     const { log, saved } = openLog(storage);
     log.append([decided(1)], 1);
     log.flush();
@@ -157,18 +157,18 @@ describe('the log', () => {
   it.each(['DISK_FULL', 'DISK_FAILED'] as const)(
     'stops the member when a sync fails: %s',
     (code) => {
-      const storage = new MemoryStorage();
+      const storage = new FakeStorage();
       const { log, saved } = openLog(storage);
       log.append([accept(1, 257)], 1);
       log.flush();
-      storage.failNext = { code, message: 'it failed' };
+      storage.failNext = code;
       expect(() => storage.settle()).toThrow(expect.objectContaining({ code }));
       expect(saved).toEqual([]);
     },
   );
 
   it('preallocates its segment with zeros, but not beyond the sealing size', () => {
-    const storage = new MemoryStorage();
+    const storage = new FakeStorage();
     const { log } = openLog(storage, { preallocateBytes: 500, segmentBytes: 1200 });
     const sizes = new Set<number>();
     for (let at = 1; at <= 20; at += 1) {
@@ -193,7 +193,7 @@ describe('the log', () => {
 
   it('preallocates more for larger batches, in whole pieces and up to a limit', () => {
     const zerosEndAfter = (valueBytes: number) => {
-      const storage = new MemoryStorage();
+      const storage = new FakeStorage();
       const { log } = openLog(storage, { preallocateBytes: 20_000, segmentBytes: 1_000_000 });
       const value = { kind: 'entry', bytes: new Uint8Array(valueBytes).fill(1) } as const;
       log.append([{ ...accept(1, 257), value } as LogRecord], 1);
@@ -214,18 +214,18 @@ describe('the log', () => {
       [[promise(770)], [accept(1, 770)], [accept(2, 770)], [accept(3, 770)]],
       200,
     );
-    expect([...storage.files.keys()]).toContain(segmentName(2));
+    expect(storage.files.keys()).toContain(segmentName(2));
     const { log } = openLog(storage, { segmentBytes: 200 });
     log.append([accept(4, 770), decided(3)], 1);
     log.flush();
     storage.settle();
     log.compactUpTo(slot(2));
     storage.settle();
-    expect([...storage.files.keys()]).not.toContain(segmentName(1));
+    expect(storage.files.keys()).not.toContain(segmentName(1));
     storage.files.set(segmentName(1), new Uint8Array(3));
     expect(openLog(storage).segments.map(({ number }) => number)).not.toContain(1);
     // A crash between saving the identity and removing the segment left it behind.
-    expect([...storage.files.keys()]).not.toContain(segmentName(1));
+    expect(storage.files.keys()).not.toContain(segmentName(1));
     // Without the snapshot that covered them, the compacted slots count as lost.
     expect(openLog(storage).recovered).toMatchObject({ promised: 770, mayVote: false });
   });
@@ -243,7 +243,7 @@ describe('a torn tail', () => {
       const waiting = openLog(torn).log;
       waiting.append([promise(1025), accept(4, 1025), accept(5, 1025)], 1);
       waiting.flush();
-      torn.crash(bytes);
+      torn.crashAfter(bytes);
       const opened = openLog(torn);
       expect(opened.recovered).toMatchObject({ mayVote: true, disk: 'test-1', decidedUpTo: 2 });
       expect(formatAccepted(opened).slice(0, 3)).toEqual(synced);
@@ -256,7 +256,10 @@ describe('a torn tail', () => {
     log.append([accept(4, 257)], 1);
     log.flush();
     storage.settle();
-    const name = [...storage.files.keys()].filter((file) => file.startsWith('log-')).at(-1)!;
+    const name = storage.files
+      .keys()
+      .filter((file) => file.startsWith('log-'))
+      .at(-1)!;
     // No sync marker follows the last batch: its own marker is corrupt, and its record is intact.
     const scan = scanRecords(storage.read(name), 2);
     const mark = scan.records.find((record) => record.kind === recordKinds.syncMarker)!;
@@ -268,7 +271,7 @@ describe('a torn tail', () => {
 });
 
 describe('corruption of synced data', () => {
-  const acceptOffset = (storage: MemoryStorage, name: string, at: number) =>
+  const acceptOffset = (storage: FakeStorage, name: string, at: number) =>
     scanRecords(storage.read(name), Number(name.slice(4))).records.find(
       (record) => record.kind === recordKinds.entry && record.slot === at,
     )!.offset;
@@ -276,22 +279,22 @@ describe('corruption of synced data', () => {
   it.each([
     [
       'a record in the middle',
-      (s: MemoryStorage) => s.corrupt(segmentName(1), acceptOffset(s, segmentName(1), 2) + 40),
+      (s: FakeStorage) => s.corrupt(segmentName(1), acceptOffset(s, segmentName(1), 2) + 40),
     ],
     [
       'a sync marker, before a later one',
-      (s: MemoryStorage) => {
+      (s: FakeStorage) => {
         const marks = scanRecords(s.read(segmentName(1)), 1).records.filter(
           (record) => record.kind === recordKinds.syncMarker,
         );
         s.corrupt(segmentName(1), marks[1]!.offset + 20);
       },
     ],
-    ['the head of a segment', (s: MemoryStorage) => s.corrupt(segmentName(1), 10)],
-    ['a segment that is gone', (s: MemoryStorage) => s.files.delete(segmentName(1))],
+    ['the head of a segment', (s: FakeStorage) => s.corrupt(segmentName(1), 10)],
+    ['a segment that is gone', (s: FakeStorage) => s.files.delete(segmentName(1))],
     [
       'the end of a sealed segment',
-      (s: MemoryStorage) => {
+      (s: FakeStorage) => {
         const { log } = openLog(s);
         log.append([accept(4, 257)], 1);
         log.flush();
@@ -299,8 +302,8 @@ describe('corruption of synced data', () => {
         s.truncate(segmentName(1), acceptOffset(s, segmentName(1), 3));
       },
     ],
-    ['the identity', (s: MemoryStorage) => s.corrupt(IDENTITY_FILE, 30)],
-    ['the identity, which is gone', (s: MemoryStorage) => s.files.delete(IDENTITY_FILE)],
+    ['the identity', (s: FakeStorage) => s.corrupt(IDENTITY_FILE, 30)],
+    ['the identity, which is gone', (s: FakeStorage) => s.files.delete(IDENTITY_FILE)],
   ])('%s: a new disk, no vote, the promise kept', (_, spoil) => {
     const storage = written([...three, [promise(1025)], [promise(1026)]]);
     spoil(storage);
@@ -332,7 +335,7 @@ describe('corruption of synced data', () => {
   it.each([
     [
       'a record',
-      (s: MemoryStorage) => {
+      (s: FakeStorage) => {
         const chosen = scanRecords(s.read(segmentName(1)), 1).records.find(
           (record) => record.kind === recordKinds.entry && record.ballot === 514,
         )!;
@@ -340,10 +343,10 @@ describe('corruption of synced data', () => {
       },
       undefined,
     ],
-    ['a segment', (s: MemoryStorage) => s.files.delete(segmentName(2)), 150],
+    ['a segment', (s: FakeStorage) => s.files.delete(segmentName(2)), 150],
     [
       'the end of a segment',
-      (s: MemoryStorage) => {
+      (s: FakeStorage) => {
         const chosen = acceptOffset(s, segmentName(2), 1);
         s.truncate(segmentName(2), chosen);
       },
@@ -372,7 +375,7 @@ describe('corruption of synced data', () => {
     ['the last one', () => undefined],
     [
       'one before a segment that a crash has left without its head',
-      (s: MemoryStorage) => s.files.set(segmentName(2), new Uint8Array(5)),
+      (s: FakeStorage) => s.files.set(segmentName(2), new Uint8Array(5)),
     ],
   ])('is found in a segment that was emptied: %s', (_, also) => {
     const storage = written([[promise(257), accept(1, 257)]]);
@@ -410,7 +413,7 @@ describe('any history of batches, crashes and torn writes', () => {
         fc.array(step, { maxLength: 60 }),
         fc.constantFrom(150, 400, 100_000),
         (steps, segmentBytes) => {
-          const storage = new MemoryStorage();
+          const storage = new FakeStorage();
           let opened = openLog(storage, { segmentBytes });
           let nextSlot = 1;
           let token = 0;
@@ -430,7 +433,7 @@ describe('any history of batches, crashes and torn writes', () => {
             else {
               const savedSlot = Math.max(0, ...opened.saved.map((one) => byToken.get(one)!));
               const known = opened.recovered.accepted.length;
-              storage.crash(action);
+              storage.crashAfter(action);
               opened = openLog(storage, { segmentBytes });
               const { recovered } = opened;
               expect(recovered.mayVote).toBe(true);
@@ -455,7 +458,7 @@ describe('any history of batches, crashes and torn writes', () => {
 
 describe('the identity', () => {
   it('of a bootstrap lists every member, and may vote', () => {
-    const { identity } = openLog(new MemoryStorage(), { id: 2 });
+    const { identity } = openLog(new FakeStorage(), { id: 2 });
     expect(identity).toMatchObject({ clusterId: 'test', member: 2, disk: 'test-2', mayVote: true });
     expect(identity.configuration.members.map(({ disk }) => disk)).toEqual([
       'test-1',
@@ -465,27 +468,27 @@ describe('the identity', () => {
   });
 
   it('of an empty disk without a bootstrap is a new disk that does not vote', () => {
-    const storage = new MemoryStorage();
+    const storage = new FakeStorage();
     const first = openLog(storage, { bootstrap: false });
     expect(first.recovered).toMatchObject({ mayVote: false, configuration: { members: [] } });
     const again = openLog(storage, { bootstrap: false });
     expect(again.recovered.disk).toBe(first.recovered.disk);
-    expect(openLog(new MemoryStorage(), { bootstrap: false }).recovered.disk).not.toBe(
+    expect(openLog(new FakeStorage(), { bootstrap: false }).recovered.disk).not.toBe(
       first.recovered.disk,
     );
   });
 
   it('is kept when a bootstrap of the same cluster is given again', () => {
-    const storage = new MemoryStorage();
+    const storage = new FakeStorage();
     openLog(storage, { bootstrap: false });
     expect(openLog(storage).recovered.mayVote).toBe(false);
   });
 
   it.each([
-    ['another member', (s: MemoryStorage) => openLog(s, { id: 2 }), /belong to member 1/],
+    ['another member', (s: FakeStorage) => openLog(s, { id: 2 }), /belong to member 1/],
     [
       'both files corrupted',
-      (s: MemoryStorage) => {
+      (s: FakeStorage) => {
         s.corrupt(IDENTITY_FILE, 3);
         s.corrupt(IDENTITY_COPY_FILE, 3);
         openLog(s);
@@ -494,17 +497,15 @@ describe('the identity', () => {
     ],
     [
       'another cluster',
-      (s: MemoryStorage) => {
+      (s: FakeStorage) => {
         const text = Buffer.from(s.read(IDENTITY_FILE)).toString();
         expect(decodeIdentity(Buffer.from(text)).clusterId).toBe('test');
-        const other = new MemoryStorage();
-        for (const [name, content] of s.files) other.files.set(name, content);
-        openOther(other);
+        openOther(s.copy());
       },
       /belong to the cluster test, not to other/,
     ],
   ])('%s: WRONG_DATA_DIRECTORY, with the remedy', (_, open, message) => {
-    const storage = new MemoryStorage();
+    const storage = new FakeStorage();
     openLog(storage);
     expect(() => open(storage)).toThrow(
       expect.objectContaining({
@@ -515,12 +516,12 @@ describe('the identity', () => {
   });
 
   it('cannot be created for a member that is not in the bootstrap: BAD_ARGUMENT', () => {
-    expect(() => openLog(new MemoryStorage(), { id: 9 })).toThrow(
+    expect(() => openLog(new FakeStorage(), { id: 9 })).toThrow(
       expect.objectContaining({ code: 'BAD_ARGUMENT' }),
     );
   });
 });
 
-function openOther(storage: MemoryStorage): void {
+function openOther(storage: FakeStorage): void {
   openLog(storage, { clusterId: 'other' });
 }

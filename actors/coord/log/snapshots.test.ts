@@ -2,11 +2,11 @@ import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { pack } from '../../../protocol/core/codec.ts';
 import { formatVersions } from '../../../protocol/core/formats.ts';
-import type { Clock } from '../../ports/actor.ts';
+import { FakeClock } from '../../testing/fake-clock.ts';
+import { FakeStorage } from '../../testing/fake-storage.ts';
 import { silentLog } from '../../testing/silent-log.ts';
 import type { SnapshotRead } from '../peers/peer-messages.ts';
 import { PIECE_BYTES, readPieces, SnapshotFetch } from '../replication/snapshot-transfer.ts';
-import { MemoryStorage } from '../testing/memory-storage.ts';
 import { ballot, member, slot } from '../testing/open-log.ts';
 import type { SnapshotReader } from '../znodes/model/contract.ts';
 import { znodeStates } from '../znodes/state-machine.ts';
@@ -21,38 +21,13 @@ import {
   snapshotName,
 } from './snapshots.ts';
 
-/** A clock that the test advances. */
-class ManualClock implements Clock {
-  private nowMs = 0;
-  private timers: { atMs: number; run: () => void }[] = [];
-  monotonicMs = () => this.nowMs;
-  wallMs = () => this.nowMs;
-
-  after(delayMs: number, run: () => void) {
-    const timer = { atMs: this.nowMs + delayMs, run };
-    this.timers.push(timer);
-    return {
-      cancel: () => {
-        this.timers = this.timers.filter((other) => other !== timer);
-      },
-    };
-  }
-
-  pass(ms: number): void {
-    this.nowMs += ms;
-    const due = this.timers.filter(({ atMs }) => atMs <= this.nowMs);
-    this.timers = this.timers.filter(({ atMs }) => atMs > this.nowMs);
-    for (const { run } of due) run();
-  }
-}
-
 function createReader(at: number, chunks: readonly Uint8Array[]): SnapshotReader {
   const left = [...chunks];
   return { slot: slot(at), next: () => left.shift(), cancel: () => left.splice(0) };
 }
 
-function write(storage: MemoryStorage, at: number, chunks: readonly Uint8Array[]): void {
-  const clock = new ManualClock();
+function write(storage: FakeStorage, at: number, chunks: readonly Uint8Array[]): void {
+  const clock = new FakeClock();
   let done = false;
   const writer = new SnapshotWriter({
     storage,
@@ -68,7 +43,7 @@ function write(storage: MemoryStorage, at: number, chunks: readonly Uint8Array[]
   writer.start();
   for (let turns = 0; !done && turns < 1000; turns++) {
     storage.settle();
-    clock.pass(1);
+    clock.advance(1);
   }
   expect(done).toBe(true);
 }
@@ -80,7 +55,7 @@ function* restoreNothing<End>(steps: Generator<Uint8Array, End>): Generator<void
   return step.value;
 }
 
-function readWhole(storage: MemoryStorage, name: string, at: number) {
+function readWhole(storage: FakeStorage, name: string, at: number) {
   const reading = snapshotChunks(storage, name, slot(at));
   const chunks: Uint8Array[] = [];
   for (;;) {
@@ -96,7 +71,7 @@ const createChunks = (count: number, bytes: number) =>
 describe('a snapshot file', () => {
   it('returns its chunks in order, whatever their number', () => {
     for (const count of [0, 1, 2, 7]) {
-      const storage = new MemoryStorage();
+      const storage = new FakeStorage();
       const chunks = createChunks(count, 200_000);
       write(storage, 5, chunks);
       const name = snapshotName(slot(5));
@@ -109,7 +84,7 @@ describe('a snapshot file', () => {
   it('is refused if the digest in its end record does not match, or its format is newer', () => {
     const chunk = new Uint8Array(100).fill(7);
     const reading = (digest: string, format: number = formatVersions.coordFiles) => {
-      const storage = new MemoryStorage();
+      const storage = new FakeStorage();
       const records = [
         { kind: recordKinds.snapshotHead, payload: pack([format, 'test']) },
         { kind: recordKinds.snapshotChunk, payload: chunk },
@@ -126,27 +101,27 @@ describe('a snapshot file', () => {
   });
 
   it('gets its name only when complete, and leaves nothing behind when interrupted', () => {
-    const storage = new MemoryStorage();
-    const clock = new ManualClock();
+    const storage = new FakeStorage();
+    const clock = new FakeClock();
     const options = { storage, clock, promised: ballot(1), clusterId: 'test', pauseMs: () => 1 };
     const reader = createReader(5, createChunks(3, 10));
     new SnapshotWriter({ ...options, reader, done: () => undefined }).start();
     storage.settle();
-    clock.pass(1);
+    clock.advance(1);
     storage.settle();
-    expect(storage.files.size).toBe(0);
+    expect(storage.list().length).toBe(0);
     // An interrupted transfer does leave a file behind.
     storage.files.set('snapshot.fetched', new Uint8Array(1));
     removePartialSnapshot(storage);
     storage.settle();
-    expect(storage.files.size).toBe(0);
+    expect(storage.list().length).toBe(0);
   });
 
   it.each([0, 1, 2, 3, 4])(
     'is neither published nor continued when cancelled before write %i is on disk',
     (writes) => {
-      const storage = new MemoryStorage();
-      const clock = new ManualClock();
+      const storage = new FakeStorage();
+      const clock = new FakeClock();
       const done: number[] = [];
       const writer = new SnapshotWriter({
         storage,
@@ -161,13 +136,13 @@ describe('a snapshot file', () => {
       // Head, two chunks, end record, and the rename.
       for (let count = 0; count < writes; count++) {
         storage.settleOne();
-        clock.pass(1);
+        clock.advance(1);
       }
       expect(storage.waitingCount).toBeGreaterThan(0);
       writer.cancel();
       for (let turns = 0; turns < 10; turns++) {
         storage.settle();
-        clock.pass(1);
+        clock.advance(1);
       }
       expect(done).toEqual([]);
       expect(storage.openDrafts).toBe(0);
@@ -181,12 +156,12 @@ describe('a snapshot file', () => {
   );
 
   it('is invalid with any byte changed, or when truncated', () => {
-    const storage = new MemoryStorage();
+    const storage = new FakeStorage();
     write(storage, 5, createChunks(2, 40));
     const name = snapshotName(slot(5));
     const whole = storage.read(name);
     const check = (content: Uint8Array) => {
-      const other = new MemoryStorage();
+      const other = new FakeStorage();
       other.files.set(name, content);
       expect(() => readWhole(other, name, 5)).toThrow(
         expect.objectContaining({ code: 'LOG_DAMAGED' }),
@@ -201,14 +176,14 @@ describe('a snapshot file', () => {
   });
 
   it('of another slot is rejected', () => {
-    const storage = new MemoryStorage();
+    const storage = new FakeStorage();
     write(storage, 5, []);
     storage.files.set(snapshotName(slot(6)), storage.read(snapshotName(slot(5))));
     expect(() => readWhole(storage, snapshotName(slot(6)), 6)).toThrow(/damaged/);
   });
 
   it('is kept with the previous one, and the log is needed from that one on', () => {
-    const storage = new MemoryStorage();
+    const storage = new FakeStorage();
     write(storage, 5, []);
     expect(pruneSnapshots(storage)).toBe(0);
     write(storage, 9, []);
@@ -223,11 +198,11 @@ describe('a snapshot file', () => {
 describe('a transfer', () => {
   /** Runs a transfer from a sender to a receiver; `lose` selects the pieces to drop. */
   function transfer(
-    source: MemoryStorage,
+    source: FakeStorage,
     options: { lose?: (count: number) => boolean; messageBytesMax?: number } = {},
   ) {
-    const storage = new MemoryStorage();
-    const clock = new ManualClock();
+    const storage = new FakeStorage();
+    const clock = new FakeClock();
     const asked: SnapshotRead[] = [];
     let done: { slot: number | undefined } | undefined;
     const fetch = new SnapshotFetch({
@@ -266,14 +241,14 @@ describe('a transfer', () => {
     const run = (turns = 200) => {
       for (let count = 0; done === undefined && count < turns; count++) {
         turn();
-        if (answered === asked.length) clock.pass(20);
+        if (answered === asked.length) clock.advance(20);
       }
     };
     return { storage, asked, run, outcome: () => done, largest: () => largest };
   }
 
   const large = () => {
-    const source = new MemoryStorage();
+    const source = new FakeStorage();
     write(source, 7, createChunks(30, 100_000));
     return source;
   };
@@ -316,11 +291,11 @@ describe('a transfer', () => {
   });
 
   it.each([
-    ['there is none', () => new MemoryStorage()],
+    ['there is none', () => new FakeStorage()],
     [
       'it is not newer than what is known',
       () => {
-        const source = new MemoryStorage();
+        const source = new FakeStorage();
         write(source, 3, []);
         return source;
       },

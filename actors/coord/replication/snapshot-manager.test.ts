@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../ports/actor.ts';
+import { FakeStorage } from '../../testing/fake-storage.ts';
 import { silentLog } from '../../testing/silent-log.ts';
 import { defaultLimits } from '../config/limits.ts';
 import { defaultTiming } from '../config/timing.ts';
 import { listSnapshots, SnapshotWriter } from '../log/snapshots.ts';
 import type { Paxos } from '../paxos/model/contract.ts';
 import type { SnapshotPiece, SnapshotRead } from '../peers/peer-messages.ts';
-import { MemoryStorage } from '../testing/memory-storage.ts';
 import { ballot, bootstrap, member, openLog, slot } from '../testing/open-log.ts';
 import type { SnapshotReader, ZnodeState } from '../znodes/model/contract.ts';
 import { znodeStates } from '../znodes/state-machine.ts';
@@ -37,8 +37,8 @@ class ManualClock implements Clock {
   }
 }
 
-function written(reader: SnapshotReader): MemoryStorage {
-  const storage = new MemoryStorage();
+function written(reader: SnapshotReader): FakeStorage {
+  const storage = new FakeStorage();
   const clock = new ManualClock();
   let done = false;
   const options = {
@@ -64,7 +64,7 @@ function written(reader: SnapshotReader): MemoryStorage {
 }
 
 /** A snapshot file whose records and digest are valid, but whose chunks are not a state. */
-function writeInvalidSnapshot(at: number): MemoryStorage {
+function writeInvalidSnapshot(at: number): FakeStorage {
   const chunks = [new Uint8Array(100).fill(7)];
   return written({ slot: slot(at), next: () => chunks.shift(), cancel: () => undefined });
 }
@@ -76,7 +76,7 @@ function stateAt(at: number): ZnodeState {
   return state;
 }
 
-function sound(at: number): MemoryStorage {
+function sound(at: number): FakeStorage {
   const reader = stateAt(at).snapshot(50);
   return written({
     slot: slot(at),
@@ -87,7 +87,7 @@ function sound(at: number): MemoryStorage {
 
 describe('a snapshot of another member', () => {
   function createManager(snapshotBytes = 0) {
-    const storage = new MemoryStorage();
+    const storage = new FakeStorage();
     const { log } = openLog(storage);
     const clock = new ManualClock();
     let decidedUpTo = slot(2);
@@ -115,7 +115,7 @@ describe('a snapshot of another member', () => {
       install: (state) => installed.push(state),
     });
     /** Runs a transfer until the file has arrived but is not yet restored. */
-    const fetch = (source: MemoryStorage) => {
+    const fetch = (source: FakeStorage) => {
       manager.startFetch(member(2), slot(2));
       for (let read = requests.shift(); read !== undefined; read = requests.shift()) {
         const pieces: Iterable<SnapshotPiece> = readPieces(source, member(2), read, 1e6);
@@ -127,7 +127,7 @@ describe('a snapshot of another member', () => {
       clock.pass();
       storage.settle();
     };
-    const bring = (source: MemoryStorage) => {
+    const bring = (source: FakeStorage) => {
       fetch(source);
       for (let steps = 0; manager.isFetching && steps < 100; steps++) step();
       expect(manager.isFetching).toBe(false);

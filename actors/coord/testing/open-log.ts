@@ -1,12 +1,12 @@
 /** Test helpers that open a member's log on in-memory storage and build log records. */
 import type { Ballot, MemberId, Slot } from '../../../protocol/core/ids.ts';
 import type { Random } from '../../ports/actor.ts';
+import type { FakeStorage } from '../../testing/fake-storage.ts';
 import { silentLog } from '../../testing/silent-log.ts';
 import { CoordLog } from '../log/log.ts';
 import { type OpenedData, openData } from '../log/open.ts';
 import type { LogRecord } from '../paxos/model/contract.ts';
 import { znodeStates } from '../znodes/state-machine.ts';
-import type { MemoryStorage } from './memory-storage.ts';
 
 export const slot = (number: number) => number as Slot;
 export const ballot = (number: number) => number as Ballot;
@@ -30,7 +30,7 @@ export interface OpenedLog extends OpenedData {
 }
 
 export function openLog(
-  storage: MemoryStorage,
+  storage: FakeStorage,
   options: {
     readonly bootstrap?: boolean;
     readonly clusterId?: string;

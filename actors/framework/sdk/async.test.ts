@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Offer, TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
-import { VirtualWorld } from '../../client/testing/virtual-world.ts';
+import { VirtualWorld } from '../../testing/virtual-world.ts';
 import { FakeMaster } from '../testing/fake-master.ts';
 import { byAgent } from './agent-offers.ts';
 import { Framework } from './async.ts';
@@ -70,7 +70,7 @@ describe('subscribing', () => {
   test('rejects if there is no leader before the deadline, and cleans up', async () => {
     master.kill();
     await expect(subscribe()).rejects.toMatchObject({ code: 'UNAVAILABLE' });
-    expect(world.subscribers.filter(({ owner }) => owner.name === 'f1')).toEqual([]);
+    expect(world.listSubjects('f1')).toEqual([]);
   });
 });
 

@@ -2,8 +2,8 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { decode, encode } from '../../../protocol/core/codec.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { FrameworkEvent } from '../../../protocol/frameworks/framework-events.ts';
-import { VirtualWorld } from '../../client/testing/virtual-world.ts';
 import type { CallResult } from '../../shared/scheduler/scheduler-link.ts';
+import { VirtualWorld } from '../../testing/virtual-world.ts';
 import { FakeMaster } from '../testing/fake-master.ts';
 import { TestFramework } from '../testing/test-framework.ts';
 import { NatsLink } from './nats-link.ts';
@@ -149,7 +149,7 @@ describe('when another instance subscribes before the reply', () => {
     world.run(10_000);
     expect(framework.link.state()).toBe('dismissed');
     expect(framework.errors).toEqual([new MesozooError('FAILED_OVER').message]);
-    expect(world.subscribers.filter(({ owner }) => owner.name === 'f1')).toEqual([]);
+    expect(world.listSubjects('f1')).toEqual([]);
   });
 });
 
@@ -208,7 +208,7 @@ describe('events', () => {
     master.lead();
     const framework = subscribed('f1');
     const strange = world.ports('strange').transport;
-    for (const { pattern } of world.subscribers.filter(({ owner }) => owner.name === 'f1'))
+    for (const pattern of world.listSubjects('f1'))
       strange.publish(pattern.replace('*', '1'), encode({ no: 'event' }, 'json'));
     world.runUntil(() => framework.masters.length === 2);
   });
@@ -426,6 +426,6 @@ describe('the end', () => {
     framework.link.close();
     world.run(20_000);
     expect(framework.received).toEqual(['subscribed', 'offers']);
-    expect(world.subscribers.filter(({ owner }) => owner.name === 'f1')).toEqual([]);
+    expect(world.listSubjects('f1')).toEqual([]);
   });
 });

@@ -16,8 +16,8 @@ import { createSubjects } from '../../../protocol/nats/subjects.ts';
 import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
 import { subtractResources } from '../../../protocol/resources/resources.ts';
 import { isFinal } from '../../../protocol/tasks/task-states.ts';
-import type { VirtualWorld } from '../../client/testing/virtual-world.ts';
 import type { Delivery } from '../../ports/actor.ts';
+import type { VirtualWorld } from '../../testing/virtual-world.ts';
 import { FakeCluster, type FakeTask } from './fake-cluster.ts';
 import type { Leader, OpenOffer, Stream } from './fake-leader.ts';
 

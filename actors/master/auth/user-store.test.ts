@@ -9,8 +9,8 @@ import {
 import type { AuditEntry, Grant, Permission } from '../../../protocol/auth/user-api.ts';
 import { encode } from '../../../protocol/core/codec.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import { VirtualWorld } from '../../client/testing/virtual-world.ts';
 import { hasGrant } from '../../shared/auth/caller.ts';
+import { VirtualWorld } from '../../testing/virtual-world.ts';
 import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';
 import { AuditLog } from './audit-log.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { AgentId } from '../../../protocol/core/ids.ts';
-import { VirtualWorld } from '../../client/testing/virtual-world.ts';
 import type { InspectedGroup, Inspection } from '../../ports/inspection.ts';
+import { VirtualWorld } from '../../testing/virtual-world.ts';
 import { Ledger } from '../scheduling/ledger/ledger.ts';
 import { Roles } from '../scheduling/roles/roles.ts';
 import { AgentRegistry } from './agent-registry.ts';

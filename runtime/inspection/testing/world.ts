@@ -1,90 +1,12 @@
-/** Test fixtures: an in-memory NATS, a manual clock, and a sample chart to inspect. */
+/** Test fixtures: a sample chart, and a process in which it is inspected. */
 import { setup } from 'xstate';
 import { Lifecycle } from '../../../actors/core/lifecycle.ts';
-import type { Clock, Delivery, Transport } from '../../../actors/ports/actor.ts';
+import type { Transport } from '../../../actors/ports/actor.ts';
 import { silentLog } from '../../../actors/testing/silent-log.ts';
-import { createSubscription } from '../../../actors/testing/subscription.ts';
+import { type VirtualTransport, VirtualWorld } from '../../../actors/testing/virtual-world.ts';
 import type { InspectionEvent } from '../../../protocol/cluster/inspection-api.ts';
 import { decode, encode } from '../../../protocol/core/codec.ts';
 import { ProcessInspection } from '../process-inspection.ts';
-
-export class ManualClock implements Clock {
-  nowMs = 1_000_000;
-  private timers: { readonly atMs: number; readonly run: () => void }[] = [];
-
-  monotonicMs = (): number => this.nowMs;
-  wallMs = (): number => this.nowMs;
-
-  after(delayMs: number, run: () => void) {
-    const timer = { atMs: this.nowMs + delayMs, run };
-    this.timers.push(timer);
-    return {
-      cancel: () => {
-        this.timers = this.timers.filter((each) => each !== timer);
-      },
-    };
-  }
-
-  /** Runs due timers in order, including those that are set meanwhile. */
-  advance(ms: number): void {
-    const untilMs = this.nowMs + ms;
-    for (;;) {
-      const due = this.timers
-        .filter((timer) => timer.atMs <= untilMs)
-        .sort((one, other) => one.atMs - other.atMs)[0];
-      if (due === undefined) break;
-      this.timers = this.timers.filter((timer) => timer !== due);
-      this.nowMs = Math.max(this.nowMs, due.atMs);
-      due.run();
-    }
-    this.nowMs = untilMs;
-  }
-}
-
-/** Delivers each message synchronously to all matching subscriptions. */
-export class Bus {
-  private readonly subscriptions = new Set<{
-    matcher: RegExp;
-    handle: (delivery: Delivery) => unknown;
-  }>();
-  private readonly connectionHandlers: ((connected: boolean) => void)[] = [];
-  private transportCount = 0;
-  connected = true;
-
-  /** While `isPaused` returns true, the transport neither sends nor receives. */
-  transport(isPaused = () => false): Transport {
-    this.transportCount += 1;
-    return {
-      inbox: `_INBOX.t${this.transportCount}`,
-      maxPayloadBytes: 1024 * 1024,
-      publish: (subject, payload, options) => {
-        if (!this.connected || isPaused()) return;
-        const { reply } = options ?? {};
-        for (const { matcher, handle } of [...this.subscriptions])
-          if (matcher.test(subject))
-            handle({ subject, payload, ...(reply !== undefined && { reply }) });
-      },
-      subscribe: (subject, handle) => {
-        const pattern = subject.replaceAll('.', '\\.').replaceAll('*', '[^.]+').replace(/>$/, '.+');
-        const matcher = new RegExp(`^${pattern}$`);
-        const subscription = {
-          matcher,
-          handle: (delivery: Delivery) => isPaused() || handle(delivery),
-        };
-        this.subscriptions.add(subscription);
-        return createSubscription(() => this.subscriptions.delete(subscription));
-      },
-      serve: () => createSubscription(() => undefined),
-      isConnected: () => this.connected,
-      onConnection: (handler) => this.connectionHandlers.push(handler),
-    };
-  }
-
-  connect(connected: boolean): void {
-    this.connected = connected;
-    for (const handler of this.connectionHandlers) handler(connected);
-  }
-}
 
 export const doorMachine = setup({
   types: {
@@ -115,19 +37,23 @@ export const doorMachine = setup({
 
 /** One inspected process, and a client that sends lease requests manually. */
 export class World {
-  readonly clock = new ManualClock();
-  readonly bus = new Bus();
+  private readonly network = new VirtualWorld();
+  private readonly transports: VirtualTransport[] = [];
+  readonly clock = this.network.clock;
   readonly received: InspectionEvent[] = [];
   readonly subjects: string[] = [];
   readonly replies: Record<string, unknown>[] = [];
   readonly errors: unknown[] = [];
+  /** While set, the inspected processes neither send nor receive. */
   paused = false;
   readonly inspection: ProcessInspection;
   private readonly client: Transport;
 
   constructor() {
+    this.network.intercept = ({ from, to }) =>
+      this.paused && (from === 'process' || to === 'process') ? 'lose' : 'deliver';
     this.inspection = this.process('master-1');
-    this.client = this.bus.transport();
+    this.client = this.connect();
     this.client.subscribe('mz.inspect.*.>', ({ subject, payload }) => {
       this.subjects.push(subject);
       this.received.push(decode(payload).value as unknown as InspectionEvent);
@@ -137,9 +63,22 @@ export class World {
     );
   }
 
+  /** Returns a transport that receives each message as soon as it is published. */
+  connect(name = `client-${this.transports.length}`): VirtualTransport {
+    const { transport } = this.network.ports(name);
+    transport.isSynchronous = true;
+    this.transports.push(transport);
+    return transport;
+  }
+
+  /** Takes NATS away from all transports, or brings it back. */
+  setConnected(connected: boolean): void {
+    for (const transport of this.transports) transport.setConnected(connected);
+  }
+
   process(name: string): ProcessInspection {
     return new ProcessInspection({
-      transport: this.bus.transport(() => this.paused),
+      transport: this.connect('process'),
       clock: this.clock,
       log: {
         ...silentLog,

@@ -6,10 +6,10 @@ import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { encode } from '../../../../protocol/core/codec.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { TaskInfo } from '../../../../protocol/tasks/spec/task-info.ts';
-import { type FakeClock, FakeStorage } from '../../../agent/testing/fakes.ts';
 import type { Operation } from '../../../framework/sdk/scheduler.ts';
 import { deriveHostSecret, Seal } from '../../../shared/auth/seal.ts';
 import { EndToEndCluster } from '../../../testing/end-to-end-cluster.ts';
+import { FakeStorage } from '../../../testing/fake-storage.ts';
 import type { FakeAgent } from '../../testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from '../../testing/small-cluster.ts';
 
@@ -27,7 +27,7 @@ let ordered: NonNullable<TaskInfo['command']>[];
 
 /** The letter in a master's name selects its disk. */
 function master(name: string, options: Parameters<SmallCluster['master']>[1] = {}): RunningMaster {
-  disks[name[0]!] ??= new FakeStorage(cluster.world.clock as unknown as FakeClock);
+  disks[name[0]!] ??= new FakeStorage(cluster.world.clock);
   const started = cluster.master(name, { storage: disks[name[0]!]!, ...options });
   cluster.run(500);
   return started;
@@ -43,7 +43,7 @@ function replaceLeader(next: () => RunningMaster): void {
 }
 
 const given = () => ordered.map(({ secrets }) => secrets && agentsSeal.unseal(secrets)?.variables);
-const files = (disk: string) => disks[disk]!.files.size;
+const files = (disk: string) => disks[disk]!.list().length;
 
 beforeEach(() => {
   [cluster, disks, ordered] = [new SmallCluster(), {}, []];
@@ -115,7 +115,7 @@ test('an unresponsive master delays a submission only briefly, and gets the secr
 });
 
 test('a full disk rejects the task', () => {
-  disks.a!.replace = (_name, _content, saved: (failure: object) => void) =>
+  disks.a!.replace = (_name, _content, saved) =>
     void cluster.world.clock.after(1, () => saved({ code: 'DISK_FULL', message: 'no space' }));
   for (const _ of [1, 2])
     expect(cluster.refusal('task.submit', { name: 'n', command: 'x', secrets }).code).toBe(
@@ -134,10 +134,9 @@ test('equal values are stored once per owner, as long as a task or schedule refe
   cluster.ask('as.ada.task.submit', { ...task, held: true });
   cluster.ask('cron.add', { schedule: '@yearly', task: { ...task, secrets: { A: 'a' } } });
   expect(files('a')).toBe(3);
-  const wallMs = cluster.world.clock.wallMs;
   cluster.run(10_000);
   replaceLeader(() => {
-    cluster.world.clock.wallMs = () => wallMs() + 4 * HOUR_MS;
+    cluster.world.clock.wallOffsetMs += 4 * HOUR_MS;
     return master('a3', { historyLimits: { timeMs: HOUR_MS } });
   });
   cluster.run(60_000);
