@@ -8,6 +8,8 @@ import { toSystemDigest } from '../../protocol/auth/keyring.ts';
 import { createSubjects } from '../../protocol/nats/subjects.ts';
 import { DAY_MS } from '../../protocol/tasks/history-api.ts';
 import { CgroupManager } from '../../runtime/agent/cgroups/cgroup-manager.ts';
+import { writeMissingLimits } from '../../runtime/agent/cgroups/missing-limits.ts';
+import { placeTasks } from '../../runtime/agent/cgroups/task-scope.ts';
 import { ContainerProcesses } from '../../runtime/agent/containers/container-processes.ts';
 import { detectHostResources } from '../../runtime/agent/host/host-resources.ts';
 import { createHostUsage } from '../../runtime/agent/host/host-usage.ts';
@@ -46,7 +48,12 @@ import { makeTraversable } from '../../runtime/storage/traversable.ts';
 import { Seal } from '../shared/auth/seal.ts';
 import { AgentActor } from './agent.ts';
 import { relayThroughLeader } from './master/presence/joined-host-presence.ts';
-import { formatCapabilities, requireIsolation, toAttributes } from './model/capabilities.ts';
+import {
+  formatCapabilities,
+  formatMissingLimits,
+  requireIsolation,
+  toAttributes,
+} from './model/capabilities.ts';
 import { requireDeviceNodes } from './model/gpus.ts';
 import type { AgentPorts } from './model/ports.ts';
 
@@ -70,7 +77,11 @@ void runProcess({
     const sandboxes = resolve(config.data, 'sandboxes');
     await freeDiskForStartup(config.data, sandboxes, log);
     const storage = openFileStorage(join(config.data, 'state'));
-    const cgroups = new CgroupManager(config);
+    // A cleanup starts no task, and finds the cgroups of earlier runs in any mode.
+    const isolation = config.recover === 'cleanup' ? 'none' : config.isolation;
+    const isPlaced = isolation === 'none' || config.cgroupRoot !== undefined;
+    const placement = isPlaced ? undefined : await placeTasks(config, log);
+    const cgroups = new CgroupManager({ ...config, isolation, placement });
     const processes = new ContainerProcesses(sandboxes, log, cgroups, config);
     const containerCapabilities = await processes.probeContainerCapabilities();
     const nvidia = new Nvidia(config);
@@ -82,6 +93,7 @@ void runProcess({
     ];
     log.info('isolation', { capabilities: formatCapabilities(capabilities) });
     const stop = new ShutdownTrigger(config);
+    if (!stop.onlyCleansUp) writeMissingLimits(config.data, formatMissingLimits(capabilities));
     if (config.isolation === 'required' && !stop.onlyCleansUp) requireIsolation(capabilities);
     const proxyDirectory = config.proxyDirectory ?? join(config.data, 'proxy');
     // The proxy starts first, because it can serve its stored catalog without NATS.
@@ -134,7 +146,13 @@ void runProcess({
       },
       create(ports: AgentPorts) {
         const overrides = { ...config, gpus: gpus?.own.length };
-        const total = detectHostResources(config.data, overrides, config.agentsPerHost);
+        const total = detectHostResources(
+          config.data,
+          overrides,
+          config.agentsPerHost,
+          cgroups.allowance,
+        );
+        cgroups.limitAllTasks(total.mem, config.agentsPerHost);
         const { outputDays, outputMib = Math.max(1024, total.disk / 4) } = config;
         actor = new AgentActor(ports, {
           cluster: config.cluster,

@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { type Command, Option } from 'commander';
 import { version } from '../../runtime/process/version.ts';
 import { startAtBoot, stopAtBoot, writeReadyFile } from '../../supervisor/boot/at-boot.ts';
+import { enterServerScope } from '../../supervisor/boot/server-scope.ts';
 import { stopCluster } from '../../supervisor/children/stop-cluster.ts';
 import { resolveDataDirectory, type UpOptions } from '../../supervisor/config/options.ts';
 import { resumeReplacement } from '../../supervisor/config/replacement.ts';
@@ -140,6 +141,7 @@ export async function runUp(
   terminal.line(
     `${terminal.bold(`mesozoo ${version}`)} ${terminal.dim(`(data directory: ${data.path})`)}`,
   );
+  await enterServerScope(data, options);
   const supervisor = new Supervisor({
     options,
     data,

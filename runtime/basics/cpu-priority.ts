@@ -13,6 +13,8 @@ import { MesozooError } from '../../protocol/core/errors.ts';
 /** Ten nice levels are a factor of about nine in cpu weight. */
 const DEFAULT_LEVELS = 10;
 const NICE_MAX = 19;
+/** The kernel's ratio between the cpu weights of two adjacent nice values. */
+const WEIGHT_PER_NICE_LEVEL = 1.25;
 
 /** Returns the nice levels between the control plane and tasks. Throws BAD_ARGUMENT. */
 export function readPriorityLevels(text = process.env.MESOZOO_CPU_PRIORITY): number {
@@ -22,6 +24,11 @@ export function readPriorityLevels(text = process.env.MESOZOO_CPU_PRIORITY): num
     'BAD_ARGUMENT',
     `MESOZOO_CPU_PRIORITY: expected a whole number from 0 to ${NICE_MAX} (given: ${text})`,
   );
+}
+
+/** Returns the same distance as a ratio of cpu weights, because nice values do not count between cgroups. */
+export function computeWeightRatio(): number {
+  return WEIGHT_PER_NICE_LEVEL ** readPriorityLevels();
 }
 
 /**

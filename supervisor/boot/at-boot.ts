@@ -8,6 +8,8 @@ import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { MesozooError } from '../../protocol/core/errors.ts';
+import { CGROUP_MOUNT } from '../../runtime/agent/cgroups/systemd.ts';
+import { disableControllers } from '../../runtime/agent/cgroups/task-scope.ts';
 import { getCurrentAccount } from '../../runtime/auth/current-account.ts';
 import { makeTraversable } from '../../runtime/storage/traversable.ts';
 import { stopSupervisor } from '../children/stop-cluster.ts';
@@ -56,6 +58,8 @@ export async function startAtBoot(
   systemd.systemctl('daemon-reload');
   systemd.systemctl('stop', unit);
   await stopSupervisor(data, KEEP_TASKS_SIGNAL, reporter);
+  const cgroup = systemd.systemctl('show', '--property=ControlGroup', '--value', unit);
+  if (cgroup !== '') disableControllers({ directory: join(CGROUP_MOUNT, cgroup) });
   systemd.systemctl('start', unit);
   await waitUntilReady(systemd, unit, data);
   reporter.success('running', data.readProcesses().natsUrl);
@@ -152,8 +156,14 @@ function writeUnit(systemd: Systemd, data: DataDirectory, rawOptions: RawOptions
     );
   const environmentFile = data.resolve(ENVIRONMENT_FILE);
   const command = [program, ...buildUpArguments(data, rawOptions)] as const;
-  const text = renderUnit({ scope: systemd.scope, data: data.path, environmentFile, command });
   const unit = systemd.findUnit(data.path) ?? findFreeUnitName(systemd.directory);
+  const text = renderUnit({
+    name: unit,
+    scope: systemd.scope,
+    data: data.path,
+    environmentFile,
+    command,
+  });
   if (rawOptions.coords === undefined) makeTraversable(data.path);
   else data.openCluster(Number(rawOptions.coords));
   writeFileSync(environmentFile, renderEnvironment(process.env), { mode: 0o600 });

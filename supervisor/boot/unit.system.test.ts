@@ -9,6 +9,7 @@ import { renderEnvironment, renderUnit } from './unit.ts';
 
 const odd = '/srv/50% of "$HOME"';
 const spec = {
+  name: 'mesozoo-2.service',
   data: odd,
   environmentFile: `${odd}/env`,
   command: ['/bin/true', '--data', odd],
@@ -32,6 +33,7 @@ test.each(['system', 'user'] as const)('systemd-analyze accepts a %s unit', (sco
       'KillMode=process',
       'KillSignal=SIGQUIT',
       'Delegate=yes',
+      'Slice=mesozoo_2.slice',
     ]),
   );
 });

@@ -1,10 +1,13 @@
 /** Renders the systemd unit for one data directory, and the unit's environment file. */
 import { isAbsolute } from 'node:path';
 import { MesozooError } from '../../protocol/core/errors.ts';
+import { SERVER_CPU_WEIGHT } from '../../runtime/agent/cgroups/systemd.ts';
 import { EXIT_UNSUPPORTED_FORMAT } from '../../runtime/process/exit-codes.ts';
 import { KEEP_TASKS_SIGNAL } from '../core/stop-policy.ts';
 
 export interface UnitSpec {
+  /** For example `mesozoo.service`. */
+  readonly name: string;
   /** A system unit, or a user unit of one account. */
   readonly scope: 'system' | 'user';
   /** The data directory. All paths are absolute. */
@@ -14,7 +17,7 @@ export interface UnitSpec {
 }
 
 /** Throws BAD_ARGUMENT for a path or argument that cannot be written in a unit file. */
-export function renderUnit({ scope, data, environmentFile, command }: UnitSpec): string {
+export function renderUnit({ name, scope, data, environmentFile, command }: UnitSpec): string {
   const [program, ...args] = command;
   const isSystem = scope === 'system';
   const network = ['Wants=network-online.target', 'After=network-online.target'];
@@ -32,7 +35,12 @@ export function renderUnit({ scope, data, environmentFile, command }: UnitSpec):
     '# Stop and restart leave tasks running; "mesozoo down" kills them.',
     'KillMode=process',
     `KillSignal=${KEEP_TASKS_SIGNAL}`,
-    '# The agent creates a cgroup for each task and sets its limits there.',
+    '# Tasks run in a scope beside this unit. A limit on the slice covers both.',
+    `Slice=${getSlice(name)}`,
+    `CPUWeight=${SERVER_CPU_WEIGHT}`,
+    // Only the system manager may lower it. The agent raises it again for tasks.
+    ...(isSystem ? ['OOMScoreAdjust=-900'] : []),
+    '# With cgroup v1, the agent creates the cgroups of tasks inside this unit.',
     'Delegate=yes',
     'TasksMax=infinity',
     'OOMPolicy=continue',
@@ -44,6 +52,11 @@ export function renderUnit({ scope, data, environmentFile, command }: UnitSpec):
     `WantedBy=${getInstallTarget(scope)}`,
     '',
   ].join('\n');
+}
+
+/** A dash in the name would put the slice of a second cluster inside that of the first. */
+export function getSlice(unit: string): string {
+  return unit.replaceAll('-', '_').replace(/\.service$/, '.slice');
 }
 
 /** Returns the target for `WantedBy=`. */

@@ -29,7 +29,7 @@ export function formatAgents({ agents }: ObservedState): string {
   const caveat =
     unenforced.length === 0
       ? ''
-      : `; limits not enforced: ${unenforced.join(', ')} (see the agent's log)`;
+      : `; limits not enforced: ${unenforced.join(', ')} (see "mesozoo doctor")`;
   return `${agents.length} registered, ${cpus} cpus, ${memoryGiB.toFixed(1)} GiB of memory${caveat}`;
 }
 

@@ -14,6 +14,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { derivePassword } from '../../actors/shared/auth/user-password.ts';
+import { writeMissingLimits } from '../../runtime/agent/cgroups/missing-limits.ts';
 import { DataDirectory } from '../config/data-directory.ts';
 import { writeBundle } from './bundle.ts';
 import { checkHost } from './host-checks.ts';
@@ -46,6 +47,16 @@ it('doctor finds the problems of a stopped host', async () => {
   expect(report).toContain('error processes: coord-1 has crashed: DISK_FULL: no room');
   expect(report).toMatch(/error ports: port \d+ is not available \(EADDRINUSE\)/);
   expect(report).toMatch(/warning clock: .* behind the last write/);
+});
+
+it('doctor repeats why the agent enforces no limits', async () => {
+  mkdirSync(data.resolve('agent-1'));
+  writeMissingLimits(data.resolve('agent-1'), 'limits.mem (the remedy)');
+  expect(await diagnose()).toContain(
+    'warning cgroups: not enforced for tasks: limits.mem (the remedy)',
+  );
+  writeMissingLimits(data.resolve('agent-1'), '');
+  expect(await diagnose()).toContain('ok cgroups: ');
 });
 
 it('doctor creates no secrets, and continues after a damaged file', async () => {

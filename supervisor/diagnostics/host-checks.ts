@@ -1,10 +1,12 @@
 /** The checks of `mesozoo doctor` that need no running cluster. They change nothing. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, globSync, readFileSync, statfsSync, statSync } from 'node:fs';
-import { basename, dirname } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { formatDuration, formatMebibytes } from '../../protocol/core/format.ts';
+import { readMissingLimits } from '../../runtime/agent/cgroups/missing-limits.ts';
 import { findProgram } from '../../runtime/agent/linux/programs.ts';
 import { version } from '../../runtime/process/version.ts';
+import { Systemd } from '../boot/systemd.ts';
 import { readCrashReason } from '../children/log-file.ts';
 import { findChildren } from '../children/orphans.ts';
 import { type DataDirectory, SECRETS_REMEDY } from '../config/data-directory.ts';
@@ -32,6 +34,7 @@ export function checkHost(data: DataDirectory, portOffset: number): Promise<Find
     ports: checkPorts(data, portOffset),
     disk: checkDisks(data),
     limits: checkLimits(data),
+    cgroups: checkCgroups(data),
     clock: checkClock(data),
   });
 }
@@ -122,6 +125,19 @@ function* checkLimits(data: DataDirectory): Verdicts {
     memoryMib < LOW_MEMORY_MIB && `only ${memory}: stop other programs, or run fewer tasks here`,
   ].filter((problem) => problem !== false);
   yield* problems.length > 0 ? problems.map(warning) : [ok(`${openFiles} open files, ${memory}`)];
+}
+
+/** Reports what the agents found at their last start. All agents of a host find the same. */
+function* checkCgroups(data: DataDirectory): Verdicts {
+  const missing = readMissingLimits(data.resolve('agent-1'));
+  if (missing === '') yield ok('the memory, cpu and process limits of tasks are enforced');
+  else if (missing !== undefined) yield warning(`not enforced for tasks: ${missing}`);
+  const systemd = new Systemd();
+  const unit = systemd.findUnit(data.path);
+  if (unit !== undefined && !/^Slice=/m.test(readFileSync(join(systemd.directory, unit), 'utf8')))
+    yield warning(
+      `${unit} has no slice of its own, so its tasks yield to other services: repeat "mesozoo up --at-boot" with its options`,
+    );
 }
 
 function* checkClock(data: DataDirectory): Verdicts {

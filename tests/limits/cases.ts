@@ -20,6 +20,17 @@ const HIDDEN = DAEMON.replace('setsid', 'env -i setsid');
 const lives = (pid: string | number) => !isGone(readStat(Number(pid)));
 
 export const cleanupCases: Cases = {
+  async 'the kernel prefers to kill a command without a memory limit, then one with a limit'(
+    fixture,
+  ) {
+    const look = 'cat /proc/$PPID/oom_score_adj /proc/self/oom_score_adj';
+    fixture.cgroups.limitAllTasks(320);
+    const own = readFileSync('/proc/self/oom_score_adj', 'utf8');
+    assert.equal((await fixture.run(look)).output, `${own}1000\n`);
+    const expected = Math.min(1000, Math.max(900, Number(own) + 250));
+    assert.equal((await fixture.run(look, small)).output, `${own}${expected}\n`);
+  },
+
   async 'read-only directories of a command are removed too'(fixture) {
     const closed = 'for d in . "$TMPDIR"; do mkdir -p "$d/a/b"; chmod 500 "$d/a"; done';
     const { output } = await fixture.run(`${closed}; realpath "$TMPDIR"`, { sandbox: 'closed.1' });
@@ -113,6 +124,20 @@ export const limitCases: Cases = {
     assert.match(end.limitation.message, /limit 32 MiB, peak 3\d(\.\d+)? MiB/);
     fixture.restart();
     assert.partialDeepStrictEqual(await task.end(), end);
+  },
+
+  async 'all commands together get only the offered memory, and one within its limit survives'(
+    fixture,
+  ) {
+    fixture.cgroups.limitAllTasks(120);
+    const hold = `dd if=/dev/zero bs=50M count=1 | (${AWAIT_GO}; wc -c)`;
+    const modest = await fixture.start(hold, { cgroupLimits: { cpus: 1, memMiBMax: 64 } });
+    await until(() => fixture.processes.usage(modest.identity)!.memBytes > 49 * MIB);
+    const greedy = await fixture.run(`exec ${take(100)}`, { cgroupLimits: { cpus: 1 } });
+    assert.match(greedy.limitation?.message ?? '', /^The host ran out of memory/);
+    modest.go();
+    await modest.end();
+    assert.equal(modest.output(), `${50 * MIB}\n`);
   },
 
   async 'each command of a series has its own cgroups and counters'(fixture) {

@@ -31,9 +31,14 @@ export function formatCapabilities(capabilities: readonly Capability[]): string 
 
 /** Throws BAD_ARGUMENT if a required capability is missing, because a restart would not help. */
 export function requireIsolation(capabilities: readonly Capability[]): void {
-  const lacks = formatMissing(capabilities.filter(({ isRequired }) => isRequired));
+  const lacks = formatMissingLimits(capabilities);
   if (lacks !== '')
     throw new MesozooError('BAD_ARGUMENT', `--isolation required, but this agent lacks ${lacks}`);
+}
+
+/** Formats the required capabilities that are missing, with their remedies. Returns '' if none is. */
+export function formatMissingLimits(capabilities: readonly Capability[]): string {
+  return formatMissing(capabilities.filter(({ isRequired }) => isRequired));
 }
 
 function formatMissing(capabilities: readonly Capability[]): string {

@@ -1,5 +1,5 @@
 /** What `mesozoo doctor` prints and `mesozoo debug` saves: the checks of this host and its cluster. */
-
+import { hostname } from 'node:os';
 import type { Command } from 'commander';
 import { formatDuration } from '../../../protocol/core/format.ts';
 import { readServers } from '../../../runtime/nats/servers.ts';
@@ -69,6 +69,7 @@ export async function diagnose(
       ]);
       report = { ...status, processes };
       yield* checkCluster(report);
+      yield* checkAgentLimits(report, data.exists() ? hostname() : undefined);
     } finally {
       await connection.close();
     }
@@ -76,6 +77,20 @@ export async function diagnose(
   const findings = await checkHost(data, portOffset);
   findings.push(...(await collectFindings({ cluster: connectAndCheck() })));
   return { data, findings, report };
+}
+
+/** Leaves out `checkedHost`, for which the check `cgroups` has the remedy. */
+function* checkAgentLimits({ state }: ClusterReport, checkedHost: string | undefined) {
+  const lacking = (state?.agents ?? []).filter(({ attributes }) =>
+    ['mem', 'cpus', 'processes'].some((name) => attributes[`limits.${name}`] === 'no'),
+  );
+  const hosts = new Set(
+    lacking.map((agent) => agent.hostname).filter((host) => host !== checkedHost),
+  );
+  if (hosts.size > 0)
+    yield warning(
+      `limits of tasks are not enforced on ${[...hosts].join(', ')}: run "mesozoo doctor" there, or see "isolation" in the agent's log`,
+    );
 }
 
 export function* checkCluster({ health, masters, coords, state, processes }: ClusterReport) {

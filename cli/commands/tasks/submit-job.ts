@@ -12,6 +12,7 @@ import {
   createSubmitEnvironment,
   type SubmitEnvironmentOptions,
 } from '../../tasks/options/submit-environment.ts';
+import { warnOfUnenforcedLimits } from '../../tasks/options/unenforced-limits.ts';
 
 export interface JobOptions extends SubmitEnvironmentOptions {
   readonly detach?: boolean;
@@ -53,6 +54,10 @@ export async function submitFile(
     const { connection } = context;
     const submitEnvironment = createSubmitEnvironment(context, options);
     const job = await prepareJob(connection, read, submitEnvironment, options.notify);
+    await warnOfUnenforcedLimits(
+      context,
+      job.tasks.map(({ request }) => request),
+    );
     if (options.dryRun === true) {
       submitEnvironment.cleanUp();
       if (context.json) context.printJson(job.tasks.map(({ name }) => ({ name })));

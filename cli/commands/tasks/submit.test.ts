@@ -72,6 +72,30 @@ describe('submit', () => {
     expect(JSON.parse(stdout)).toMatchObject({ taskId: 'key-fa5289175db524a2', number: 12 });
   });
 
+  test('warns of a requested limit that an agent does not enforce', async () => {
+    const cluster = new FakeCluster();
+    submitted(cluster);
+    const agents = [
+      { hostname: 'a', state: 'active', attributes: { 'limits.mem': 'no', 'limits.cpus': 'yes' } },
+      { hostname: 'b', state: 'active', attributes: { 'limits.mem': 'yes' } },
+    ];
+    cluster.replies['cluster.agents'] = () => ({ agents, more: false });
+    const submit = (options: string) => cluster.run('submit', '-d', ...options.split(' '), 'true');
+    expect(await submit('--mem 32')).toMatchObject({
+      exitCode: 0,
+      stderr:
+        'mesozoo: warning: no memory limit is enforced on a; run "mesozoo doctor" there for the remedy, or add --where limits.mem=yes\n',
+    });
+    for (const options of [
+      '--cpus 1',
+      '--limit-cpus 1',
+      '--mem 32 --limit-mem none',
+      '--mem 32 --where limits.mem=yes',
+      '--mem 32 --image debian',
+    ])
+      expect(await submit(options), options).toMatchObject({ exitCode: 0, stderr: '' });
+  });
+
   test('turns its options into a request', async () => {
     const cluster = new FakeCluster();
     submitted(cluster);

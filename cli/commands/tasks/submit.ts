@@ -64,6 +64,7 @@ import {
   createSubmitEnvironment,
   type SubmitEnvironment,
 } from '../../tasks/options/submit-environment.ts';
+import { warnOfUnenforcedLimits } from '../../tasks/options/unenforced-limits.ts';
 import { reportTaskEnd, taskToExitCode } from '../../tasks/task-end.ts';
 import { abbreviateExplanation, formatPlan } from './explain.ts';
 import { type JobOptions, submitFile } from './submit-job.ts';
@@ -263,6 +264,7 @@ async function submitAndFollow(
   const submitEnvironment = createSubmitEnvironment(context, options);
   const described = await completeRequest(connection, baseRequest, submitEnvironment, options);
   const request = withInput(context, described, options);
+  await warnOfUnenforcedLimits(context, [request]);
   if (options.dryRun === true)
     return runDryRun(context, request).finally(submitEnvironment.cleanUp);
   const submitted = await submitTask(connection, request).finally(submitEnvironment.cleanUp);

@@ -17,16 +17,29 @@ import { join } from 'node:path';
 import type { Capability } from '../../../actors/agent/model/capabilities.ts';
 import type { LaunchSpec } from '../../../actors/ports/processes.ts';
 import { anyText, list, parseChecked, table } from '../../../protocol/core/checks.ts';
+import { type Allowance, listAncestry, readAllowance } from './allowance.ts';
 import { Cgroup } from './cgroup.ts';
-import { listChildCgroups, remove } from './files.ts';
+import { listChildCgroups, read, remove, tryToWrite } from './files.ts';
+import { readOwnHierarchies } from './mounts.ts';
 import {
   type ByController,
   type Controller,
+  type Placement,
   type ProbeResult,
   probe,
   V2_CONTROLLERS,
 } from './probe.ts';
-import { buildSettings, buildWeight, type Settings } from './settings.ts';
+import {
+  buildSettings,
+  buildSharedLimits,
+  buildWeight,
+  getController,
+  type Settings,
+} from './settings.ts';
+
+const MIB = 1024 * 1024;
+/** The processes and threads that tasks must leave to the servers under a common limit. */
+const PROCESSES_RESERVED = 256;
 
 export interface CgroupOptions {
   readonly data: string;
@@ -37,12 +50,20 @@ export interface CgroupOptions {
    * Default: derived from the agent's own cgroup.
    */
   readonly cgroupRoot?: string | undefined;
+  readonly placement?: Placement | undefined;
 }
 
 /** The fields `parents`, `parent_settings`, `group` and `settings` that cgroups.pl reads. */
 export type CgroupRequest = readonly [string, string, string, string];
 
 export class CgroupManager {
+  /**
+   * What the cgroups above the tasks allow, and those above the agent unless `cgroupRoot` is given.
+   */
+  readonly allowance: Allowance;
+  /** The memory of all tasks together, once `limitAllTasks` has set it. */
+  sharedMiB: number | undefined;
+  private readonly baseAllowance: Allowance;
   private readonly probed: ProbeResult;
   private readonly parents: ByController;
   /** Includes the parents of earlier agent runs, which may have been started in other cgroups. */
@@ -53,12 +74,17 @@ export class CgroupManager {
    * Probes the host's cgroup support, which spawns a few processes: call it only at startup. `data`
    * must exist.
    */
-  constructor({ data, isolation, cgroupRoot }: CgroupOptions) {
+  constructor({ data, isolation, cgroupRoot, placement }: CgroupOptions) {
     const name = deriveParentName(data);
     this.probed =
       isolation === 'none'
         ? { version: 1, bases: {}, errors: {}, files: new Set() }
-        : probe(`${name}-probe`, cgroupRoot);
+        : probe(`${name}-probe`, cgroupRoot, placement);
+    const aboveTasks = Object.values(this.probed.bases).flatMap(listAncestry);
+    const isApart = cgroupRoot !== undefined && aboveTasks.length > 0;
+    const aboveAgent = isApart ? [] : readOwnHierarchies().flatMap(({ own }) => listAncestry(own));
+    this.baseAllowance = readAllowance(aboveTasks);
+    this.allowance = readAllowance([...aboveTasks, ...aboveAgent]);
     this.parents = Object.fromEntries(
       Object.entries(this.probed.bases).map(([controller, base]) => [controller, join(base, name)]),
     );
@@ -86,6 +112,29 @@ export class CgroupManager {
       { name: 'limits.processes', missing: missing('pids'), isRequired: true },
       { name: 'limits.devices', missing: missing('devices') },
     ];
+  }
+
+  /**
+   * Limits all tasks together to the memory that the agent offers, if that is not 0, and to this
+   * agent's share of the other limits. Call before the first launch.
+   */
+  limitAllTasks(offeredMiB: number, agentsPerHost = 1): void {
+    const { allowance, baseAllowance, parents } = this;
+    const { processes } = baseAllowance;
+    this.sharedMiB = offeredMiB || undefined;
+    const limits = buildSharedLimits(this.probed.version, {
+      // The task scope is outside the agent's unit, whose quota must hold for the tasks too.
+      cpus: allowance.cpus < baseAllowance.cpus ? allowance.cpus / agentsPerHost : Infinity,
+      memBytes: offeredMiB * MIB || Infinity,
+      processes: Math.max(processes - PROCESSES_RESERVED, processes / 2) / agentsPerHost,
+    }).filter(([file]) => getController(file) in parents);
+    this.fields.parentSettings = joinWithTabs([...this.parentSettings(), ...limits]);
+    // The parent exists already if tasks have survived a restart. A limit below their present use
+    // would kill them, so it waits for the next parent.
+    const isBelowUse = Number(read(`${parents.memory}/memory.current`)) > offeredMiB * MIB;
+    for (const [file, value] of limits)
+      if (!(file === 'memory.max' && isBelowUse))
+        tryToWrite(`${parents[getController(file) as Controller]}/${file}`, value);
   }
 
   /** Builds the wrapper's cgroup request, omitting limits that the host cannot enforce. */

@@ -1,5 +1,6 @@
 /** Finds where the cgroup hierarchies are mounted, and a process's cgroup in each. */
 import { join, relative } from 'node:path';
+import { read } from './files.ts';
 import type { Version } from './settings.ts';
 
 export interface Hierarchy {
@@ -9,6 +10,10 @@ export interface Hierarchy {
   /** The directories of the highest visible cgroup and of the process's own cgroup. */
   readonly top: string;
   readonly own: string;
+}
+
+export function readOwnHierarchies(): Hierarchy[] {
+  return parseHierarchies(read('/proc/self/mountinfo'), read('/proc/self/cgroup'));
 }
 
 /**

@@ -6,10 +6,11 @@ import { spawnSync } from 'node:child_process';
 import { accessSync, constants, existsSync, mkdirSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
-import { readPriorityLevels } from '../../basics/cpu-priority.ts';
+import { getCurrentAccount } from '../../auth/current-account.ts';
+import { computeWeightRatio } from '../../basics/cpu-priority.ts';
 import { attachDeviceProgram, DEVICE_PROGRAM } from './device-program.ts';
 import { read, readWords, remove, tryToWrite, write } from './files.ts';
-import { type Hierarchy, parseHierarchies } from './mounts.ts';
+import { type Hierarchy, readOwnHierarchies } from './mounts.ts';
 import {
   buildSettings,
   buildWeight,
@@ -36,6 +37,14 @@ export interface ProbeResult {
   readonly files: Set<string>;
 }
 
+/** What systemd grants an agent (task-scope.ts). `base` is the directory for its cgroups. */
+export type Placement =
+  /** The launcher is in `leaf` of the scope, and the agent is outside. */
+  | { readonly kind: 'scope'; readonly base: string; readonly leaf: string }
+  /** The agent itself is in `base` or below it. */
+  | { readonly kind: 'delegated'; readonly base: string }
+  | { readonly kind: 'refused'; readonly reason: string };
+
 const TRIAL_LIMITS = {
   cgroupLimits: { cpus: 1, cpusMax: 0.01, memMiBMax: 64, processesMax: 64 },
   devices: { closed: ['/dev/zero'], given: [] },
@@ -43,19 +52,21 @@ const TRIAL_LIMITS = {
 export const V2_CONTROLLERS = ['memory', 'cpu', 'pids'] as const;
 /** The cgroup v2 leaf into which the control plane moves. */
 const CONTROL_PLANE_LEAF = 'supervisor';
-/** The kernel's ratio between the cpu weights of two adjacent nice values. */
-const WEIGHT_PER_NICE_LEVEL = 1.25;
 
 /**
  * `name` is a unique name for the trial cgroup. `root` is the cgroup to create it in, relative to
  * the root of each hierarchy.
  */
-export function probe(name: string, root?: string): ProbeResult {
-  const all = parseHierarchies(read('/proc/self/mountinfo'), read('/proc/self/cgroup'));
+export function probe(name: string, root?: string, placement?: Placement): ProbeResult {
+  if (placement?.kind === 'refused') {
+    const errors = [...V2_CONTROLLERS, 'devices'].map((each) => [each, placement.reason]);
+    return { version: 2, bases: {}, errors: Object.fromEntries(errors), files: new Set() };
+  }
+  const all = readOwnHierarchies();
   const first = probeVersion1(all, name, root);
   const unified = all.find(({ version }) => version === 2);
   if (unified === undefined || Object.keys(first.bases).length > 0) return first;
-  const second = probeVersion2(unified, name, root);
+  const second = probeVersion2(unified, name, root, placement);
   return second.bases.cgroup !== undefined || all.length === 1 ? second : first;
 }
 
@@ -75,25 +86,46 @@ function probeVersion1(all: readonly Hierarchy[], name: string, root?: string): 
   return probed;
 }
 
-function probeVersion2(hierarchy: Hierarchy, name: string, root?: string): ProbeResult {
+function probeVersion2(
+  hierarchy: Hierarchy,
+  name: string,
+  root?: string,
+  placement?: Exclude<Placement, { kind: 'refused' }>,
+): ProbeResult {
   const errors: ByController = {};
   const probed: ProbeResult = { version: 2, bases: {}, errors, files: new Set() };
-  const base = root === undefined ? chooseBase(hierarchy) : join(hierarchy.top, root);
-  probeController(probed, 'cgroup', base, name);
-  if (errors.cgroup === undefined && base === hierarchy.own) vacate(base);
+  const base =
+    root === undefined ? (placement?.base ?? chooseBase(hierarchy)) : join(hierarchy.top, root);
+  const leaf = placement?.kind === 'scope' ? placement.leaf : CONTROL_PLANE_LEAF;
+  // A child of the agent may be unable to enter the scope, but the launcher is inside already.
+  if (placement?.kind === 'scope') probed.bases.cgroup = base;
+  else probeController(probed, 'cgroup', base, name);
+  if (errors.cgroup === undefined && base === hierarchy.own) vacate(base, leaf);
   for (const controller of V2_CONTROLLERS) {
     if (errors.cgroup !== undefined) errors[controller] = errors.cgroup;
     else if (tryToWrite(join(base, 'cgroup.subtree_control'), `+${controller}`))
       probeController(probed, controller, base, name);
-    else errors[controller] = `the controller is not delegated to ${base}`;
+    else errors[controller] = describeMissingController(base);
   }
   if (errors.cgroup !== undefined) errors.devices = errors.cgroup;
   else probeController(probed, 'devices', base, name);
-  // Nice values do not count between cgroups, and the leaf is a sibling of the tasks' parent.
-  const cpus = availableParallelism() * WEIGHT_PER_NICE_LEVEL ** readPriorityLevels();
-  for (const [file, value] of buildWeight(2, cpus))
-    tryToWrite(join(base, CONTROL_PLANE_LEAF, file), value);
+  raiseWeight(join(base, leaf));
   return probed;
+}
+
+/** Lets a new scope have children with limits. Its processes move into `leaf`. */
+export function prepareBase(base: string, leaf: string): void {
+  mkdirSync(join(base, leaf), { recursive: true });
+  vacate(base, leaf);
+  for (const controller of V2_CONTROLLERS)
+    tryToWrite(join(base, 'cgroup.subtree_control'), `+${controller}`);
+  raiseWeight(join(base, leaf));
+}
+
+/** The leaf is a sibling of the tasks' parent, which has the weight of one process per cpu. */
+function raiseWeight(leaf: string): void {
+  for (const [file, value] of buildWeight(2, availableParallelism() * computeWeightRatio()))
+    tryToWrite(join(leaf, file), value);
 }
 
 /**
@@ -116,13 +148,13 @@ function chooseBase({ top, own }: Hierarchy): string {
  * Moves the cgroup's processes into a leaf. The host's root cgroup, which has no `cgroup.type`, may
  * keep its processes.
  */
-function vacate(base: string): void {
+function vacate(base: string, leafName: string): void {
   if (
     !existsSync(join(base, 'cgroup.type')) ||
     read(join(base, 'cgroup.controllers')).trim() === ''
   )
     return;
-  const leaf = join(base, CONTROL_PLANE_LEAF);
+  const leaf = join(base, leafName);
   mkdirSync(leaf, { recursive: true });
   // Repeat, because the processes may fork meanwhile.
   for (let round = 0; round < 10; round++)
@@ -149,7 +181,7 @@ function probeController(
     for (const file of writeAll(group, settings)) probed.files.add(file);
     probed.bases[controller] = base;
   } catch (error) {
-    probed.errors[controller] = describeError(error as NodeJS.ErrnoException);
+    probed.errors[controller] = describeError(error as NodeJS.ErrnoException, probed.version);
   }
   remove(group);
 }
@@ -170,10 +202,28 @@ function writeAll(group: string, settings: Settings): string[] {
   return existing.map(([file]) => file);
 }
 
-function describeError({ code, syscall, message }: NodeJS.ErrnoException): string {
-  if (code === 'EROFS') return 'cgroups are mounted read-only';
+function describeMissingController(base: string): string {
+  const remedy = base.includes('/user@')
+    ? ': as root, add "Delegate=cpu memory pids" to [Service] with "systemctl edit user@.service", and reboot'
+    : '';
+  return `the controller is not delegated to ${base}${remedy}`;
+}
+
+function describeMissingRight(version: Version): string {
+  if (version === 2)
+    return 'start mesozoo as root, or with "systemd-run --user --scope -p Delegate=yes mesozoo up"';
+  const account = getCurrentAccount();
+  return `as root, run "install -d -o ${account} /sys/fs/cgroup/{memory,cpu,cpuacct,pids}/${account}", then start mesozoo with MESOZOO_CGROUP_ROOT=/${account}`;
+}
+
+function describeError(
+  { code, syscall, message }: NodeJS.ErrnoException,
+  version: Version,
+): string {
+  if (code === 'EROFS')
+    return 'cgroups are mounted read-only: start the container with "--privileged", or run the agent on the host';
   if (code === 'EACCES' || code === 'EPERM')
-    return 'cgroups are not writable: run the agent as root, or delegate a cgroup to it';
+    return `cgroups are not writable: ${describeMissingRight(version)}`;
   if (code === 'ENOENT' && syscall === 'mkdir')
     return 'the cgroup given by --cgroup-root does not exist';
   return message;

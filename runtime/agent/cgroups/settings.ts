@@ -4,6 +4,7 @@
  */
 import { statSync } from 'node:fs';
 import type { LaunchSpec } from '../../../actors/ports/processes.ts';
+import type { Allowance } from './allowance.ts';
 import { buildDeviceProgram, DEVICE_PROGRAM, type Device } from './device-program.ts';
 
 export type Version = 1 | 2;
@@ -14,6 +15,7 @@ const MIB = 1024 * 1024;
 /** At least one page on every architecture: a smaller limit would be rounded down to zero. */
 const MEMORY_BYTES_MIN = 64 * 1024;
 const PERIOD_MICROSECONDS = 100_000;
+const QUOTA_MICROSECONDS_MIN = 1000;
 /** These files are missing if the kernel has no swap accounting. */
 export const SWAP_FILES = ['memory.memsw.limit_in_bytes', 'memory.swap.max'];
 
@@ -44,6 +46,28 @@ export function buildWeight(version: Version, cpus: number): Settings {
   return version === 1
     ? [['cpu.shares', toCpuShares(cpus)]]
     : [['cpu.weight', clamp(cpus * 100, 1, 10_000)]];
+}
+
+/**
+ * Returns the limits of all tasks together. `Infinity` removes a limit. Unlike a task's, the memory
+ * limit leaves swap alone.
+ */
+export function buildSharedLimits(
+  version: Version,
+  { cpus, memBytes, processes }: Allowance,
+): Settings {
+  const format = (amount: number, none = 'max') =>
+    Number.isFinite(amount) ? Math.floor(amount) : none;
+  const quota = Math.max(QUOTA_MICROSECONDS_MIN, cpus * PERIOD_MICROSECONDS);
+  return [
+    ['pids.max', format(processes)],
+    ...(version === 1
+      ? ([['memory.limit_in_bytes', format(memBytes, '-1')]] as const)
+      : ([
+          ['cpu.max', format(quota)],
+          ['memory.max', format(memBytes)],
+        ] as const)),
+  ];
 }
 
 /** The cgroup v1 weight, which Docker accepts for both versions. */

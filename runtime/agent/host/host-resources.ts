@@ -1,7 +1,8 @@
-/** Detects an agent's default resources: what the host has, minus a reserve for the system. */
+/** Detects an agent's default resources: what the host and its cgroups allow, minus a reserve for the system. */
 import { statfsSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
 import type { PortRange, Resources } from '../../../protocol/resources/resources.ts';
+import type { Allowance } from '../cgroups/allowance.ts';
 
 const MIB = 1024 * 1024;
 /**
@@ -30,12 +31,14 @@ export function detectHostResources(
   directory: string,
   overrides: ResourceOverrides = {},
   agents = 1,
+  allowance: Pick<Allowance, 'cpus' | 'memBytes'> = { cpus: Infinity, memBytes: Infinity },
 ): Resources {
   const disk = statfsSync(directory);
+  const memBytes = Math.min(totalmem(), allowance.memBytes);
   return {
     ...overrides.resources,
-    cpus: overrides.cpus ?? Math.max(1, Math.floor(availableParallelism() / agents)),
-    mem: overrides.mem ?? divide(totalmem() / MIB, MEM_RESERVED_MIB, agents),
+    cpus: overrides.cpus ?? divideCpus(allowance.cpus, agents),
+    mem: overrides.mem ?? divide(memBytes / MIB, MEM_RESERVED_MIB, agents),
     disk: overrides.disk ?? divide((disk.bavail * disk.bsize) / MIB, DISK_RESERVED_MIB, agents),
     gpus: overrides.gpus ?? 0,
     ports: overrides.ports ?? PORTS,
@@ -47,6 +50,13 @@ export function getPortShare(number: number, agents: number): PortRange {
   const [first, last] = PORTS[0] as PortRange;
   const each = Math.floor((last - first + 1) / agents);
   return [first + (number - 1) * each, first + number * each - 1];
+}
+
+/** Without a limit, each agent gets whole cpus, and at least one even if there are more agents. */
+function divideCpus(allowed: number, agents: number): number {
+  const available = availableParallelism();
+  if (allowed < available) return Math.max(1, Math.floor(Math.round(allowed * 100) / agents)) / 100;
+  return Math.max(1, Math.floor(available / agents));
 }
 
 function divide(totalMib: number, reservedMib: number, agents: number): number {

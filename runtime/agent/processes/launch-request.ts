@@ -5,6 +5,7 @@
 import type { LaunchSpec } from '../../../actors/ports/processes.ts';
 import { assert, MesozooError } from '../../../protocol/core/errors.ts';
 import type { CgroupRequest } from '../cgroups/cgroup-manager.ts';
+import { computeOomAdjustment } from '../cgroups/oom-score.ts';
 import type { User } from '../host/users.ts';
 import type { TemporaryDirectory } from '../sandbox/temporary.ts';
 import type { WrapperRequest } from '../wrapper/request.ts';
@@ -24,6 +25,8 @@ export interface RunContext {
   readonly work: string;
   readonly temporary?: TemporaryDirectory;
   readonly groups?: CgroupRequest | undefined;
+  /** The memory of all tasks together. Defaults to the host's. */
+  readonly sharedMiB?: number | undefined;
   /**
    * Set for an exec command, which uses the task's existing cgroups and `temporary`. See
    * `Cgroup.listJoinFiles`.
@@ -51,7 +54,7 @@ export function buildWrapperRequest(
     isOtherAccount(user) ? [user.uid, user.gid, ...user.groups].join(' ') : '',
     spec.runsAsAgent ? 'keeps' : '',
     typeof spec.input === 'object' ? 'terminal' : '',
-    buildLimits(spec),
+    buildLimits(spec, context),
     ...[toCreate?.directory ?? '', toCreate?.link ?? ''],
     ...groups,
     joinFiles?.join('\t') ?? '',
@@ -81,10 +84,18 @@ function buildEnvironment({ env, directory }: LaunchSpec, { work, temporary }: R
     .set('PWD', directory ?? work);
 }
 
-function buildLimits({ limits }: LaunchSpec): string {
-  return LIMITS.flatMap(({ field, name, resource, unit }) =>
-    limits?.[field] === undefined ? [] : [`${name}:${resource}:${limits[field] * unit}`],
-  ).join();
+function buildLimits(spec: LaunchSpec, { sharedMiB }: RunContext): string {
+  const { limits } = spec;
+  // Killing a container's relay would free no memory, and lose the container's output.
+  const oom = spec.runsAsAgent ? [] : [`oom_score_adj::${computeOomAdjustment(spec, sharedMiB)}`];
+  // The adjustment comes first, because writing it needs a file descriptor.
+  return oom
+    .concat(
+      LIMITS.flatMap(({ field, name, resource, unit }) =>
+        limits?.[field] === undefined ? [] : [`${name}:${resource}:${limits[field] * unit}`],
+      ),
+    )
+    .join();
 }
 
 /** UTF-8 needs at most three bytes per UTF-16 code unit, so short strings skip the byte count. */

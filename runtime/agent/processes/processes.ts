@@ -286,6 +286,7 @@ export class LinuxProcesses implements Processes {
       work,
       temporary,
       groups: this.hostContext.cgroups?.buildRequest(getCgroupName(run), spec),
+      sharedMiB: this.hostContext.cgroups?.sharedMiB,
     };
   }
 

@@ -24,6 +24,20 @@ interface Launcher {
 }
 
 let current: Promise<Launcher> | undefined;
+let place: ((pid: number) => Promise<unknown>) | undefined;
+
+/**
+ * Moves the launcher to another cgroup with `move`, and later each of its successors before their
+ * first fork. Settles like the first `move`; if that rejects, it is not called again.
+ */
+export async function placeLaunchers<Result>(
+  move: (pid: number) => Promise<Result>,
+): Promise<Result> {
+  prepareLauncher();
+  const result = await move((await current!).child.pid!);
+  place = move;
+  return result;
+}
 
 /** Call while the heap is still small. A failure is reported by later uses. */
 export function prepareLauncher(): void {
@@ -110,6 +124,10 @@ async function startLauncher(): Promise<Launcher> {
   const control = child.stdio[3] as Socket;
   control.write(encodeMessage([address, token, process.env.PATH ?? '/usr/bin:/bin']));
   await awaitHandshake(control, 'listening');
+  await place?.(child.pid!).catch((error) => {
+    control.destroy();
+    throw error;
+  });
   return { address, token, child, control: control.unref() };
 }
 

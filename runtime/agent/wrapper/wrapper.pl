@@ -210,6 +210,7 @@ sub start_time {
 
 sub set_limit {
   my ($name, $resource, $value) = @_;
+  return eval { syswrite open_to_write("/proc/self/$name"), $value } if $name eq 'oom_score_adj';
   my $soft_and_hard = pack 'QQ', $value, $value;
   syscall($NUMBER{prlimit}, 0, $resource + 0, $soft_and_hard, 0) == 0 or die "$name could not be set to $value: $!\n";
 }

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { basename, isAbsolute, resolve } from 'node:path';
 import type { EngineVolume, ImageSpec, Mount } from '../../../../actors/ports/containers.ts';
 import type { LaunchSpec } from '../../../../actors/ports/processes.ts';
+import { computeOomAdjustment } from '../../cgroups/oom-score.ts';
 import { toCpuShares } from '../../cgroups/settings.ts';
 import type { User } from '../../host/users.ts';
 import type { Image } from './images.ts';
@@ -174,6 +175,7 @@ function buildLimits({ cgroupLimits, limits = {} }: LaunchSpec, parameters: RunP
   };
   return {
     Memory: memBytes,
+    OomScoreAdj: computeOomAdjustment({ cgroupLimits }),
     PidsLimit: processesMax,
     MemorySwap: memBytes && (parameters.bytes('memory-swap') ?? memBytes),
     // The kernel has a minimum for shares and quota, and a maximum for shares.

@@ -1,0 +1,53 @@
+/** Warns a user who asks for a limit that agents cannot enforce. */
+import type { AgentEntry, AgentReplies } from '../../../protocol/cluster/agent-api.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import type { Context } from '../../core/context.ts';
+
+type Request = Pick<SubmitInput, 'resources' | 'limits' | 'constraints' | 'image'>;
+
+const LABELS = { mem: 'memory', cpus: 'cpu', processes: 'process' } as const;
+type LimitName = keyof typeof LABELS;
+const HOSTS_SHOWN = 3;
+
+/** Reads only the first page of agents, so that a large cluster does not slow down `submit`. */
+export async function warnOfUnenforcedLimits(
+  context: Context,
+  requests: readonly Request[],
+): Promise<void> {
+  const asked = [...new Set(requests.flatMap(listAskedLimits))];
+  if (asked.length === 0) return;
+  const { request, subjects } = context.connection;
+  try {
+    const subject = subjects.agents('agents');
+    const { agents } = await request<AgentReplies['agents']>(subject, {}, { idempotent: true });
+    const warning = formatWarning(asked, agents);
+    if (warning !== undefined) context.report(warning);
+  } catch (error) {
+    // The submission reports a cluster that does not answer.
+    if (!(error instanceof MesozooError)) throw error;
+  }
+}
+
+function listAskedLimits({ resources, limits, constraints, image }: Request): LimitName[] {
+  // The engine enforces the limits of an image's container.
+  if (image !== undefined) return [];
+  const amounts = { ...limits, mem: limits?.mem ?? resources?.mem };
+  const constraintText = JSON.stringify(constraints ?? []);
+  return (Object.keys(LABELS) as LimitName[]).filter(
+    (name) =>
+      amounts[name] && amounts[name] !== 'Infinity' && !constraintText.includes(`limits.${name}`),
+  );
+}
+
+function formatWarning(asked: LimitName[], agents: readonly AgentEntry[]): string | undefined {
+  const present = agents.filter(({ state }) => state !== 'gone');
+  const lacks = ({ attributes }: AgentEntry, name: string) => attributes[`limits.${name}`] === 'no';
+  const names = asked.filter((name) => present.some((agent) => lacks(agent, name)));
+  if (names.length === 0) return undefined;
+  const lacking = present.filter((agent) => names.some((name) => lacks(agent, name)));
+  const hosts = [...new Set(lacking.map(({ hostname }) => hostname))];
+  const where = hosts.slice(0, HOSTS_SHOWN).join(', ') + (hosts.length > HOSTS_SHOWN ? ', …' : '');
+  const avoid = lacking.length < present.length ? `, or add --where limits.${names[0]}=yes` : '';
+  return `mesozoo: warning: no ${names.map((name) => LABELS[name]).join(' or ')} limit is enforced on ${where}; run "mesozoo doctor" there for the remedy${avoid}`;
+}
