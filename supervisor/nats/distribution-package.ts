@@ -17,11 +17,13 @@ const TIMEOUT_MS = 300_000;
  * metadata, unpacks it in the working directory, and gives up on a mirror that stays silent.
  */
 const scripts = {
-  // Only root can update the system's lists, which may be missing or stale. The hooks of an update
-  // would change the system's caches.
+  // Only root can update the system's lists, which may be missing or stale; without a network, our own
+  // would not help. The hooks of an update would change the system's caches.
   'apt-get': `
     options='-qq -o Acquire::Retries=0 -o Acquire::http::Timeout=${SILENCE_SECONDS}'
-    if ! apt-get $options download nats-server; then
+    options="$options -o Acquire::EnableSrvRecords=false"
+    if ! apt-get $options download nats-server 2>errors; then
+      if grep -E 'failure resolving|(not|to) connect|connection to' errors >&2; then exit 1; fi
       mkdir -p lists/partial cache
       printf '#clear APT::Update::%s;\\n' Pre-Invoke Post-Invoke Post-Invoke-Success >apt.conf
       set -- -c apt.conf -o Dir::State::lists="$PWD/lists" -o Dir::Cache="$PWD/cache"
