@@ -1,4 +1,7 @@
-/** A shell in an empty directory, in which `mesozoo up` takes free ports. All ends with the test. */
+/**
+ * A shell in an empty directory, in which `mesozoo up` takes free ports. All ends with the test.
+ * `mesozoo` is this checkout, unless the variable INSTALLATION names another directory.
+ */
 import { execFile } from 'node:child_process';
 import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,7 +18,7 @@ export async function openShell() {
   const prelude = `exec 2>&1
 mesozoo() {
   case $1 in up | join) set -- "$@" --port-offset ${portOffset} ;; esac
-  "${process.execPath}" "${root}/cli/launcher/mesozoo.mjs" "$@"
+  "${process.execPath}" "\${INSTALLATION:-${root}}/cli/launcher/mesozoo.mjs" "$@"
 }`;
   const natsUrl = `nats://127.0.0.1:${4222 + portOffset}`;
   const env: NodeJS.ProcessEnv = {

@@ -1,11 +1,16 @@
-/** Every later release must start from the files that record.sh has kept of each earlier one. */
-import { globSync } from 'node:fs';
+/** Every later release must start from the files that the recording scripts have kept of each earlier one. */
+
+import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import type { TaskState } from '../../../protocol/tasks/task-states.ts';
+import type { TaskView } from '../../../protocol/tasks/task-views.ts';
 import { releaseVersion } from '../../../runtime/process/version.ts';
 import { openShell } from '../shell.ts';
 
-const fixtures = globSync('*.tgz', { cwd: import.meta.dirname });
+const fixtures = globSync('*[0-9].tgz', { cwd: import.meta.dirname });
+const killedFixtures = globSync('*-killed.tgz', { cwd: import.meta.dirname });
+const UP = 'mesozoo up --detach --no-example --no-link --masters 1';
 
 test('the latest minor release has a fixture', () => {
   const [major, minor] = releaseVersion.split('.');
@@ -19,9 +24,7 @@ test.each(fixtures)(
     const { run } = await openShell();
     await run(`tar xzf ${join(import.meta.dirname, fixture)}`);
     await run('mesozoo backup restore backup --passphrase-file passphrase --data restored');
-    await run(
-      'export MESOZOO_HISTORY_DAYS=3650; mesozoo up --detach --no-example --no-link --masters 1',
-    );
+    await run(`export MESOZOO_HISTORY_DAYS=3650; ${UP}`);
     const expected = {
       'zk get /app/colour': 'blue',
       'zk create -s /app/item-': '/app/item-0000000002',
@@ -40,4 +43,35 @@ test.each(fixtures)(
       .toMatch(/idle.* 1\/1/);
   },
   300_000,
+);
+
+test.each(killedFixtures)(
+  'a cluster recovers from %s, and ends every task once',
+  async (fixture) => {
+    const { run, directory } = await openShell();
+    await run(`tar xzf ${join(import.meta.dirname, fixture)}`);
+    const recorded: { taskId: string; state: TaskState; attemptId?: string }[] = JSON.parse(
+      readFileSync(join(directory, 'tasks.json'), 'utf8'),
+    );
+    expect(new Set(recorded.map(({ state }) => state))).toEqual(
+      new Set(['TASK_QUEUED', 'TASK_STAGING', 'TASK_RUNNING', 'TASK_KILLING', 'TASK_FINISHED']),
+    );
+    await run(`export MESOZOO_HISTORY_DAYS=3650; ${UP} --agents 2 --resources slot:1`);
+    await run('mesozoo wait --timeout 200 running gang queued array');
+    const list = async (args: string): Promise<TaskView[]> =>
+      JSON.parse(await run(`mesozoo ps --all --json ${args}`));
+    const elements = await list('--array array');
+    expect(elements.map(({ state }) => state)).toEqual(Array(200).fill('TASK_FINISHED'));
+    const tasks = [...elements, ...(await list('running gang killing queued'))];
+    for (const { taskId, state, attemptId } of recorded)
+      expect(tasks.find((task) => task.taskId === taskId)).toMatchObject({
+        state: state === 'TASK_KILLING' ? 'TASK_KILLED' : 'TASK_FINISHED',
+        // What had finished, or was being killed, has not started again.
+        ...((state === 'TASK_FINISHED' || state === 'TASK_KILLING') && { attempt: { attemptId } }),
+      });
+    await expect
+      .poll(() => run('mesozoo service ls'), { timeout: 120_000, interval: 1000 })
+      .toMatch(/idle.* 1\/1/);
+  },
+  400_000,
 );

@@ -1,0 +1,95 @@
+/** Builds the real release 1.0.0 from Git's history, once for each clone. */
+import { execFile } from 'node:child_process';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { promisify } from 'node:util';
+import { findAddonDirectories, packInstallation } from '../../../supervisor/install/archives.ts';
+
+const COMMIT = 'f6744b8a7908c18c8222beb7bc757e9e0b561d20';
+const root = resolve(import.meta.dirname, '../../..');
+const run = promisify(execFile);
+
+export interface BuiltRelease {
+  /** What `npm pack` made of the release. */
+  readonly packageFile: string;
+  /** The directory of that package, installed. Its command is `cli/mesozoo`. */
+  readonly installation: string;
+}
+
+/** Rejects with the command that fetches the commit, if the clone lacks it. */
+export async function buildFirstRelease(): Promise<BuiltRelease> {
+  const parent = join(root, 'node_modules/.cache/mesozoo-releases');
+  const cached = join(parent, COMMIT);
+  if (!existsSync(cached)) {
+    mkdirSync(parent, { recursive: true });
+    const partial = mkdtempSync(`${cached}.partial-`);
+    try {
+      renameSync(await pack(partial), join(partial, 'package.tgz'));
+      await install(partial);
+      // Another test may have built it meanwhile.
+      if (!existsSync(cached)) renameSync(partial, cached);
+    } finally {
+      rmSync(partial, { recursive: true, force: true });
+    }
+  }
+  return { packageFile: join(cached, 'package.tgz'), installation: join(cached, 'package') };
+}
+
+async function pack(destination: string): Promise<string> {
+  // CI may run as another account than the one that made the clone.
+  const git = (...args: string[]) => run('git', ['-c', 'safe.directory=*', ...args], { cwd: root });
+  await git('cat-file', '-e', `${COMMIT}^{commit}`).catch((cause: unknown) => {
+    const remedy = `git fetch --depth=1 origin ${COMMIT}`;
+    throw new Error(`this clone lacks the commit of release 1.0.0: run "${remedy}"`, { cause });
+  });
+  // Not in the cache, because Node strips no types inside node_modules.
+  const clone = mkdtempSync(join(tmpdir(), 'mesozoo-1.0.0-'));
+  try {
+    await git('archive', '--output', join(clone, 'source.tar'), COMMIT);
+    await run('tar', ['-xf', 'source.tar'], { cwd: clone });
+    mkdirSync(join(clone, '.git'));
+    writeFileSync(join(clone, '.git/HEAD'), COMMIT);
+    await copyModules(join(clone, 'node_modules'));
+    return await packInstallation(destination, clone);
+  } finally {
+    rmSync(clone, { recursive: true, force: true });
+  }
+}
+
+/**
+ * The release's launcher compares these modules with its lock file, and runs `npm ci` only if they
+ * differ. Without vitest, it ignores the development dependencies.
+ */
+async function copyModules(target: string): Promise<void> {
+  const cwd = join(root, 'node_modules');
+  const names = readdirSync(cwd).filter((name) => !/^(\.cache|\.mesozoo-stamp|vitest)$/.test(name));
+  mkdirSync(target);
+  // Hard links fail between file systems.
+  await run('cp', ['-al', '--', ...names, target], { cwd }).catch(() =>
+    run('cp', ['-a', '--remove-destination', '--', ...names, target], { cwd }),
+  );
+}
+
+/** Like `npm install -g`, with this clone's Node and native library. */
+async function install(directory: string): Promise<void> {
+  await run('tar', ['-xzf', 'package.tgz'], { cwd: directory });
+  const modules = join(directory, 'package/node_modules');
+  for (const [name, source] of Object.entries(findAddonDirectories() ?? {}))
+    cpSync(source, join(modules, name), { recursive: true });
+  mkdirSync(join(modules, 'node/bin'), { recursive: true });
+  symlinkSync(process.execPath, join(modules, 'node/bin/node'));
+  await run('chmod', ['-R', 'a+rX', directory]);
+}
+
+if (import.meta.main) console.log((await buildFirstRelease()).installation);

@@ -1,0 +1,69 @@
+/** Upgrades from the real release 1.0.0 by a restart, where no supervisor takes orders. */
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { startNatsServer, testSecrets } from '../../support/nats-server.ts';
+import { buildFirstRelease } from '../releases/build.ts';
+import { openShell } from '../shell.ts';
+
+const PATIENT = { timeout: 120_000, interval: 500 };
+
+test.each([
+  ['--nats', ''],
+  // Compose's `maintenance` service has only the variables and the volumes.
+  ['Docker Compose', 'export MESOZOO_COMPOSE_VOLUMES=$PWD/volumes;'],
+])(
+  'a cluster with %s is finalized once release 1.0.0 has gone, which then refuses its data',
+  async (_, maintenance) => {
+    const { installation } = await buildFirstRelease();
+    const nats = await startNatsServer();
+    onTestFinished(() => nats.stop());
+    const { run, fail, env } = await openShell();
+    env.MESOZOO_NATS = nats.url;
+    for (const [name, secret] of Object.entries({ ...testSecrets, system: 's_system' }))
+      env[`MESOZOO_${name.toUpperCase()}_SECRET`] = secret;
+    const old = `INSTALLATION=${installation};`;
+    const up = `mesozoo up --detach --no-example --no-link --coords 1 --masters 1 --nats ${nats.url}`;
+    const finalize = `${maintenance} mesozoo upgrade finalize`;
+
+    await run(`mkdir -p volumes/coord-1; ${old} ${up}`);
+    expect(await fail(finalize)).toContain('coord 1 runs 1.0.0');
+    await run(`mesozoo down && ${up}`);
+    expect(await run('mesozoo status')).toContain('the upgrade is not finalized');
+    expect(await run(`${maintenance} mesozoo upgrade status`)).toContain('version is 1.0.0');
+    expect(await fail(`${maintenance} mesozoo upgrade rollback`)).toContain('by hand');
+    await run(finalize);
+    await expect.poll(() => run('mesozoo status'), PATIENT).not.toContain('not finalized');
+    await expect
+      .poll(() => run('grep -c "cluster version" .mesozoo/logs/agent-1.log'), PATIENT)
+      .toBe('1\n');
+    await run('mesozoo down');
+
+    if (maintenance === '') {
+      expect(await fail(`${old} ${up}`)).toContain('has the cluster version');
+      await run('echo only for this test > passphrase');
+      await run('mesozoo backup save backup --stale --passphrase-file passphrase');
+      // The restored files are those of 1.0.0, so only the tree can stop its master.
+      await run(
+        `${old} mesozoo backup restore backup --passphrase-file passphrase --coords 1 --data restored`,
+      );
+      await run(`${old} ${up} --data restored || true`);
+      // `up` may see the master elected before it exits.
+      await expect
+        .poll(() => run('cat restored/logs/master-1.log'), PATIENT)
+        .toContain('has format 1.1');
+      return;
+    }
+    // A container runs its server without a supervisor.
+    const launcher = `"${process.execPath}" ${join(installation, 'cli/launcher/run-server.cjs')}`;
+    for (const [kind, options] of [
+      ['coord', '--member 1'],
+      ['agent', ''],
+    ])
+      expect(
+        await run(
+          `${launcher} ${installation}/actors/${kind}/main.ts ${options} --data .mesozoo/${kind}-1 || echo status $?`,
+        ),
+      ).toMatch(new RegExp(`the ${kind}'s data directory has format .*status 65`, 's'));
+  },
+  600_000,
+);

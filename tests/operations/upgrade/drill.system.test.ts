@@ -1,0 +1,92 @@
+/** Upgrades the real release 1.0.0 to this checkout under load, with the guide's commands. */
+import { copyFileSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { releaseVersion } from '../../../runtime/process/version.ts';
+import { DataDirectory } from '../../../supervisor/config/data-directory.ts';
+import { findLocalCluster } from '../../../supervisor/coords/local.ts';
+import { buildFirstRelease } from '../releases/build.ts';
+import { openShell } from '../shell.ts';
+import { type Shell, startLoad } from './load.ts';
+import { packCheckout } from './release.ts';
+
+const GUIDE = 'upgrading.md';
+const PATIENT = { timeout: 120_000, interval: 500 };
+
+/**
+ * Submits a task, a gang, an array and three tasks that compete for two slots, which all block.
+ * Resolves with a function that lets them end, and checks that each has run exactly once.
+ */
+async function submitBlockingTasks({ run, directory }: Shell, batch: string) {
+  const submit = (name: string, options = '', suffix = '') =>
+    `mesozoo submit -d --cpus 0.01 --mem 32 --name ${batch}-${name} ${options} -- ` +
+    `'echo ${name}${suffix} >> ${batch}.starts; until [ -e ${batch}.gate ]; do sleep 1; done'`;
+  await run(
+    [
+      `touch ${batch}.starts`,
+      submit('single'),
+      submit('gang', '--nodes 2', '$MESOZOO_RANK'),
+      submit('array', '--array 1-4%2', '$MESOZOO_INDEX'),
+      ...[1, 2, 3].map((number) => submit(`slot${number}`, `--resource ${batch}=1`)),
+    ].join(' && '),
+  );
+  const listStarts = () =>
+    readFileSync(join(directory, `${batch}.starts`), 'utf8')
+      .split('\n')
+      .filter(Boolean)
+      .sort();
+  const running = ['array1', 'array2', 'gang0', 'gang1', 'single', 'slot1', 'slot2'];
+  await expect.poll(listStarts, PATIENT).toEqual(running);
+  return async () => {
+    expect(listStarts()).toEqual(running);
+    await run(`touch ${batch}.gate && mesozoo wait --timeout 120 '${batch}-*'`);
+    expect(listStarts()).toEqual([...running, 'array3', 'array4', 'slot3'].sort());
+  };
+}
+
+test('release 1.0.0 is upgraded, rolled back, upgraded and finalized, and loses nothing', async () => {
+  const [{ installation }, next] = await Promise.all([buildFirstRelease(), packCheckout()]);
+  const shell = await openShell();
+  const { run, fail, runGuide, directory, env } = shell;
+  // As for a user, the command on the PATH stays that of 1.0.0. Its login must work throughout.
+  env.INSTALLATION = installation;
+  env.MESOZOO_ANONYMOUS = 'off';
+  copyFileSync(next, join(directory, 'mesozoo-next.tgz'));
+  const listReleases = async () => [
+    ...new Set((await run('mesozoo status')).match(/(?<= )\d+\.\d+\.\d+(-dev)?(?=\+|$)/gm)),
+  ];
+  const readClusterVersion = async () =>
+    JSON.parse(await run('mesozoo status --json 2>/dev/null')).state.clusterVersion;
+
+  await run(
+    'mesozoo up --detach --no-example --no-link --agents 2 --resources "before:1;during:1"',
+  );
+  const data = new DataDirectory(join(directory, '.mesozoo'));
+  const checkLoad = await startLoad(shell, [1, 2, 3].map(findLocalCluster(data)!.clientPort));
+  const finishEarlierTasks = await submitBlockingTasks(shell, 'before');
+  expect(await listReleases()).toEqual(['1.0.0']);
+
+  await runGuide(GUIDE, 'Upgrade');
+  expect(await listReleases()).toEqual([releaseVersion]);
+  expect(await readClusterVersion()).toBe('1.0');
+  // Release 1.0.0 must take over what the new one has written and started.
+  const finishLaterTasks = await submitBlockingTasks(shell, 'during');
+
+  await runGuide(GUIDE, 'Roll back');
+  expect(await listReleases()).toEqual(['1.0.0']);
+  await finishLaterTasks();
+
+  await run('mesozoo upgrade mesozoo-next.tgz');
+  await run('mkdir .mesozoo/releases/$(pwd | sha256sum | cut -c-64)');
+  await runGuide(GUIDE, 'Finalize');
+  await expect.poll(readClusterVersion, PATIENT).toBe(releaseVersion.split('.', 2).join('.'));
+  expect(await run('ls .mesozoo/releases | grep -vc current')).toBe('1\n');
+  expect(await fail('mesozoo upgrade rollback')).toContain('no upgrade is in progress');
+  await finishEarlierTasks();
+  await checkLoad();
+
+  await run('mesozoo down && rm .mesozoo/releases/current');
+  expect(await run('mesozoo up --detach || echo status $?')).toMatch(
+    /has the cluster version .* but this is mesozoo 1\.0\.0.*status 65/s,
+  );
+}, 1_200_000);
