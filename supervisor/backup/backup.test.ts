@@ -203,6 +203,19 @@ test('the schedule saves when due, and deletes only its own old backups after a 
   ]);
 });
 
+test('backups from a time when the clock was ahead neither delay nor displace later ones', async () => {
+  const backups = createDirectory('backups');
+  data.write(SCHEDULE_FILE, { directory: backups.path, everySeconds: 3600, keep: 2 });
+  const names = [2001, 2100].map((year) => {
+    const name = `${data.readCluster()!.clusterId}-${year}.backup`;
+    backups.write(name, 0);
+    utimesSync(backups.resolve(name), 0, new Date(year, 0));
+    return name;
+  });
+  await saveIfDue(data, async (path) => writeFileSync(path, ''));
+  expect(readdirSync(backups.path)).toEqual([names[0], expect.stringMatching(/Z\.backup$/)]);
+});
+
 function createVolumes(secrets = data.loadSecrets()) {
   for (const name of ['coord-1', 'coord-2', 'master-1'])
     mkdirSync(at(`volumes/${name}`), { recursive: true });

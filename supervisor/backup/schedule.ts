@@ -91,6 +91,13 @@ export async function saveIfDue(
   for (const path of files)
     if (path.includes(`${SUFFIX}.partial-`) && (await getAgeMs(path)) > SAVE_TIMEOUT_MS)
       await rm(path, { recursive: true });
-  await save(join(directory, prefix + formatFileTime(Date.now()) + SUFFIX), schedule);
-  for (const path of backups.slice(keep - 1)) await rm(path, { force: true });
+  const saved = join(directory, prefix + formatFileTime(Date.now()) + SUFFIX);
+  await save(saved, schedule);
+  // A file that was saved while the clock was ahead would otherwise stay the newest, and displace
+  // every later backup. It is older than those, so it is deleted first.
+  const newestFirst = [
+    ...backups.filter((path) => path < saved),
+    ...backups.filter((path) => path > saved),
+  ];
+  for (const path of newestFirst.slice(keep - 1)) await rm(path, { force: true });
 }

@@ -20,6 +20,11 @@ describe('the data directory', () => {
     expect(new DataDirectory(path).openCluster(3)).toEqual(first);
   });
 
+  it.each(['', '\0\0\0'])('has no processes if a power cut left %j of their file', (content) => {
+    writeFileSync(join(path, 'processes.json'), content);
+    expect(new DataDirectory(path).readProcesses()).toEqual({ children: [] });
+  });
+
   it('records which coords are initialized', () => {
     const data = new DataDirectory(path);
     data.markInitialized(data.markInitialized(data.openCluster(5), [4, 2]), [2, 5]);

@@ -282,7 +282,15 @@ export class DataDirectory {
 
   readProcesses(): ProcessesRecord {
     const remedy = "stop this host's mesozoo processes, and delete the file";
-    return this.readValid('processes.json', processesFile, remedy) ?? { children: [] };
+    try {
+      return this.readValid('processes.json', processesFile, remedy) ?? { children: [] };
+    } catch (error) {
+      // The file is not synced, so a power cut can leave it empty or full of zeros.
+      const isSyntaxError = (error as Error).cause instanceof SyntaxError;
+      if (isSyntaxError && !readFileSync(this.resolve('processes.json')).some(Boolean))
+        return { children: [] };
+      throw error;
+    }
   }
 
   recordProcesses(record: ProcessesRecord): void {

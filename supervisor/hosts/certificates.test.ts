@@ -63,6 +63,9 @@ test.each([
   [61, 2030, false],
   [59, 2030, true],
   [-1, 2030, true],
+  [119, 2030, false],
+  // Issued while the clock was 31 days ahead, so an HTTPS certificate is not valid yet.
+  [121, 2030, true],
   [20_000, 2030, true],
   [20_000, 1970, false],
 ])('with %i of 90 days left in the year %i, renewal is due: %s', (days, year, isDue) => {

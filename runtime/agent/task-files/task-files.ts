@@ -8,6 +8,7 @@ import { rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { LOGIN_QUERY_TIMEOUT_MS } from '../../../actors/agent/exec/exec-sessions.ts';
 import { createRequestClient, type RequestClient } from '../../../actors/client/request-client.ts';
+import { RetentionClock } from '../../../actors/core/retention-clock.ts';
 import type { HttpResponse, Ports, Subscription } from '../../../actors/ports/actor.ts';
 import type { AttemptExit, TaskFiles, Transfer } from '../../../actors/ports/task-files.ts';
 import type { Seal } from '../../../actors/shared/auth/seal.ts';
@@ -26,6 +27,7 @@ import {
 import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
 import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
 import { getCurrentAccount } from '../../auth/current-account.ts';
+import { systemClock } from '../../basics/clock.ts';
 import type { HttpTls } from '../../net/http/tls-port.ts';
 import type { ProcessConfig } from '../../process/config.ts';
 import { makeTraversable } from '../../storage/traversable.ts';
@@ -155,8 +157,9 @@ export class LocalTaskFiles implements TaskFiles {
         .then(({ body, error }) => transport.publish(reply, body, { error }))
         .catch(this.warn);
     });
+    const retentionClock = new RetentionClock(systemClock);
     const pruneTimer = setInterval(
-      () => store.prune(Date.now()).catch(this.warn),
+      () => store.prune(retentionClock.nowMs()).catch(this.warn),
       PRUNE_INTERVAL_MS,
     ).unref();
     this.opened = { agentId, server, subscription, pruneTimer };

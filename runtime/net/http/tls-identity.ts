@@ -104,22 +104,30 @@ function createIssuer(
   getSecret: () => string,
 ): IdentitySource {
   const lifetimeMs = readLifetimeMs();
+  const listNames = () => {
+    const addresses = Object.values(networkInterfaces())
+      .flatMap((each = []) => each)
+      .filter(({ scopeid }) => !scopeid)
+      .map(({ address }) => address);
+    return [...names, hostname(), ...listenHosts, ...addresses].filter(
+      (name) => name !== '0.0.0.0' && name !== '::',
+    );
+  };
   let secret: string;
+  let certified: string[];
   return {
-    isStale: ({ expiryMs }) => secret !== getSecret() || isRenewalDue(expiryMs, lifetimeMs),
+    isStale: ({ expiryMs }) =>
+      secret !== getSecret() ||
+      isRenewalDue(expiryMs, lifetimeMs) ||
+      // The host was renamed, or has a new address.
+      listNames().some((name) => !certified.includes(name)),
     async load() {
       const { CertificateAuthority } = await import('../tls/authority.ts');
       secret = getSecret();
-      const addresses = Object.values(networkInterfaces())
-        .flatMap((each = []) => each)
-        .filter(({ scopeid }) => !scopeid)
-        .map(({ address }) => address);
-      const all = [...names, hostname(), ...listenHosts, ...addresses].filter(
-        (name) => name !== '0.0.0.0' && name !== '::',
-      );
+      certified = listNames();
       const { publicKey, pem } = generateHttpsKey();
       return parseIdentity(
-        await new CertificateAuthority(secret).issueHttps('https', publicKey, all),
+        await new CertificateAuthority(secret).issueHttps('https', publicKey, certified),
         pem,
       );
     },

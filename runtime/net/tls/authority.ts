@@ -15,7 +15,7 @@ import {
 import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
 import { fingerprintKey } from './host-key.ts';
-import { readLifetimeMs } from './renewal.ts';
+import { HTTPS_BACKDATE_MS, readLifetimeMs } from './renewal.ts';
 
 /** `prefix` precedes the 32-byte private key in PKCS #8 (RFC 8410 and RFC 5915). */
 const ED25519 = { name: 'Ed25519', prefix: '302e020100300506032b657004220420' };
@@ -45,8 +45,6 @@ type Kind = keyof typeof kinds;
 const LOCAL_NAMES = ['localhost', '127.0.0.1'];
 /** A host without a battery-backed clock starts in 1970. The end is from RFC 5280, 4.1.2.5. */
 const ALWAYS = { notBefore: new Date(0), notAfter: new Date('9999-12-31T23:59:59Z') };
-/** For clients whose clocks are behind. Browsers limit the whole period of validity. */
-const HTTPS_BACKDATE_MS = 30 * 86_400_000;
 
 export interface CertificateRequest {
   /** The certificate's common name. */

@@ -10,6 +10,8 @@ const DAYS_MAX = 730;
 const DAYS_MIN = 0.0001;
 /** A clock that shows an earlier time has not been set since the host booted. */
 const EARLIEST_PLAUSIBLE_MS = Date.UTC(2026, 0);
+/** For clients whose clocks are behind. Browsers limit the whole period of validity. */
+export const HTTPS_BACKDATE_MS = 30 * DAY_MS;
 
 /** Reads MESOZOO_CERTIFICATE_DAYS. Throws BAD_ARGUMENT. */
 export function readLifetimeMs(env = process.env): number {
@@ -23,11 +25,13 @@ export function readLifetimeMs(env = process.env): number {
 
 /**
  * A certificate is renewed after a third of its lifetime, which leaves the rest for outages and for
- * clocks that are ahead. One that is valid for far too long is replaced as well.
+ * clocks that are ahead. One that was issued while the clock was far ahead is replaced as well: it is
+ * valid for too long, or not yet.
  */
 export function isRenewalDue(expiryMs: number, lifetimeMs: number, nowMs = Date.now()): boolean {
-  const remaining = (expiryMs - nowMs) / lifetimeMs;
-  return remaining < 2 / 3 || (remaining > 3 / 2 && nowMs > EARLIEST_PLAUSIBLE_MS);
+  const remainingMs = expiryMs - nowMs;
+  const isFromFuture = remainingMs - lifetimeMs > Math.min(lifetimeMs / 2, HTTPS_BACKDATE_MS);
+  return remainingMs < (lifetimeMs * 2) / 3 || (isFromFuture && nowMs > EARLIEST_PLAUSIBLE_MS);
 }
 
 /** Renewal is polled, because one long timer would miss a suspend or a step of the clock. */

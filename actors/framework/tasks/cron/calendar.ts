@@ -19,6 +19,8 @@ const FIELD_RANGES = [
 const DAY_MS = 86_400_000;
 
 export class Calendar {
+  /** Whether it names times of day, rather than a period such as every 15 minutes. */
+  readonly hasFixedTimes: boolean;
   private readonly cron: Cron;
   /** For fixed times: the same schedule without a zone, which also yields skipped local times. */
   private readonly localCron: Cron | undefined;
@@ -47,6 +49,7 @@ export class Calendar {
         fixedTimeRule: 'no-wildcard',
       });
     const isFixed = fields.slice(0, 2).every((field) => /^\d/.test(field));
+    this.hasFixedTimes = isFixed || /^@(?!hourly)/i.test(expression.trim());
     try {
       this.cron = createCron(timeZone);
       this.localCron = isFixed ? createCron('UTC') : undefined;

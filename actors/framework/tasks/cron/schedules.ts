@@ -46,6 +46,8 @@ export interface CronSchedulerDeps extends TreeReaderDeps {
 
 /** A run that is overdue by less than this is late, not missed. A failover takes seconds. */
 const LATE_MS = 60_000;
+/** As in Debian's cron, even fixed times are repeated if the clock is set back by more than this. */
+const CORRECTION_MS = 3 * 3_600_000;
 /** Keeps a turn short when many schedules are due at once, for example at midnight. */
 const TASKS_PER_TICK = 50;
 const PAGE_BYTES = limits.natsPayloadBytes / 2;
@@ -53,6 +55,10 @@ const PAGE_BYTES = limits.natsPayloadBytes / 2;
 export class CronScheduler {
   readonly store: ScheduleStore;
   private readonly deps: CronSchedulerDeps;
+  /** The names of the schedules whose next due time may stem from a clock that was ahead. */
+  private unchecked: string[] = [];
+  /** The highest wall time since `unchecked` was filled. A new leader checks every schedule. */
+  private latestMs = Number.POSITIVE_INFINITY;
 
   constructor(deps: CronSchedulerDeps) {
     this.deps = deps;
@@ -177,6 +183,7 @@ export class CronScheduler {
 
   tick(): void {
     const nowMs = this.deps.clock.wallMs();
+    this.followClock(nowMs);
     const dueAt = ({ progress }: Schedule) => progress.nextAtMs ?? Number.POSITIVE_INFINITY;
     const due = [...this.store.byName.values()].filter((schedule) => dueAt(schedule) <= nowMs);
     let budget = TASKS_PER_TICK;
@@ -198,6 +205,29 @@ export class CronScheduler {
     const hasFailed = isFinal(lastRun.state) && lastRun.state !== 'TASK_FINISHED';
     if (lastRun.state !== state && (lastRun.taskId === id || !hasFailed))
       this.store.update(schedule, { lastRun: { ...lastRun, taskId: id, state } });
+  }
+
+  /** Computes the next due times again after the clock has been set back. */
+  private followClock(nowMs: number): void {
+    if (nowMs < this.latestMs - LATE_MS) {
+      this.unchecked = [...this.store.byName.keys()];
+      this.latestMs = nowMs;
+    }
+    this.latestMs = Math.max(this.latestMs, nowMs);
+    for (const name of this.unchecked.splice(0, TASKS_PER_TICK)) {
+      const schedule = this.store.byName.get(name);
+      const wasAtMs = schedule?.progress.nextAtMs;
+      if (schedule === undefined || wasAtMs === undefined) continue;
+      if ((schedule.calendar.after(nowMs + LATE_MS) ?? wasAtMs) >= wasAtMs) continue;
+      const nextAtMs = this.nextFromNow(schedule) ?? wasAtMs;
+      if (nextAtMs >= wasAtMs) continue;
+      this.deps.log.warn('the clock was set back: schedule follows it', {
+        name,
+        wasAtMs,
+        nextAtMs,
+      });
+      this.store.update(schedule, { nextAtMs });
+    }
   }
 
   private runIfAllowed(schedule: Schedule, dueAtMs: number, nowMs: number): void {
@@ -264,9 +294,15 @@ export class CronScheduler {
     return live.find(({ chart }) => chart.isActive) ?? live[0];
   }
 
-  /** This leader's clock may be behind the clock of the leader that submitted the last run. */
+  /**
+   * The last run may lie in the future. It is not repeated if the leaders' clocks merely differ, nor
+   * if it was at a fixed time and the clock was set back only a little.
+   */
   private nextFromNow({ calendar, progress }: Schedule): number | undefined {
-    return calendar.after(Math.max(this.deps.clock.wallMs(), progress.lastRun?.dueAtMs ?? 0));
+    const nowMs = this.deps.clock.wallMs();
+    const aheadMs = Math.max(0, (progress.lastRun?.dueAtMs ?? 0) - nowMs);
+    const isCorrected = aheadMs > (calendar.hasFixedTimes ? CORRECTION_MS : LATE_MS);
+    return calendar.after(isCorrected ? nowMs : nowMs + aheadMs);
   }
 
   private findTasks(ids: readonly string[]): Task[] {

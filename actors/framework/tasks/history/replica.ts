@@ -12,6 +12,7 @@ import type { MasterId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { createSubjects, type Subjects } from '../../../../protocol/nats/subjects.ts';
 import { taskStates } from '../../../../protocol/tasks/task-states.ts';
+import { RetentionClock } from '../../../core/retention-clock.ts';
 import { msUntilAlignedTick } from '../../../core/timer-coalescing.ts';
 import type { Ports, SaveCallback } from '../../../ports/actor.ts';
 import {
@@ -92,6 +93,7 @@ export class HistoryReplica {
   readonly store: HistoryStore;
   readonly historyLimits: HistoryLimits;
   private readonly ports: Ports;
+  private readonly retentionClock: RetentionClock;
   private readonly masterId: MasterId;
   private readonly subjects: Subjects;
   private readonly peers = new Map<MasterId, ReplicaStatus & { readonly lastSeenAtMs: number }>();
@@ -106,6 +108,7 @@ export class HistoryReplica {
   constructor(ports: Ports & { readonly history: HistoryStore }, options: ReplicaOptions) {
     this.ports = ports;
     this.store = ports.history;
+    this.retentionClock = new RetentionClock(ports.clock);
     this.masterId = options.masterId;
     this.historyLimits = { ...defaultHistoryLimits, ...options.historyLimits };
     this.subjects = createSubjects(options.cluster);
@@ -144,9 +147,9 @@ export class HistoryReplica {
     watermark: Watermark | undefined,
     saved: SaveCallback,
   ): void {
-    const { clock, log } = this.ports;
+    const { log } = this.ports;
     const { timeMs, bytesMax } = this.historyLimits;
-    const nowMs = clock.wallMs();
+    const nowMs = this.retentionClock.nowMs();
     this.pruneAtMs = this.nowMs + PRUNE_MS;
     this.writes.push(this.nowMs);
     this.start();

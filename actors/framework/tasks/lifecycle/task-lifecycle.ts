@@ -174,8 +174,10 @@ export class TaskLifecycle {
     this.leases.track(task);
     this.dependencies.resume(task, unreadable);
     if (value === 'queued') this.enqueue(task);
-    if (value === 'retrying')
-      this.scheduleRetry(task, Math.max(0, (task.retryAtMs ?? atMs) - atMs));
+    if (value !== 'retrying') return;
+    // The clock may have been set back since the retry was scheduled.
+    const delayMsMax = Math.max(REJECTION_BACKOFF_MS, task.request.retry.delaySeconds * 1000);
+    this.scheduleRetry(task, Math.min(delayMsMax, Math.max(0, (task.retryAtMs ?? atMs) - atMs)));
   }
 
   /** Resumes a recovered active array, all of whose elements may have ended during the failover. */

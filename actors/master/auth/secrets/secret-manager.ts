@@ -2,12 +2,14 @@
  * Manages task secrets on the leader: replicates a set to the disks of all masters before a task
  * refers to it, and deletes it after its last use.
  */
+
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { TaskInfo } from '../../../../protocol/tasks/spec/task-info.ts';
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
 import type { CoordClient } from '../../../client/contract.ts';
 import type { SecretStorage, SecretsInUse } from '../../../client/system/bundled-framework.ts';
+import { RetentionClock } from '../../../core/retention-clock.ts';
 import type { Clock, Logger, Random, Timer } from '../../../ports/actor.ts';
 import type { Seal } from '../../../shared/auth/seal.ts';
 import type { SecretReplica, SecretSet } from './replica.ts';
@@ -51,6 +53,7 @@ const FIRST_SWEEP_MS = 60_000;
 
 export class SecretManager implements SecretStorage {
   private readonly deps: SecretManagerDeps;
+  private readonly retentionClock: RetentionClock;
   private readonly replications = new Map<string, Replication>();
   /** The sets that all masters have acknowledged during this leadership. */
   private readonly replicated = new Set<string>();
@@ -62,6 +65,7 @@ export class SecretManager implements SecretStorage {
 
   constructor(deps: SecretManagerDeps) {
     this.deps = deps;
+    this.retentionClock = new RetentionClock(deps.clock);
     deps.copy.onStored = (id, masterId) => {
       this.replications.get(id)?.ackedBy.add(masterId);
       this.finishIfReplicated(id);
@@ -215,7 +219,7 @@ export class SecretManager implements SecretStorage {
       if (copy.size.sets === 0) return;
       const used = this.inUse!.ids({ endedToo: true });
       for (const set of copy.all()) if (used.has(set.id)) this.touch(set);
-      const oldestMs = clock.wallMs() - this.inUse!.keptMs - 2 * SWEEP_MS;
+      const oldestMs = this.retentionClock.nowMs() - this.inUse!.keptMs - 2 * SWEEP_MS;
       this.drop(this.unused(used).filter(({ usedAtMs }) => usedAtMs < oldestMs));
       this.compare();
     });
