@@ -1,5 +1,6 @@
 /** Entry point of `mesozoo COMMAND`, loaded by the launcher. */
 
+import { isHostStopping } from '../runtime/basics/host-state.ts';
 import { connectCluster } from '../runtime/nats/client-connection.ts';
 import type { Interrupt, Platform } from './core/context.ts';
 import { openPipedInput } from './core/input-source.ts';
@@ -37,7 +38,9 @@ const platform: Platform = {
       lastMs = nowMs;
     };
     const sigint = () => handleOnce('SIGINT');
-    const sigterm = () => handleOnce('SIGTERM');
+    // A host's shutdown is no request to kill a task, so it acts like a terminal that closes.
+    const sigterm = () =>
+      isHostStopping() ? process.kill(process.pid, 'SIGHUP') : handleOnce('SIGTERM');
     process.on('SIGINT', sigint).on('SIGTERM', sigterm);
     return {
       stop: () => process.off('SIGINT', sigint).off('SIGTERM', sigterm),

@@ -1,10 +1,13 @@
 /** Handles the events that stop a supervisor: signals and uncaught exceptions. */
 
-import { Systemd } from './boot/systemd.ts';
+import { isHostStopping } from '../runtime/basics/host-state.ts';
 import type { Reporter } from './core/reporter.ts';
 import { KEEP_TASKS_SIGNAL, type TaskStopPolicy } from './core/stop-policy.ts';
 
-/** One Ctrl-C can arrive twice: from the terminal, and forwarded by npm. */
+/**
+ * One Ctrl-C can arrive twice: from the terminal, and forwarded by npm. systemd ends a login session
+ * with SIGTERM and SIGHUP together.
+ */
 const SAME_SIGNAL_MS = 500;
 
 /** Calls `onStop` for the first signal. A second signal exits the process immediately. */
@@ -12,9 +15,10 @@ export function onStopSignal(reporter: Reporter, onStop: (tasks: TaskStopPolicy)
   let firstSignalMs: number | undefined;
   const handleSignal = (signal: NodeJS.Signals) => {
     if (firstSignalMs === undefined) {
+      const tasks = chooseTaskPolicy(signal);
       firstSignalMs = performance.now();
       reporter.line();
-      onStop(chooseTaskPolicy(signal));
+      onStop(tasks);
     } else if (performance.now() - firstSignalMs > SAME_SIGNAL_MS) {
       reporter.error('exiting without waiting; the next start stops the remaining processes');
       process.exit(130);
@@ -25,10 +29,9 @@ export function onStopSignal(reporter: Reporter, onStop: (tasks: TaskStopPolicy)
 }
 
 function chooseTaskPolicy(signal: NodeJS.Signals): TaskStopPolicy {
-  if (signal !== KEEP_TASKS_SIGNAL) return 'killTasks';
-  // During a system shutdown, tasks left running would be terminated and counted as failed, so they
-  // are requeued.
-  return new Systemd().isStopping() ? 'requeueTasks' : 'keepTasks';
+  // A shutdown arrives as the unit's signal, or as SIGTERM or SIGHUP for a cluster without a unit.
+  if (signal !== 'SIGINT' && isHostStopping()) return 'requeueTasks';
+  return signal === KEEP_TASKS_SIGNAL ? 'keepTasks' : 'killTasks';
 }
 
 /** Calls `onError` for every uncaught exception and unhandled rejection. */

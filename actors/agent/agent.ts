@@ -114,6 +114,7 @@ export class AgentActor implements Actor {
     });
     this.attempts = new AttemptManager({
       uptime: options.uptime,
+      lastSeen: options.uptimeRecord?.previous,
       total: options.total,
       clock,
       log: this.log,
@@ -197,6 +198,7 @@ export class AgentActor implements Actor {
       registration,
       journal: this.journal,
       sandboxes: this.sandboxes,
+      uptimeRecord: options.uptimeRecord,
       intervalMs: this.timing.usageIntervalMs,
     });
     this.dispatcher = new MessageDispatcher({

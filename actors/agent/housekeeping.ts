@@ -10,6 +10,7 @@ import type { TaskFiles } from '../ports/task-files.ts';
 import type { AttemptManager } from './attempts/attempt-manager.ts';
 import type { Journal } from './checkpoint/journal.ts';
 import type { Registration } from './master/registration.ts';
+import type { UptimeRecord } from './model/run-time.ts';
 import { DiskLimitEnforcer } from './resources/disk-limits.ts';
 import type { SandboxGarbageCollector } from './resources/sandbox-gc.ts';
 import { UsageMonitor } from './resources/usage-monitor.ts';
@@ -23,6 +24,7 @@ export interface HousekeepingDeps {
   readonly attempts: AttemptManager;
   readonly sandboxes: SandboxGarbageCollector;
   readonly registration: Registration;
+  readonly uptimeRecord?: UptimeRecord | undefined;
   readonly intervalMs: number;
 }
 
@@ -74,6 +76,7 @@ export class Housekeeping {
     this.diskLimits.check();
     const usage = this.monitor.sample(attempts.live());
     this.used = usage;
+    if (usage.attempts.length > 0) this.deps.uptimeRecord?.save();
     attempts.hooks.custom.checkMemory();
     if (registration.currentMaster === undefined) return;
     // Report once more after the last attempt has ended, so that the master's figures return to

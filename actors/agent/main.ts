@@ -20,7 +20,7 @@ import {
   writeShutdownReport,
 } from '../../runtime/agent/host/shutdown-report.ts';
 import { ShutdownTrigger } from '../../runtime/agent/host/shutdown-trigger.ts';
-import { readUptime } from '../../runtime/agent/host/uptime.ts';
+import { openUptimeRecord, readUptime } from '../../runtime/agent/host/uptime.ts';
 import { openVolumeDirectories } from '../../runtime/agent/host/volume-directories.ts';
 import { freeDiskForStartup } from '../../runtime/agent/sandbox/disk-reserve.ts';
 import { buildAgentUrl, LocalTaskFiles } from '../../runtime/agent/task-files/task-files.ts';
@@ -175,7 +175,8 @@ void runProcess({
           version,
           dataDirectory: resolve(config.data),
           uptime: readUptime,
-          tasksAtStop: () => stop.tasks,
+          uptimeRecord: openUptimeRecord(config.data),
+          tasksAtStop: () => stop.chooseTasks(),
           onlyCleansUp: stop.onlyCleansUp,
           series: () =>
             collectProcessMetrics('agent', config.data, {

@@ -154,6 +154,17 @@ describe('a gang', () => {
     expect(cluster.get(id)).toMatchObject({ state: 'TASK_QUEUED', reason: 'REASON_AGENT_REMOVED' });
   });
 
+  test('is queued again if a rank has failed because the host of another went down', () => {
+    const { cluster, start } = withAgents();
+    const { id, ranks } = start();
+    const [peer, rebooted] = ranks;
+    rebooted!.agent.silent = true;
+    const failure = { exitCode: 1, reason: 'REASON_COMMAND_EXITED' } as const;
+    peer!.agent.status(peer!.attemptId, 'TASK_FAILED', failure);
+    cluster.run(75_000);
+    expect(cluster.get(id)).toMatchObject({ state: 'TASK_QUEUED', reason: 'REASON_AGENT_REMOVED' });
+  });
+
   test('that can never fit is refused at once, with the reason', () => {
     const { cluster } = withAgents();
     const tooMany = { name: 'mpi', command: 'true', gang: { ranks: 4 } };

@@ -107,6 +107,8 @@ export interface LaunchFailure {
   readonly failure: string;
   /** Defaults to REASON_LAUNCH_FAILED. */
   readonly reason?: TaskReason;
+  /** The host was shutting down, so the task is not to blame. */
+  readonly duringShutdown?: true;
 }
 
 /** A resource limit that the task hit. It fails the task only if the command failed too. */
@@ -130,12 +132,17 @@ export type ProcessEnd =
   /**
    * The process is gone without an exit record: its wrapper was killed too, or the host rebooted.
    */
-  | { readonly kind: 'vanished'; readonly reason?: string };
+  | ({ readonly kind: 'vanished'; readonly reason?: string } & Circumstances);
+
+interface Circumstances {
+  /** The wall time of an exit that was discovered later. */
+  readonly atMs?: number | undefined;
+  /** The process ended as its host went down, so its exit status is not the task's result. */
+  readonly duringShutdown?: true;
+}
 
 /** The usage of a process and of all children that it has waited for. */
-interface TotalUsage {
-  /** The wall time of an exit that was discovered later. */
-  readonly atMs?: number;
+interface TotalUsage extends Circumstances {
   readonly cpuSeconds?: number;
   /** The peak resident memory of the largest process. */
   readonly memBytesMax?: number;

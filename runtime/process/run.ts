@@ -113,11 +113,13 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
  */
 function waitForSignal(): Promise<NodeJS.Signals> {
   return new Promise((resolve) => {
-    let isStopping = false;
+    const seen = new Set<string>();
     for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const)
       process.on(signal, () => {
-        if (isStopping) process.exit(EXIT_INTERNAL);
-        isStopping = true;
+        // systemd ends a login session with SIGTERM and SIGHUP together.
+        const kind = signal === 'SIGHUP' ? 'hangup' : 'stop';
+        if (seen.has(kind)) process.exit(EXIT_INTERNAL);
+        seen.add(kind);
         resolve(signal);
       });
   });

@@ -32,11 +32,6 @@ export class Systemd {
     return this.run(['show', '--property=Version']).status === 0;
   }
 
-  /** Whether the host is shutting down, or the account is logging out without linger. */
-  isStopping(): boolean {
-    return this.run(['is-system-running']).stdout?.trim() === 'stopping';
-  }
-
   /** Returns systemctl's output. Throws MISSING_PROGRAM with its error output. */
   systemctl(...args: string[]): string {
     const { status, stdout, stderr, error } = this.run(args);

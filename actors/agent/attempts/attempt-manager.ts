@@ -62,6 +62,7 @@ export interface AttemptManagerDeps {
   readonly total: Resources;
   readonly clock: Clock;
   readonly uptime?: (() => Uptime) | undefined;
+  readonly lastSeen?: Uptime | undefined;
   readonly log: Logger;
   readonly journal: Journal;
   readonly updates: StatusUpdateManager;

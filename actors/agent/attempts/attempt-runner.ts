@@ -34,7 +34,7 @@ import {
   toTerminalStatus,
 } from '../model/attempt.ts';
 import type { AttemptControl } from '../model/attempt-control.ts';
-import { getNeverStartedStatus } from '../model/launch-rejections.ts';
+import { getNeverStartedStatus, toLaunchStatus } from '../model/launch-rejections.ts';
 import { elapsedMs, getMoment, type Moment, type Uptime, withTimes } from '../model/run-time.ts';
 import type { Status, StopCause, Stopping, Verdict } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';
@@ -52,11 +52,11 @@ const DEADLINE_RETRY_MS = 100;
  * A slower launch is fetching files or blocked on a directory, and no longer counts as imminent.
  */
 const LAUNCH_EXPECTED_MS = 400;
-const REASON_MESSAGE_MAX = 1024;
 
 export interface AttemptRunnerDeps extends Omit<ChecksDeps, 'runner'> {
   readonly clock: Clock;
   readonly uptime?: (() => Uptime) | undefined;
+  readonly lastSeen?: Uptime | undefined;
   readonly journal: Journal;
   readonly executors: Executors;
   readonly files?: TaskFiles | undefined;
@@ -232,13 +232,7 @@ export class AttemptRunner implements AttemptControl {
     this.launchedAtMs.delete(attempt);
     if ('failure' in result) {
       attempt.end =
-        attempt.stopping === undefined
-          ? {
-              state: 'TASK_FAILED',
-              reason: result.reason ?? 'REASON_LAUNCH_FAILED',
-              message: result.failure.slice(0, REASON_MESSAGE_MAX),
-            }
-          : getNeverStartedStatus(attempt);
+        attempt.stopping === undefined ? toLaunchStatus(result) : getNeverStartedStatus(attempt);
       attempt.lifecycle.send({ type: 'LAUNCH_FAILED' });
       return;
     }
@@ -257,7 +251,7 @@ export class AttemptRunner implements AttemptControl {
       reported ?? toTerminalStatus(end, attempt.stopping, attempt.memMiBMax, failsOnOom);
     storeResults(this.deps.files, attempt, statusNow, (status) => {
       const counted = status.used ? { ...status, used: { ...status.used, ...written } } : status;
-      attempt.end = withTimes(counted, end, attempt.started!, this.now());
+      attempt.end = withTimes(counted, end, attempt.started!, this.now(), this.deps.lastSeen);
       const report =
         attempt.task!.info.command!.keepsReport &&
         this.getProcessExecutor(attempt).readReport?.(attempt.attemptId);

@@ -1,6 +1,7 @@
 /** Tests attempts across an agent shutdown, a host reboot and a change of the wall clock. */
 import { expect, it } from 'vitest';
 import type { AgentOptions } from '../model/options.ts';
+import type { Uptime } from '../model/run-time.ts';
 import { AgentWorld, launchMessage } from '../testing/world.ts';
 
 const HOUR_MS = 3_600_000;
@@ -88,4 +89,45 @@ it.each([
   host.bootId = bootId;
   world.restart();
   expect(last()).toMatchObject({ state: 'TASK_LOST', reason });
+});
+
+it.each([
+  { kind: 'exited', exitCode: 0 },
+  { kind: 'exited', exitCode: 3 },
+  { kind: 'signalled', signal: 'SIGTERM' },
+] as const)('%j during a shutdown of the host is no result', (end) => {
+  const { world, last } = running();
+  world.processes.end('a.1', { ...end, duringShutdown: true });
+  world.run(100);
+  expect(last()).toMatchObject({ state: 'TASK_LOST', reason: 'REASON_AGENT_RESTARTED' });
+  expect(last()?.exitCode).toBeUndefined();
+});
+
+it('an attempt that was being killed when the host shut down stays killed', () => {
+  const { world, last } = running({ tasksAtStop: () => 'end' });
+  world.processes.signal = () => undefined;
+  world.stop();
+  world.run(100);
+  world.processes.end('a.1', { kind: 'signalled', signal: 'SIGTERM', duringShutdown: true });
+  world.run(100);
+  expect(last()?.state).toBe('TASK_KILLED');
+});
+
+it('the time for which the host was without power is not run time', () => {
+  const uptimeRecord = {
+    previous: undefined as Uptime | undefined,
+    save() {
+      this.previous = { bootId: host.bootId, ms: world.clock.monotonicMs() };
+    },
+  };
+  const { world, host, last } = running({ uptimeRecord });
+  const startedAtMs = last()!.atMs;
+  world.run(9000);
+  world.crash();
+  world.processes.end('a.1', { kind: 'vanished', duringShutdown: true });
+  world.clock.advance(HOUR_MS);
+  host.bootId = 'second';
+  world.restart();
+  expect(last()!.atMs - startedAtMs).toBeGreaterThan(7000);
+  expect(last()!.atMs - startedAtMs).toBeLessThanOrEqual(9100);
 });

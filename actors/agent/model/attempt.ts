@@ -129,6 +129,13 @@ export function toTerminalStatus(
       ),
       ...details,
     };
+  if (end.duringShutdown)
+    return {
+      state: 'TASK_LOST',
+      reason: 'REASON_AGENT_RESTARTED',
+      message: 'The host was shut down while the task was running',
+      ...(details.used && { used: details.used }),
+    };
   if (limitation !== undefined && details.exitCode !== 0)
     return { state: 'TASK_FAILED', ...limitation, ...details };
   if (failsOnOom && limitation?.reason === 'REASON_CONTAINER_LIMITATION_MEMORY') {

@@ -1,7 +1,10 @@
 /** The terminal statuses of attempts that never ran. */
 import { type Resources, scalarNames } from '../../../protocol/resources/resources.ts';
+import type { LaunchFailure } from '../../ports/processes.ts';
 import type { Attempt } from './attempt.ts';
 import type { Status } from './status.ts';
+
+const REASON_MESSAGE_MAX = 1024;
 
 /** The launch message was lost or is still in flight. If it arrives later, it must not run. */
 export const killedBeforeLaunch: Status = {
@@ -72,6 +75,16 @@ export function invalidTask(error: string): Status {
     state: 'TASK_FAILED',
     reason: 'REASON_TASK_INVALID',
     message: `It never ran: the agent does not understand ${error}`,
+  };
+}
+
+/** Returns the status of an attempt whose launch has failed. */
+export function toLaunchStatus({ failure, reason, duringShutdown }: LaunchFailure): Status {
+  if (duringShutdown) return rejectedAtShutdown;
+  return {
+    state: 'TASK_FAILED',
+    reason: reason ?? 'REASON_LAUNCH_FAILED',
+    message: failure.slice(0, REASON_MESSAGE_MAX),
   };
 }
 

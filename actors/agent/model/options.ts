@@ -7,7 +7,7 @@ import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { HttpSettings } from '../../shared/http/server.ts';
 import type { SingleMetric } from '../../shared/prometheus.ts';
 import type { HostGpus } from './gpus.ts';
-import type { Uptime } from './run-time.ts';
+import type { Uptime, UptimeRecord } from './run-time.ts';
 
 /**
  * What happens to tasks when the agent shuts down. `keep`: they keep running, and the next agent
@@ -50,6 +50,7 @@ export interface AgentOptions {
   readonly series?: () => readonly SingleMetric[];
   /** If absent, run times are measured with the wall clock. */
   readonly uptime?: () => Uptime;
+  readonly uptimeRecord?: UptimeRecord;
   /** Called at shutdown. Defaults to `keep`. */
   readonly tasksAtStop?: () => TasksAtStop;
   /** The agent was started only to kill the tasks of a previous run, and launches nothing. */

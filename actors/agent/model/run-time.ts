@@ -16,6 +16,14 @@ export interface Uptime {
   readonly ms: number;
 }
 
+/** Keeps the host's uptime across a power cut, which leaves no other trace of when tasks ended. */
+export interface UptimeRecord {
+  /** What an earlier agent process saved last. */
+  readonly previous: Uptime | undefined;
+  /** Called often while attempts run. May skip a call, and ignores failures. */
+  save(): void;
+}
+
 export interface Moment {
   /** Wall time. */
   readonly atMs: number;
@@ -34,14 +42,25 @@ export function elapsedMs(from: Moment, to: Moment): number {
 
 /**
  * Corrects an attempt's terminal status for a reboot, an exit while the agent was down, or a change
- * of the wall clock.
+ * of the wall clock. `lastSeen` is the last uptime that an earlier agent process recorded.
  */
-export function withTimes(status: Status, end: ProcessEnd, started: Moment, now: Moment): Status {
-  if (end.kind === 'vanished') {
+export function withTimes(
+  status: Status,
+  end: ProcessEnd,
+  started: Moment,
+  now: Moment,
+  lastSeen?: Uptime,
+): Status {
+  if (end.kind === 'vanished' && end.atMs === undefined) {
     const isRebooted = started.uptime !== undefined && started.uptime.bootId !== now.uptime?.bootId;
-    if (!isRebooted || status.state !== 'TASK_LOST') return status;
+    if (!isRebooted) return status;
+    // The time for which the host was down is not run time.
+    const isKnown = lastSeen?.bootId === started.uptime.bootId;
+    const ranMs = isKnown ? Math.max(0, lastSeen.ms - started.uptime.ms) : 0;
+    const timed = { ...status, atMs: Math.round(Math.min(now.atMs, started.atMs + ranMs)) };
+    if (status.state !== 'TASK_LOST') return timed;
     return {
-      ...status,
+      ...timed,
       reason: 'REASON_AGENT_RESTARTED',
       message: 'The host was rebooted while the task was running',
     };

@@ -6,6 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { TasksAtStop } from '../../../actors/agent/model/options.ts';
 import type { Logger, Subscription, Transport } from '../../../actors/ports/actor.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
+import { isHostStopping } from '../../basics/host-state.ts';
 import type { ConnectedTransport } from '../../nats/nats.ts';
 import { connectRole } from '../../nats/role-connection.ts';
 import type { ProcessConfig } from '../../process/config.ts';
@@ -21,6 +22,7 @@ export class ShutdownTrigger {
   readonly onlyCleansUp: boolean;
   private readonly config: ProcessConfig<'agent'>;
   private isOffline = false;
+  private wasSignalled = false;
 
   constructor(config: ProcessConfig<'agent'>) {
     this.config = config;
@@ -51,12 +53,19 @@ export class ShutdownTrigger {
     }
   }
 
+  /** Call when the agent begins to stop. An ordinary signal may be part of the host's shutdown. */
+  chooseTasks(): TasksAtStop {
+    if (!this.onlyCleansUp && !this.wasSignalled && isHostStopping()) this.tasks = 'requeue';
+    return this.tasks;
+  }
+
   /** Resolves with the cause once the agent should end its tasks. */
   async waitForTrigger(isRegistered: () => boolean): Promise<string> {
     if (!this.onlyCleansUp) {
       const signal = await new Promise<string>((resolve) =>
         process.on(END_TASKS_SIGNAL, resolve).on(REQUEUE_TASKS_SIGNAL, resolve),
       );
+      this.wasSignalled = true;
       this.tasks = signal === END_TASKS_SIGNAL ? 'end' : 'requeue';
       return signal;
     }

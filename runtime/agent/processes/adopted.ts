@@ -90,9 +90,10 @@ export class AdoptedProcessPoller {
     if (entry.wasRunning || tree.findPredating(readRelayPid(runDirectory))) return true;
     // The order matters: a wrapper writes its exit record before it exits.
     const hasWrapper = tree.findPredating(wrapperPid) !== undefined;
+    const isRebooted = !tree.isOfThisBoot();
+    const end = { kind: 'vanished', ...(isRebooted && { duringShutdown: isRebooted }) } as const;
     entry.exitRecord =
-      readEnd(runDirectory) ??
-      (hasWrapper ? undefined : { end: { kind: 'vanished' }, isClean: false });
+      readEnd(runDirectory, isRebooted) ?? (hasWrapper ? undefined : { end, isClean: false });
     return entry.exitRecord === undefined;
   }
 

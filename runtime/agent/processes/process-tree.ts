@@ -180,7 +180,7 @@ export class ProcessTree {
     return [...found].filter((stat) => stat.startTime >= startTime);
   }
 
-  private isOfThisBoot(): boolean {
+  isOfThisBoot(): boolean {
     return this.started.bootId === this.hostContext.bootId;
   }
 }

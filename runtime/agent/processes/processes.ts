@@ -327,9 +327,10 @@ export class LinuxProcesses implements Processes {
       failed: (failure, record) => {
         if (record === undefined) this.cleanUpIfFinished(run);
         const exceeded = parseLimitation(record ?? '');
+        const duringShutdown = record !== undefined && parseEnd(record).end.duringShutdown;
         done(
           exceeded === undefined
-            ? { failure }
+            ? { failure, ...(duringShutdown && { duringShutdown }) }
             : { failure: exceeded.message, reason: exceeded.reason },
         );
       },

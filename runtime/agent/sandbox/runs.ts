@@ -77,10 +77,10 @@ export function createRun(sandbox: string): string {
 }
 
 /** Returns undefined while the command runs, or if its wrapper was killed. */
-export function readEnd(run: string): ExitRecord | undefined {
+export function readEnd(run: string, isRebooted = false): ExitRecord | undefined {
   const path = join(run, 'exit');
   const record = lstatSync(path, { throwIfNoEntry: false });
-  return record && parseEnd(readlinkSync(path), Math.floor(record.mtimeMs));
+  return record && parseEnd(readlinkSync(path), Math.floor(record.mtimeMs), isRebooted);
 }
 
 /**
@@ -126,10 +126,21 @@ export function getRunOfCgroup(root: string, name: string): string {
   return runDirectory(join(root, sandbox!), Number(number));
 }
 
-/** Parses the text after `ended` in wrapper.pl's reply. */
-export function parseEnd(record: string, atMs?: number): ExitRecord {
+/**
+ * Parses the text after `ended` in wrapper.pl's reply. `isRebooted` says that the record is from an
+ * earlier boot.
+ */
+export function parseEnd(record: string, atMs?: number, isRebooted = false): ExitRecord {
+  const end = parseProcessEnd(record);
+  // A host without systemd gives no answer, and a wrapper of 1.0.0 does not ask.
+  const seemsShutDown =
+    isRebooted &&
+    !record.endsWith(' up') &&
+    end.kind === 'signalled' &&
+    ['SIGTERM', 'SIGHUP'].includes(end.signal);
+  const duringShutdown = record.endsWith(' stopping') || seemsShutDown;
   return {
-    end: { ...parseProcessEnd(record), ...(atMs && { atMs }) },
+    end: { ...end, ...(atMs && { atMs }), ...(duringShutdown && { duringShutdown }) },
     isClean: record.includes(' clean'),
   };
 }

@@ -105,9 +105,10 @@ async function fork(): Promise<Socket> {
 }
 
 async function startLauncher(): Promise<Launcher> {
+  const path = process.env.PATH ?? '/usr/bin:/bin';
   const child = spawn(
     findProgram('perl'),
-    [findScript('wrapper.pl'), 'launcher', readBootId(), ...getKernelNumbers()],
+    [findScript('wrapper.pl'), 'launcher', readBootId(), `PATH=${path}`, ...getKernelNumbers()],
     {
       cwd: '/',
       env: {},
@@ -122,7 +123,7 @@ async function startLauncher(): Promise<Launcher> {
   const address = `mesozoo-launcher-${crypto.randomUUID()}`.padEnd(ADDRESS_BYTES, '-');
   const token = crypto.randomUUID();
   const control = child.stdio[3] as Socket;
-  control.write(encodeMessage([address, token, process.env.PATH ?? '/usr/bin:/bin']));
+  control.write(encodeMessage([address, token, path]));
   await awaitHandshake(control, 'listening');
   await place?.(child.pid!).catch((error) => {
     control.destroy();

@@ -2,7 +2,7 @@
 # survives the agent, and records the command's exit status on disk. Then it accepts the next command.
 # Why it is written in Perl without modules: docs/decisions/0033-reusable-perl-wrappers.md.
 #
-#   perl wrapper.pl launcher|wrapper BOOT NAME=NUMBER...
+#   perl wrapper.pl launcher|wrapper BOOT PATH=DIRECTORIES NAME=NUMBER...
 #
 # BOOT is the host's boot id; the numbers are architecture-specific constants (kernel-numbers.ts). Descriptor 3 is a
 # socket to the agent (wrapper.ts). A request is its length in ten bytes, then NUL-terminated fields. Replies are lines:
@@ -10,7 +10,8 @@
 #   started PID TIME PARENT BOOT     TIME is the start time from /proc/PID/stat
 #   failed REASON                    instead of `started`; NUL encodes a line break
 #   ended STATUS MICROSECONDS KIB    after either: CPU time and peak resident memory from wait4(2); then `clean` if no
-#                                    process remains, and the limit that the command exceeded (cgroups.pl)
+#                                    process remains, the limit that the command exceeded (cgroups.pl), and the
+#                                    answer of host-state.sh
 #
 # The same records are stored in the run directory as the symbolic links `started` and `exit`, because creating a link is
 # atomic and fails if the name exists. The agent creates a *directory* `started` to fence off a run that has not started
@@ -22,6 +23,9 @@ my ($boot, @numbers) = @ARGV;
 our %NUMBER = map { /(.*)=(.*)/ ? ($1, $2 + 0) : () } @numbers;
 our $HERE = __FILE__ =~ s{/[^/]*$}{}r;
 require "$HERE/$_" for qw(launcher.pl cgroups.pl exec.pl);
+# Read now, because an upgrade may remove the file while a command runs.
+my $HOST_STATE_SCRIPT = read_file("$HERE/../../basics/host-state.sh");
+my ($AGENT_PATH) = map {/^PATH=(.*)/s} @numbers;
 
 my ($ENOENT, $TIOCSCTTY, $PR_SET_CHILD_SUBREAPER, $WNOHANG) = (2, 0x540E, 36, 1);
 my @IGNORED = qw(HUP INT TERM QUIT USR1 USR2);
@@ -91,10 +95,18 @@ sub run {
   my $is_brief = $is_in_series && time - $started_at <= 1;
   my $is_clean = $is_brief && $pid && !$has_leftovers && !@exceeded && can_reuse_cgroups() || kill_remaining();
   remove_parents() unless $is_brief;
+  # The question takes longer than a short command does.
+  my @host_state = $status || time != $started_at ? read_host_state() : ();
   remove_temporary();
-  my $end = join ' ', $status, $microseconds, $kib_max, $is_clean ? 'clean' : (), @exceeded;
+  my $end = join ' ', $status, $microseconds, $kib_max, $is_clean ? 'clean' : (), @exceeded, @host_state;
   symlink $end, "$request->{run}/exit";
   return $end;
+}
+
+sub read_host_state {
+  local %ENV = (PATH => $AGENT_PATH // '/usr/bin:/bin');
+  open my $answer, '-|', '/bin/sh', '-c', $HOST_STATE_SCRIPT or return;
+  return split ' ', readline $answer;
 }
 
 sub start {

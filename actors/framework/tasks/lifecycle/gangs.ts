@@ -41,8 +41,8 @@ export class GangController {
       const endsAll =
         rank.state !== 'TASK_FINISHED' ||
         (task.request.gang?.endsWithFirst && rank === gang.ranks[0]);
-      if (!isLive(rank) && endsAll && gang.firstFailure === undefined)
-        this.recordFirstFailure(task, gang, rank, status);
+      const isCause = gang.firstFailure === undefined || explainsFailure(task, gang, status);
+      if (!isLive(rank) && endsAll && isCause) this.recordFirstFailure(task, gang, rank, status);
     }
     this.updateTaskState(task, gang, status);
   }
@@ -114,6 +114,15 @@ export class GangController {
     const requeues = task.chart.value === 'requeueing';
     this.deps.scheduler.kill({ value: attemptId }, { graceSeconds, requeues });
   }
+}
+
+/**
+ * Whether a rank that was lost with its host replaces the first failure. The other ranks fail when
+ * they lose their connections to it, long before its host is back to report the loss.
+ */
+function explainsFailure(task: Task, { firstFailure }: Gang, status: TaskStatus): boolean {
+  const hasExited = firstFailure?.details.reason?.startsWith('REASON_COMMAND_') === true;
+  return hasExited && toTaskEvent(task, status) === 'AGENT_LOST';
 }
 
 /** Sums the ranks' usage. Memory is an upper bound, because their peaks need not coincide. */

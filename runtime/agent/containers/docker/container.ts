@@ -214,6 +214,9 @@ export class Container {
   }
 
   private async awaitEnd(relayEnd: ProcessEnd): Promise<ProcessEnd> {
+    // The engine reports the exit code of a container that it stopped as if it were the task's own.
+    if (relayEnd.duringShutdown)
+      return { kind: 'vanished', duringShutdown: true, atMs: relayEnd.atMs };
     let logged: string | undefined;
     const failed = ({ message: reason }: Error): undefined => {
       if (reason !== logged && !this.deps.closed.aborted)
