@@ -23,7 +23,7 @@ export const formatVersions = {
   agentFiles: 2,
   backup: 1,
   /** Messages between coords. */
-  coordProtocol: 1,
+  coordProtocol: 2,
   /** Replication of the history and of task secrets between masters, and the secrets' files. */
   masterProtocol: 1,
   /** Messages between masters and agents. An agent with another version gets no tasks. */
@@ -41,6 +41,8 @@ export const previousFormatVersions = {
   /** Both files now have the cluster version. Release 1.0 would ignore it, but not the number. */
   coordIdentity: 2,
   agentFiles: 1,
+  /** The messages are the same, but their entries may have operations that release 1.0 lacks. */
+  coordProtocol: 1,
 } as const satisfies Partial<Record<FormatName, number>>;
 
 function isSupported(name: FormatName, found: unknown): boolean {

@@ -16,7 +16,12 @@ import { CLI_FILE } from '../install/release-links.ts';
 import { assertRoom, stageRelease } from '../install/releases.ts';
 import { Rollout } from './rollout.ts';
 import { removeUnusedReleases } from './unused-releases.ts';
-import { finalizeUpgrade, type ProcessRelease, rollBackUpgrade } from './upgrade.ts';
+import {
+  assertFinalizedBefore,
+  finalizeUpgrade,
+  type ProcessRelease,
+  rollBackUpgrade,
+} from './upgrade.ts';
 
 const target = { version: '2.0.0', digest: '0'.repeat(64) };
 
@@ -113,6 +118,14 @@ test('an upgrade by hand is finalized once no older process runs, the hosts befo
     'health, finalize follower, finalize leader, finalize worker, raise',
   );
   expect(await finalize(connect())).toBe('no upgrade is in progress');
+});
+
+test('the next minor release must wait until this one is finalized', async () => {
+  const { connect } = createCluster({ state: 'idle' });
+  await assertFinalizedBefore(connect(), `${LATEST_CLUSTER_VERSION}.9`);
+  await expect(assertFinalizedBefore(connect(), '2.0.0')).rejects.toThrow('finalize" first');
+  await finalize(connect());
+  await assertFinalizedBefore(connect(), '2.0.0');
 });
 
 test('the latest cluster version is that of this release', () => {

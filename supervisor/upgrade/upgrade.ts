@@ -38,6 +38,7 @@ export async function upgradeCluster(
   const before = await rollout.read();
   // A refused command must not take over from a running one.
   applyEvent(before, 'UPGRADE_REQUESTED', release);
+  await assertFinalizedBefore(rollout, version);
   const listOutdated = async () =>
     (await rollout.queryHosts()).filter((host) => host.version !== version);
   const hosts = await listOutdated();
@@ -104,9 +105,24 @@ export async function finalizeUpgrade(
     await rollout.send(await rollout.listHosts(), { type: 'finalize', release });
     await rollout.update(() => ({ clusterVersion: release.version }));
   } else if (data.exists()) data.raiseVersion(release.version);
-  await store.raiseClusterVersion(LATEST_CLUSTER_VERSION);
+  // This command may belong to a later release than the one that it finalizes.
+  const isEarlier = isOlderMinorRelease(release.version, LATEST_CLUSTER_VERSION);
+  await store.raiseClusterVersion(
+    isEarlier ? release.version.split('.', 2).join('.') : LATEST_CLUSTER_VERSION,
+  );
   if (target !== undefined) await sendEvent(rollout, 'HOSTS_DONE');
   return `the cluster version is ${release.version}`;
+}
+
+/** The next minor release need not write the formats of the previous one. */
+export async function assertFinalizedBefore({ store }: Rollout, version: string): Promise<void> {
+  if (!isOlderMinorRelease(LATEST_CLUSTER_VERSION, version)) return;
+  const clusterVersion = await store.readClusterVersion();
+  if (isOlderMinorRelease(clusterVersion, LATEST_CLUSTER_VERSION))
+    throw new MesozooError(
+      'NOT_FINALIZED',
+      `the cluster version is still ${clusterVersion}, which is too old for ${version}: run "mesozoo upgrade finalize" first`,
+    );
 }
 
 async function listSupervisors(rollout: Rollout): Promise<ProcessRelease[]> {

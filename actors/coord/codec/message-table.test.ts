@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { formatVersions } from '../../../protocol/core/formats.ts';
+import { formatVersions, previousFormatVersions } from '../../../protocol/core/formats.ts';
 import { type MemberId, makeBallot } from '../../../protocol/core/ids.ts';
 import {
   decodeQuorumMessage,
@@ -72,7 +72,7 @@ const badRequest = expect.objectContaining({ code: 'BAD_REQUEST' });
 const unreadable = expect.objectContaining({
   code: expect.toBeOneOf(['BAD_REQUEST', 'UNSUPPORTED_FORMAT']),
 });
-const version = formatVersions.coordProtocol;
+const version = previousFormatVersions.coordProtocol;
 
 describe.each(rows)('$type', ({ messages, encoded, decode, again }) => {
   test('survives a round trip', () => {
@@ -122,7 +122,9 @@ test('the wire format is that of the released protocol version', async () => {
 
 test.each(codecs)('a newer protocol is named as such, whatever the type', (_, __, decode) => {
   for (const type of [1, 127, 133, 255])
-    expect(() => decode(Uint8Array.of(type, from, version + 1))).toThrow(/upgrade mesozoo/);
+    expect(() => decode(Uint8Array.of(type, from, formatVersions.coordProtocol + 1))).toThrow(
+      /upgrade mesozoo/,
+    );
 });
 
 test('each field of each message has a sample value', () => {

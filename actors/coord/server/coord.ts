@@ -6,11 +6,13 @@
  * operations to the leader, proposes them (group commit), sends the core's messages, writes its log
  * records, applies decided slots (applier.ts) and finally replies to clients.
  */
+
 import { assert } from '../../../protocol/core/errors.ts';
 import type { MemberId } from '../../../protocol/core/ids.ts';
 import { createSubjects, type Subjects } from '../../../protocol/nats/subjects.ts';
 import type { Operation } from '../../../protocol/znodes/operations.ts';
 import type { Actor, Delivery, Subscription } from '../../ports/actor.ts';
+import { setLatestProtocol } from '../codec/message-table.ts';
 import { type CoordLimits, defaultLimits } from '../config/limits.ts';
 import { type CoordTiming, defaultTiming } from '../config/timing.ts';
 import { openData } from '../log/open.ts';
@@ -234,6 +236,8 @@ export class CoordActor implements Actor {
     // Send first: peers are waiting, and the disk write may block this member.
     for (const { to, message, bulk } of output.messages) {
       const payload = encodeQuorumMessage(message);
+      // Keeps out an older coord with an empty disk, which no file refuses.
+      if (components.log.identity.clusterVersion !== undefined) setLatestProtocol(payload);
       if (to === 'all') this.ports.transport.publish(this.subjects.quorumAll(), payload);
       else if (bulk) this.ports.bulk.publish(this.subjects.quorumBulk(to), payload);
       else this.ports.transport.publish(this.subjects.quorumMember(to), payload);
