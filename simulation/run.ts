@@ -92,6 +92,9 @@ class Simulation {
     this.logOracle.onSlot((slot) => sessionOrder.slot(slot));
     const members = random.pick(profile.coords);
     const { znodeClients, zookeeperClients = 0 } = profile;
+    // Tiny slices pause within ordinary requests. They would change the known seeds of injected bugs.
+    const hasTinySlices =
+      profile.masters === 0 && injectedBugs.size === 0 && world.random.fork('slices').chance(0.5);
     // The type annotations make a renamed limit a compile error instead of an ignored key.
     const randomLimits: Partial<CoordLimits> = {
       segmentBytes: random.pick([2000, 20_000, 1_000_000]),
@@ -101,6 +104,7 @@ class Simulation {
       keptSlots: random.pick([1, 20, 4096]),
       memoryBytes: 2048,
       concurrentWritersMin: world.random.fork('crowd').pick([2, 16]),
+      ...(hasTinySlices && { workSliceUs: 3 }),
     };
     // The profiles `day` and `services` are long and test the master, so they avoid the cost of very
     // frequent snapshots.

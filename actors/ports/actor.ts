@@ -218,6 +218,8 @@ export interface TcpConnection {
   /** Stops reading until `resume`. */
   pause(): void;
   resume(): void;
+  /** From now on, the connection stays writable after the peer has shut down its side. */
+  allowHalfOpen?(): void;
   /** Closes after all written data has been flushed. */
   end(): void;
   /** Closes immediately. */

@@ -14,16 +14,18 @@ import { Comparisons, printComparisons } from './comparison.ts';
 import type { Contender } from './contenders/contender.ts';
 import { startOurs, useExternalServers } from './contenders/ours.ts';
 import { startZookeeper } from './contenders/zookeeper.ts';
+import { LISTING, measureListing } from './listing.ts';
 import { isLoadName, loads } from './load/loads.ts';
 import { measureFailover, measureLoad, measureMemory, waitUntilIdle, warmUp } from './round.ts';
 
+const allNames = [...Object.keys(loads), LISTING];
 const values = readOptions({
   against: { type: 'string' },
   servers: { type: 'string' },
   rounds: { type: 'string', default: '3' },
   seconds: { type: 'string', default: '5' },
   'warm-up': { type: 'string', default: '5' },
-  loads: { type: 'string', default: Object.keys(loads).join(',') },
+  loads: { type: 'string', default: allNames.join(',') },
   'no-failover': { type: 'boolean', default: false },
   json: { type: 'boolean', default: false },
 });
@@ -38,11 +40,11 @@ const servers = values.servers?.split(',').map((address) => {
 });
 const wellFormed =
   [rounds, seconds, warmUpSeconds].every((count) => Number.isInteger(count) && count >= 1) &&
-  chosen.length === names.length &&
+  names.every((name) => allNames.includes(name)) &&
   (servers ?? []).every(({ host, port }) => host !== '' && port >= 1 && port <= 65_535);
 if (!wellFormed) {
   console.error(
-    `usage: npm run bench -- coord [--against zookeeper|DIRECTORY] [--servers host:port,…] [--rounds N] [--seconds N] [--warm-up SECONDS] [--no-failover] [--json] [--loads ${Object.keys(loads).join(',')}]`,
+    `usage: npm run bench -- coord [--against zookeeper|DIRECTORY] [--servers host:port,…] [--rounds N] [--seconds N] [--warm-up SECONDS] [--no-failover] [--json] [--loads ${allNames.join(',')}]`,
   );
   process.exit(2);
 }
@@ -75,6 +77,13 @@ try {
       }
   }
   for (const contender of contenders) measureMemory(contender, optionsFor(contender, ''));
+  for (let round = 1; round <= rounds && names.includes(LISTING); round++)
+    for (const contender of contenders)
+      await measureListing(
+        contender,
+        () => waitUntilIdle(contenders),
+        optionsFor(contender, `round ${round} of ${rounds}`),
+      );
   for (let round = 1; round <= rounds && !values['no-failover']; round++)
     for (const contender of contenders)
       if (contender !== given)

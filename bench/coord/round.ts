@@ -59,7 +59,7 @@ export async function waitUntilIdle(contenders: readonly Contender[]): Promise<v
   console.error('the servers did not become idle; the next load competes with their work');
 }
 
-function readCpuMs(contender: Contender): number {
+export function readCpuMs(contender: Contender): number {
   return cpuTimeMs(withDescendants([...contender.serverPids(), ...contender.helperPids()]));
 }
 

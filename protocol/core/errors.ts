@@ -280,6 +280,7 @@ export const errorCatalogue = {
   NOT_FINALIZED: {
     definite: true,
     meaning: 'the feature needs a newer cluster version; run "mesozoo upgrade finalize"',
+    zookeeper: -8,
   },
   BAD_BACKUP: {
     definite: true,

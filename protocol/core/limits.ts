@@ -33,6 +33,14 @@ export const limits = {
    * identities.
    */
   multiBytes: 1152 * 1024,
+  /**
+   * The largest `jute.maxbuffer`. A ZooKeeper client's write above `znodeDataBytes`,
+   * `tcpMultiOperations` or `multiBytes` is
+   * replicated in parts, but is still encoded and copied without a pause.
+   */
+  largeRequestBytes: 16 * 1024 * 1024,
+  /** Such a write in the log, with the caller's identities and the ACLs that stand for them. */
+  largeOperationBytes: 17 * 1024 * 1024,
   /** The batch of operations in one slot. An operation above `batchBytes` gets a slot to itself. */
   batchOperations: 4096,
   batchBytes: 640 * 1024,
@@ -75,6 +83,8 @@ export const limits = {
   sessionTimeoutMinMs: 2_000,
   sessionTimeoutMaxMs: 60_000,
   sessionTimeoutDefaultMs: 10_000,
+  /** The largest `maxSessionTimeout`, which replaces `sessionTimeoutMaxMs` for ZooKeeper's clients. */
+  tcpSessionTimeoutMaxMs: 86_400_000,
   /**
    * A watch costs about 350 bytes. ZooKeeper has no limit, and clients of large clusters set
    * hundreds of thousands.
@@ -82,6 +92,8 @@ export const limits = {
   watchesPerSession: 500_000,
   /** Child names in one reply. A longer list is paged, with `more` set. */
   childrenPerPage: 10_000,
+  /** ZooKeeper's protocol promises no order. Its listings are sorted up to this many names. */
+  sortedListingNames: 10_000,
   /** Znodes that one `get.bulk` request reads. */
   pathsPerGet: 1000,
   /** How long a member keeps trying to answer a read or a ping. */

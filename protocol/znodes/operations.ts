@@ -148,6 +148,16 @@ export type SessionOperation =
    */
   | { readonly kind: 'memberSession'; readonly owner: MemberId };
 
+/**
+ * A piece of an encoded write that exceeds the limits of one operation. Each piece takes a write
+ * number, and the last one executes the write. Needs the feature `largeRequests`.
+ */
+export interface WritePart {
+  readonly kind: 'part';
+  readonly bytes: Uint8Array;
+  readonly isLast: boolean;
+}
+
 export interface Operation {
   readonly session: SessionId;
   /** 0 for openSession, attachSession and memberSession, which begin an incarnation. */
@@ -160,7 +170,7 @@ export interface Operation {
    */
   readonly tag: number;
   readonly identities: readonly Identity[];
-  readonly body: WriteOperation | SessionOperation;
+  readonly body: WriteOperation | WritePart | SessionOperation;
 }
 
 export type OperationResult =

@@ -197,6 +197,10 @@ class SocketConnection implements TcpConnection {
     this.socket.resume();
   }
 
+  allowHalfOpen(): void {
+    this.socket.allowHalfOpen = true;
+  }
+
   end(): void {
     this.socket.destroySoon();
   }

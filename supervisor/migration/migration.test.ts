@@ -204,10 +204,10 @@ test('a dry run writes nothing, and sessions can be ended', async () => {
 });
 
 test('znodes that cannot be served are all named, and can be excluded', async () => {
-  const largest = Buffer.alloc(2 ** 20, 'xyz');
+  const largest = Buffer.alloc(2 ** 24, 'xyz');
   const unsupported = {
     '/mesos': {},
-    '/large': { data: Buffer.alloc(2 ** 20 + 1) },
+    '/large': { data: Buffer.alloc(2 ** 24 + 1) },
     '/custom': { acl: internAcl([{ permissions: 1, scheme: 'custom', id: 'x' }]) },
     [`/${'é'.repeat(3000)}`]: {},
   };

@@ -2,6 +2,7 @@
 
 import type { StateImage } from '../../actors/coord/znodes/image.ts';
 import { openAcl } from '../../actors/coord/znodes/model/acl.ts';
+import { runAtOnce } from '../../actors/coord/znodes/model/steps.ts';
 import { initQuotaStats } from '../../actors/coord/znodes/operations/quotas.ts';
 import { Session } from '../../actors/coord/znodes/sessions/sessions.ts';
 import { toImage, znodeStates } from '../../actors/coord/znodes/state-machine.ts';
@@ -85,7 +86,7 @@ export class ZooKeeperState {
 
   /** Returns the paths of the session's ephemerals. */
   closeSession(id: SessionId): string[] {
-    const paths = this.tree.listEphemerals(id).map(({ path }) => path);
+    const paths = Array.from(this.tree.iterateEphemerals(id), ({ path }) => path);
     for (const path of paths) this.delete(path);
     this.sessionTimeoutsMs.delete(id);
     return paths;
@@ -125,7 +126,8 @@ export class ZooKeeperState {
 }
 
 function validateNode(node: NodeRecord, dataBytes: number): string | undefined {
-  if (dataBytes > limits.znodeDataBytes) return `its data exceed ${limits.znodeDataBytes} bytes`;
+  if (dataBytes > limits.largeRequestBytes)
+    return `its data exceed ${limits.largeRequestBytes} bytes`;
   const { czxid, mzxid, pzxid, ctimeMs, mtimeMs, ttlMs, acl } = node;
   if (![czxid, mzxid, pzxid, ctimeMs, mtimeMs, ttlMs].every(isInRange))
     return 'a zxid or time is out of range';
@@ -160,7 +162,7 @@ export function removeSubtree(tree: Tree, path: string, zxid: Zxid): void {
 
 /** ZooKeeper changes a quota's usage without a transaction. */
 export function recountQuotas(tree: Tree): void {
-  for (const node of listSubtree(tree.find(QUOTA_ROOT)!)) initQuotaStats(tree, node);
+  for (const node of listSubtree(tree.find(QUOTA_ROOT)!)) runAtOnce(initQuotaStats(tree, node));
 }
 
 /** The session gets its true owner when its client reconnects. */

@@ -32,7 +32,8 @@ export interface CoordState {
   readonly id: number;
   readonly role: string;
   readonly slot: number;
-  readonly digest: string;
+  /** Null while the coord is within a slot. */
+  readonly digest: string | null;
   readonly nodes: number;
   /** Whether the coord accepts client requests. */
   readonly isServing: boolean;

@@ -69,6 +69,7 @@ it('a coord that missed many writes catches up from a snapshot', async () => {
   for (;;) {
     const states = await cluster.coordStates();
     if (states.length < 3 || new Set(states.map(({ slot }) => slot)).size > 1) continue;
+    if (states.some(({ digest }) => digest === null)) continue;
     expect(new Set(states.map(({ digest }) => digest)).size).toBe(1);
     expect(states[0]?.nodes).toBeGreaterThan(ZNODES + written);
     break;

@@ -2,8 +2,10 @@
  * The interface between a coord and its client APIs: NATS (nats/) and ZooKeeper's protocol over TCP
  * (zookeeper/).
  */
-import type { Identity } from '../../../protocol/znodes/operations.ts';
-import type { Applied } from '../znodes/model/contract.ts';
+import type { SessionId, Zxid } from '../../../protocol/core/ids.ts';
+import type { Identity, TreeEvent } from '../../../protocol/znodes/operations.ts';
+import type { Applied, WatchTable } from '../znodes/model/contract.ts';
+import { costsUs, type Steps } from '../znodes/model/steps.ts';
 
 export type SessionEnd = NonNullable<Applied['ended']>;
 
@@ -14,13 +16,12 @@ export type SessionEnd = NonNullable<Applied['ended']>;
 export type Readiness = 'ready' | 'lagging' | 'unavailable';
 
 export interface ClientApi {
+  readonly watches: WatchTable;
   start(): void;
+  /** Sends a watch event, if the session is still here and may read the znode. */
+  notify(session: SessionId, event: TreeEvent, zxid: Zxid): void;
   /**
-   * Sends the watch events of an applied operation. Called before any reply that shows the change.
-   */
-  fireWatches(applied: Applied): void;
-  /**
-   * Called after `fireWatches` if the operation ended or moved a session, and before the
+   * Called after its watch events if the operation ended or moved a session, and before the
    * operation's own reply.
    */
   handleSessionEnd(end: SessionEnd): void;
@@ -36,6 +37,18 @@ export interface ClientApi {
   readonly isDrained: boolean;
   /** Fails all pending requests. */
   stop(): void;
+}
+
+/** Sends the watch events of an operation. Must end before any reply that shows the change. */
+export function* notifyWatchers(api: ClientApi, { events, zxid }: Applied): Steps {
+  if (api.watches.total === 0) return;
+  for (const event of events) {
+    for (const session of api.watches.fire(event)) {
+      api.notify(session, event, zxid);
+      yield costsUs.notification + event.path.length * costsUs.byte;
+    }
+    yield costsUs.text;
+  }
 }
 
 /** The coord's settings for `reconfig`. */

@@ -3,16 +3,24 @@ import type { MemberId, SessionId } from '../../../protocol/core/ids.ts';
 import type { Identity, Operation, WriteOperation } from '../../../protocol/znodes/operations.ts';
 import type { ReconfigArguments, ReconfigDone } from '../membership/membership.ts';
 import type { OperationDone } from '../replication/forwarding.ts';
+import type { WorkScheduler } from '../timing/work-scheduler.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';
 
 export interface Quorum {
   readonly member: MemberId;
   /** The interval at which this coord reports live sessions to the leader. */
   readonly reportIntervalMs: number;
+  /** A request may read the tree only when the scheduler allows it. */
+  readonly scheduler: WorkScheduler;
   /** Do not keep the result: the state object is replaced when a snapshot is installed. */
   state(): ZnodeState;
   /** Throws TOO_MANY_REQUESTS or PAYLOAD_TOO_LARGE, in which case nothing was submitted. */
   submit(operation: Omit<Operation, 'tag'>, done: OperationDone): void;
+  /**
+   * Like `submit`, for a write of up to `limits.largeOperationBytes`. Returns how many write numbers
+   * it has used. May also throw NOT_FINALIZED.
+   */
+  submitInParts(write: Omit<Operation, 'tag'>, done: OperationDone): number;
   /**
    * Submits a write that has no session, using the coord's own session. May also throw UNAVAILABLE.
    */

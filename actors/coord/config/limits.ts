@@ -28,6 +28,8 @@ export interface CoordLimits {
   readonly keptSlots: number;
   /** Bytes of decided values cached in memory; the rest is read from the log on disk. */
   readonly memoryBytes: number;
+  /** Estimated cpu time of the requests, and of the operations, that one turn handles. */
+  readonly workSliceUs: number;
 }
 
 export const defaultLimits: CoordLimits = {
@@ -43,4 +45,5 @@ export const defaultLimits: CoordLimits = {
   concurrentWritersMin: 16,
   keptSlots: 4096,
   memoryBytes: 256 * 1024,
+  workSliceUs: 15_000,
 };

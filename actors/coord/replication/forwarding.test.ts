@@ -18,7 +18,8 @@ import {
 } from '../peers/peer-messages.ts';
 import { decodeEntry, encodeFramedEntry } from '../znodes/codec/entry-codec.ts';
 import { encodeFrames } from '../znodes/codec/operation-frames.ts';
-import { computeMessageBytesMax, Inbox, Outbox } from './forwarding.ts';
+import { computeMessageBytesMax, Outbox } from './forwarding.ts';
+import { Inbox } from './inbox.ts';
 
 const one = 1 as MemberId;
 const session = '00000000000000aa' as SessionId;

@@ -1,5 +1,5 @@
 /**
- * Forwarding of operations from the session owner (`Outbox`) to the leader (`Inbox`).
+ * Forwarding of operations from the session owner (`Outbox`) to the leader (inbox.ts).
  *
  * The owner keeps each operation until it has applied it. For each new leader it starts a new
  * numbered stream with all operations in flight. The leader accepts a stream strictly in order and
@@ -11,14 +11,9 @@ import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Ballot, MemberId, SessionId, Zxid } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import type { Operation, OperationResult } from '../../../protocol/znodes/operations.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Forward, Resend } from '../peers/peer-messages.ts';
 import { encodeTagged } from '../znodes/codec/operation-codec.ts';
-import {
-  encodeFrames,
-  type OperationFrames,
-  splitFrames,
-} from '../znodes/codec/operation-frames.ts';
+import { encodeFrames } from '../znodes/codec/operation-frames.ts';
 import { InFlightTable } from './in-flight-table.ts';
 
 /** Called once with the result, or never if the member stops first. */
@@ -76,22 +71,63 @@ export class Outbox {
 
   /** Throws TOO_MANY_REQUESTS, PAYLOAD_TOO_LARGE. */
   submit(operation: Omit<Operation, 'tag'>, done: OperationDone): void {
-    if (this.isFull()) {
-      throw new MesozooError(
-        'TOO_MANY_REQUESTS',
-        `${this.size} operations are already waiting for the quorum at this member; retry later`,
-      );
-    }
+    this.assertCapacity();
     const tag = this.takeTag();
     const bytes = encodeTagged(operation, tag);
-    const bytesMax = Math.min(limits.multiBytes, this.messageBytesMax - ENTRY_HEADROOM_BYTES);
-    if (bytes.length > bytesMax) {
-      throw new MesozooError(
-        'PAYLOAD_TOO_LARGE',
-        `the operation has ${bytes.length} bytes; the limit is ${bytesMax}`,
-      );
+    assertSize(bytes, this.operationBytesMax);
+    this.addEncoded(operation, tag, bytes, done);
+  }
+
+  /**
+   * Like `submit`, but splits a write that exceeds the limits of one operation into parts. Returns
+   * how many write numbers it has used. `assertLargeAllowed` may throw to refuse such a write.
+   */
+  submitInParts(
+    write: Omit<Operation, 'tag'>,
+    done: OperationDone,
+    assertLargeAllowed: () => void,
+  ): number {
+    this.assertCapacity();
+    const firstTag = this.takeTag();
+    const bytes = encodeTagged(write, firstTag);
+    if (bytes.length <= this.operationBytesMax && !exceedsApplyLimits(write.body)) {
+      this.addEncoded(write, firstTag, bytes, done);
+      return 1;
     }
-    const { session, number } = operation;
+    assertSize(bytes, limits.largeOperationBytes);
+    assertLargeAllowed();
+    const partBytes = Math.floor(this.operationBytesMax / 2);
+    const count = Math.ceil(bytes.length / partBytes);
+    for (let index = 0; index < count; index++) {
+      const isLast = index === count - 1;
+      const piece = bytes.subarray(index * partBytes, (index + 1) * partBytes);
+      const body = { kind: 'part', bytes: piece, isLast } as const;
+      const part = { ...write, number: write.number + index, identities: [], body };
+      const tag = this.takeTag();
+      // Whatever makes one part fail, such as the end of the session, makes the last one fail too.
+      this.addEncoded(part, tag, encodeTagged(part, tag), isLast ? done : () => undefined);
+    }
+    return count;
+  }
+
+  private get operationBytesMax(): number {
+    return Math.min(limits.multiBytes, this.messageBytesMax - ENTRY_HEADROOM_BYTES);
+  }
+
+  private assertCapacity(): void {
+    if (!this.isFull()) return;
+    throw new MesozooError(
+      'TOO_MANY_REQUESTS',
+      `${this.size} operations are already waiting for the quorum at this member; retry later`,
+    );
+  }
+
+  private addEncoded(
+    { session, number }: Omit<Operation, 'tag'>,
+    tag: number,
+    bytes: Uint8Array,
+    done: OperationDone,
+  ): void {
     this.add({ tag, session, number, bytes, done, lastSequence: 0 });
   }
 
@@ -217,6 +253,23 @@ export class Outbox {
   }
 }
 
+function assertSize({ length }: Uint8Array, bytesMax: number): void {
+  if (length <= bytesMax) return;
+  throw new MesozooError(
+    'PAYLOAD_TOO_LARGE',
+    `the operation has ${length} bytes; the limit is ${bytesMax}`,
+  );
+}
+
+/** Whether the state machine accepts the write only in parts, although it may fit into a message. */
+function exceedsApplyLimits(body: Operation['body']): boolean {
+  if (body.kind !== 'multi')
+    return 'data' in body && (body.data?.length ?? 0) > limits.znodeDataBytes;
+  return (
+    body.operations.length > limits.tcpMultiOperations || body.operations.some(exceedsApplyLimits)
+  );
+}
+
 /** Encodes sequence numbers as pairs of first number and count. */
 function encodeRuns(group: readonly PendingOperation[]): number[] {
   const runs: number[] = [];
@@ -238,113 +291,6 @@ export function computeMessageBytesMax(payloadBytesMax: number): number {
 }
 
 /** Overhead of an entry around its operations. */
-const ENTRY_HEADROOM_BYTES = 64;
+export const ENTRY_HEADROOM_BYTES = 64;
 /** Overhead of one operation in a message: sequence number and length. */
 const FRAMING_BYTES = 16;
-/** Most streams tracked. The oldest belong to owners that have since restarted. */
-const STREAMS_MAX = 256;
-
-/** The leader's progress in each stream, and the operations waiting to be proposed. */
-export class Inbox {
-  private readonly receivedUpTo = new Map<string, number>();
-  /** The position from which each stream's last resend was requested. */
-  private readonly resendRequestedAt = new Map<string, number>();
-  private queue: OperationFrames[] = [];
-  private count = 0;
-  private bytes = 0;
-  private readonly batchBytesMax: number;
-  private readonly injectedBugs: InjectedBugs | undefined;
-
-  constructor(injectedBugs?: InjectedBugs, messageBytesMax: number = limits.quorumMessageBytes) {
-    this.batchBytesMax = Math.min(limits.batchBytes, messageBytesMax - ENTRY_HEADROOM_BYTES);
-    this.injectedBugs = injectedBugs;
-  }
-
-  get size(): number {
-    return this.count;
-  }
-
-  get byteLength(): number {
-    return this.bytes;
-  }
-
-  isFull(): boolean {
-    return this.size >= 2 * limits.operationsWaiting || this.bytes >= 2 * limits.waitingBytes;
-  }
-
-  /** Called when leadership starts or ends. */
-  clear(): void {
-    this.receivedUpTo.clear();
-    this.resendRequestedAt.clear();
-    this.queue = [];
-    this.count = 0;
-    this.bytes = 0;
-  }
-
-  /**
-   * Queues the new operations of a forward. If there is a gap before it, returns the position from
-   * which the owner must resend; this happens once per gap and once per probe.
-   */
-  receive(forward: Forward): number | undefined {
-    if (this.isFull()) return undefined;
-    const received = this.receivedUpTo.get(forward.stream) ?? 0;
-    if (forward.after > received && !this.injectedBugs?.has('sequence-gap-skipped')) {
-      const isProbe = forward.operations.count === 0;
-      if (!isProbe && this.resendRequestedAt.get(forward.stream) === received) return undefined;
-      this.resendRequestedAt.set(forward.stream, received);
-      return received;
-    }
-    let duplicates = 0;
-    let last = received;
-    for (let at = 0; at < forward.runs.length; at += 2) {
-      const [first, length] = [forward.runs[at]!, forward.runs[at + 1]!];
-      duplicates += Math.min(length, Math.max(0, received + 1 - first));
-      last = Math.max(last, first + length - 1);
-    }
-    const [, more] = splitFrames(forward.operations, duplicates, Number.POSITIVE_INFINITY);
-    if (more.count > 0) this.add(duplicates === 0 ? forward.operations : more);
-    this.recordProgress(forward.stream, last);
-    return undefined;
-  }
-
-  push(operation: Uint8Array): void {
-    this.add(encodeFrames([operation]));
-  }
-
-  private add(frames: OperationFrames): void {
-    this.queue.push(frames);
-    this.count += frames.count;
-    this.bytes += frames.bytes.length;
-  }
-
-  /** Removes and returns the oldest operations, as many as fit into one slot. */
-  shiftBatch(): OperationFrames[] {
-    const batch: OperationFrames[] = [];
-    let [count, bytes] = [0, 0];
-    for (let next = this.queue[0]; next !== undefined; next = this.queue[0]) {
-      const fits =
-        count + next.count <= limits.batchOperations &&
-        bytes + next.bytes.length <= this.batchBytesMax;
-      if (!fits && count > 0) break;
-      const [first, rest] = splitFrames(next, limits.batchOperations, this.batchBytesMax);
-      batch.push(first);
-      count += first.count;
-      bytes += first.bytes.length;
-      if (rest.count === 0) this.queue.shift();
-      else this.queue[0] = rest;
-    }
-    this.count -= count;
-    this.bytes -= bytes;
-    return batch;
-  }
-
-  private recordProgress(stream: string, last: number): void {
-    this.receivedUpTo.delete(stream);
-    this.receivedUpTo.set(stream, last);
-    for (const oldest of this.receivedUpTo.keys()) {
-      if (this.receivedUpTo.size <= STREAMS_MAX) break;
-      this.receivedUpTo.delete(oldest);
-      this.resendRequestedAt.delete(oldest);
-    }
-  }
-}

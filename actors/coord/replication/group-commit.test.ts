@@ -5,8 +5,8 @@ import { defaultLimits } from '../config/limits.ts';
 import { defaultTiming } from '../config/timing.ts';
 import type { Value } from '../paxos/model/contract.ts';
 import { readEntryHead } from '../znodes/codec/entry-codec.ts';
-import { Inbox } from './forwarding.ts';
 import { GroupCommit } from './group-commit.ts';
+import { Inbox } from './inbox.ts';
 
 /** Each step is one turn, and returns the sizes of the slots that it proposed. */
 function leader() {

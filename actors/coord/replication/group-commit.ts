@@ -13,7 +13,7 @@ import type { CoordLimits } from '../config/limits.ts';
 import type { CoordTiming } from '../config/timing.ts';
 import type { Paxos } from '../paxos/model/contract.ts';
 import { encodeFramedEntry } from '../znodes/codec/entry-codec.ts';
-import type { Inbox } from './forwarding.ts';
+import type { Inbox } from './inbox.ts';
 
 /**
  * The number of concurrent writers is the minimum of this many samples, so a single burst delays no

@@ -86,7 +86,7 @@ function sound(at: number): FakeStorage {
 }
 
 describe('a snapshot of another member', () => {
-  function createManager(snapshotBytes = 0) {
+  function createManager(snapshotBytes = 0, replayUpTo = 0) {
     const storage = new FakeStorage();
     const { log } = openLog(storage);
     const clock = new ManualClock();
@@ -108,6 +108,7 @@ describe('a snapshot of another member', () => {
       limits: defaultLimits,
       timing: defaultTiming,
       snapshotSlot: slot(0),
+      replayUpTo: slot(replayUpTo),
       snapshotZxid: stateAt(0).zxid,
       snapshotBytes,
       messageBytesMax: 1e6,
@@ -145,6 +146,18 @@ describe('a snapshot of another member', () => {
     expect(manager.lastSaved).toBeUndefined();
     for (let steps = 0; manager.lastSaved === undefined && steps < 100; steps++) step();
     expect(manager.lastSaved).toEqual({ zxid: state.zxid, savedAtMs: 5_000 });
+  });
+
+  it('that is due at a start is taken at the end of the replay', () => {
+    const { manager, log, storage, step } = createManager(0, 50);
+    log.bytesAppended += 4 * defaultLimits.snapshotLogBytes;
+    const state = stateAt(0);
+    while (state.slot < 50) {
+      state.applyOther(slot(state.slot + 1));
+      manager.snapshotIfDue(state);
+    }
+    for (let steps = 0; manager.lastSaved === undefined && steps < 100; steps++) step();
+    expect(listSnapshots(storage).map((file) => file.slot)).toEqual([50]);
   });
 
   function takenAfter(snapshotBytes = 0, nodeCount = 5) {

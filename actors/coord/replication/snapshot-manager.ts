@@ -28,6 +28,8 @@ export interface SnapshotManagerDeps {
   readonly timing: CoordTiming;
   /** Slot of the snapshot that was restored at startup; 0 for none. */
   readonly snapshotSlot: Slot;
+  /** The last slot that this member replays from its own log after the start. */
+  readonly replayUpTo: Slot;
   readonly snapshotZxid: Zxid;
   readonly snapshotBytes: number;
   readonly messageBytesMax: number;
@@ -96,6 +98,9 @@ export class SnapshotManager {
     this.measureWriteRate();
     if (this.writer !== undefined || this.fetch !== undefined || state.slot === this.lastSlot)
       return;
+    // The size of the whole log counts from the start, but a snapshot early in the replay would
+    // free almost none of it.
+    if (state.slot < this.deps.replayUpTo || !state.isBetweenSlots) return;
     if (this.isDue(state, this.isQuiet ? 1 : BUSY_FACTOR)) this.startSnapshot(state);
   }
 

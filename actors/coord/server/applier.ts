@@ -2,12 +2,12 @@
  * Applies decided slots to the tree in order, then fires watches and completes the waiting
  * operations.
  */
-import type { Slot } from '../../../protocol/core/ids.ts';
 import type { Timer } from '../../ports/actor.ts';
-import type { ClientApi } from '../api/client-api.ts';
+import { type ClientApi, notifyWatchers } from '../api/client-api.ts';
 import type { CoordTiming } from '../config/timing.ts';
 import type { Decided } from '../paxos/model/contract.ts';
 import type { Applied, ApplyListener, ZnodeState } from '../znodes/model/contract.ts';
+import { costsUs, runAtOnce, type Steps } from '../znodes/model/steps.ts';
 import type { Components } from './components.ts';
 import type { LeaderTracker } from './leader-tracker.ts';
 import type { CoordOptions, CoordPorts } from './options.ts';
@@ -25,6 +25,12 @@ export class Applier implements ApplyListener {
   private readonly components: Components;
   private readonly deps: ApplierDeps;
   private decided: Decided[] = [];
+  /** The unfinished application of the first decided slot. */
+  private steps: Generator<number | undefined, void, void> | undefined;
+  /** Whether the last slice left more slots than the one that it was in. */
+  private isBehind = false;
+  /** The outcomes of the current slot, if they are observed. */
+  private outcomes: Applied[] | undefined;
   private resumeTimer: Timer | undefined;
 
   constructor(components: Components, deps: ApplierDeps) {
@@ -32,9 +38,9 @@ export class Applier implements ApplyListener {
     this.deps = deps;
   }
 
-  /** Whether every slot that this member knows to be decided is applied. */
+  /** Whether this member keeps up with the decided slots. One long request does not change that. */
   get isCurrent(): boolean {
-    return !this.hasMore && !this.components.snapshots.isFetching;
+    return !this.isBehind && !this.components.snapshots.isFetching;
   }
 
   /** Whether decided slots are left for the next turn. */
@@ -58,6 +64,8 @@ export class Applier implements ApplyListener {
     const { components } = this;
     const state = this.deps.tree();
     components.paxos.onSnapshotInstalled(state.slot, state.configuration);
+    this.steps = undefined;
+    components.scheduler.isWriting = false;
     this.decided = this.decided.filter(({ slot }) => slot > state.slot);
     for (const api of components.clientApis) api.handleSnapshotInstalled();
     components.memberSession.check(state);
@@ -74,18 +82,35 @@ export class Applier implements ApplyListener {
 
   /** Applies for a limited time, so that messages and heartbeats are handled in between. */
   private applySlice(): boolean {
-    if (this.decided.length === 0) return false;
+    const { scheduler, snapshots } = this.components;
+    if (this.decided.length === 0) this.isBehind = false;
+    if (this.decided.length === 0 || scheduler.isReading) return false;
     const { clock } = this.deps.ports;
     const untilMs = clock.monotonicMs() + this.deps.timing.applySliceMs;
     let count = 0;
-    while (count < this.decided.length) {
-      this.apply(this.decided[count]!);
+    while (count < this.decided.length && this.advance(this.decided[count]!)) {
       count += 1;
-      if (clock.monotonicMs() >= untilMs) break;
+      // Not only after the slice: under load every slice may end within a slot.
+      snapshots.snapshotIfDue(this.deps.tree());
+      if (!scheduler.isAvailable || clock.monotonicMs() >= untilMs) break;
     }
     this.decided = this.decided.slice(count);
+    if (count > 0) this.isBehind = this.decided.length > 1;
     if (this.decided.length > 0) this.resumeSoon();
-    this.components.snapshots.snapshotIfDue(this.deps.tree());
+    return true;
+  }
+
+  /** Continues a slot until the scheduler's slice ends. Returns whether the slot is applied. */
+  private advance(decided: Decided): boolean {
+    const { scheduler } = this.components;
+    this.steps ??= this.apply(decided);
+    for (let step = this.steps.next(); step.done !== true; step = this.steps.next()) {
+      scheduler.spend(step.value ?? costsUs.operation);
+      if (!scheduler.isSpent && !scheduler.isReading) continue;
+      scheduler.isWriting = step.value !== undefined;
+      return false;
+    }
+    this.steps = undefined;
     return true;
   }
 
@@ -96,13 +121,13 @@ export class Applier implements ApplyListener {
     });
   }
 
-  private apply({ slot, value }: Decided): void {
+  private *apply({ slot, value }: Decided): Generator<number | undefined, void, void> {
     const state = this.deps.tree();
     const zxidBefore = state.zxid;
-    let applied: readonly Applied[] = NOTHING;
+    this.outcomes = this.deps.observe === undefined ? undefined : [];
     switch (value.kind) {
       case 'entry':
-        applied = this.applyEntry(slot, value.bytes);
+        yield* state.applyInSteps(slot, value.bytes, this);
         break;
       case 'noop':
         state.applyOther(slot);
@@ -110,7 +135,7 @@ export class Applier implements ApplyListener {
       case 'configuration': {
         const change = state.applyOther(slot, value.configuration);
         if (change !== undefined) {
-          applied = [change];
+          runAtOnce(fireWatches(this.components.clientApis, change));
           this.onApplied(change);
         }
         this.components.membership.onConfigurationApplied(slot, value.configuration);
@@ -126,37 +151,33 @@ export class Applier implements ApplyListener {
     this.deps.observe?.applied({
       slot,
       value: value.kind === 'entry' ? value.bytes : JSON.stringify(value),
-      applied,
+      applied: this.outcomes ?? [],
       digest: state.digest(),
     });
   }
 
-  private applyEntry(slot: Slot, entry: Uint8Array): readonly Applied[] {
-    const tree = this.deps.tree();
-    if (this.deps.observe === undefined) {
-      tree.applyEach(slot, entry, this);
-      return NOTHING;
-    }
-    const all: Applied[] = [];
-    tree.applyEach(slot, entry, {
-      needsResult: () => true,
-      onApplied: (one) => {
-        all.push(one);
-        this.onApplied(one);
-      },
-    });
-    return all;
+  needsResult(tag: number): boolean {
+    return this.outcomes !== undefined || this.components.outbox.has(tag);
   }
 
-  needsResult(tag: number): boolean {
-    return this.components.outbox.has(tag);
+  /** Watch events must be sent before any reply that shows the change. */
+  fireWatches(applied: Applied): Steps | undefined {
+    const { clientApis } = this.components;
+    if (!mayFire(clientApis, applied) || this.isEventLate) return undefined;
+    return fireWatches(clientApis, applied);
+  }
+
+  private get isEventLate(): boolean {
+    return this.deps.injectedBugs?.has('event-after-answer') === true;
   }
 
   onApplied(applied: Applied): void {
     const { session, result, ended } = applied;
-    // Watch events must be sent before any reply that shows the change.
-    const isEventLate = this.deps.injectedBugs?.has('event-after-answer') === true;
-    if (!isEventLate) fireWatches(this.components.clientApis, applied);
+    const { scheduler } = this.components;
+    this.outcomes?.push(applied);
+    // The reads that have waited for this operation go before the next one.
+    if (scheduler.isWriting) scheduler.endSlice();
+    scheduler.isWriting = false;
     if (ended !== undefined) {
       for (const api of this.components.clientApis) api.handleSessionEnd(ended);
       this.components.expiry.onSessionEnded(ended.session);
@@ -172,14 +193,22 @@ export class Applier implements ApplyListener {
     this.components.outbox
       .complete(applied.tag, session, applied.number)
       ?.done(result, applied.zxid);
-    if (isEventLate) fireWatches(this.components.clientApis, applied);
+    if (this.isEventLate) runAtOnce(fireWatches(this.components.clientApis, applied));
   }
 }
 
-const NOTHING: readonly Applied[] = Object.freeze([]);
+/** The events of one create or delete. Checking more without a pause could take long. */
+const CHECKED_EVENTS_MAX = 2;
 
-/** Runs for every operation, so it must not allocate. */
-function fireWatches(apis: readonly ClientApi[], applied: Applied): void {
-  if (applied.events.length === 0) return;
-  for (let at = 0; at < apis.length; at++) apis[at]!.fireWatches(applied);
+/** Runs for every operation, so it must not allocate. Most written nodes have no watchers. */
+function mayFire(apis: readonly ClientApi[], { events }: Applied): boolean {
+  if (events.length > CHECKED_EVENTS_MAX) return true;
+  for (let event = 0; event < events.length; event++)
+    for (let api = 0; api < apis.length; api++)
+      if (apis[api]!.watches.mayFire(events[event]!)) return true;
+  return false;
+}
+
+function* fireWatches(apis: readonly ClientApi[], applied: Applied): Steps {
+  for (const api of apis) yield* notifyWatchers(api, applied);
 }

@@ -9,8 +9,9 @@ import type { CoordinatorLifecycle, Paxos } from '../paxos/model/contract.ts';
 import type { DigestChecker } from '../peers/digest-check.ts';
 import type { LeaderProbe } from '../peers/leader-probe.ts';
 import type { LeadershipTransfer } from '../peers/leadership-transfer.ts';
-import type { Inbox, Outbox } from '../replication/forwarding.ts';
+import type { Outbox } from '../replication/forwarding.ts';
 import type { GroupCommit } from '../replication/group-commit.ts';
+import type { Inbox } from '../replication/inbox.ts';
 import type { ReadIndex } from '../replication/read-index.ts';
 import type { SnapshotManager } from '../replication/snapshot-manager.ts';
 import type { SessionExpiry } from '../sessions/expiry.ts';
@@ -20,6 +21,7 @@ import type { PendingPings } from '../sessions/pending-pings.ts';
 import type { SessionReporter } from '../sessions/session-reporter.ts';
 import type { Quiescence } from '../timing/quiescence.ts';
 import type { Ticker } from '../timing/ticker.ts';
+import type { WorkScheduler } from '../timing/work-scheduler.ts';
 
 export interface Components {
   readonly chart: CoordinatorLifecycle;
@@ -39,6 +41,7 @@ export interface Components {
   readonly leaderProbe: LeaderProbe;
   readonly leadershipTransfer: LeadershipTransfer;
   readonly ticker: Ticker;
+  readonly scheduler: WorkScheduler;
   readonly quiescence: Quiescence;
   readonly pings: PendingPings;
   readonly digests: DigestLog;

@@ -121,6 +121,8 @@ export class CoordActor implements Actor {
       hooks: {
         canQuiesce: (nowMs) =>
           this.shutdown === undefined &&
+          this.components.scheduler.isIdle &&
+          !this.components.applier.hasMore &&
           this.components.housekeeper.canQuiesce(nowMs, this.components.applier.isCurrent),
         onRoundStarted: (untilMs) => this.components.expiry.deferNextCheck(untilMs),
         onWoken: () => this.components.pings.replyToAll(),
@@ -193,6 +195,7 @@ export class CoordActor implements Actor {
   private tearDown(components: Running): void {
     components.quiescence.stop();
     components.applier.stop();
+    components.scheduler.stop();
     for (const subscription of this.subscriptions) subscription.unsubscribe();
     for (const api of components.clientApis) api.stop();
     components.snapshots.stop();
@@ -216,6 +219,7 @@ export class CoordActor implements Actor {
     components.membership.endTurn();
     if (components.pings.takeUnreported() || components.reports.isUrgent)
       components.housekeeper.reportSessions();
+    components.scheduler.startSlice();
     for (let more = true; more; ) {
       components.leaderTracker.refresh();
       components.dispatcher.forward();
@@ -227,7 +231,9 @@ export class CoordActor implements Actor {
     if (digestReport !== undefined) this.peers.send('all', digestReport);
     components.leadershipTransfer.endTurn();
     components.quiescence.endTurn();
+    components.scheduler.resume();
     for (const api of components.clientApis) api.flush();
+    components.scheduler.endTurn();
     this.finishShutdownIfDrained(components);
   }
 

@@ -14,6 +14,7 @@ import type { PaxosStatus } from '../paxos/model/contract.ts';
 import type { PeerMessage } from '../peers/peer-messages.ts';
 import { encodeOperation } from '../znodes/codec/operation-codec.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';
+import { costsUs, type Steps } from '../znodes/model/steps.ts';
 import type { Components } from './components.ts';
 import { planSystemTree, readClusterVersion } from './system-tree.ts';
 
@@ -65,7 +66,7 @@ export class Housekeeper {
       this.expireSessions(nowMs);
       if (mayWrite) {
         this.createSystemTree();
-        this.removeStale(nowMs);
+        this.checkStale(nowMs);
       }
     }
     if (components.log.identity.clusterId === '') requestClusterId();
@@ -126,6 +127,7 @@ export class Housekeeper {
   private createSystemTree(): void {
     const { components, ports, tree, systemDigest } = this.deps;
     if (this.isCreatingSystemTree || !components.memberSession.isOpen) return;
+    if (components.scheduler.isWriting) return;
     // Looking up hundreds of paths would cost more than everything else that an idle leader does.
     if (tree().zxid === this.systemTreeCheckedZxid) return;
     const operations = planSystemTree(tree(), systemDigest);
@@ -144,24 +146,33 @@ export class Housekeeper {
     });
   }
 
+  private checkStale(nowMs: number): void {
+    const { components, timing } = this.deps;
+    if (nowMs - this.staleCheckedMs < timing.containerCheckIntervalMs) return;
+    if (!components.memberSession.isOpen) return;
+    // No other check starts before this one has ended.
+    this.staleCheckedMs = Number.POSITIVE_INFINITY;
+    components.scheduler.runInBackground(this.removeStale(nowMs));
+  }
+
   /**
    * Deletes empty containers and expired TTL nodes. Each is checked again when the write is
    * applied.
    */
-  private removeStale(nowMs: number): void {
+  private *removeStale(nowMs: number): Steps {
     const { components, ports, tree, timing } = this.deps;
-    if (nowMs - this.staleCheckedMs < timing.containerCheckIntervalMs) return;
-    if (!components.memberSession.isOpen) return;
-    this.staleCheckedMs = nowMs;
     const { containerUnusedMs: unusedMs } = timing;
-    const paths = tree().findStale(ports.clock.wallMs(), STALE_PER_CHECK, unusedMs);
+    const paths = yield* tree().findStale(ports.clock.wallMs(), STALE_PER_CHECK, unusedMs);
+    this.staleCheckedMs = nowMs;
     for (let start = 0; start < paths.length; start += STALE_PER_WRITE) {
+      if (!components.memberSession.isOpen || components.outbox.isFull()) return;
       const batch = paths.slice(start, start + STALE_PER_WRITE);
       const operations = batch.map((path) => ({ kind: 'removeStale', path, unusedMs }) as const);
       components.memberSession.write({ kind: 'multi', operations }, ANONYMOUS, (result) => {
         if (result.kind === 'error')
           ports.log.warn('failed to remove stale znodes', { error: result.error });
       });
+      yield STALE_PER_WRITE * costsUs.operation;
     }
   }
 

@@ -33,7 +33,7 @@ export function describeMember(
     decidedUpTo: status.decidedUpTo,
     slot: state.slot,
     zxid: state.zxid,
-    digest: state.digest(),
+    digest: state.isBetweenSlots ? state.digest() : null,
     nodes: state.nodeCount,
     sessionsHeld: nats.sessionCount,
     operationsWaiting: outbox.size,

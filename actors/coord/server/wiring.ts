@@ -1,5 +1,6 @@
 /** Wiring: constructs the components of a coord and connects them. */
 
+import { isFeatureEnabled, refuseFeature } from '../../../protocol/core/cluster-version.ts';
 import type { Subjects } from '../../../protocol/nats/subjects.ts';
 import type { Operation } from '../../../protocol/znodes/operations.ts';
 import { expiryGraceMs, urgentReportAfterMs } from '../../core/session-margins.ts';
@@ -23,13 +24,9 @@ import { DigestChecker } from '../peers/digest-check.ts';
 import { LeaderProbe } from '../peers/leader-probe.ts';
 import { LeadershipTransfer } from '../peers/leadership-transfer.ts';
 import type { PeerTransport } from '../peers/peer-transport.ts';
-import {
-  computeMessageBytesMax,
-  Inbox,
-  type OperationDone,
-  Outbox,
-} from '../replication/forwarding.ts';
+import { computeMessageBytesMax, type OperationDone, Outbox } from '../replication/forwarding.ts';
 import { GroupCommit } from '../replication/group-commit.ts';
+import { Inbox } from '../replication/inbox.ts';
 import { ReadIndex } from '../replication/read-index.ts';
 import { SnapshotManager } from '../replication/snapshot-manager.ts';
 import { SessionExpiry } from '../sessions/expiry.ts';
@@ -39,6 +36,7 @@ import { PendingPings } from '../sessions/pending-pings.ts';
 import { SessionReporter } from '../sessions/session-reporter.ts';
 import { Quiescence, type QuiescenceHooks } from '../timing/quiescence.ts';
 import { type PeriodicWork, Ticker } from '../timing/ticker.ts';
+import { WorkScheduler } from '../timing/work-scheduler.ts';
 import { DIGEST_FORMAT } from '../znodes/digest.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';
 import { znodeStates } from '../znodes/state-machine.ts';
@@ -46,6 +44,7 @@ import type { Components } from './components.ts';
 import { collectCoordMetrics, createProbes } from './monitoring.ts';
 import type { CoordOptions, CoordPorts } from './options.ts';
 import { formatOwnAddress } from './own-address.ts';
+import { readClusterVersion } from './system-tree.ts';
 
 export interface WiringDeps {
   readonly ports: CoordPorts;
@@ -116,6 +115,7 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
     limits: coordLimits,
     timing,
     snapshotSlot: data.recovered.snapshotSlot,
+    replayUpTo: data.recovered.decidedUpTo,
     snapshotZxid: data.state.zxid,
     snapshotBytes: data.snapshotBytes,
     messageBytesMax,
@@ -181,11 +181,21 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
     nowMs,
   );
   const pings = new PendingPings(reports);
+  const assertLargeRequestsEnabled = () => {
+    const version = readClusterVersion(tree());
+    if (!isFeatureEnabled('largeRequests', version)) throw refuseFeature('largeRequests', version);
+  };
+  const scheduler = new WorkScheduler(clock, coordLimits.workSliceUs);
   const quorum: Quorum = {
     member,
+    scheduler,
     reportIntervalMs: timing.housekeepingMs,
     state: tree,
     submit,
+    submitInParts: (write, done) => {
+      quiescence.unquiesce();
+      return outbox.submitInParts(write, done, assertLargeRequestsEnabled);
+    },
     submitForMember: (body, identities, done) => memberSession.write(body, identities, done),
     readIndex: (done) => {
       quiescence.unquiesce();
@@ -309,6 +319,7 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
     membership,
     leaderProbe,
     ticker,
+    scheduler,
     quiescence,
     pings,
     leadershipTransfer: new LeadershipTransfer({

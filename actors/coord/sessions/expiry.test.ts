@@ -142,3 +142,10 @@ describe('session expiry', () => {
     expect(looks.count).toBeLessThan(1000);
   });
 });
+
+it('sessions that time out together are closed over several checks, each once', () => {
+  const due = world(3500).run(0, 4000);
+  expect(new Set(due.map(([id]) => id)).size).toBe(3500);
+  expect(due).toHaveLength(3500);
+  expect(new Set(due.map(([, atMs]) => atMs)).size).toBeGreaterThanOrEqual(4);
+});

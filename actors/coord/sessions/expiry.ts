@@ -23,6 +23,8 @@ const PROPOSE_AGAIN_MS = 5000;
 const BUCKET_MS = 25;
 /** The probe is sent this long before the expiry, so that its round trip does not delay that. */
 const PROBE_LEAD_MS = 400;
+/** Most sessions examined in one call; all of them can time out together. */
+const CHECKS_MAX = 1000;
 
 export type KnownSessions = Pick<ZnodeState, 'session' | 'sessions'>;
 
@@ -116,18 +118,20 @@ export class SessionExpiry {
     this.checkedMs = untilMs;
   }
 
-  /** Returns the sessions to close now, each once. */
+  /** Returns sessions to close now, each once. If very many are due, later calls return the rest. */
   collectExpired(state: KnownSessions, nowMs: number): SessionView[] {
     if (nowMs - this.checkedMs > this.pauseThresholdMs) this.reset(nowMs);
     this.checkedMs = nowMs;
     if (this.needsFullScan) this.trackAll(state, nowMs);
     const expired: SessionView[] = [];
     const currentBucket = toBucket(nowMs);
-    while (this.nextBucket < currentBucket) {
+    for (let checksLeft = CHECKS_MAX; checksLeft > 0 && this.nextBucket < currentBucket; ) {
       const bucket = this.nextBucket;
       const sessions = this.buckets.get(bucket) ?? [];
       this.buckets.delete(bucket);
       this.nextBucket += 1;
+      const rest = sessions.splice(checksLeft);
+      checksLeft -= sessions.length;
       for (const id of sessions) {
         const tracked = this.tracked.get(id);
         if (tracked?.bucket !== bucket) continue;
@@ -135,6 +139,9 @@ export class SessionExpiry {
         if (session === undefined || session.isMemberSession) this.tracked.delete(id);
         else if (this.isDue(tracked, session, nowMs)) expired.push(session);
       }
+      if (rest.length === 0) continue;
+      this.buckets.set(bucket, rest);
+      this.nextBucket = bucket;
     }
     return expired;
   }

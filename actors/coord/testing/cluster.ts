@@ -14,6 +14,7 @@ import { isDiskFailure, SimulatedProcess } from '../../../simulation/world/proce
 import { World } from '../../../simulation/world/world.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Delivery } from '../../ports/actor.ts';
+import type { GatewaySettings } from '../api/zookeeper/config/settings.ts';
 import type { CoordLimits } from '../config/limits.ts';
 import type { CoordTiming } from '../config/timing.ts';
 import { CoordActor } from '../server/coord.ts';
@@ -40,6 +41,7 @@ export interface ClusterOptions {
   readonly systemDigest?: SecretSource;
   /** Enables the ZooKeeper API. */
   readonly hasGateway?: boolean;
+  readonly gatewaySettings?: Partial<GatewaySettings>;
   readonly print?: (line: string) => void;
 }
 
@@ -166,7 +168,12 @@ export class Cluster {
             ...(options.limits && { limits: options.limits }),
             ...(options.timing && { timing: options.timing }),
             ...(options.injectedBugs && { injectedBugs: options.injectedBugs }),
-            ...(options.hasGateway === true && { zookeeper: simulatedGateway }),
+            ...(options.hasGateway === true && {
+              zookeeper: {
+                ...simulatedGateway,
+                settings: { ...simulatedGateway.settings, ...options.gatewaySettings },
+              },
+            }),
             observe: { applied: (slot) => this.logOracle.applied(name, slot) },
           }),
       }),

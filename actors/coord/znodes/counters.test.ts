@@ -41,7 +41,17 @@ function writesOn(counters: Partial<NodeRecord>) {
   });
   const write = (operation: ZnodeOperation): OperationResult =>
     writeZnode(
-      { tree, zxid, wallMs: 0, session, identities: [], needsResult: true, events: [] },
+      {
+        tree,
+        zxid,
+        wallMs: 0,
+        session,
+        identities: [],
+        needsResult: true,
+        isLarge: false,
+        unfinished: undefined,
+        events: [],
+      },
       operation,
     );
   return { tree, write };

@@ -35,7 +35,7 @@ export function startNewHistory(image: StateImage, wallMs: number): StateImage {
 /** Also deletes their ephemerals, under the image's zxid. */
 export function endSessions({ tree, sessions, zxid }: StateImage, ended: readonly Session[]): void {
   for (const session of ended) {
-    for (const node of tree.listEphemerals(session.id))
+    for (const node of tree.iterateEphemerals(session.id))
       removeNode({ tree, zxid, events: NO_EVENTS }, node);
     sessions.remove(session);
   }

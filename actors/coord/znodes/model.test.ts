@@ -6,6 +6,7 @@ import type { Operation, ZnodeOperation } from '../../../protocol/znodes/operati
 import { encodeEntry } from './codec/entry-codec.ts';
 import { encodeOperation } from './codec/operation-codec.ts';
 import type { Applied, SnapshotReader, ZnodeState } from './model/contract.ts';
+import { runAtOnce } from './model/steps.ts';
 import { znodeStates } from './state-machine.ts';
 import {
   check,
@@ -260,18 +261,18 @@ class Run {
       });
       expect(state.children(at, identities).names).toEqual(children);
       expect(state.acl(at, identities).acl).toEqual(node.acl);
-      expect(state.descendantCount(at)).toBe(model.below(at).length);
+      expect(runAtOnce(state.descendantCount(at))).toBe(model.below(at).length);
     }
     expect([...state.sessions()].map(({ id }) => id).sort()).toEqual(
       [...model.sessions.keys()].sort(),
     );
     const wallMs = this.driver.wallMs + 1;
     for (const unusedMs of [undefined, 3])
-      expect([...state.findStale(wallMs, 1000, unusedMs)].sort()).toEqual(
+      expect([...runAtOnce(state.findStale(wallMs, 1000, unusedMs))].sort()).toEqual(
         [...model.nodes.keys()].filter((at) => model.isStale(at, wallMs, unusedMs)).sort(),
       );
     for (const id of model.sessions.keys())
-      expect(state.ephemerals(id as never)).toEqual(
+      expect([...state.ephemerals(id as never)]).toEqual(
         [...model.nodes].flatMap(([at, { owner }]) => (owner === id ? [at] : [])).sort(),
       );
     for (const [id, known] of model.sessions)
@@ -366,10 +367,11 @@ describe('the state machine', () => {
         const apply = state.apply.bind(state);
         state.apply = (slot, entry) => {
           told = [];
-          other.applyEach(slot, entry, {
+          const steps = other.applyInSteps(slot, entry, {
             needsResult: () => needsResult,
             onApplied: (one) => told.push(one),
           });
+          runAtOnce(steps);
           const applied = apply(slot, entry);
           const isReported = (one: Applied) =>
             needsResult || one.result.kind === 'error' || one.repeat;

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { runAtOnce } from './model/steps.ts';
 import { znodeStates } from './state-machine.ts';
 import { create, Driver, remove, removeStale, START_MS, set } from './testing/driver.ts';
 
@@ -13,10 +14,10 @@ describe('a container', () => {
     session.write(create('/c', { container: true }));
     expect(session.outcome(removeStale('/c'))).toBe('checked');
     session.write(create('/c/lock-', { ephemeral: true, sequential: true }));
-    expect(driver.state.findStale(START_MS, 10)).toEqual([]);
+    expect(runAtOnce(driver.state.findStale(START_MS, 10))).toEqual([]);
     expect(session.outcome(removeStale('/c'))).toBe('checked');
     session.write(remove('/c/lock-0000000000'));
-    expect(driver.state.findStale(START_MS, 10)).toEqual(['/c']);
+    expect(runAtOnce(driver.state.findStale(START_MS, 10))).toEqual(['/c']);
     const { result, events } = session.write(removeStale('/c'));
     expect(result.kind).toBe('deleted');
     expect(events).toEqual([
@@ -31,9 +32,9 @@ describe('a container', () => {
     session.write(create('/c', { container: true }));
     const changedMs = driver.wallMs + 1;
     session.write(set('/c', 'x'));
-    expect(driver.state.findStale(changedMs + 4, 10, 4)).toEqual([]);
-    expect(driver.state.findStale(changedMs + 5, 10, 4)).toEqual(['/c']);
-    expect(driver.state.findStale(changedMs + 2 ** 41, 10)).toEqual([]);
+    expect(runAtOnce(driver.state.findStale(changedMs + 4, 10, 4))).toEqual([]);
+    expect(runAtOnce(driver.state.findStale(changedMs + 5, 10, 4))).toEqual(['/c']);
+    expect(runAtOnce(driver.state.findStale(changedMs + 2 ** 41, 10))).toEqual([]);
     // Each write takes a millisecond. The time comes from the entry, and the limit from the
     // operation.
     expect(session.outcome(removeStale('/c', 1))).toBe('checked');
@@ -54,8 +55,8 @@ describe('a TTL node', () => {
     session.write(create('/t', { ttlMs: 4 }));
     const changedMs = driver.wallMs + 1;
     session.write(set('/t', 'x'));
-    expect(driver.state.findStale(changedMs + 3, 10)).toEqual([]);
-    expect(driver.state.findStale(changedMs + 4, 10)).toEqual(['/t']);
+    expect(runAtOnce(driver.state.findStale(changedMs + 3, 10))).toEqual([]);
+    expect(runAtOnce(driver.state.findStale(changedMs + 4, 10))).toEqual(['/t']);
     expect(session.outcome(removeStale('/t'))).toBe('checked');
     session.write(create('/t/child'));
     for (let slot = 0; slot < 4; slot++) session.write(set('/t/child', 'x'));
@@ -93,8 +94,8 @@ test('containers and TTL nodes survive a snapshot', () => {
   const chunks: Uint8Array[] = [];
   for (let chunk = reader.next(); chunk !== undefined; chunk = reader.next()) chunks.push(chunk);
   driver.state = znodeStates.restore(chunks);
-  expect(driver.state.findStale(START_MS + 2 ** 41, 10)).toEqual(['/c/t']);
-  expect(driver.state.findStale(START_MS + 2 ** 41, 0)).toEqual([]);
+  expect(runAtOnce(driver.state.findStale(START_MS + 2 ** 41, 10))).toEqual(['/c/t']);
+  expect(runAtOnce(driver.state.findStale(START_MS + 2 ** 41, 0))).toEqual([]);
   session.write(remove('/c/t'));
-  expect(driver.state.findStale(START_MS, 10)).toEqual(['/c']);
+  expect(runAtOnce(driver.state.findStale(START_MS, 10))).toEqual(['/c']);
 });

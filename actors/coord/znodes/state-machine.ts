@@ -1,55 +1,52 @@
 /**
  * The replicated state machine: the znode tree and the sessions, changed only by `apply`.
  *
- * An operation is decoded (codec/), checked against its session for duplicates and gaps (here), and
+ * An operation is decoded (codec/), checked against its session for duplicates and gaps, and
  * executed (operations/). It leaves a cached reply and events for the watches (sessions/).
  */
-import { assert, InvariantError, MesozooError } from '../../../protocol/core/errors.ts';
-import type { SessionId, SessionIncarnation, Slot, Zxid } from '../../../protocol/core/ids.ts';
+import { assert, InvariantError } from '../../../protocol/core/errors.ts';
+import type { SessionId, Slot, Zxid } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import {
   type AclEntry,
   type Configuration,
   type Identity,
-  type Operation,
-  type OperationResult,
   permissions,
   type Stat,
   type TreeEvent,
-  type WriteOperation,
 } from '../../../protocol/znodes/operations.ts';
 import { type InjectedBugs, NO_INJECTED_BUGS } from '../../core/injected-bugs.ts';
 import type { StringInterner } from '../codec/byte-view.ts';
 import { ByteReader } from '../codec/bytes.ts';
 import { isEntryComplete, readEntryHead } from './codec/entry-codec.ts';
-import { readOperation } from './codec/operation-codec.ts';
-import { failure } from './codec/result-codec.ts';
 import { computeDigest } from './digest.ts';
 import type { StateImage } from './image.ts';
 import { allows } from './model/acl.ts';
 import type {
   Applied,
   ApplyListener,
+  NameWriter,
   ReadNode,
   SessionView,
   SnapshotReader,
   ZnodeState,
   ZnodeStateFactory,
 } from './model/contract.ts';
+import { runAtOnce, type Steps } from './model/steps.ts';
 import { writeConfigNode } from './operations/config-node.ts';
-import { type Context, NO_EVENTS } from './operations/context.ts';
-import { writeMulti } from './operations/multi.ts';
+import { NO_SESSION, OperationExecutor } from './operations/executor.ts';
 import {
   countBelow,
   findChanged,
   findStalePaths,
+  listEphemerals,
   readAcl,
   readChildren,
   readNode,
   readStat,
+  writeChildren,
 } from './operations/reads.ts';
-import { changeSession, samePassword } from './operations/session-operations.ts';
-import { writeZnode } from './operations/writes.ts';
+import { samePassword } from './operations/session-operations.ts';
 import { type Session, SessionStore } from './sessions/sessions.ts';
 import { damaged, SnapshotRestore } from './snapshot/restore.ts';
 import { Snapshot } from './snapshot/snapshot.ts';
@@ -58,10 +55,11 @@ import { Tree } from './store/tree.ts';
 class ZnodeStateMachine implements ZnodeState {
   zxid: Zxid;
   slot: Slot;
+  isBetweenSlots = true;
   configuration: Configuration;
   readonly tree: Tree;
   readonly sessionStore: SessionStore;
-  private readonly injectedBugs: InjectedBugs;
+  private readonly executor: OperationExecutor;
   private running: Snapshot | undefined;
 
   constructor(start: StateImage, injectedBugs: InjectedBugs) {
@@ -70,33 +68,48 @@ class ZnodeStateMachine implements ZnodeState {
     this.configuration = start.configuration;
     this.tree = start.tree;
     this.sessionStore = start.sessions;
-    this.injectedBugs = injectedBugs;
+    this.executor = new OperationExecutor(start.tree, start.sessions, injectedBugs);
   }
 
   apply(slot: Slot, entry: Uint8Array): readonly Applied[] {
     const all: Applied[] = [];
-    this.applyEach(slot, entry, { needsResult: () => true, onApplied: (one) => all.push(one) });
+    const listener = { needsResult: () => true, onApplied: (one: Applied) => all.push(one) };
+    runAtOnce(this.applyInSteps(slot, entry, listener));
     return all;
   }
 
-  applyEach(slot: Slot, entry: Uint8Array, listener: ApplyListener): void {
-    this.advance(slot);
-    // A malformed entry is skipped entirely.
-    if (!isEntryComplete(entry)) return;
+  *applyInSteps(
+    slot: Slot,
+    entry: Uint8Array,
+    listener: ApplyListener,
+  ): Generator<number | undefined, void, void> {
+    this.assertNext(slot);
+    this.isBetweenSlots = false;
     const reader = new ByteReader(entry);
-    const { wallMs, count } = readEntryHead(reader);
+    // A malformed entry is skipped entirely.
+    const { wallMs, count } = isEntryComplete(entry) ? readEntryHead(reader) : EMPTY_ENTRY;
     for (let index = 0; index < count; index++) {
+      if (index > 0) yield undefined;
       reader.end = entry.length;
       const size = reader.varuint();
       const end = reader.position + size;
       reader.end = end;
-      listener.onApplied(this.applyOperation(reader, wallMs, listener));
+      const zxid = (this.zxid + 1) as Zxid;
+      const started = this.executor.execute(reader, zxid, wallMs, listener);
+      const outcome = 'result' in started ? started : yield* started;
+      const firing = listener.fireWatches?.(outcome);
+      if (firing !== undefined) yield* firing;
+      this.zxid = zxid;
+      listener.onApplied(outcome);
       reader.position = end;
     }
+    this.slot = slot;
+    this.isBetweenSlots = true;
   }
 
   applyOther(slot: Slot, configuration?: Configuration): Applied | undefined {
-    this.advance(slot);
+    this.assertNext(slot);
+    this.slot = slot;
     if (configuration === undefined) return undefined;
     const { members, observers } = configuration;
     this.configuration = { members, ...(observers !== undefined && { observers }) };
@@ -107,69 +120,9 @@ class ZnodeStateMachine implements ZnodeState {
     return { ...NO_SESSION, zxid, result: { kind: 'checked' }, events };
   }
 
-  private advance(slot: Slot): void {
-    if (slot !== this.slot + 1)
+  private assertNext(slot: Slot): void {
+    if (slot !== this.slot + 1 || !this.isBetweenSlots)
       throw new InvariantError(`slot ${slot} does not follow ${this.slot}`);
-    this.slot = slot;
-  }
-
-  private applyOperation(reader: ByteReader, wallMs: number, listener: ApplyListener): Applied {
-    const zxid = (this.zxid + 1) as Zxid;
-    this.zxid = zxid;
-    let operation: Operation;
-    try {
-      operation = readOperation(reader, this.tree.paths);
-    } catch (error) {
-      if (error instanceof MesozooError) return unreadableOperation(zxid, error);
-      throw error;
-    }
-    const { body } = operation;
-    switch (body.kind) {
-      case 'openSession':
-      case 'attachSession':
-      case 'closeSession':
-      case 'memberSession': {
-        const context = { tree: this.tree, sessions: this.sessionStore, zxid, events: NO_EVENTS };
-        const { result, repeat = false, ended } = changeSession(context, operation, body);
-        return applied(operation, zxid, result, repeat, context.events, ended);
-      }
-      default:
-        return this.applyWrite(operation, body, zxid, wallMs, listener);
-    }
-  }
-
-  /** Executes the write only if its number is the session's next one. */
-  private applyWrite(
-    operation: Operation,
-    body: WriteOperation,
-    zxid: Zxid,
-    wallMs: number,
-    listener: ApplyListener,
-  ): Applied {
-    const { number, identities } = operation;
-    const session = this.sessionStore.find(operation.session);
-    if (session === undefined) return applied(operation, zxid, failure('SESSION_EXPIRED'));
-    if (operation.incarnation !== session.incarnation)
-      return applied(operation, zxid, failure('SESSION_MOVED'));
-    if (number < 1)
-      return applied(operation, zxid, failure('BAD_REQUEST', 'write numbers start at 1'));
-    if (number <= session.number && !this.injectedBugs.has('repeat-applied'))
-      return repeated(operation, session, zxid);
-    if (number > session.number + 1 && !this.injectedBugs.has('sequence-gap-skipped'))
-      return applied(operation, zxid, failure('SEQUENCE_GAP'));
-    const context: Context = {
-      tree: this.tree,
-      zxid,
-      wallMs,
-      session,
-      identities,
-      needsResult: session.keepsReplies || listener.needsResult(operation.tag),
-      events: NO_EVENTS,
-    };
-    const result =
-      body.kind === 'multi' ? writeMulti(context, body.operations) : writeZnode(context, body);
-    this.sessionStore.recordWrite(session, number, zxid, wallMs, result);
-    return applied(operation, zxid, result, false, context.events);
   }
 
   get(path: string, identities: readonly Identity[]): ReadNode {
@@ -195,6 +148,14 @@ class ZnodeStateMachine implements ZnodeState {
     limit: number = limits.childrenPerPage,
   ): { readonly names: readonly string[]; readonly stat: Stat; readonly more: boolean } {
     return readChildren(this.tree, path, identities, after, limit);
+  }
+
+  sortSomeChildren(path: string): number {
+    return this.tree.find(path)?.sortSomeNames() ?? 0;
+  }
+
+  writeChildren(path: string, identities: readonly Identity[], out: NameWriter): Steps<Stat> {
+    return writeChildren(this.tree, path, identities, out);
   }
 
   findChanged(
@@ -241,18 +202,23 @@ class ZnodeStateMachine implements ZnodeState {
     return this.tree.size;
   }
 
-  ephemerals(session: SessionId): readonly string[] {
-    return this.tree
-      .listEphemerals(session)
-      .map(({ path }) => path)
-      .sort();
+  get ephemeralCount(): number {
+    return this.tree.totalEphemeralCount;
   }
 
-  findStale(wallMs: number, limit: number, unusedMs?: number): readonly string[] {
+  get clientSessionCount(): number {
+    return this.sessionStore.clientCount;
+  }
+
+  ephemerals(session: SessionId): Iterable<string> {
+    return listEphemerals(this.tree, session);
+  }
+
+  findStale(wallMs: number, limit: number, unusedMs?: number): Steps<readonly string[]> {
     return findStalePaths(this.tree, wallMs, limit, unusedMs);
   }
 
-  descendantCount(path: string): number {
+  descendantCount(path: string): Steps<number> {
     return countBelow(this.tree, path);
   }
 
@@ -267,6 +233,7 @@ class ZnodeStateMachine implements ZnodeState {
 
   snapshot(chunkBytes: number): SnapshotReader {
     assert(this.running === undefined, 'a snapshot is already in progress');
+    assert(this.isBetweenSlots, 'a snapshot started within a slot');
     const { slot, zxid, configuration } = this;
     const head = { slot, zxid, configuration };
     this.running = new Snapshot(
@@ -298,43 +265,7 @@ class ZnodeStateMachine implements ZnodeState {
   }
 }
 
-function applied(
-  { session, incarnation, number, tag }: Operation,
-  zxid: Zxid,
-  result: OperationResult,
-  repeat = false,
-  events: readonly TreeEvent[] = NO_EVENTS,
-  ended?: Applied['ended'],
-): Applied {
-  return { session, incarnation, number, tag, zxid, result, repeat, events, ended };
-}
-
-/** Returns the original reply and zxid of a duplicate write. */
-function repeated(operation: Operation, session: Session, zxid: Zxid): Applied {
-  const reply = session.replies.find(operation.number);
-  return reply === undefined
-    ? applied(operation, zxid, failure('REPLY_EXPIRED'), true)
-    : applied(operation, reply.zxid, reply.result, true);
-}
-
-/** No client can be notified, because even the session is unknown. */
-function unreadableOperation(zxid: Zxid, error: MesozooError): Applied {
-  return {
-    ...NO_SESSION,
-    zxid,
-    result: { kind: 'error', error: error.toBody() },
-    events: NO_EVENTS,
-  };
-}
-
-/** Fields of an outcome that belongs to no session. */
-const NO_SESSION = {
-  session: '' as SessionId,
-  incarnation: 0 as SessionIncarnation,
-  number: 0,
-  tag: 0,
-  repeat: false,
-} as const;
+const EMPTY_ENTRY = { wallMs: 0, count: 0 };
 
 /** The image shares its tree and sessions with `state`, which must not be used afterwards. */
 export function toImage(state: ZnodeState): StateImage {

@@ -62,6 +62,8 @@ export class LoadConnection {
   /** The error that broke the connection, or undefined while it is usable. */
   broken: Error | undefined;
   onBroken: ((error: Error) => void) | undefined;
+  /** The size of the last reply, with its length prefix. */
+  lastReplyBytes = 0;
   /** Whether requests that are ready together are sent with a single socket write. */
   isBatching = true;
 
@@ -131,7 +133,7 @@ export class LoadConnection {
   private received(chunk: Buffer): void {
     const now = performance.now();
     let answered = 0;
-    this.cutter.push(chunk, (bytes, start) => {
+    this.cutter.push(chunk, (bytes, start, end) => {
       const xid = xidOf(bytes, start);
       // Pings and watch events have negative xids.
       if (xid < 0) return;
@@ -142,6 +144,7 @@ export class LoadConnection {
       const sentAt = this.sentAt[xid % this.sentAt.length] ?? now;
       this.awaitedXid += 1;
       answered += 1;
+      this.lastReplyBytes = end - start;
       this.replied(now, now - sentAt, errorOf(bytes, start));
     });
     if (answered > 0 && this.broken === undefined) this.send(answered);

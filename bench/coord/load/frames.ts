@@ -3,7 +3,7 @@
  * each send, so that the load generator's cost does not dominate the measurement.
  */
 
-const operation = { create: 1, get: 4, set: 5 } as const;
+const operation = { create: 1, delete: 2, get: 4, set: 5, getChildren: 8, multi: 14 } as const;
 /** The xid follows the length prefix. */
 export const XID_AT = 4;
 const BODY_AT = 12;
@@ -27,6 +27,28 @@ export function connectFrame(timeoutMs: number): Buffer {
 
 export function getTemplate(path: string): Template {
   return { bytes: request(operation.get, text(path), Buffer.from([0])) };
+}
+
+export function getChildrenTemplate(path: string): Template {
+  return { bytes: request(operation.getChildren, text(path), Buffer.from([0])) };
+}
+
+/** Builds a delete request that matches any version. */
+export function deleteTemplate(path: string): Template {
+  return { bytes: request(operation.delete, text(path), int32(-1)) };
+}
+
+export function multiTemplate(parts: readonly Template[]): Template {
+  const header = (type: Buffer, isDone: boolean) => [
+    type,
+    Buffer.from([Number(isDone)]),
+    int32(-1),
+  ];
+  const body = parts.flatMap(({ bytes }) => [
+    ...header(bytes.subarray(BODY_AT - 4, BODY_AT), false),
+    bytes.subarray(BODY_AT),
+  ]);
+  return { bytes: request(operation.multi, ...body, ...header(int32(-1), true)) };
 }
 
 /** Builds a setData request that matches any version. */
@@ -64,22 +86,28 @@ export function writeNumber(target: Buffer, lastDigitAt: number, number: number)
 
 /** Splits a byte stream into frames, reassembling those that span chunks. */
 export class FrameCutter {
-  private held: Buffer | undefined;
+  private held: Buffer[] = [];
+  /** What the held frame lacks. Joining its chunks any earlier would take quadratic time. */
+  private missingBytes = 0;
 
   /**
    * Calls `frame` with the start (at the length prefix) and end of each complete frame. The bytes
    * are valid only during the call.
    */
   push(chunk: Buffer, frame: (bytes: Buffer, start: number, end: number) => void): void {
-    const bytes = this.held === undefined ? chunk : Buffer.concat([this.held, chunk]);
+    this.held.push(chunk);
+    this.missingBytes -= chunk.length;
+    if (this.missingBytes > 0) return;
+    const bytes = this.held.length === 1 ? chunk : Buffer.concat(this.held);
     let start = 0;
     while (start + 4 <= bytes.length) {
       const end = start + 4 + bytes.readInt32BE(start);
+      this.missingBytes = end - bytes.length;
       if (end > bytes.length) break;
       frame(bytes, start, end);
       start = end;
     }
-    this.held = start === bytes.length ? undefined : bytes.subarray(start);
+    this.held = start === bytes.length ? [] : [bytes.subarray(start)];
   }
 }
 

@@ -108,6 +108,7 @@ async function compareTrees(cluster: TestCluster, record: RunRecord): Promise<vo
   for (;;) {
     const states = await cluster.coordStates();
     if (states.length < members || new Set(states.map(({ slot }) => slot)).size > 1) continue;
+    if (states.some(({ digest }) => digest === null)) continue;
     record.count('members with the same slot', members);
     if (new Set(states.map(({ digest }) => digest)).size > 1)
       record.violation(`members hold different trees: ${JSON.stringify(states)}`);

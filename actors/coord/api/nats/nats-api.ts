@@ -13,18 +13,20 @@ import {
   toJsonData,
 } from '../../../../protocol/core/codec.ts';
 import { assert, MesozooError } from '../../../../protocol/core/errors.ts';
-import type { SessionId } from '../../../../protocol/core/ids.ts';
+import type { SessionId, Zxid } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { Subjects } from '../../../../protocol/nats/subjects.ts';
+import type { TreeEvent } from '../../../../protocol/znodes/operations.ts';
 import { type ZnodeRequestName, znodeRequests } from '../../../../protocol/znodes/znode-api.ts';
 import type { Delivery, Logger, Ports, Subscription } from '../../../ports/actor.ts';
-import type { Applied } from '../../znodes/model/contract.ts';
+import type { WatchTable } from '../../znodes/model/contract.ts';
+import { createWatchTable } from '../../znodes/sessions/watches.ts';
 import type { ClientApi, Readiness, ReconfigRules, SessionEnd } from '../client-api.ts';
 import { toIdentities } from '../identities.ts';
 import type { Quorum } from '../quorum.ts';
 import { type PendingRequest, PendingRequestTable } from './pending-request.ts';
 import { QueueSubscription } from './queue-subscription.ts';
-import { type ReadBody, type ReadContext, read } from './reads.ts';
+import { estimateCostUs, prepareRead, type ReadBody, type ReadContext, read } from './reads.ts';
 import { reconfigure } from './reconfig.ts';
 import { SessionRequestHandler } from './session-requests.ts';
 import { SessionTable } from './session-table.ts';
@@ -46,6 +48,7 @@ export interface NatsApiOptions {
 const PENDING_MAX = 2 * limits.operationsWaiting;
 
 export class NatsApi implements ClientApi {
+  readonly watches: WatchTable;
   private readonly ports: Ports;
   private readonly log: Logger;
   private readonly quorum: Quorum;
@@ -69,7 +72,8 @@ export class NatsApi implements ClientApi {
     this.reconfig = reconfig;
     this.systemDigest = systemDigest;
     this.pending = new PendingRequestTable(ports.transport);
-    this.sessions = new SessionTable(ports.transport);
+    this.watches = createWatchTable((steps) => quorum.scheduler.runInBackground(steps));
+    this.sessions = new SessionTable(ports.transport, this.watches);
     this.sessionRequests = new SessionRequestHandler({
       quorum,
       ports,
@@ -136,8 +140,8 @@ export class NatsApi implements ClientApi {
     for (const session of this.sessions.all()) session.sweep(nowMs);
   }
 
-  fireWatches({ events, zxid }: Applied): void {
-    for (let at = 0; at < events.length; at++) this.sessions.fire(events[at]!, zxid);
+  notify(session: SessionId, event: TreeEvent, zxid: Zxid): void {
+    this.sessions.notify(session, event, zxid);
   }
 
   handleSessionEnd(end: SessionEnd): void {
@@ -268,7 +272,7 @@ export class NatsApi implements ClientApi {
           this.executeRead(name, request, body, {
             state: this.quorum.state(),
             identities: session.options.identities,
-            watcher: { session: id, watches: this.sessions.watches },
+            watcher: { session: id, watches: this.watches },
           }),
       },
       nowMs,
@@ -297,33 +301,42 @@ export class NatsApi implements ClientApi {
       request.isSubmitted = true;
       return;
     }
-    const execute = () =>
-      this.executeRead(name, request, body, {
-        state: this.quorum.state(),
-        identities,
-        watcher: undefined,
-      });
+    const execute = () => {
+      const reader = { state: this.quorum.state(), identities, watcher: undefined };
+      if (!this.executeRead(name, request, body, reader))
+        this.quorum.scheduler.whenAvailable(execute);
+    };
     if (isLinearizable(name, body)) this.quorum.readIndex(execute);
     else execute();
   }
 
-  /** Also handles `reconfig`, which waits for the session's earlier writes as a read does. */
+  /**
+   * Returns false if the read must wait for the scheduler. Also handles `reconfig`, which waits for
+   * the session's earlier writes as a read does.
+   */
   private executeRead(
     name: ZnodeRequestName,
     request: PendingRequest,
     body: AnyZnodeBody,
     reader: ReadContext,
-  ): void {
-    if (request.isAnswered) return;
+  ): boolean {
+    const { scheduler } = this.quorum;
+    if (request.isAnswered) return true;
+    if (!prepareRead(name, body, reader, scheduler)) return false;
     try {
       if (name === 'reconfig') {
         const change = body as ZnodeBody<'reconfig'>;
         reconfigure(request, change, reader.identities, this.reconfig, this.quorum);
-      } else replyToRead(request, read(name, body, reader));
+      } else {
+        const reply = read(name, body, reader);
+        scheduler.spend(estimateCostUs(reply));
+        replyToRead(request, reply);
+      }
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
       request.fail(error);
     }
+    return true;
   }
 }
 

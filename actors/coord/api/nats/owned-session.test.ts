@@ -61,7 +61,11 @@ function createSession(number: number) {
     },
     linearizableRead: () => {
       const request = begin('read');
-      session.add({ request, linearizable: true, read: () => request.answer({}) }, 0);
+      const read = () => {
+        request.answer({});
+        return true;
+      };
+      session.add({ request, linearizable: true, read }, 0);
     },
     confirm: () => {
       for (const done of confirmed.splice(0)) done();

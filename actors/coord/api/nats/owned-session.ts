@@ -25,8 +25,8 @@ export interface SessionTask {
   readonly isClose?: boolean;
   /** The read waits for a read index from the leader first. */
   readonly linearizable?: boolean;
-  /** Executes a read and replies to it. */
-  readonly read?: () => void;
+  /** Executes a read and replies to it. Returns false if it must wait for the scheduler. */
+  readonly read?: () => boolean;
   /** Replies to a write. */
   readonly onApplied?: (result: OperationResult, zxid: Zxid) => void;
 }
@@ -71,8 +71,8 @@ export class OwnedSession {
    * client does not number its writes.
    */
   private lastNumber = 0;
-  /** The linearizable read that is waiting for its read index. */
-  private awaitingReadIndex: PendingRequest | undefined;
+  /** The read that is waiting for its read index or for the scheduler. */
+  private waitingRead: PendingRequest | undefined;
   private ended = false;
   private hasMissedEvents = false;
 
@@ -117,7 +117,7 @@ export class OwnedSession {
 
   /** Drops expired requests, and fails writes that have waited too long for a gap to close. */
   sweep(nowMs: number): void {
-    if (this.awaitingReadIndex?.isAnswered === true) this.awaitingReadIndex = undefined;
+    if (this.waitingRead?.isAnswered === true) this.waitingRead = undefined;
     const waiting = this.outOfOrder;
     if (waiting.length === 0) {
       this.advance();
@@ -148,8 +148,8 @@ export class OwnedSession {
     this.ended = true;
     for (const { request } of this.queue) request.fail(error);
     for (const { task } of this.outOfOrder) task.request.fail(error);
-    this.awaitingReadIndex?.fail(error);
-    this.awaitingReadIndex = undefined;
+    this.waitingRead?.fail(error);
+    this.waitingRead = undefined;
     this.queue = [];
     this.outOfOrder = [];
   }
@@ -200,7 +200,7 @@ export class OwnedSession {
 
   /** Executes queued requests as far as the ordering rules allow. */
   private advance(): void {
-    while (!this.ended && this.awaitingReadIndex === undefined) {
+    while (!this.ended && this.waitingRead === undefined) {
       const task = this.queue[0];
       if (task === undefined) return;
       if (task.request.isAnswered) {
@@ -213,18 +213,26 @@ export class OwnedSession {
       this.queue.shift();
       if (isWrite) this.submit(task);
       else if (task.linearizable === true) this.awaitReadIndex(task);
-      else task.read?.();
+      else this.executeRead(task);
     }
   }
 
   private awaitReadIndex(task: SessionTask): void {
-    this.awaitingReadIndex = task.request;
-    this.quorum.readIndex(() => {
-      if (this.awaitingReadIndex !== task.request) return;
-      this.awaitingReadIndex = undefined;
-      if (!task.request.isAnswered) task.read?.();
-      this.advance();
-    });
+    this.waitingRead = task.request;
+    this.quorum.readIndex(() => this.resumeRead(task));
+  }
+
+  private executeRead(task: SessionTask): void {
+    if (task.read?.() !== false) return;
+    this.waitingRead = task.request;
+    this.quorum.scheduler.whenAvailable(() => this.resumeRead(task));
+  }
+
+  private resumeRead(task: SessionTask): void {
+    if (this.waitingRead !== task.request) return;
+    this.waitingRead = undefined;
+    if (!task.request.isAnswered) this.executeRead(task);
+    this.advance();
   }
 
   private submit(task: SessionTask): void {

@@ -59,6 +59,13 @@ export class PendingRequest {
   }
 
   answerData(data: Uint8Array, body: object): void {
+    if (data.length > this.bytesMax) {
+      const reason = `the znode's ${data.length} bytes do not fit into a NATS message`;
+      this.fail(
+        new MesozooError('PAYLOAD_TOO_LARGE', `${reason}: read it with a ZooKeeper client`),
+      );
+      return;
+    }
     const rest = this.withEvents(body);
     this.settle((reply, format) => {
       const isPacked = format === 'msgpack';

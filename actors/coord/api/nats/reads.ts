@@ -4,7 +4,9 @@ import type { SessionId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { Identity } from '../../../../protocol/znodes/operations.ts';
 import type { ZnodeReplies, ZnodeRequestName } from '../../../../protocol/znodes/znode-api.ts';
+import type { WorkScheduler } from '../../timing/work-scheduler.ts';
 import type { WatchTable, ZnodeState } from '../../znodes/model/contract.ts';
+import { costsUs } from '../../znodes/model/steps.ts';
 import type { AnyZnodeBody, ZnodeBody } from './validation.ts';
 
 export interface ReadContext {
@@ -43,6 +45,36 @@ export interface ReadBulk {
 const DATA_BYTES_MAX = limits.natsPayloadBytes / 8;
 /** Limit on the names in one reply. It fits into a message in either encoding. */
 const NAMES_BYTES_MAX = limits.quorumMessageBytes / 2;
+
+/** Returns whether the read may run now. For `children` it first sorts, as long as the slice lasts. */
+export function prepareRead(
+  name: ZnodeRequestName,
+  body: AnyZnodeBody,
+  { state, identities }: ReadContext,
+  scheduler: WorkScheduler,
+): boolean {
+  if (!scheduler.isAvailable) return false;
+  scheduler.spend(costsUs.natsRequest);
+  if (name !== 'children') return true;
+  const { path } = body as ZnodeBody<'children'>;
+  if (!state.mayRead(path, identities)) return true;
+  for (let count = state.sortSomeChildren(path); count > 0; count = state.sortSomeChildren(path)) {
+    scheduler.spend(count * costsUs.sortedName);
+    if (scheduler.isSpent) return false;
+  }
+  return true;
+}
+
+/** Estimates what it costs to read and encode a reply. */
+export function estimateCostUs(reply: ReadBody): number {
+  // JSON validates and escapes the data, or converts them to base64.
+  const toDataCostUs = (data?: Uint8Array) =>
+    costsUs.request + 4 * costsUs.byte * (data?.length ?? 0);
+  if ('data' in reply) return toDataCostUs(reply.data);
+  if ('values' in reply) return reply.values.reduce((sum, data) => sum + toDataCostUs(data), 0);
+  if (!('children' in reply)) return 0;
+  return reply.children.length * (reply.changed === undefined ? costsUs.text : costsUs.operation);
+}
 
 /** Throws NO_NODE, NO_AUTH, TOO_MANY_REQUESTS (watches). */
 export function read(name: ZnodeRequestName, body: AnyZnodeBody, context: ReadContext): ReadBody {

@@ -7,11 +7,10 @@ import type { SessionEvent } from '../../../../protocol/znodes/znode-api.ts';
 import type { Transport } from '../../../ports/actor.ts';
 import { mayNotify } from '../../znodes/model/acl.ts';
 import type { Applied, WatchTable } from '../../znodes/model/contract.ts';
-import { createWatchTable } from '../../znodes/sessions/watches.ts';
 import type { OwnedSession } from './owned-session.ts';
 
 export class SessionTable {
-  readonly watches: WatchTable = createWatchTable();
+  private readonly watches: WatchTable;
   private readonly transport: Transport;
   private readonly owned = new Map<SessionId, OwnedSession>();
   /**
@@ -20,7 +19,8 @@ export class SessionTable {
    */
   private reattaching: OwnedSession | undefined;
 
-  constructor(transport: Transport) {
+  constructor(transport: Transport, watches: WatchTable) {
+    this.watches = watches;
     this.transport = transport;
   }
 
@@ -59,27 +59,18 @@ export class SessionTable {
     this.owned.set(session.id, session);
   }
 
-  fire(event: TreeEvent, zxid: Zxid): void {
-    const watchers = this.watches.fire(event, this.mayReceive);
-    for (let at = 0; at < watchers.length; at++) {
-      const id = watchers[at]!;
-      const session = this.owned.get(id);
-      if (session === undefined) continue;
-      session.eventNumber += 1;
-      this.publish(session, {
-        event: event.type,
-        sessionId: id,
-        path: event.path,
-        zxid,
-        number: session.eventNumber,
-      });
-    }
+  notify(id: SessionId, event: TreeEvent, zxid: Zxid): void {
+    const session = this.owned.get(id);
+    if (session === undefined || !mayNotify(event, session.options.identities)) return;
+    session.eventNumber += 1;
+    this.publish(session, {
+      event: event.type,
+      sessionId: id,
+      path: event.path,
+      zxid,
+      number: session.eventNumber,
+    });
   }
-
-  private readonly mayReceive = (id: SessionId, event: TreeEvent): boolean => {
-    const identities = this.owned.get(id)?.options.identities;
-    return identities !== undefined && mayNotify(event, identities);
-  };
 
   /**
    * Handles the end of a session incarnation. `staysHere` is true if this coord also owns the next

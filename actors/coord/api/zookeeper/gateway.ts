@@ -20,7 +20,7 @@ import type {
 import { answerProbe, PROBE_PATHS, type Probes } from '../../../shared/http/probes.ts';
 import type { MetricFamily } from '../../../shared/prometheus.ts';
 import { mayNotify } from '../../znodes/model/acl.ts';
-import type { Applied } from '../../znodes/model/contract.ts';
+import type { WatchTable } from '../../znodes/model/contract.ts';
 import { createWatchTable } from '../../znodes/sessions/watches.ts';
 import type { ClientApi, SessionEnd } from '../client-api.ts';
 import type { Quorum } from '../quorum.ts';
@@ -30,13 +30,14 @@ import { ClientConnection } from './connection/connection.ts';
 import { ConnectionThrottle } from './connection/connection-throttle.ts';
 import { computeRequestLimit, RequestThrottler } from './connection/request-throttler.ts';
 import { answerWord } from './four-letter-words/answer.ts';
-import { type FourLetterWord, isFourLetterWord } from './four-letter-words/names.ts';
+import { isFourLetterWord } from './four-letter-words/names.ts';
 import { SaslExchange } from './sasl/exchange.ts';
 import { buildServerReport } from './server-report.ts';
 import { GatewayCounters } from './stats/counters.ts';
 import type { ServerReport } from './stats/report.ts';
 import { RunningStats } from './stats/running-stats.ts';
 import type { MemberInfo, ProcessInfo } from './stats/server-info.ts';
+import { encodeText, type TextPieces } from './stats/text-output.ts';
 import { eventTypes } from './wire/opcodes.ts';
 
 export interface GatewayOptions {
@@ -65,9 +66,11 @@ export interface GatewayOptions {
 
 /** After this long without a leader, clients are disconnected so that they try another coord. */
 const LEADERLESS_TIMEOUT_MS = 1500;
+/** Each costs a system call, and one change can notify every connection. */
+const SOCKET_WRITES_PER_TURN = 512;
 
 export class Gateway implements ClientApi {
-  readonly watches = createWatchTable();
+  readonly watches: WatchTable;
   readonly connections = new Set<ClientConnection>();
   private readonly options: GatewayOptions;
   private readonly sessions = new Map<SessionId, ClientConnection>();
@@ -89,6 +92,7 @@ export class Gateway implements ClientApi {
 
   constructor(options: GatewayOptions) {
     this.options = options;
+    this.watches = createWatchTable((steps) => options.quorum.scheduler.runInBackground(steps));
   }
 
   start(): void {
@@ -126,9 +130,12 @@ export class Gateway implements ClientApi {
   flush(): void {
     this.requestThrottler?.endTurn();
     this.turnTimeMs = undefined;
-    const dirty = this.dirty;
-    this.dirty = [];
-    for (const connection of dirty) connection.flush();
+    for (const connection of this.dirty) connection.endTurn();
+    let [count, writes] = [0, 0];
+    while (count < this.dirty.length && writes < SOCKET_WRITES_PER_TURN)
+      if (this.dirty[count++]!.out.length > 0) writes += 1;
+    if (count < this.dirty.length) this.options.quorum.scheduler.endSlice();
+    for (const connection of this.dirty.splice(0, count)) connection.flush();
   }
 
   sweep(): void {
@@ -156,22 +163,11 @@ export class Gateway implements ClientApi {
         connection.close();
   }
 
-  fireWatches({ events, zxid }: Applied): void {
-    for (let at = 0; at < events.length; at++) this.fireOne(events[at]!, zxid);
+  notify(session: SessionId, event: TreeEvent, zxid: Zxid): void {
+    const connection = this.sessions.get(session);
+    if (connection !== undefined && mayNotify(event, connection.identities))
+      connection.notify(eventTypes[event.type], event.path, zxid);
   }
-
-  private fireOne(event: TreeEvent, zxid: Zxid): void {
-    const watchers = this.watches.fire(event, this.mayReceive);
-    for (let at = 0; at < watchers.length; at++) {
-      const id = watchers[at]!;
-      this.sessions.get(id)?.notify(eventTypes[event.type], event.path, zxid);
-    }
-  }
-
-  private readonly mayReceive = (id: SessionId, event: TreeEvent): boolean => {
-    const identities = this.sessions.get(id)?.identities;
-    return identities !== undefined && mayNotify(event, identities);
-  };
 
   handleSessionEnd({ session, incarnation }: SessionEnd): void {
     const connection = this.sessions.get(session);
@@ -220,10 +216,12 @@ export class Gateway implements ClientApi {
     this.listeners.push(
       http.listen(
         { host, port },
-        (request, reply) =>
-          PROBE_PATHS.includes(request.path)
-            ? answerProbe(request.path, this.options.probes(), reply)
-            : reply(handleHttp(request, endpoints)),
+        (request, reply) => {
+          if (PROBE_PATHS.includes(request.path))
+            return answerProbe(request.path, this.options.probes(), reply);
+          const { pieces, ...head } = handleHttp(request, endpoints);
+          encodeText(pieces, this.options.quorum.scheduler, (body) => reply({ ...head, body }));
+        },
         (reason) => log.warn('cannot serve admin or metrics endpoint', { host, port, reason }),
       ),
     );
@@ -248,8 +246,7 @@ export class Gateway implements ClientApi {
       clock,
       log,
       watches: this.watches,
-      handleFourLetterWord: (handleFourLetterWord) =>
-        this.handleFourLetterWord(handleFourLetterWord),
+      handleFourLetterWord: (word) => this.handleFourLetterWord(word),
       onRequest: () => {
         this.received += 1;
         this.requestThrottler?.recordRequest();
@@ -321,17 +318,13 @@ export class Gateway implements ClientApi {
     });
   }
 
-  private handleFourLetterWord(handleFourLetterWord: string): string | undefined {
-    if (!isFourLetterWord(handleFourLetterWord)) return undefined;
+  private handleFourLetterWord(word: string): TextPieces | undefined {
+    if (!isFourLetterWord(word)) return undefined;
     const { fourLetterWords } = this.options.settings;
-    const answer = answerWord(handleFourLetterWord, fourLetterWords, this.report());
-    if (fourLetterWords.includes(handleFourLetterWord)) this.reset(handleFourLetterWord);
+    const answer = answerWord(word, fourLetterWords, this.report());
+    if (word === 'srst' && fourLetterWords.includes(word)) this.resetStatistics();
+    if (word === 'crst' && fourLetterWords.includes(word)) this.resetConnections();
     return answer;
-  }
-
-  private reset(handleFourLetterWord: FourLetterWord): void {
-    if (handleFourLetterWord === 'srst') this.resetStatistics();
-    else if (handleFourLetterWord === 'crst') this.resetConnections();
   }
 
   private resetStatistics(): void {

@@ -44,6 +44,6 @@ it('ephemerals and watches are always counted, but listed only on demand', () =>
   expect(report).toMatchObject({ sessionCount: 1, ephemeralsCount: 1, watchCount: 2 });
   expect(ephemerals).not.toHaveBeenCalled();
   expect(paths).not.toHaveBeenCalled();
-  expect(report.sessions).toMatchObject([{ ephemerals: ['/e'] }]);
-  expect(report.watches).toMatchObject([{ path: '/e' }]);
+  expect([...report.sessions].map((session) => [...session.ephemerals])).toEqual([['/e']]);
+  expect([...report.watchesByPath].map(([path]) => path)).toEqual(['/e']);
 });

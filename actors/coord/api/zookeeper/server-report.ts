@@ -5,8 +5,9 @@ import type { SessionView, ZnodeState } from '../../znodes/model/contract.ts';
 import type { GatewaySettings } from './config/settings.ts';
 import type { ClientConnection } from './connection/connection.ts';
 import type { Gateway } from './gateway.ts';
-import type { ConnectionReport, ServerMode, ServerReport } from './stats/report.ts';
+import type { ConnectionReport, ServerMode, ServerReport, SessionReport } from './stats/report.ts';
 import type { MemberInfo, ProcessInfo } from './stats/server-info.ts';
+import { mapLazily } from './stats/text-output.ts';
 
 export interface ReportOptions {
   readonly gateway: Gateway;
@@ -34,15 +35,6 @@ export function buildServerReport(options: ReportOptions): ServerReport {
       clientPort: id === member ? port : 0,
       quorum: undefined,
     };
-  // There may be 100,000 sessions and watches, and most requests are health checks, so these lists
-  // are built lazily.
-  const sessions = once(() => listSessions(state, nowMs));
-  const watches = once(() =>
-    [...gateway.watches.paths()].flatMap(([path, owners]) =>
-      owners.map((session) => ({ sessionId: toLong(session), path })),
-    ),
-  );
-  const clients = [...clientSessions(state)];
   const sumFileBytes = (isSnapshot: boolean) =>
     memberInfo.files
       .filter(({ name }) => name.startsWith('snapshot') === isSnapshot)
@@ -69,17 +61,26 @@ export function buildServerReport(options: ReportOptions): ServerReport {
     zxid: BigInt(state.zxid),
     proposalBytes: { last: NONE, min: NONE, max: NONE },
     responseBytes: gateway.responseBytes.report(NONE),
-    connections: [...gateway.connections].map((connection) => connectionReport(connection, nowMs)),
+    connections: mapLazily(gateway.connections, (connection) =>
+      connectionReport(connection, nowMs),
+    ),
+    connectionCount: gateway.connections.size,
     get sessions() {
-      return sessions();
+      return mapLazily(clientSessions(state), (session) => sessionReport(state, session, nowMs));
     },
-    sessionCount: clients.length,
-    get watches() {
-      return watches();
+    sessionCount: state.clientSessionCount,
+    get watchesBySession() {
+      return mapLazily(gateway.watches.sessions(), ([id, paths]) => [toLong(id), paths] as const);
+    },
+    get watchesByPath() {
+      return mapLazily(
+        gateway.watches.paths(),
+        ([path, ids]) => [path, mapLazily(ids, toLong)] as const,
+      );
     },
     watchCount: gateway.watches.total,
     nodeCount: state.nodeCount,
-    ephemeralsCount: clients.reduce((sum, { ephemeralCount }) => sum + ephemeralCount, 0),
+    ephemeralsCount: state.ephemeralCount,
     approximateDataBytes: state.approximateBytes,
     dataDirectory: process.dataDirectory,
     dataBytes: sumFileBytes(true),
@@ -135,25 +136,22 @@ function toServerMode({ role, leader, members, observers }: MemberInfo, own: Mem
  * Only the leader knows the expiry times. This reports the latest possible one, a full timeout from
  * now.
  */
-function listSessions(state: ZnodeState, nowMs: number): ServerReport['sessions'] {
-  return [...clientSessions(state)].map(({ id, timeoutMs }) => ({
+function sessionReport(
+  state: ZnodeState,
+  { id, timeoutMs, ephemeralCount }: SessionView,
+  nowMs: number,
+): SessionReport {
+  return {
     sessionId: toLong(id),
     timeoutMs,
     expiresAtMs: nowMs + timeoutMs,
+    ephemeralCount,
     ephemerals: state.ephemerals(id),
-  }));
+  };
 }
 
 function* clientSessions(state: ZnodeState): Iterable<SessionView> {
   for (const session of state.sessions()) if (!session.isMemberSession) yield session;
-}
-
-function once<Value>(make: () => Value): () => Value {
-  let made: { readonly value: Value } | undefined;
-  return () => {
-    made ??= { value: make() };
-    return made.value;
-  };
 }
 
 function connectionReport(connection: ClientConnection, nowMs: number): ConnectionReport {

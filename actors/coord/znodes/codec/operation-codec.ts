@@ -11,13 +11,13 @@ import {
   type Identity,
   type Operation,
   permissions,
-  type SessionOperation,
   type WriteOperation,
   type ZnodeOperation,
 } from '../../../../protocol/znodes/operations.ts';
 import { EMPTY_VIEW, NO_INTERNING, type StringInterner } from '../../codec/byte-view.ts';
 import { ByteReader, ByteWriter, decodeError } from '../../codec/bytes.ts';
 import { openAcl } from '../model/acl.ts';
+import { costsUs, type Steps } from '../model/steps.ts';
 import { readAcl, writeAcl } from './acl-codec.ts';
 
 const kindCodes = {
@@ -32,6 +32,7 @@ const kindCodes = {
   closeSession: 9,
   memberSession: 10,
   removeStale: 11,
+  part: 16,
 } as const satisfies Record<Operation['body']['kind'], number>;
 
 const EPHEMERAL = 1;
@@ -98,6 +99,10 @@ function writeBody(body: Operation['body']): void {
         writer.u8(toKindCode(operation));
         writeZnodeOperation(operation);
       }
+      return;
+    case 'part':
+      writer.block(body.bytes);
+      writer.u8(body.isLast ? 1 : 0);
       return;
     case 'openSession':
       writer.block(body.password);
@@ -229,14 +234,34 @@ export function readOperation(reader: ByteReader, paths: StringInterner = NO_INT
   return operation;
 }
 
-function readBody(
-  reader: ByteReader,
-  kind: number,
-  paths: StringInterner,
-): WriteOperation | SessionOperation {
+/** Decodes a write that was joined from parts. Data are views. Throws BAD_REQUEST. */
+export function* decodeLargeWrite(
+  bytes: Uint8Array,
+): Steps<{ readonly identities: readonly Identity[]; readonly body: WriteOperation }> {
+  const reader = new ByteReader(bytes);
+  const kind = reader.u8();
+  // The last part has the session, incarnation, number and tag that count.
+  reader.hex8();
+  reader.varuint();
+  reader.varuint();
+  reader.u32();
+  const identities = readIdentities(reader);
+  const operations: ZnodeOperation[] = [];
+  const isMulti = kind === kindCodes.multi;
+  for (let count = isMulti ? reader.varuint() : 1; count > 0; count--) {
+    operations.push(readZnodeOperation(reader, isMulti ? reader.u8() : kind, NO_INTERNING));
+    yield costsUs.request;
+  }
+  reader.finish();
+  return { identities, body: isMulti ? { kind: 'multi', operations } : operations[0]! };
+}
+
+function readBody(reader: ByteReader, kind: number, paths: StringInterner): Operation['body'] {
   switch (kind) {
     case kindCodes.multi:
       return readMulti(reader, paths);
+    case kindCodes.part:
+      return { kind: 'part', bytes: reader.block(), isLast: reader.flag() };
     case kindCodes.openSession:
       return {
         kind: 'openSession',

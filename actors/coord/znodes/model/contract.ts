@@ -21,6 +21,8 @@ import type {
   TreeEvent,
 } from '../../../../protocol/znodes/operations.ts';
 import type { StringInterner } from '../../codec/byte-view.ts';
+import type { ByteSink } from './data.ts';
+import type { Steps } from './steps.ts';
 
 /**
  * The outcome of one operation, which the session owner turns into a reply. A malformed operation
@@ -53,8 +55,16 @@ export interface ApplyListener {
    * `checked`.
    */
   needsResult(tag: number): boolean;
+  /** Called before `onApplied`. The operation's zxid stays invisible until the steps have ended. */
+  fireWatches?(applied: Applied): Steps | undefined;
   /** Called after each operation, while reads see exactly the state that it left. */
   onApplied(onApplied: Applied): void;
+}
+
+/** Receives a listing: the number of names, and then each as a string or as UTF-8. */
+export interface NameWriter extends ByteSink {
+  int(count: number): void;
+  string(name: string): void;
 }
 
 export interface SessionView {
@@ -80,13 +90,23 @@ export interface ReadNode {
 export interface ZnodeState {
   /** The last zxid assigned. */
   readonly zxid: Zxid;
+  /** The last slot that is applied completely. */
   readonly slot: Slot;
+  /** False while `applyInSteps` is unfinished. A snapshot or digest then belongs to no slot. */
+  readonly isBetweenSlots: boolean;
   /** The configuration after `slot`. */
   readonly configuration: Configuration;
   /** Applies an entry made by `encodeEntry`. Slots must be applied in order, each once. */
   apply(slot: Slot, entry: Uint8Array): readonly Applied[];
-  /** Like `apply`, but reports each operation to the listener as it is applied. */
-  applyEach(slot: Slot, entry: Uint8Array, listener: ApplyListener): void;
+  /**
+   * Like `apply`, but reports each operation to the listener. Yields undefined between operations,
+   * where the tree may be read, and costs as `Steps` do within an operation, where it must not.
+   */
+  applyInSteps(
+    slot: Slot,
+    entry: Uint8Array,
+    listener: ApplyListener,
+  ): Generator<number | undefined, void, void>;
   /** Applies a noop or a configuration. Returns an outcome if `/zookeeper/config` changed. */
   applyOther(slot: Slot, configuration?: Configuration): Applied | undefined;
 
@@ -99,8 +119,8 @@ export interface ZnodeState {
   /** Like `stat`, without an ACL check. For internal use. */
   exists(path: string): Stat | undefined;
   /**
-   * Returns at most `limit` names after `after`, in byte order. The caller must not modify the
-   * array.
+   * Returns at most `limit` names after `after`, in byte order. The first call sorts all names at
+   * once, unless `sortSomeChildren` has done so.
    */
   children(
     path: string,
@@ -108,6 +128,15 @@ export interface ZnodeState {
     after?: string,
     limit?: number,
   ): { readonly names: readonly string[]; readonly stat: Stat; readonly more: boolean };
+  /**
+   * Does one step of preparing `children`, and returns how many names it sorted: 0 if none is left
+   * or the node does not exist. The tree may change between the steps.
+   */
+  sortSomeChildren(path: string): number;
+  /**
+   * Writes all names, sorted up to `limits.sortedListingNames`. The tree must not change meanwhile.
+   */
+  writeChildren(path: string, identities: readonly Identity[], out: NameWriter): Steps<Stat>;
   /**
    * Returns the positions in `names` whose subtree may have changed; see `changed` in the reply to
    * `children`.
@@ -128,18 +157,22 @@ export interface ZnodeState {
   /** Whether a client session has this password; false for an unknown session. */
   isPassword(id: SessionId, password: Uint8Array): boolean;
   readonly nodeCount: number;
+  readonly ephemeralCount: number;
+  /** Sessions other than the members' own. */
+  readonly clientSessionCount: number;
   /** Interns node paths. Decoding a path through it makes the next lookup of that path free. */
   readonly paths: StringInterner;
   /** Size of all paths and data, as in ZooKeeper's `approximate_data_size`. */
   readonly approximateBytes: number;
-  /** The session's ephemeral paths, in byte order. */
-  ephemerals(session: SessionId): readonly string[];
+  /** The session's ephemeral paths, sorted up to `limits.sortedListingNames`. */
+  ephemerals(session: SessionId): Iterable<string>;
   /**
    * Returns at most `limit` paths that `removeStale` with this `unusedMs` would remove at `wallMs`.
+   * The tree may change between the steps.
    */
-  findStale(wallMs: number, limit: number, unusedMs?: number): readonly string[];
+  findStale(wallMs: number, limit: number, unusedMs?: number): Steps<readonly string[]>;
   /** Number of descendants, excluding the node itself. Throws NO_NODE, BAD_PATH. */
-  descendantCount(path: string): number;
+  descendantCount(path: string): Steps<number>;
   /** Also true if the node does not exist, which needs no permission. */
   mayRead(path: string, identities: readonly Identity[]): boolean;
 
@@ -205,18 +238,16 @@ export interface WatchTable {
   /** Returns false if there was no such watch. */
   remove(session: SessionId, kind: WatchRemoval, path: string): boolean;
   has(session: SessionId, kind: WatchKind | 'any', path: string): boolean;
-  /**
-   * Returns the sessions to notify, each once. One-shot watches are removed, even those of sessions
-   * that `mayNotify` rejects because they may not read the node.
-   */
-  fire(
-    event: TreeEvent,
-    mayNotify?: (session: SessionId, event: TreeEvent) => boolean,
-  ): readonly SessionId[];
+  /** Returns the sessions to notify, each once, and removes the one-shot watches. */
+  fire(event: TreeEvent): readonly SessionId[];
+  /** A fast check without allocation. If false, `fire` would return no session. */
+  mayFire(event: TreeEvent): boolean;
+  /** The watches end at once. The memory of many is freed in the background. */
   removeSession(session: SessionId): void;
   count(session: SessionId): number;
   /** Number of watches of all sessions. */
   readonly total: number;
-  paths(): Iterable<readonly [path: string, sessions: readonly SessionId[]]>;
-  sessions(): Iterable<readonly [session: SessionId, paths: readonly string[]]>;
+  /** These two are lazy, and their iteration survives changes of the table. */
+  paths(): Iterable<readonly [path: string, sessions: Iterable<SessionId>]>;
+  sessions(): Iterable<readonly [session: SessionId, paths: Iterable<string>]>;
 }

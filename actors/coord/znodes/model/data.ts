@@ -9,3 +9,9 @@ export const NULL_DATA = new Uint8Array(0);
 export function dataOrNull(bytes: Uint8Array | null): Uint8Array {
   return bytes ?? NULL_DATA;
 }
+
+/** Receives stored bytes without a view or a string being created for them. */
+export interface ByteSink {
+  /** `source` is valid only during the call. */
+  range(source: DataView, start: number, length: number): void;
+}

@@ -5,6 +5,7 @@ import type {
   OperationResult,
   TreeEvent,
 } from '../../../../protocol/znodes/operations.ts';
+import type { Steps } from '../model/steps.ts';
 import type { Session } from '../sessions/sessions.ts';
 import type { Tree } from '../store/tree.ts';
 
@@ -18,8 +19,12 @@ export interface Context {
    * Whether a client needs the result. If not, a successful operation may return `OMITTED_RESULT`.
    */
   readonly needsResult: boolean;
+  /** The write came in parts, so only their total size limits it. */
+  readonly isLarge: boolean;
   /** Events so far. Appended in place, because closing a session may delete many ephemerals. */
   events: TreeEvent[];
+  /** The rest of the last write, which its caller must run before anything else. */
+  unfinished: Steps | undefined;
 }
 
 /** Records an event of a node, and optionally one of its parent. */

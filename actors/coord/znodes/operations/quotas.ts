@@ -7,6 +7,7 @@
  * nothing.
  */
 import { parentPath } from '../../../../protocol/znodes/paths.ts';
+import type { Steps } from '../model/steps.ts';
 import { LIMITS_SUFFIX, parseQuotaPath, QUOTA_ROOT, STATS_SUFFIX } from '../store/quota-paths.ts';
 import type { Tree, Znode } from '../store/tree.ts';
 
@@ -46,19 +47,16 @@ export function updateQuotaStats(tree: Tree, path: string, nodes: number, bytes:
   writeTrack(tree, node, stats);
 }
 
+export function isQuotaStats(path: string): boolean {
+  return parseQuotaPath(path, STATS_SUFFIX) !== undefined;
+}
+
 /** If `node` is a new `zookeeper_stats` znode, replaces its data with the current usage. */
-export function initQuotaStats(tree: Tree, node: Znode): void {
+export function* initQuotaStats(tree: Tree, node: Znode): Steps {
   const path = parseQuotaPath(node.path, STATS_SUFFIX);
   if (path === undefined) return;
-  let count = 0;
-  let bytes = 0;
   const top = tree.find(path);
-  const waiting = top === undefined ? [] : [top];
-  for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
-    count += 1;
-    bytes += next.dataLength;
-    for (const child of next.children()) waiting.push(child);
-  }
+  const { count, bytes } = top === undefined ? { count: 0, bytes: 0 } : yield* top.measureSubtree();
   writeTrack(
     tree,
     node,

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
+import { runAtOnce } from '../model/steps.ts';
 import { create, Driver, multi, remove } from '../testing/driver.ts';
 
 const toErrorCode = (read: () => unknown): string => {
@@ -107,7 +108,7 @@ test('mayRead and descendantCount', () => {
   expect(driver.state.mayRead('/a', [])).toBe(false);
   expect(driver.state.mayRead('/a', [{ scheme: 'digest', id: 'ann:hash' }])).toBe(true);
   expect(driver.state.mayRead('/none', [])).toBe(true);
-  expect(driver.state.descendantCount('/')).toBe(driver.state.nodeCount - 1);
-  expect(toErrorCode(() => driver.state.descendantCount('/none'))).toBe('NO_NODE');
-  expect(toErrorCode(() => driver.state.descendantCount('/a/'))).toBe('BAD_PATH');
+  expect(runAtOnce(driver.state.descendantCount('/'))).toBe(driver.state.nodeCount - 1);
+  expect(toErrorCode(() => runAtOnce(driver.state.descendantCount('/none')))).toBe('NO_NODE');
+  expect(toErrorCode(() => runAtOnce(driver.state.descendantCount('/a/')))).toBe('BAD_PATH');
 });

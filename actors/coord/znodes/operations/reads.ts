@@ -1,5 +1,7 @@
 /** Local reads of the tree. They throw NO_NODE, NO_AUTH, or BAD_PATH for an invalid path. */
 import { type ErrorCode, MesozooError } from '../../../../protocol/core/errors.ts';
+import type { SessionId } from '../../../../protocol/core/ids.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
 import {
   type AclEntry,
   type Identity,
@@ -8,9 +10,9 @@ import {
 } from '../../../../protocol/znodes/operations.ts';
 import { validatePath } from '../../../../protocol/znodes/paths.ts';
 import { type Acl, allows, withoutHashes } from '../model/acl.ts';
-import type { ReadNode } from '../model/contract.ts';
+import type { NameWriter, ReadNode } from '../model/contract.ts';
 import { NULL_DATA } from '../model/data.ts';
-import { firstNotBefore } from '../store/children.ts';
+import { costsUs, STEP_ITEMS, type Steps } from '../model/steps.ts';
 import type { Tree, Znode } from '../store/tree.ts';
 
 /** Most nodes compared in one child's subtree; limits the cost of a page of children. */
@@ -53,10 +55,36 @@ export function readChildren(
 ): { readonly names: readonly string[]; readonly stat: Stat; readonly more: boolean } {
   const node = find(tree, path);
   requirePermission(node, permissions.read, identities);
-  const all = node.names();
-  const start = after === undefined ? 0 : indexAfter(all, after);
-  const names = start === 0 && all.length <= limit ? all : all.slice(start, start + limit);
-  return { names, stat: node.stat(), more: start + names.length < all.length };
+  const names = node.names(after, limit + 1);
+  const more = names.length > limit;
+  if (more) names.pop();
+  return { names, stat: node.stat(), more };
+}
+
+export function* writeChildren(
+  tree: Tree,
+  path: string,
+  identities: readonly Identity[],
+  out: NameWriter,
+): Steps<Stat> {
+  const node = find(tree, path);
+  requirePermission(node, permissions.read, identities);
+  out.int(node.childCount);
+  if (node.childCount > limits.sortedListingNames) yield* node.copyNames(out);
+  else {
+    for (let count = node.sortSomeNames(); count > 0; count = node.sortSomeNames())
+      yield count * costsUs.sortedName;
+    for (const name of node.names()) out.string(name);
+    yield node.childCount * costsUs.text;
+  }
+  return node.stat();
+}
+
+export function* listEphemerals(tree: Tree, session: SessionId): Generator<string> {
+  const nodes = tree.iterateEphemerals(session);
+  if (tree.ephemeralCount(session) > limits.sortedListingNames)
+    for (const { path } of nodes) yield path;
+  else yield* Array.from(nodes, ({ path }) => path).sort();
 }
 
 export function findChanged(
@@ -104,27 +132,23 @@ export function readAcl(
 }
 
 /** Number of descendants, excluding the node itself. */
-export function countBelow(tree: Tree, path: string): number {
-  const waiting = [find(tree, path)];
-  if (path === '/') return tree.size - 1;
-  let count = 0;
-  for (let node = waiting.pop(); node !== undefined; node = waiting.pop()) {
-    count += node.childCount;
-    for (const child of node.children()) if (child.childCount > 0) waiting.push(child);
-  }
-  return count;
+export function* countBelow(tree: Tree, path: string): Steps<number> {
+  const node = find(tree, path);
+  return (path === '/' ? tree.size : (yield* node.measureSubtree()).count) - 1;
 }
 
-export function findStalePaths(
+export function* findStalePaths(
   tree: Tree,
   wallMs: number,
   limit: number,
   unusedMs: number | undefined,
-): readonly string[] {
+): Steps<readonly string[]> {
   const paths: string[] = [];
+  let count = 0;
   for (const node of tree.expiringNodes()) {
     if (paths.length >= limit) return paths;
     if (node.isStale(wallMs, unusedMs)) paths.push(node.path);
+    if (++count % STEP_ITEMS === 0) yield STEP_ITEMS * costsUs.visit;
   }
   return paths;
 }
@@ -142,9 +166,4 @@ function requirePermission(node: Znode, required: number, identities: readonly I
 
 function readFailure(code: ErrorCode): MesozooError {
   return new MesozooError(code);
-}
-
-function indexAfter(names: readonly string[], after: string): number {
-  const index = firstNotBefore(names, after);
-  return names[index] === after ? index + 1 : index;
 }

@@ -8,12 +8,13 @@ import type {
 } from '../../../../protocol/znodes/operations.ts';
 import { failure } from '../codec/result-codec.ts';
 import type { Applied } from '../model/contract.ts';
+import { costsUs, forEachInSteps, type Steps } from '../model/steps.ts';
 import { type Attachment, Session, type SessionStore } from '../sessions/sessions.ts';
+import { SortedNames } from '../store/sorted-names.ts';
 import type { Context } from './context.ts';
 import { removeNode } from './writes.ts';
 
 const PASSWORD_BYTES = 16;
-const TIMEOUT_MS_MAX = 86_400_000;
 const MEMBER_MAX = 255;
 /** Timeout of a member's own session, which never expires. */
 const NO_TIMEOUT_MS = 0;
@@ -29,10 +30,11 @@ type SessionContext = Pick<Context, 'tree' | 'zxid' | 'events'> & {
   readonly sessions: SessionStore;
 };
 
+/** Opens or attaches a session. */
 export function changeSession(
   context: SessionContext,
   operation: Operation,
-  body: SessionOperation,
+  body: Exclude<SessionOperation, { kind: 'closeSession' }>,
 ): SessionOutcome {
   switch (body.kind) {
     case 'openSession':
@@ -41,8 +43,6 @@ export function changeSession(
       return attach(context.sessions, operation, body);
     case 'memberSession':
       return attachMember(context.sessions, operation, body);
-    case 'closeSession':
-      return close(context, operation, body);
     default:
       return body satisfies never;
   }
@@ -157,18 +157,23 @@ function repeated(session: Session, attachment: Attachment): SessionOutcome {
 }
 
 /** Deletes the session's ephemerals in path order, all under one zxid. */
-function close(
+export function* closeSession(
   context: SessionContext,
   { session: id, incarnation }: Operation,
   { expired }: Extract<SessionOperation, { kind: 'closeSession' }>,
-): SessionOutcome {
+): Steps<SessionOutcome> {
   const session = context.sessions.find(id);
   if (session === undefined) return { result: failure('SESSION_EXPIRED') };
   if (session.isMemberSession) return reject("a member's own session cannot be closed");
   if (session.incarnation !== incarnation) return { result: failure('SESSION_MOVED') };
-  const owned = context.tree.listEphemerals(id).map((node) => ({ path: node.path, node }));
-  owned.sort((one, other) => (one.path < other.path ? -1 : 1));
-  for (const { node } of owned) removeNode(context, node);
+  const { tree } = context;
+  const paths = new SortedNames();
+  yield* forEachInSteps(tree.iterateEphemerals(id), costsUs.sortedName, ({ path }) =>
+    paths.add(path),
+  );
+  yield* forEachInSteps(paths, 2 * costsUs.operation, (path) =>
+    removeNode(context, tree.find(path)!),
+  );
   context.sessions.remove(session);
   return {
     result: { kind: 'closed' },
@@ -185,7 +190,7 @@ function reject(reason: string): SessionOutcome {
 }
 
 function isTimeout(timeoutMs: number): boolean {
-  return timeoutMs >= 1 && timeoutMs <= TIMEOUT_MS_MAX;
+  return timeoutMs >= 1 && timeoutMs <= limits.tcpSessionTimeoutMaxMs;
 }
 
 function isMember(owner: number): boolean {

@@ -15,9 +15,10 @@ import { treePaths, validatePath } from '../../../../protocol/znodes/paths.ts';
 import { failure } from '../codec/result-codec.ts';
 import { allows, createEvent, internAcl } from '../model/acl.ts';
 import { dataOrNull } from '../model/data.ts';
+import type { Steps } from '../model/steps.ts';
 import { isProtected, type Znode } from '../store/tree.ts';
 import { type Context, emitEvents, OMITTED_RESULT } from './context.ts';
-import { exceedsQuota, initQuotaStats, updateQuotaStats } from './quotas.ts';
+import { exceedsQuota, initQuotaStats, isQuotaStats, updateQuotaStats } from './quotas.ts';
 
 type Create = Extract<ZnodeOperation, { kind: 'create' }>;
 type Delete = Extract<ZnodeOperation, { kind: 'delete' }>;
@@ -53,7 +54,7 @@ function createNode(context: Context, operation: Create): OperationResult {
   if (modeError !== undefined) return failure('BAD_REQUEST', modeError);
   if (isMalformedPath(operation.path)) return failure('BAD_PATH', 'the path must begin with "/"');
   const bytes = operation.data?.length ?? 0;
-  if (bytes > limits.znodeDataBytes) return tooLarge();
+  if (bytes > limits.znodeDataBytes && !context.isLarge) return tooLarge();
   const aclError = validateAcl(operation.acl);
   if (aclError !== undefined) return failure('INVALID_ACL', aclError);
   if (operation.ephemeral && session.isMemberSession)
@@ -96,9 +97,16 @@ function createNode(context: Context, operation: Create): OperationResult {
   const result = context.needsResult
     ? ({ kind: 'created', path, stat: node.stat() } as const)
     : OMITTED_RESULT;
-  initQuotaStats(tree, node);
-  updateQuotaStats(tree, path, 1, bytes);
+  if (isQuotaStats(path)) context.unfinished = finishQuotaStats(context, node);
+  else updateQuotaStats(tree, path, 1, bytes);
   return result;
+}
+
+function* finishQuotaStats(context: Context, node: Znode): Steps {
+  const { dataLength } = node;
+  context.unfinished = undefined;
+  yield* initQuotaStats(context.tree, node);
+  updateQuotaStats(context.tree, node.path, 1, dataLength);
 }
 
 /** A znode can be only one of ephemeral, container and TTL node. */
@@ -163,7 +171,7 @@ function removeStale(context: Context, { path, unusedMs }: RemoveStale): Operati
 function setData(context: Context, operation: SetData): OperationResult {
   const { path } = operation;
   const bytes = operation.data?.length ?? 0;
-  if (bytes > limits.znodeDataBytes) return tooLarge();
+  if (bytes > limits.znodeDataBytes && !context.isLarge) return tooLarge();
   const node = context.tree.find(path);
   if (node === undefined) return missing(path);
   const { acl } = node;

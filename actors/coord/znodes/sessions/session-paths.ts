@@ -1,11 +1,15 @@
 /** A set of (session, path) pairs, indexed in both directions. */
 import type { SessionId } from '../../../../protocol/core/ids.ts';
+import { SegmentedMap } from '../model/segmented-map.ts';
+import { costsUs, forEachInSteps, type Steps } from '../model/steps.ts';
 
 export class SessionPaths {
   /** Number of pairs. */
   size = 0;
-  private readonly sessions = new Map<string, Set<SessionId>>();
-  private readonly paths = new Map<SessionId, Set<string>>();
+  /** May also have pairs that `removeSession` has ended, while `unswept` is not 0. */
+  private readonly sessions = new SegmentedMap<string, Set<SessionId>>();
+  private readonly paths = new SegmentedMap<SessionId, Set<string>>();
+  private unswept = 0;
 
   has(session: SessionId, path: string): boolean {
     return this.paths.get(session)?.has(path) === true;
@@ -28,12 +32,24 @@ export class SessionPaths {
   }
 
   get(path: string): ReadonlySet<SessionId> | undefined {
-    return this.sessions.get(path);
+    const sessions = this.sessions.get(path);
+    if (sessions === undefined || this.unswept === 0) return sessions;
+    const live = new Set([...sessions].filter((session) => this.has(session, path)));
+    return live.size === 0 ? undefined : live;
+  }
+
+  /** If false, no pair has this path. */
+  mayHavePath(path: string): boolean {
+    return this.sessions.get(path) !== undefined;
+  }
+
+  getPaths(session: SessionId): ReadonlySet<string> | undefined {
+    return this.paths.get(session);
   }
 
   /** Removes all pairs with this path, and returns their sessions. */
   removePath(path: string): ReadonlySet<SessionId> | undefined {
-    const sessions = this.sessions.get(path);
+    const sessions = this.get(path);
     if (sessions === undefined) return undefined;
     this.sessions.delete(path);
     for (const session of sessions) drop(this.paths, session, path);
@@ -41,34 +57,44 @@ export class SessionPaths {
     return sessions;
   }
 
-  removeSession(session: SessionId): void {
+  /** Ends the session's pairs at once. The caller must run the steps, which free their memory. */
+  removeSession(session: SessionId): Steps | undefined {
     const paths = this.paths.get(session);
-    if (paths === undefined) return;
-    for (const path of paths) drop(this.sessions, path, session);
+    if (paths === undefined) return undefined;
     this.paths.delete(session);
     this.size -= paths.size;
+    this.unswept += 1;
+    return this.sweep(session, paths);
+  }
+
+  private *sweep(session: SessionId, paths: ReadonlySet<string>): Steps {
+    yield* forEachInSteps(paths, costsUs.watch, (path) => {
+      // The session may have reconnected and set the watch again.
+      if (!this.has(session, path)) drop(this.sessions, path, session);
+    });
+    this.unswept -= 1;
   }
 
   count(session: SessionId): number {
     return this.paths.get(session)?.size ?? 0;
   }
 
-  byPath(): Iterable<readonly [string, ReadonlySet<SessionId>]> {
-    return this.sessions;
+  listPaths(): Iterable<string> {
+    return this.sessions.keys();
   }
 
-  bySession(): Iterable<readonly [SessionId, ReadonlySet<string>]> {
-    return this.paths;
+  listSessions(): Iterable<SessionId> {
+    return this.paths.keys();
   }
 }
 
-function put<Key, Value>(map: Map<Key, Set<Value>>, key: Key, value: Value): void {
+function put<Key, Value>(map: SegmentedMap<Key, Set<Value>>, key: Key, value: Value): void {
   const values = map.get(key);
-  if (values === undefined) map.set(key, new Set([value]));
+  if (values === undefined) map.add(key, new Set([value]));
   else values.add(value);
 }
 
-function drop<Key, Value>(map: Map<Key, Set<Value>>, key: Key, value: Value): void {
+function drop<Key, Value>(map: SegmentedMap<Key, Set<Value>>, key: Key, value: Value): void {
   const values = map.get(key);
   if (values === undefined) return;
   values.delete(value);

@@ -38,7 +38,11 @@ export interface SessionRecord {
   number: number;
   /** The most recent attachments, up to a limit. The array is replaced, never modified. */
   attachments: readonly Attachment[];
+  /** The parts of a large write that have arrived so far. The array is replaced, never modified. */
+  parts?: readonly Uint8Array[];
 }
+
+const NO_PARTS: readonly Uint8Array[] = Object.freeze([]);
 
 export class Session implements SessionRecord {
   readonly id: SessionId;
@@ -50,6 +54,7 @@ export class Session implements SessionRecord {
   timeoutMs: number;
   number: number;
   attachments: readonly Attachment[];
+  parts: readonly Uint8Array[];
   readonly replies = new ReplyCache();
   /**
    * Generation of the last snapshot that has handled this session or can skip it
@@ -73,6 +78,7 @@ export class Session implements SessionRecord {
     this.timeoutMs = record.timeoutMs;
     this.number = record.number;
     this.attachments = record.attachments;
+    this.parts = record.parts ?? NO_PARTS;
     this.hashStaticFields();
   }
 
@@ -111,6 +117,7 @@ export class Session implements SessionRecord {
     hasher.number(this.replies.first);
     hasher.word(this.replies.sum.high);
     hasher.word(this.replies.sum.low);
+    for (const { length } of this.parts) hasher.word(length);
     hasher.end();
     this.hashHigh = hasher.high;
     this.hashLow = hasher.low;
@@ -122,6 +129,8 @@ const DIRTY_SESSIONS_MAX = 4096;
 
 export class SessionStore {
   readonly all = new Map<SessionId, Session>();
+  /** Sessions other than the members' own. */
+  clientCount = 0;
   /** The last session found; a session's writes are usually adjacent. */
   private last: Session | undefined;
   private readonly sum = new HashSum();
@@ -151,6 +160,7 @@ export class SessionStore {
     session.snapshot = this.snapshot;
     this.replyBytes += session.replies.byteLength;
     this.all.set(session.id, session);
+    if (!session.isMemberSession) this.clientCount += 1;
     this.last = session;
     this.markDirty(session);
   }
@@ -161,6 +171,7 @@ export class SessionStore {
     session.incarnation = (session.incarnation + 1) as SessionIncarnation;
     session.owner = owner;
     session.timeoutMs = timeoutMs;
+    session.parts = NO_PARTS;
     if (!session.clientNumbered) {
       session.number = 0;
       this.replyBytes -= session.replies.byteLength;
@@ -173,10 +184,16 @@ export class SessionStore {
     session.hashStaticFields();
   }
 
+  setParts(session: Session, parts: readonly Uint8Array[]): void {
+    this.prepareChange(session);
+    session.parts = parts;
+  }
+
   remove(session: Session): void {
     this.prepareChange(session);
     this.replyBytes -= session.replies.byteLength;
     this.all.delete(session.id);
+    if (!session.isMemberSession) this.clientCount -= 1;
     this.last = undefined;
   }
 

@@ -5,6 +5,7 @@ import type { SessionId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { TreeEvent } from '../../../../protocol/znodes/operations.ts';
 import type { WatchKind, WatchRemoval } from '../model/contract.ts';
+import { runAtOnce, type Steps } from '../model/steps.ts';
 import { create, Driver, remove, set, testSessionId } from '../testing/driver.ts';
 import { createWatchTable } from './watches.ts';
 
@@ -147,10 +148,24 @@ describe('persistent watches', () => {
   });
 });
 
-test('a session that may not read the node is not notified, but its watch is still removed', () => {
-  const table = createWatchTable();
-  for (const session of [ann, bob]) table.add(session, 'data', '/a');
-  expect(table.fire(at('dataChanged'), (session) => session === bob)).toEqual([bob]);
+test('the watches of a session end at once, and are freed in the background', () => {
+  const background: Steps[] = [];
+  const table = createWatchTable((steps) => background.push(steps));
+  for (let index = 0; index < 100; index++) {
+    table.add(ann, 'data', `/d${index}`);
+    table.add(ann, 'persistent', `/p${index}`);
+  }
+  table.add(bob, 'data', '/d1');
+  table.removeSession(ann);
+  expect(background).toHaveLength(2);
+  table.add(ann, 'data', '/d2');
+  expect(table.total).toBe(2);
+  expect([...table.paths()].map(([path]) => path)).toEqual(['/d1', '/d2']);
+  expect(table.fire(at('dataChanged', '/d1'))).toEqual([bob]);
+  expect(table.fire(at('dataChanged', '/p1'))).toEqual([]);
+  for (const steps of background) runAtOnce(steps);
+  expect(table.mayFire(at('dataChanged', '/d3'))).toBe(false);
+  expect(table.fire(at('dataChanged', '/d2'))).toEqual([ann]);
   expect(table.total).toBe(0);
 });
 

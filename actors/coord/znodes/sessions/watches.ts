@@ -12,9 +12,12 @@ import { limits } from '../../../../protocol/core/limits.ts';
 import type { TreeEvent } from '../../../../protocol/znodes/operations.ts';
 import { parentPath } from '../../../../protocol/znodes/paths.ts';
 import type { WatchKind, WatchRemoval, WatchTable } from '../model/contract.ts';
+import { runAtOnce, type Steps } from '../model/steps.ts';
 import { SessionPaths } from './session-paths.ts';
 
 const NO_SESSIONS: readonly SessionId[] = Object.freeze([]);
+/** Small, because thousands of connections can close in one turn. */
+const SWEPT_AT_ONCE_MAX = 8;
 
 class Watches implements WatchTable {
   private readonly nodes = new SessionPaths();
@@ -22,6 +25,11 @@ class Watches implements WatchTable {
   private readonly persistent = new SessionPaths();
   private readonly recursive = new SessionPaths();
   private readonly all = [this.nodes, this.children, this.persistent, this.recursive] as const;
+  private readonly runInBackground: (steps: Steps) => void;
+
+  constructor(runInBackground: (steps: Steps) => void) {
+    this.runInBackground = runInBackground;
+  }
 
   add(session: SessionId, kind: WatchKind, path: string): void {
     const table = this.selectTable(kind);
@@ -47,17 +55,11 @@ class Watches implements WatchTable {
       : this.selectTable(kind).has(session, path);
   }
 
-  fire(
-    event: TreeEvent,
-    mayNotify?: (session: SessionId, event: TreeEvent) => boolean,
-  ): readonly SessionId[] {
-    return this.mayFire(event) ? this.takeWatchers(event, mayNotify) : NO_SESSIONS;
+  fire(event: TreeEvent): readonly SessionId[] {
+    return this.mayFire(event) ? this.takeWatchers(event) : NO_SESSIONS;
   }
 
-  private takeWatchers(
-    event: TreeEvent,
-    mayNotify: ((session: SessionId, event: TreeEvent) => boolean) | undefined,
-  ): readonly SessionId[] {
+  private takeWatchers(event: TreeEvent): readonly SessionId[] {
     const { type, path } = event;
     const sets: ReadonlySet<SessionId>[] = [];
     const collect = (sessions: ReadonlySet<SessionId> | undefined) => {
@@ -74,25 +76,27 @@ class Watches implements WatchTable {
     }
     const [first] = sets;
     if (first === undefined) return NO_SESSIONS;
-    const watchers = sets.length === 1 ? [...first] : [...new Set(sets.flatMap((set) => [...set]))];
-    return mayNotify === undefined
-      ? watchers
-      : watchers.filter((session) => mayNotify(session, event));
+    return sets.length === 1 ? [...first] : [...new Set(sets.flatMap((set) => [...set]))];
   }
 
-  /** Fast check without allocation: most written nodes have no watchers. */
-  private mayFire({ path }: TreeEvent): boolean {
+  mayFire({ path }: TreeEvent): boolean {
     if (this.total === 0) return false;
     return (
       this.recursive.size > 0 ||
-      this.nodes.get(path) !== undefined ||
-      this.children.get(path) !== undefined ||
-      this.persistent.get(path) !== undefined
+      this.nodes.mayHavePath(path) ||
+      this.children.mayHavePath(path) ||
+      this.persistent.mayHavePath(path)
     );
   }
 
   removeSession(session: SessionId): void {
-    for (const table of this.all) table.removeSession(session);
+    for (const table of this.all) {
+      const isSmall = table.count(session) <= SWEPT_AT_ONCE_MAX;
+      const steps = table.removeSession(session);
+      if (steps === undefined) continue;
+      if (isSmall) runAtOnce(steps);
+      else this.runInBackground(steps);
+    }
   }
 
   count(session: SessionId): number {
@@ -104,12 +108,20 @@ class Watches implements WatchTable {
     return nodes.size + children.size + persistent.size + recursive.size;
   }
 
-  paths(): Iterable<readonly [string, readonly SessionId[]]> {
-    return mergeTables(this.all.map((table) => table.byPath()));
+  paths(): Iterable<readonly [string, Iterable<SessionId>]> {
+    return mergeTables(
+      this.all,
+      (table) => table.listPaths(),
+      (table, path) => table.get(path),
+    );
   }
 
-  sessions(): Iterable<readonly [SessionId, readonly string[]]> {
-    return mergeTables(this.all.map((table) => table.bySession()));
+  sessions(): Iterable<readonly [SessionId, Iterable<string>]> {
+    return mergeTables(
+      this.all,
+      (table) => table.listSessions(),
+      (table, session) => table.getPaths(session),
+    );
   }
 
   private selectTable(kind: WatchKind): SessionPaths {
@@ -129,20 +141,26 @@ class Watches implements WatchTable {
   }
 }
 
-function mergeTables<Key, Value>(
-  tables: readonly Iterable<readonly [Key, ReadonlySet<Value>]>[],
-): Iterable<readonly [Key, readonly Value[]]> {
-  const all = new Map<Key, Set<Value>>();
-  for (const table of tables)
-    for (const [key, values] of table) {
-      const known = all.get(key);
-      if (known === undefined) all.set(key, new Set(values));
-      else for (const value of values) known.add(value);
+/** Yields each key once, with its values in all tables. */
+function* mergeTables<Key, Value>(
+  tables: readonly SessionPaths[],
+  listKeys: (table: SessionPaths) => Iterable<Key>,
+  getValues: (table: SessionPaths, key: Key) => ReadonlySet<Value> | undefined,
+): Generator<readonly [Key, Iterable<Value>]> {
+  for (const [index, table] of tables.entries())
+    for (const key of listKeys(table)) {
+      const sets = tables.map((each) => getValues(each, key));
+      if (sets.findIndex((set) => set !== undefined) === index) yield [key, mergeSets(sets)];
     }
-  return [...all].map(([key, values]) => [key, [...values]]);
+}
+
+function* mergeSets<Value>(sets: readonly (ReadonlySet<Value> | undefined)[]): Generator<Value> {
+  for (const [index, set] of sets.entries())
+    for (const value of set ?? [])
+      if (sets.findIndex((each) => each?.has(value)) === index) yield value;
 }
 
 /** `add` throws TOO_MANY_REQUESTS beyond `limits.watchesPerSession`. */
-export function createWatchTable(): WatchTable {
-  return new Watches();
+export function createWatchTable(runInBackground: (steps: Steps) => void = runAtOnce): WatchTable {
+  return new Watches(runInBackground);
 }

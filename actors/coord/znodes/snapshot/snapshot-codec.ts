@@ -90,6 +90,10 @@ export function writeSession(target: ByteWriter, session: SessionImage): void {
   body.varuint(session.firstReply);
   body.varuint(session.replies.length);
   for (const reply of session.replies) body.latin1(reply);
+  // Optional trailer, which only the feature `largeRequests` produces.
+  const { parts = [] } = session;
+  if (parts.length > 0) body.varuint(parts.length);
+  for (const part of parts) body.block(part);
   finish(target);
 }
 
@@ -226,6 +230,7 @@ function readSession(reader: ByteReader): SessionImage {
     ),
     firstReply: reader.varuint(),
     replies: readList(reader, () => reader.latin1()),
+    parts: reader.remaining === 0 ? [] : readList(reader, () => new Uint8Array(reader.block())),
   };
 }
 

@@ -188,7 +188,7 @@ export function successor(node: Znode): Znode | undefined {
 
 function captureSession(session: Session): SessionImage {
   const { id, password, clientNumbered, isMemberSession, owner, incarnation, timeoutMs } = session;
-  const { number, attachments, replies } = session;
+  const { number, attachments, parts, replies } = session;
   return {
     id,
     password,
@@ -199,6 +199,7 @@ function captureSession(session: Session): SessionImage {
     timeoutMs,
     number,
     attachments,
+    parts,
     firstReply: replies.first,
     replies: replies.all(),
   };

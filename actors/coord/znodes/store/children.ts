@@ -1,61 +1,61 @@
-/**
- * The names of one node's children, in byte order.
- *
- * Names are sorted on first use. Later changes are recorded and merged in on the next read, so a
- * list of 100,000 that is read after each change is copied rather than sorted again.
- */
-export class ChildNames {
-  private sorted: readonly string[] | undefined = undefined;
-  /** Names added (true) or removed (false) since `sorted` was built. */
-  private changes: Map<string, boolean> | undefined = undefined;
+/** Work on all children of a node, in steps, and without an object for each child. */
+import type { ByteSink } from '../model/data.ts';
+import { costsUs, STEP_ITEMS, type Steps } from '../model/steps.ts';
+import { type ChildNames, NO_NODE, type NodeStore, narrow } from './node-store.ts';
+import { SortedNames } from './sorted-names.ts';
 
-  /**
-   * `all` returns the unsorted names when a full sort is needed. Valid names contain no surrogates,
-   * so JavaScript's string order equals UTF-8 byte order. The caller must not modify the result.
-   */
-  inOrder(all: () => string[]): readonly string[] {
-    if (this.sorted === undefined) this.sorted = all().sort();
-    else if (this.changes !== undefined) this.sorted = mergeChanges(this.sorted, this.changes);
-    this.changes = undefined;
-    return this.sorted;
+/** Does one step of sorting the children's names. Returns how many it sorted: 0 if none is left. */
+export function sortSomeNames(store: NodeStore, parent: number): number {
+  let names = store.names.get(parent);
+  if (names === undefined) {
+    const nextUnsorted = store.getColumn(parent, narrow.firstChild);
+    if (nextUnsorted === NO_NODE) return 0;
+    names = { sorted: new SortedNames(), nextUnsorted, changesSinceRead: 0 };
+    store.names.add(parent, names);
   }
+  names.changesSinceRead = 0;
+  let count = 0;
+  for (; count < STEP_ITEMS && names.nextUnsorted !== NO_NODE; count++) {
+    names.sorted.add(store.getName(names.nextUnsorted));
+    names.nextUnsorted = store.getColumn(names.nextUnsorted, narrow.next);
+  }
+  return count;
+}
 
-  recordChange(name: string, exists: boolean): void {
-    if (this.sorted === undefined) return;
-    this.changes ??= new Map();
-    this.changes.set(name, exists);
-    // After many changes without a read, a full sort is as fast and needs no memory until then.
-    if (this.changes.size > 16 + this.sorted.length / 4) {
-      this.sorted = undefined;
-      this.changes = undefined;
+/** Drops the sorted names after many changes without a read, which frees their memory. */
+export function findNamesToUpdate(store: NodeStore, parent: number): ChildNames | undefined {
+  const names = store.names.get(parent);
+  if (names === undefined || names.nextUnsorted !== NO_NODE) return names;
+  names.changesSinceRead += 1;
+  if (names.changesSinceRead <= 16 + store.getColumn(parent, narrow.childCount) / 4) return names;
+  store.names.delete(parent);
+  return undefined;
+}
+
+/** Copies the children's names in no particular order. The tree must not change meanwhile. */
+export function* copyNames(store: NodeStore, parent: number, sink: ByteSink): Steps {
+  for (let next = store.getColumn(parent, narrow.firstChild); next !== NO_NODE; ) {
+    next = store.copyNames(next, STEP_ITEMS, sink);
+    yield STEP_ITEMS * costsUs.visit;
+  }
+}
+
+/** Counts a node and its descendants, and their data. The tree must not change meanwhile. */
+export function* measureSubtree(
+  store: NodeStore,
+  top: number,
+): Steps<{ readonly count: number; readonly bytes: number }> {
+  let count = 1;
+  let bytes = store.getColumn(top, narrow.dataLength);
+  const firstChildren = [store.getColumn(top, narrow.firstChild)];
+  for (let at = firstChildren.pop(); at !== undefined; at = firstChildren.pop()) {
+    for (; at !== NO_NODE; at = store.getColumn(at, narrow.next)) {
+      bytes += store.getColumn(at, narrow.dataLength);
+      const child = store.getColumn(at, narrow.firstChild);
+      if (child !== NO_NODE) firstChildren.push(child);
+      if (++count % STEP_ITEMS === 0) yield STEP_ITEMS * costsUs.visit;
     }
   }
-}
-
-function mergeChanges(
-  sorted: readonly string[],
-  changes: ReadonlyMap<string, boolean>,
-): readonly string[] {
-  const result: string[] = [];
-  let next = 0;
-  for (const name of [...changes.keys()].sort()) {
-    const end = firstNotBefore(sorted, name, next);
-    while (next < end) result.push(sorted[next++]!);
-    if (sorted[next] === name) next += 1;
-    if (changes.get(name) === true) result.push(name);
-  }
-  while (next < sorted.length) result.push(sorted[next++]!);
-  return result;
-}
-
-/** Binary search: index of the first name from `start` on that is not less than `name`. */
-export function firstNotBefore(names: readonly string[], name: string, start = 0): number {
-  let low = start;
-  let high = names.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (names[middle]! < name) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  yield (count % STEP_ITEMS) * costsUs.visit;
+  return { count, bytes };
 }

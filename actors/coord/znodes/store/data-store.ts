@@ -8,8 +8,9 @@
  * allocated for.
  */
 import { assert } from '../../../../protocol/core/errors.ts';
-import { NO_DATA, NULL_DATA } from '../model/data.ts';
+import { type ByteSink, NO_DATA, NULL_DATA } from '../model/data.ts';
 import { hasher } from '../model/hash.ts';
+import { SegmentedMap } from '../model/segmented-map.ts';
 import { SlabAllocator } from './slab-allocator.ts';
 
 const UNIT_BYTES = 16;
@@ -33,12 +34,14 @@ class Region {
   readonly words: Int32Array;
   readonly memory: ArrayBuffer;
   readonly buffer: Buffer;
+  readonly view: DataView;
 
   constructor(size: number) {
     this.memory = new ArrayBuffer(size);
     this.bytes = new Uint8Array(this.memory);
     this.words = new Int32Array(this.memory);
     this.buffer = Buffer.from(this.memory);
+    this.view = new DataView(this.memory);
   }
 }
 
@@ -48,7 +51,7 @@ export class DataStore {
     () => new Region(REGION_UNITS * UNIT_BYTES),
     new Region(0),
   );
-  private readonly long = new Map<number, Uint8Array>();
+  private readonly long = new SegmentedMap<number, Uint8Array>();
   /** Reused, because references have 32 bits and a member may see more writes than that. */
   private readonly freeLong: number[] = [];
   private pool = new Region(0);
@@ -118,12 +121,18 @@ export class DataStore {
     return new Uint8Array(this.getRegion(reference).memory, toOffset(reference), length);
   }
 
-  /** Decodes the first `length` bytes (at least one) as UTF-8. */
-  text(reference: number, length: number): string {
+  /** Decodes the bytes from `start` to `end` (at least one) as UTF-8. */
+  text(reference: number, end: number, start = 0): string {
     if (reference < 0)
-      return Buffer.from(this.getLong(reference).buffer).toString('utf8', 0, length);
-    const start = toOffset(reference);
-    return this.getRegion(reference).buffer.toString('utf8', start, start + length);
+      return Buffer.from(this.getLong(reference).buffer).toString('utf8', start, end);
+    const offset = toOffset(reference);
+    return this.getRegion(reference).buffer.toString('utf8', offset + start, offset + end);
+  }
+
+  /** Passes the bytes from `start` to `end` (at least one) to `sink`. */
+  copy(reference: number, start: number, end: number, sink: ByteSink): void {
+    if (reference < 0) sink.range(new DataView(this.getLong(reference).buffer), start, end - start);
+    else sink.range(this.getRegion(reference).view, toOffset(reference) + start, end - start);
   }
 
   /**
@@ -164,7 +173,7 @@ export class DataStore {
 
   private putLong(data: Uint8Array): number {
     const reference = this.freeLong.pop() ?? -1 - this.long.size;
-    this.long.set(reference, new Uint8Array(data));
+    this.long.add(reference, new Uint8Array(data));
     return reference;
   }
 

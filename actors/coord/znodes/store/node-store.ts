@@ -9,10 +9,12 @@
 import type { SessionId } from '../../../../protocol/core/ids.ts';
 import type { Acl } from '../model/acl.ts';
 import { openAcl } from '../model/acl.ts';
-import type { ChildNames } from './children.ts';
+import type { ByteSink } from '../model/data.ts';
+import { SegmentedMap } from '../model/segmented-map.ts';
 import { DataStore } from './data-store.ts';
 import { type PathKey, paddedLength } from './path-key.ts';
 import { SlabAllocator } from './slab-allocator.ts';
+import type { SortedNames } from './sorted-names.ts';
 
 export const NO_NODE = 0;
 
@@ -85,12 +87,20 @@ export class NodePage {
 /** All zeros. `NodeSum` may still read the row of a released node. */
 const RELEASED_PAGE = new NodePage();
 
+/** The names of a node's children. They are sorted in steps, while children come and go. */
+export interface ChildNames {
+  readonly sorted: SortedNames;
+  /** This child and its later siblings may be missing from `sorted`. NO_NODE once it is complete. */
+  nextUnsorted: number;
+  changesSinceRead: number;
+}
+
 export class NodeStore {
   readonly data = new DataStore();
   /** The owning session of each ephemeral node. */
-  readonly owners = new Map<number, SessionId>();
+  readonly owners = new SegmentedMap<number, SessionId>();
   /** Sorted child names, only for nodes whose children were listed. */
-  readonly names = new Map<number, ChildNames>();
+  readonly names = new SegmentedMap<number, ChildNames>();
   private readonly pages = new SlabAllocator(PAGE_BITS, () => new NodePage(), RELEASED_PAGE);
   private readonly cachedPaths = new Array<string>(PATH_STRING_CACHE_SIZE).fill('');
   private readonly cachedPathNodes = new Int32Array(PATH_STRING_CACHE_SIZE);
@@ -146,6 +156,32 @@ export class NodeStore {
       this.cachePath(number, this.data.text(reference, this.getColumn(number, narrow.pathLength)));
     }
     return this.cachedPaths[index]!;
+  }
+
+  /** Decodes the node's name. A slice of its path would be several times slower to compare. */
+  getName(number: number): string {
+    const reference = this.getColumn(number, narrow.pathReference);
+    const start = this.getNameOffset(this.getColumn(number, narrow.parent));
+    return this.data.text(reference, this.getColumn(number, narrow.pathLength), start);
+  }
+
+  /** Copies the names of `first` and its later siblings, at most `count`. Returns the next one. */
+  copyNames(first: number, count: number, sink: ByteSink): number {
+    const start = this.getNameOffset(this.getColumn(first, narrow.parent));
+    let number = first;
+    for (let copied = 0; copied < count && number !== NO_NODE; copied++) {
+      const row = this.page(number).narrow;
+      const at = NodeStore.row(number) * NARROW_COLUMNS;
+      this.data.copy(row[at + narrow.pathReference]!, start, row[at + narrow.pathLength]!, sink);
+      number = row[at + narrow.next]!;
+    }
+    return number;
+  }
+
+  /** Where the name starts in the path of a child of `parent`, in bytes. */
+  private getNameOffset(parent: number): number {
+    const length = this.getColumn(parent, narrow.pathLength);
+    return length === '/'.length ? length : length + 1;
   }
 
   private cachePath(number: number, path: string): void {

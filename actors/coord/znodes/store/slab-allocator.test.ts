@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Zxid } from '../../../../protocol/core/ids.ts';
+import { runAtOnce } from '../model/steps.ts';
 import { SlabAllocator } from './slab-allocator.ts';
 import { Tree } from './tree.ts';
 
@@ -38,7 +39,7 @@ test('a tree that only multis change reuses its rows, and finds what remains aft
   const kept = paths.slice(0, 500);
   tree.begin();
   for (const path of paths.slice(kept.length)) tree.remove(tree.find(path)!, 1 as Zxid);
-  tree.commit();
+  runAtOnce(tree.commit());
   tree.begin();
   expect(numbers.has(create('/new'))).toBe(true);
   expect(paths.filter((path) => tree.find(path))).toEqual(kept);

@@ -11,6 +11,8 @@ import { parentPath } from '../../../../protocol/znodes/paths.ts';
 import type { StringInterner } from '../../codec/byte-view.ts';
 import { type Acl, openAcl, readOnlyAcl } from '../model/acl.ts';
 import { NO_DATA } from '../model/data.ts';
+import { SegmentedMap } from '../model/segmented-map.ts';
+import { costsUs, forEachInSteps, type Steps } from '../model/steps.ts';
 import { NO_NODE, NodeStore } from './node-store.ts';
 import { NodeSum } from './node-sum.ts';
 import { PathIndex } from './path-index.ts';
@@ -41,14 +43,15 @@ export class Tree {
   /** Interns the paths of existing nodes. */
   readonly paths: StringInterner = this.index;
   /** Ephemeral nodes by owning session, then by node number. */
-  private readonly ephemerals = new Map<SessionId, Map<number, Znode>>();
+  private readonly ephemerals = new Map<SessionId, SegmentedMap<number, Znode>>();
   /** Containers and TTL nodes, by node number. */
-  private readonly expiring = new Map<number, Znode>();
+  private readonly expiring = new SegmentedMap<number, Znode>();
   /** Paths that have a quota (operations/quotas.ts). */
   readonly quotaPaths = new Set<string>();
   readonly sum = new NodeSum(this.store);
   /** Total size of the paths and data of all nodes. */
   byteLength = 0;
+  totalEphemeralCount = 0;
   observer: TreeObserver | undefined;
   /** Snapshot generation for new nodes, so that a running snapshot skips them. */
   snapshot = 0;
@@ -75,15 +78,16 @@ export class Tree {
     return number === NO_NODE ? undefined : new Znode(this.store, number);
   }
 
-  listEphemerals(session: SessionId): readonly Znode[] {
-    return [...(this.ephemerals.get(session)?.values() ?? [])];
+  /** In no particular order. The iteration survives changes of the tree. */
+  iterateEphemerals(session: SessionId): Iterable<Znode> {
+    return this.ephemerals.get(session)?.values() ?? [];
   }
 
   ephemeralCount(session: SessionId): number {
     return this.ephemerals.get(session)?.size ?? 0;
   }
 
-  /** Containers and TTL nodes. */
+  /** Containers and TTL nodes. The iteration survives changes of the tree. */
   expiringNodes(): Iterable<Znode> {
     return this.expiring.values();
   }
@@ -208,15 +212,20 @@ export class Tree {
     this.journal = [];
   }
 
-  commit(): void {
+  /** Frees the rows of the deleted nodes, so no view of them may be used afterwards. */
+  *commit(): Steps {
     this.journal = undefined;
+    if (this.removed.size === 0) return;
+    yield* forEachInSteps(this.removed, costsUs.text, (number) => this.store.release(number));
+    this.removed.clear();
   }
 
-  rollBack(): void {
+  *rollBack(): Steps {
     const journal = this.journal;
     assert(journal !== undefined, 'no journal is open');
     this.journal = undefined;
-    for (let undo = journal.pop(); undo !== undefined; undo = journal.pop()) undo();
+    yield* forEachInSteps(journal.reverse(), costsUs.operation, (undo) => undo());
+    yield* this.commit();
   }
 
   /**
@@ -243,11 +252,12 @@ export class Tree {
     if (parent !== undefined) node.attach();
     const quotaPaths = parseQuotaPath(path, LIMITS_SUFFIX);
     if (quotaPaths !== undefined) this.quotaPaths.add(quotaPaths);
-    if (node.container || node.ttlMs > 0) this.expiring.set(number, node);
+    if (node.container || node.ttlMs > 0) this.expiring.add(number, node);
     if (owner === '') return;
-    const owned = this.ephemerals.get(owner);
-    if (owned === undefined) this.ephemerals.set(owner, new Map([[number, node]]));
-    else owned.set(number, node);
+    this.totalEphemeralCount += 1;
+    const owned = this.ephemerals.get(owner) ?? new SegmentedMap();
+    this.ephemerals.set(owner, owned);
+    owned.add(number, node);
   }
 
   private detach(node: Znode): void {
@@ -263,6 +273,7 @@ export class Tree {
     if (quotaPaths !== undefined) this.quotaPaths.delete(quotaPaths);
     this.expiring.delete(number);
     if (owner === '') return;
+    this.totalEphemeralCount -= 1;
     const owned = this.ephemerals.get(owner)!;
     owned.delete(number);
     if (owned.size === 0) this.ephemerals.delete(owner);

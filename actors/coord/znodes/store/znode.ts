@@ -1,10 +1,12 @@
 /** A znode as a short-lived view of its row in the node store, created by each lookup. */
 import type { SessionId, Zxid } from '../../../../protocol/core/ids.ts';
 import type { Stat } from '../../../../protocol/znodes/operations.ts';
-import { baseName, CONFIG_PATH } from '../../../../protocol/znodes/paths.ts';
+import { CONFIG_PATH } from '../../../../protocol/znodes/paths.ts';
 import type { Acl } from '../model/acl.ts';
+import type { ByteSink } from '../model/data.ts';
 import { hasher } from '../model/hash.ts';
-import { ChildNames } from './children.ts';
+import type { Steps } from '../model/steps.ts';
+import { copyNames, findNamesToUpdate, measureSubtree, sortSomeNames } from './children.ts';
 import {
   NARROW_COLUMNS,
   NO_NODE,
@@ -79,7 +81,7 @@ export class Znode implements NodeRecord {
     node.setNarrow(narrow.aversion, record.aversion);
     node.setNarrow(narrow.container, record.container ? 1 : 0);
     node.setNarrow(narrow.parent, parent?.number ?? NO_NODE);
-    if (record.owner !== '') store.owners.set(node.number, record.owner);
+    if (record.owner !== '') store.owners.add(node.number, record.owner);
     hasher.begin(2);
     hasher.text(record.path);
     hasher.text(record.owner);
@@ -247,15 +249,25 @@ export class Znode implements NodeRecord {
     for (let child = this.firstChild; child !== undefined; child = child.nextSibling) yield child;
   }
 
-  /** The children's names in byte order. The caller must not modify the array. */
-  names(): readonly string[] {
-    if (this.childCount === 0) return NO_NAMES;
-    let names = this.store.names.get(this.number);
-    if (names === undefined) {
-      names = new ChildNames();
-      this.store.names.set(this.number, names);
-    }
-    return names.inOrder(() => Array.from(this.children(), ({ path }) => baseName(path)));
+  /**
+   * Returns at most `limit` names of children after `after`, in byte order. Sorts whatever
+   * `sortSomeNames` has left.
+   */
+  names(after?: string, limit?: number): string[] {
+    while (this.sortSomeNames() > 0);
+    return this.store.names.get(this.number)?.sorted.list(after, limit) ?? [];
+  }
+
+  sortSomeNames(): number {
+    return sortSomeNames(this.store, this.number);
+  }
+
+  copyNames(sink: ByteSink): Steps {
+    return copyNames(this.store, this.number, sink);
+  }
+
+  measureSubtree(): ReturnType<typeof measureSubtree> {
+    return measureSubtree(this.store, this.number);
   }
 
   /** Links the node as its parent's first child. */
@@ -269,7 +281,7 @@ export class Znode implements NodeRecord {
     if (first !== NO_NODE) store.setColumn(first, narrow.previous, number);
     store.setColumn(parent, narrow.firstChild, number);
     store.setColumn(parent, narrow.childCount, store.getColumn(parent, narrow.childCount) + 1);
-    store.names.get(parent)?.recordChange(baseName(this.path), true);
+    findNamesToUpdate(store, parent)?.sorted.add(store.getName(number));
   }
 
   /** Unlinks the node from its siblings. It keeps its parent, for a rollback. */
@@ -282,7 +294,9 @@ export class Znode implements NodeRecord {
     if (previous !== NO_NODE) store.setColumn(previous, narrow.next, next);
     else store.setColumn(parent, narrow.firstChild, next);
     store.setColumn(parent, narrow.childCount, store.getColumn(parent, narrow.childCount) - 1);
-    store.names.get(parent)?.recordChange(baseName(this.path), false);
+    const names = findNamesToUpdate(store, parent);
+    names?.sorted.delete(store.getName(this.number));
+    if (names?.nextUnsorted === this.number) names.nextUnsorted = next;
   }
 
   /** Computes the node's hash, which the tree adds to its digest. */
@@ -356,5 +370,3 @@ export class Znode implements NodeRecord {
     return number === NO_NODE ? undefined : new Znode(this.store, number);
   }
 }
-
-const NO_NAMES: readonly string[] = Object.freeze([]);

@@ -135,7 +135,8 @@ export class NaiveModel {
         return 'closed';
       }
       case 'memberSession':
-        throw new Error('the model has no sessions of members');
+      case 'part':
+        throw new Error(`the model has no operation ${body.kind}`);
       default: {
         if (session === undefined) return 'SESSION_EXPIRED';
         if (session.incarnation !== operation.incarnation) return 'SESSION_MOVED';

@@ -2,16 +2,18 @@ import { describe, expect, it } from 'vitest';
 import { parsePrometheus } from '../../../../../tests/support/prometheus.ts';
 import { leadingReport, recordedReport } from '../testing/report.ts';
 import { adminCommandNames, adminReset, runAdminCommand } from './commands.ts';
-import { formatJson, type HttpEndpoints, handleHttp } from './http.ts';
+import { type HttpEndpoints, handleHttp } from './http.ts';
+import { formatJson } from './json.ts';
 import { formatMetrics } from './prometheus.ts';
 
-const runCommand = (name: string, report = recordedReport) => runAdminCommand(name, report);
+const formatCommand = (name: string, report = recordedReport) =>
+  [...formatJson(runAdminCommand(name, report))].join('');
+const runCommand = (name: string, report = recordedReport): unknown =>
+  JSON.parse(formatCommand(name, report).replace(/(?<= )\d{17,}/g, '"$&n"'));
 
 describe('the admin commands', () => {
   it.each(adminCommandNames)('%s names itself, has no error, and is JSON', (name) => {
-    const body = runAdminCommand(name, leadingReport);
-    expect(body).toMatchObject({ command: name, error: null });
-    expect(JSON.parse(formatJson(body))).toMatchObject({ command: name, error: null });
+    expect(runCommand(name, leadingReport)).toMatchObject({ command: name, error: null });
   });
 
   it.each([
@@ -36,11 +38,20 @@ describe('the admin commands', () => {
       min_session_timeout: 4000,
     });
     expect(runCommand('dump')).toMatchObject({
-      expiry_time_to_session_ids: { 1795590300000: [72058833930092544n] },
+      expiry_time_to_session_ids: { 1795590300000: ['72058833930092544n'] },
       session_id_to_ephemeral_paths: { '72058833930092544': ['/e'] },
     });
     expect(runCommand('wchp')).toMatchObject({
-      path_to_session_ids: { '/e': [72058833930092544n] },
+      path_to_session_ids: { '/e': ['72058833930092544n'] },
+    });
+    expect(runCommand('wchs')).toMatchObject({
+      num_connections: 1,
+      num_paths: 1,
+      num_total_watches: 1,
+    });
+    expect(runCommand('cons')).toMatchObject({
+      connections: { length: 2 },
+      secure_connections: [],
     });
     expect(runCommand('leader', leadingReport)).toMatchObject({ is_leader: true, leader_id: 2 });
     expect(runCommand('voting_view')).toMatchObject({ current_config: {} });
@@ -99,8 +110,8 @@ describe('the admin commands', () => {
 });
 
 describe('over HTTP', () => {
-  const fetchPage = (path: string, method = 'GET', more: Partial<HttpEndpoints> = {}) =>
-    handleHttp(
+  const fetchPage = (path: string, method = 'GET', more: Partial<HttpEndpoints> = {}) => {
+    const { pieces, ...head } = handleHttp(
       { method, path },
       {
         commandUrl: '/commands',
@@ -110,6 +121,8 @@ describe('over HTTP', () => {
         ...more,
       },
     );
+    return { ...head, body: [...pieces].join('') };
+  };
 
   it('the commands are listed, with a link to each', () => {
     for (const path of ['/commands', '/commands/']) {

@@ -4,12 +4,20 @@
  */
 
 import { configurationPairs, environmentPairs } from '../four-letter-words/configuration.ts';
-import { briefConnectionBody, connectionBody } from '../four-letter-words/connections.ts';
+import {
+  briefConnectionBody,
+  connectionBody,
+  countWatches,
+  groupSessions,
+  type SessionGroups,
+} from '../four-letter-words/connections.ts';
 import { fullVersion, monitorValues, summaryValues } from '../four-letter-words/monitor.ts';
-import { type ConnectionReport, groupBy, NOT_SERVING, type ServerReport } from '../stats/report.ts';
+import { type ConnectionReport, NOT_SERVING, type ServerReport } from '../stats/report.ts';
+import { countItems, filterLazily, mapLazily } from '../stats/text-output.ts';
 import { leaderBody, observersBody, votingViewBody, zabStateBody } from './ensemble.ts';
+import { LazyJson, lazyArray, lazyObject } from './json.ts';
 
-/** May contain bigints, which `admin/http.ts` writes as plain JSON numbers. */
+/** May contain bigints and lazy values, which json.ts writes. */
 export type AdminBody = Readonly<Record<string, unknown>>;
 
 /** The counters that the gateway resets after a command. */
@@ -57,18 +65,10 @@ const commands: readonly AdminCommand[] = [
   },
   {
     names: ['dump'],
-    body: ({ sessions }) => ({
-      expiry_time_to_session_ids: asObject(
-        groupBy(
-          [...sessions].sort((a, b) => a.expiresAtMs - b.expiresAtMs),
-          ({ expiresAtMs }) => expiresAtMs,
-          ({ sessionId }) => sessionId,
-        ),
-      ),
-      session_id_to_ephemeral_paths: Object.fromEntries(
-        sessions
-          .filter(({ ephemerals }) => ephemerals.length > 0)
-          .map(({ sessionId, ephemerals }) => [String(sessionId), ephemerals]),
+    body: (report) => ({
+      expiry_time_to_session_ids: listSessions(report, ({ byExpiry }) => byExpiry),
+      session_id_to_ephemeral_paths: listSessions(report, ({ owners }) =>
+        mapLazily(owners, ({ sessionId, ephemerals }) => [sessionId, ephemerals]),
       ),
     }),
   },
@@ -145,35 +145,19 @@ const commands: readonly AdminCommand[] = [
   { names: ['voting_view'], body: votingViewBody },
   {
     names: ['watch_summary', 'wchs'],
-    body: ({ watches }) => ({
-      num_connections: new Set(watches.map(({ sessionId }) => sessionId)).size,
-      num_paths: new Set(watches.map(({ path }) => path)).size,
-      num_total_watches: watches.length,
+    body: (report) => ({
+      num_connections: lazyCount(countItems(report.watchesBySession)),
+      num_paths: lazyCount(countItems(report.watchesByPath)),
+      num_total_watches: lazyCount(countWatches(report)),
     }),
   },
   {
     names: ['watches', 'wchc'],
-    body: ({ watches }) => ({
-      session_id_to_watched_paths: asObject(
-        groupBy(
-          watches,
-          ({ sessionId }) => String(sessionId),
-          ({ path }) => path,
-        ),
-      ),
-    }),
+    body: (report) => ({ session_id_to_watched_paths: lazyGroups(report.watchesBySession) }),
   },
   {
     names: ['watches_by_path', 'wchp'],
-    body: ({ watches }) => ({
-      path_to_session_ids: asObject(
-        groupBy(
-          watches,
-          ({ path }) => path,
-          ({ sessionId }) => sessionId,
-        ),
-      ),
-    }),
+    body: (report) => ({ path_to_session_ids: lazyGroups(report.watchesByPath) }),
   },
   { names: ['zabstate'], worksWithoutQuorum: true, body: zabStateBody },
 ];
@@ -227,7 +211,7 @@ function statistics(report: ServerReport): Record<string, unknown> {
       max_latency: latencyMs.max,
       outstanding_requests: report.outstanding,
       server_state: report.mode,
-      num_alive_client_connections: report.connections.length,
+      num_alive_client_connections: report.connectionCount,
       last_processed_zxid: report.zxid,
       log_dir_size: report.logBytes,
       data_dir_size: report.dataBytes,
@@ -244,18 +228,34 @@ function toSnakeCase([key, value]: [string, number | string]): [string, number |
   return [key.replace(/[A-Z]/g, (upper) => `_${upper.toLowerCase()}`), value];
 }
 
-function asObject(
-  groups: readonly { readonly key: string | number; readonly values: readonly unknown[] }[],
-): Record<string, readonly unknown[]> {
-  return Object.fromEntries(groups.map(({ key, values }) => [key, values]));
+type Groups = Iterable<readonly [key: unknown, values: Iterable<unknown>]>;
+
+function lazyGroups(groups: Groups): LazyJson {
+  return lazyObject(mapLazily(groups, ([key, values]) => [key, lazyArray(values)] as const));
+}
+
+function lazyCount(counting: Generator<string, number>): LazyJson {
+  return new LazyJson(function* () {
+    yield String(yield* counting);
+  });
+}
+
+function listSessions(report: ServerReport, select: (sessions: SessionGroups) => Groups): LazyJson {
+  return new LazyJson(function* (indent) {
+    yield* lazyGroups(select(yield* groupSessions(report))).format(indent);
+  });
 }
 
 function bySecurity(
-  connections: readonly ConnectionReport[],
+  connections: Iterable<ConnectionReport>,
   body: (connection: ConnectionReport) => AdminBody,
 ) {
-  return {
-    connections: connections.filter(({ isSecure }) => !isSecure).map(body),
-    secure_connections: connections.filter(({ isSecure }) => isSecure).map(body),
-  };
+  const list = (isSecure: boolean) =>
+    lazyArray(
+      mapLazily(
+        filterLazily(connections, (each) => each.isSecure === isSecure),
+        body,
+      ),
+    );
+  return { connections: list(false), secure_connections: list(true) };
 }

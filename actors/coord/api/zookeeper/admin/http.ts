@@ -10,6 +10,7 @@ import {
   PROMETHEUS_CONTENT_TYPE,
 } from '../../../../shared/prometheus.ts';
 import type { ServerReport } from '../stats/report.ts';
+import type { TextPieces } from '../stats/text-output.ts';
 import {
   type AdminReset,
   adminCommandNames,
@@ -17,6 +18,7 @@ import {
   adminStatus,
   runAdminCommand,
 } from './commands.ts';
+import { formatJson } from './json.ts';
 import { formatMetrics } from './prometheus.ts';
 
 export interface HttpEndpoints {
@@ -36,8 +38,8 @@ const HTML = 'text/html;charset=utf-8';
 const JSON_TYPE = 'application/json';
 const TEXT = 'text/plain;charset=utf-8';
 
-interface TextAnswer extends HttpResponse {
-  readonly body: string;
+interface TextAnswer extends Omit<HttpResponse, 'body'> {
+  readonly pieces: TextPieces;
 }
 
 /** The HTTP server drops the body for a HEAD request. */
@@ -57,20 +59,20 @@ export function handleHttp(
     };
   if (name === undefined) {
     const body = formatMetrics(report()) + formatPrometheus(endpoints.metrics?.() ?? []);
-    return { status: 200, contentType: PROMETHEUS_CONTENT_TYPE, body };
+    return { status: 200, contentType: PROMETHEUS_CONTENT_TYPE, pieces: [body] };
   }
   if (name === '')
-    return { status: 200, contentType: HTML, body: renderIndex(commandUrl as string) };
+    return { status: 200, contentType: HTML, pieces: [renderIndex(commandUrl as string)] };
   const answer = runAdminCommand(name, report());
   const reset = adminReset(name);
   if (reset !== undefined && answer.error === null && method === 'GET') endpoints.reset(reset);
-  return { status: adminStatus(name), contentType: JSON_TYPE, body: formatJson(answer) };
+  return { status: adminStatus(name), contentType: JSON_TYPE, pieces: formatJson(answer) };
 }
 
 const text = (status: number, body: string): TextAnswer => ({
   status,
   contentType: TEXT,
-  body: `${body}\n`,
+  pieces: [`${body}\n`],
 });
 
 /** Returns the part of `path` below `url`, or undefined if it is not below it. */
@@ -85,17 +87,3 @@ function renderIndex(url: string): string {
     .map((name) => `<a href="${url}/${name}">${name}</a>\n<br/>\n`)
     .join('');
 }
-
-/**
- * Writes bigints as exact JSON numbers. Session ids and zxids have 64 bits and do not fit a double.
- */
-export function formatJson(body: unknown): string {
-  return JSON.stringify(
-    body,
-    (_key, value: unknown) => (typeof value === 'bigint' ? rawJson(String(value)) : value),
-    2,
-  );
-}
-
-/** `JSON.rawJSON` is missing from TypeScript's library types. */
-const { rawJSON: rawJson } = JSON as unknown as { readonly rawJSON: (text: string) => unknown };

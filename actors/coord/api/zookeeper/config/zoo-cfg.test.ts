@@ -188,14 +188,11 @@ describe('a zoo.cfg', () => {
     expect(ignored.every(({ reason }) => reason.length > 10)).toBe(true);
   });
 
-  it('has unsupported session timeouts clamped and reported', () => {
+  it('has a long maxSessionTimeout kept, and a short minimum raised and reported', () => {
     const { settings, ignored } = parseZooCfg('tickTime=100\nmaxSessionTimeout=900000');
     expect(settings.sessionTimeoutMinMs).toBe(limits.sessionTimeoutMinMs);
-    expect(settings.sessionTimeoutMaxMs).toBe(limits.sessionTimeoutMaxMs);
-    expect(ignored.map(({ key, line }) => [key, line])).toEqual([
-      ['tickTime', 1],
-      ['maxSessionTimeout', 2],
-    ]);
+    expect(settings.sessionTimeoutMaxMs).toBe(900_000);
+    expect(ignored.map(({ key, line }) => [key, line])).toEqual([['tickTime', 1]]);
   });
 
   it('names the servers', () => {
@@ -218,6 +215,9 @@ describe('a zoo.cfg', () => {
     ['server.1=nowhere', 'line 1: server.1: expected'],
     ['server.999=a:1:2', 'line 1: server.999: expected'],
     ['enforce.auth.enabled=true', 'line 1: enforce.auth.enabled: enforce.auth.schemes'],
+    ['maxSessionTimeout=86400001', 'maxSessionTimeout: expected an integer from 2000 to 86400000'],
+    ['tickTime=100\nmaxSessionTimeout=1500', 'line 2: maxSessionTimeout: expected'],
+    ['jute.maxbuffer=0x1000001', 'jute.maxbuffer: expected an integer from 1024 to 16777216'],
     ['jute.maxbuffer=', 'line 1: jute.maxbuffer'],
     ['enforce.auth.schemes=kerberos', 'line 1: enforce.auth.schemes: unknown scheme kerberos'],
     ['sessionRequireClientSASLAuth=true', 'java.security.auth.login.config must name a JAAS file'],

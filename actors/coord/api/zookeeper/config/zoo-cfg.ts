@@ -104,7 +104,8 @@ function parseSettings(
     secure: parseTls(values),
     maxClientConnections: parseLimit(values, 'maxClientCnxns') ?? base.maxClientConnections,
     maxConnections: parseLimit(values, 'maxCnxns') ?? base.maxConnections,
-    maxFrameBytes: values.integer('jute.maxbuffer', 1024, INT_MAX) ?? base.maxFrameBytes,
+    maxFrameBytes:
+      values.integer('jute.maxbuffer', 1024, limits.largeRequestBytes) ?? base.maxFrameBytes,
     sessionlessTimeoutMs:
       values.integer('nio.sessionlessCnxnTimeout', 1, INT_MAX) ?? base.sessionlessTimeoutMs,
     globalOutstandingLimit:
@@ -173,7 +174,10 @@ function parseSessionTimeouts(values: ZooCfgValues, tickTimeMs: number, ignored:
   };
   if (requested.minSessionTimeout > requested.maxSessionTimeout)
     throw values.invalid('minSessionTimeout', 'must not be larger than maxSessionTimeout');
-  const { sessionTimeoutMinMs, sessionTimeoutMaxMs } = limits;
+  const { sessionTimeoutMinMs, tcpSessionTimeoutMaxMs: sessionTimeoutMaxMs } = limits;
+  // An explicit maximum must hold. Other values are clamped, because a short `tickTime` is common.
+  if (values.timeout('maxSessionTimeout') !== undefined)
+    values.integer('maxSessionTimeout', sessionTimeoutMinMs, sessionTimeoutMaxMs);
   const clamp = (key: 'minSessionTimeout' | 'maxSessionTimeout') => {
     const value = Math.min(Math.max(requested[key], sessionTimeoutMinMs), sessionTimeoutMaxMs);
     if (value !== requested[key])

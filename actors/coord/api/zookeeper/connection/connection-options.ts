@@ -7,6 +7,7 @@ import type { WatchTable } from '../../../znodes/model/contract.ts';
 import type { Quorum } from '../../quorum.ts';
 import type { GatewaySettings } from '../config/settings.ts';
 import type { SaslExchange } from '../sasl/exchange.ts';
+import type { TextPieces } from '../stats/text-output.ts';
 import type { ClientConnection } from './connection.ts';
 
 export interface ConnectionOptions {
@@ -18,7 +19,7 @@ export interface ConnectionOptions {
   readonly log: Logger;
   readonly watches: WatchTable;
   /** Returns the response to a four-letter word, or undefined if the text is not one. */
-  readonly handleFourLetterWord: (answerFourLetterWord: string) => string | undefined;
+  readonly handleFourLetterWord: (word: string) => TextPieces | undefined;
   readonly systemDigest: SecretSource;
   readonly beginSasl: () => SaslExchange;
   /** The connection has output to flush, or is paused and must be checked again. */

@@ -2,14 +2,16 @@
  * One TCP connection of a ZooKeeper client: framing, flow control, handshake and shutdown. Its
  * requests are ordered by request-queue.ts.
  */
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
+import { type ErrorCode, MesozooError } from '../../../../../protocol/core/errors.ts';
 import type { SessionId } from '../../../../../protocol/core/ids.ts';
 import type { Identity } from '../../../../../protocol/znodes/operations.ts';
 import type { TcpHandlers } from '../../../../ports/actor.ts';
 import { ConnectionStatistics } from '../stats/connection-statistics.ts';
+import { encodeText } from '../stats/text-output.ts';
 import { FrameDecoder } from '../wire/framing.ts';
 import { type JuteReader, JuteWriter } from '../wire/jute.ts';
 import { SYNC_CONNECTED, specialXids } from '../wire/opcodes.ts';
+import { errorNumber } from '../wire/replies.ts';
 import type { ConnectionOptions } from './connection-options.ts';
 import { type EstablishedSession, Handshake, NO_INCARNATION } from './handshake.ts';
 import { RequestQueue } from './request-queue.ts';
@@ -41,6 +43,8 @@ export class ClientConnection implements TcpHandlers {
   private readonly requests: RequestQueue;
   /** When the ConnectRequest arrived. */
   private connectRequestMs = 0;
+  /** When a request last continued after waiting for the scheduler. */
+  private resumedMs = 0;
   private lease: SessionLease | undefined;
   private isPaused = false;
   private isDraining = false;
@@ -62,7 +66,7 @@ export class ClientConnection implements TcpHandlers {
   // ── The socket ──────────────────────────────────────────────────────────────────────────────────────────────
 
   data(bytes: Uint8Array): void {
-    if (this.state === 'closed') return;
+    if (this.state === 'closed' || this.state === 'closing') return;
     this.framing.push(bytes);
     this.receivedMs = this.options.clock.monotonicMs();
     if (this.state === 'open') this.touchSession();
@@ -79,6 +83,7 @@ export class ClientConnection implements TcpHandlers {
 
   /** Processes buffered frames until a limit is reached. */
   processInput(): void {
+    this.requests.frames.advance();
     if (this.isDraining) return;
     while (this.state === 'handshaking' || this.state === 'open') {
       if (this.state === 'open' && !this.hasCapacity()) {
@@ -103,17 +108,39 @@ export class ClientConnection implements TcpHandlers {
     }
   }
 
+  /** The session lease counts a request that has waited as if it arrived now. */
+  resumeAfterWait(): void {
+    if (this.state !== 'open') return;
+    this.resumedMs = this.options.clock.monotonicMs();
+    this.touchSession();
+    this.processInput();
+  }
+
+  /** Called at the end of each turn in which the connection is dirty, before any `flush`. */
+  endTurn(): void {
+    this.requests.frames.endTurn();
+  }
+
   flush(): void {
     this.isDirty = false;
-    this.requests.endTurn();
-    const { tcp } = this.options;
+    if (this.requests.isRunningSteps) return;
     if (this.out.length > 0) {
       this.options.onFlush(this.out.length);
-      tcp.write(this.out.take());
+      this.options.tcp.write(this.out.take());
     }
-    if (tcp.waitingBytes > UNSENT_MAX_BYTES) this.abort();
-    else if (this.isDraining) this.closeIfDrained();
-    else if (this.isPaused) this.processInput();
+    this.abortIfOverfull();
+    if (this.isPaused || this.requests.frames.length > 0) this.processInput();
+    if (this.isDraining) this.closeIfDrained();
+  }
+
+  abortIfOverfull(): void {
+    const { tcp, log } = this.options;
+    if (this.state === 'closed' || tcp.waitingBytes + this.out.length <= UNSENT_MAX_BYTES) return;
+    log.warn('connection closed: too many unsent replies', {
+      address: tcp.remoteAddress,
+      bytesMax: UNSENT_MAX_BYTES,
+    });
+    this.abort();
   }
 
   /** Stops reading, answers the requests already read, and then closes. */
@@ -145,6 +172,7 @@ export class ClientConnection implements TcpHandlers {
   }
 
   private flushLast(): void {
+    this.out.drop();
     if (this.out.length > 0) this.options.tcp.write(this.out.take());
   }
 
@@ -160,22 +188,33 @@ export class ClientConnection implements TcpHandlers {
    * closed.
    */
   isLeaseExpiring(nowMs: number): boolean {
+    // The client's pings are not read while its request waits.
+    const { requests } = this;
+    if (requests.frames.isWaitingForScheduler || requests.isRunningSteps) this.touchSession();
     return this.state === 'open' && this.lease?.isExpiring(this.receivedMs, nowMs) === true;
+  }
+
+  /** Whether the session lease, the unsent replies and the quorum allow another request. */
+  mayAnswer(): boolean {
+    return (
+      this.leaseAllowsReply() &&
+      this.options.tcp.waitingBytes + this.out.length < UNSENT_PAUSE_BYTES &&
+      this.options.quorum.hasCapacity()
+    );
   }
 
   private hasCapacity(): boolean {
     return (
-      this.leaseAllowsReply() &&
+      this.mayAnswer() &&
       this.outstanding < OUTSTANDING_MAX &&
-      this.options.tcp.waitingBytes + this.out.length < UNSENT_PAUSE_BYTES &&
-      this.options.quorum.hasCapacity() &&
+      !this.requests.frames.isFull &&
       // A connection without outstanding requests may always send one.
       (this.outstanding === 0 || this.options.hasCapacity())
     );
   }
 
   private leaseAllowsReply(): boolean {
-    if (this.lease === undefined || this.lease.mayAnswer(this.receivedMs)) return true;
+    if (this.lease?.mayAnswer(Math.max(this.receivedMs, this.resumedMs)) !== false) return true;
     // Report the session again, because unacknowledged reports are dropped after a while.
     this.touchSession();
     return false;
@@ -184,7 +223,7 @@ export class ClientConnection implements TcpHandlers {
   private pause(): void {
     if (!this.isPaused) this.options.tcp.pause();
     this.isPaused = true;
-    this.options.onDirty(this);
+    this.markDirty();
   }
 
   /** Runs `handle`. A MesozooError, typically from malformed input, closes only this connection. */
@@ -205,8 +244,14 @@ export class ClientConnection implements TcpHandlers {
     if (first === undefined) return false;
     const answer = this.options.handleFourLetterWord(first);
     if (answer === undefined) return false;
-    this.options.tcp.write(Buffer.from(answer));
-    this.close();
+    const { tcp, quorum } = this.options;
+    this.state = 'closing';
+    // `echo dump | nc` shuts down its side before a long answer is ready.
+    tcp.allowHalfOpen?.();
+    encodeText(answer, quorum.scheduler, (chunks) => {
+      tcp.write(Buffer.concat(chunks));
+      this.close();
+    });
     return true;
   }
 
@@ -275,7 +320,7 @@ export class ClientConnection implements TcpHandlers {
   private receive(frame: JuteReader): void {
     this.statistics.received += 1;
     this.options.onRequest();
-    this.requests.receive(frame);
+    this.requests.frames.receive(frame);
   }
 
   // ── Output ──────────────────────────────────────────────────────────────────────────────────────────────────
@@ -288,6 +333,12 @@ export class ClientConnection implements TcpHandlers {
     out.int(SYNC_CONNECTED);
     out.string(path);
     out.end();
+    this.markDirty();
+  }
+
+  replyError(xid: number, code: ErrorCode, zxid: number = this.options.quorum.state().zxid): void {
+    this.out.reply(xid, zxid, errorNumber(code));
+    this.out.end();
     this.markDirty();
   }
 

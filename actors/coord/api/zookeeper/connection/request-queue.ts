@@ -2,26 +2,34 @@
  * The request queue of one connection, which guarantees FIFO replies. A write is submitted to the
  * quorum as soon as it is read. A later read waits until that write is applied, and runs before the
  * next operation is applied, so it sees exactly the state that the request order implies. `sync`,
- * `reconfig` and `closeSession` are barriers that block all later requests.
+ * `reconfig` and `closeSession` are barriers that block all later requests (barriers.ts).
  */
 
 import Denque from 'denque';
 import { assert, type ErrorCode, MesozooError } from '../../../../../protocol/core/errors.ts';
 import type { Zxid } from '../../../../../protocol/core/ids.ts';
 import type { Identity, OperationResult } from '../../../../../protocol/znodes/operations.ts';
-import { ANONYMOUS } from '../../identities.ts';
+import { costsUs, runAtOnce, type Steps } from '../../../znodes/model/steps.ts';
 import type { JuteReader, JuteWriter } from '../wire/jute.ts';
+import { answerLongRead, isLongRead } from '../wire/long-reads.ts';
 import { isTreeRead, opcodes } from '../wire/opcodes.ts';
-import { answerRead, isRead } from '../wire/reads.ts';
-import { isDefinite, readReconfig, writeConfiguration } from '../wire/reconfig.ts';
+import { answerRead, isRead, type ReadContext } from '../wire/reads.ts';
 import { errorNumber, writeReply } from '../wire/replies.ts';
-import { expandMultiResult, isWrite, parseWrite } from '../wire/requests.ts';
+import {
+  type Caller,
+  expandMultiResult,
+  isWrite,
+  type ParsedWrite,
+  parseMulti,
+  parseWrite,
+} from '../wire/requests.ts';
+import { executeBarrier } from './barriers.ts';
 import type { ClientConnection } from './connection.ts';
 import type { ConnectionOptions } from './connection-options.ts';
 import { Credentials } from './credentials.ts';
+import { type FrameConsumer, PendingFrames } from './pending-frames.ts';
 import {
   failure,
-  HEADER_BYTES,
   isBarrier,
   isSessionError,
   NO_FRAME,
@@ -29,11 +37,19 @@ import {
   NO_ZXID,
   needsQuorum,
   type QueuedRequest,
-  readSyncPath,
   UNKNOWN_ZXID,
 } from './queued-request.ts';
 
-export class RequestQueue {
+/**
+ * Most long reads behind a write. They must all run before the connection's next write is applied,
+ * so they delay the writes of every client.
+ */
+const LONG_READS_WAITING_MAX = 8;
+
+export class RequestQueue implements FrameConsumer {
+  readonly frames: PendingFrames;
+  /** True while this connection's steps hold the tree's lock. `out` may end within a reply then. */
+  isRunningSteps = false;
   /** Number of the session's last write. */
   number = 0;
   private readonly connection: ClientConnection;
@@ -41,21 +57,14 @@ export class RequestQueue {
   private readonly out: JuteWriter;
   readonly credentials: Credentials;
   private readonly waiting = new Denque<QueuedRequest>();
-  /** True while a barrier or a read index is pending. Later frames wait in `blockedFrames`. */
-  private isBlocked = false;
-  private blockedFrames: JuteReader[] = [];
-  /**
-   * How many blocked frames the pending read index covers. Undefined until its request has been
-   * sent.
-   */
-  private confirmedCount: number | undefined;
-  private isConfirmed = false;
+  private longReadsWaiting = 0;
 
   constructor(connection: ClientConnection) {
     this.connection = connection;
     this.options = connection.options;
     this.out = connection.out;
     this.credentials = new Credentials(connection.options);
+    this.frames = new PendingFrames(connection, this);
   }
 
   get identities(): readonly Identity[] {
@@ -63,33 +72,23 @@ export class RequestQueue {
   }
 
   get outstanding(): number {
-    return this.waiting.length + this.blockedFrames.length;
+    return this.waiting.length + this.frames.length + Number(this.isRunningSteps);
   }
 
-  /**
-   * The read index request is sent at the end of the turn, and covers all reads received until
-   * then.
-   */
-  endTurn(): void {
-    this.confirmedCount ??= this.blockedFrames.length;
+  get mayDispatch(): boolean {
+    return !this.isRunningSteps && this.longReadsWaiting < LONG_READS_WAITING_MAX;
   }
 
   /** Discards all pending requests when the connection closes. */
   drop(): void {
     this.waiting.clear();
-    this.blockedFrames = [];
+    this.frames.clear();
     this.credentials.dispose();
   }
 
   // ── Incoming requests──────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Must be called in order of arrival. */
-  receive(frame: JuteReader): void {
-    if (this.isBlocked) this.blockedFrames.push(frame);
-    else this.dispatch(frame);
-  }
-
-  private dispatch(frame: JuteReader): void {
+  dispatch(frame: JuteReader): void {
     const xid = frame.int();
     const type = frame.int();
     if (type === opcodes.auth) this.authenticate(xid, frame);
@@ -98,74 +97,103 @@ export class RequestQueue {
       this.rejectAndClose(xid, type, 'SESSION_REQUIRES_AUTH');
     else if (this.connection.isReadOnly && needsQuorum(type))
       this.reject(xid, type, 'NOT_READ_ONLY');
+    else if (type === opcodes.multi) this.runSteps(this.writeMulti(xid, frame));
     else if (isWrite(type)) this.write(xid, type, frame);
-    else if (this.needsReadIndex(type)) this.awaitReadIndex(frame);
+    else if (this.needsReadIndex(type)) this.frames.awaitReadIndex(frame);
     else if (type === opcodes.deleteContainer) this.reject(xid, type, 'BAD_REQUEST');
     else if (type === opcodes.reconfig && !this.options.settings.reconfigEnabled)
       this.reject(xid, type, 'RECONFIG_DISABLED');
     else {
-      if (isBarrier(type)) this.isBlocked = true;
+      if (isBarrier(type)) this.frames.block();
       this.enqueue({ xid, type, frame, types: NO_TYPES, sinceMs: this.connection.receivedMs });
     }
   }
 
   /** Executes the request immediately if nothing is ahead of it. */
   private enqueue(request: QueuedRequest): void {
-    if (this.waiting.length === 0 || this.options.injectedBugs?.has('read-overtakes-write'))
-      this.execute(request, this.connection.receivedMs);
-    else this.waiting.push(request);
+    const { connection, waiting, options } = this;
+    const isLong = isLongRead(request.type);
+    if (waiting.isEmpty() && !isLong)
+      options.quorum.scheduler.spend(this.execute(request, connection.receivedMs));
+    else if (options.injectedBugs?.has('read-overtakes-write'))
+      runAtOnce(this.executeInSteps(request, connection.receivedMs));
+    else {
+      if (isLong) this.longReadsWaiting += 1;
+      if (waiting.push(request) === 1) this.runSteps(this.executeWaiting(connection.receivedMs));
+    }
   }
 
   private needsReadIndex(type: number): boolean {
-    return this.options.settings.linearizableReads && !this.isConfirmed && isTreeRead(type);
+    return this.options.settings.linearizableReads && !this.frames.isConfirmed && isTreeRead(type);
   }
 
-  /**
-   * Blocks the queue until the read index for a linearizable read is applied. The same read index
-   * serves all reads that arrive in this turn.
-   */
-  private awaitReadIndex(frame: JuteReader): void {
-    this.isBlocked = true;
-    frame.unread(HEADER_BYTES);
-    this.blockedFrames.push(frame);
-    this.confirmedCount = undefined;
+  private runSteps(steps: Steps): void {
+    this.options.quorum.scheduler.read(this.runUntilClosed(steps));
+  }
+
+  private *runUntilClosed(steps: Steps): Steps {
+    this.isRunningSteps = true;
+    for (const costUs of steps) {
+      yield costUs;
+      this.connection.abortIfOverfull();
+      if (this.connection.state === 'closed') return;
+    }
+    this.isRunningSteps = false;
     this.connection.markDirty();
-    this.options.quorum.readIndex(() => this.unblock(this.confirmedCount));
+  }
+
+  private get caller(): Caller {
+    const { settings, quorum } = this.options;
+    return {
+      identities: this.identities,
+      isWithheld: this.credentials.isWithheld,
+      settings,
+      paths: quorum.state().paths,
+    };
   }
 
   private write(xid: number, type: number, reader: JuteReader): void {
-    const { quorum } = this.options;
     try {
-      const { operation, types, refused } = parseWrite(type, reader, {
-        identities: this.identities,
-        isWithheld: this.credentials.isWithheld,
-        settings: this.options.settings,
-        paths: quorum.state().paths,
-      });
-      const request: QueuedRequest = {
-        xid,
-        type,
-        frame: undefined,
-        types,
-        sinceMs: this.connection.receivedMs,
-      };
-      quorum.submit(
-        {
-          session: this.connection.session,
-          incarnation: this.connection.incarnation,
-          number: this.number + 1,
-          identities: this.identities,
-          body: operation,
-        },
-        (result, zxid) =>
-          this.handleApplied(request, expandMultiResult(result, types, refused), zxid),
-      );
-      this.number += 1;
-      this.waiting.push(request);
+      this.submit(xid, type, parseWrite(type, reader, this.caller));
     } catch (error) {
-      if (!(error instanceof MesozooError)) throw error;
-      this.reply(xid, type, { refused: { kind: 'error', error: error.toBody() } });
+      this.refuseWrite(xid, type, error);
     }
+  }
+
+  private *writeMulti(xid: number, reader: JuteReader): Steps {
+    try {
+      this.submit(xid, opcodes.multi, yield* parseMulti(reader, this.caller));
+    } catch (error) {
+      this.refuseWrite(xid, opcodes.multi, error);
+    }
+  }
+
+  private submit(xid: number, type: number, { operation, types, refused }: ParsedWrite): void {
+    const { session, incarnation, receivedMs } = this.connection;
+    const request: QueuedRequest = { xid, type, frame: undefined, types, sinceMs: receivedMs };
+    this.number += this.options.quorum.submitInParts(
+      {
+        session,
+        incarnation,
+        number: this.number + 1,
+        identities: this.identities,
+        body: operation,
+      },
+      (result, zxid) =>
+        this.handleApplied(request, expandMultiResult(result, types, refused), zxid),
+    );
+    this.waiting.push(request);
+  }
+
+  private refuseWrite(xid: number, type: number, error: unknown): void {
+    if (!(error instanceof MesozooError)) throw error;
+    // ZooKeeper's protocol has no place for the reason.
+    if (error.code === 'NOT_FINALIZED' || error.code === 'PAYLOAD_TOO_LARGE')
+      this.options.log.warn('write refused', {
+        session: this.connection.session,
+        reason: error.message,
+      });
+    this.reply(xid, type, { refused: { kind: 'error', error: error.toBody() } });
   }
 
   private authenticate(xid: number, reader: JuteReader): void {
@@ -191,7 +219,7 @@ export class RequestQueue {
   /** Queues an error reply, after which the connection closes. Later requests are ignored. */
   private rejectAndClose(xid: number, type: number, code: ErrorCode): void {
     this.options.onAuthFailed();
-    this.isBlocked = true;
+    this.frames.block();
     this.reply(xid, type, { refused: failure(code), isLast: true });
   }
 
@@ -214,7 +242,7 @@ export class RequestQueue {
   private handleApplied(request: QueuedRequest, result: OperationResult, zxid: Zxid): void {
     if (this.connection.state !== 'open' && this.connection.state !== 'closing') return;
     if (result.kind === 'error' && isSessionError(result.error.code)) {
-      this.replyError(request, result.error.code, zxid);
+      this.connection.replyError(request.xid, result.error.code, zxid);
       this.connection.close();
       return;
     }
@@ -223,26 +251,51 @@ export class RequestQueue {
     const nowMs = this.options.turnTimeMs();
     this.recordAnswered(request, zxid, nowMs);
     this.connection.markDirty();
-    this.executeWaiting(nowMs);
+    if (this.waiting.peekFront()?.frame !== undefined) this.runSteps(this.executeWaiting(nowMs));
   }
 
-  private executeWaiting(nowMs: number): void {
-    for (
-      let next = this.waiting.peekFront();
-      next?.frame !== undefined &&
-      (this.connection.state === 'open' || this.connection.state === 'closing');
-      next = this.waiting.peekFront()
-    ) {
-      this.waiting.shift();
-      this.execute(next, nowMs);
+  /** Executes the requests up to the next write in flight. */
+  private *executeWaiting(nowMs: number): Steps {
+    while (this.waiting.peekFront()?.frame !== undefined) {
+      const request = this.waiting.shift()!;
+      if (!isLongRead(request.type)) yield this.execute(request, nowMs);
+      else {
+        this.longReadsWaiting -= 1;
+        yield* this.executeInSteps(request, nowMs);
+      }
     }
   }
 
+  private *executeInSteps(request: QueuedRequest, nowMs: number): Steps {
+    if (!isLongRead(request.type) || request.refused !== undefined) {
+      yield this.execute(request, nowMs);
+      return;
+    }
+    yield* answerLongRead(request, request.frame!, this.out, this.readContext);
+    this.recordAnswered(
+      request,
+      this.options.quorum.state().zxid,
+      this.options.clock.monotonicMs(),
+    );
+  }
+
+  private get readContext(): ReadContext {
+    return {
+      state: this.options.quorum.state(),
+      session: this.connection.session,
+      identities: this.identities,
+      isWithheld: this.credentials.isWithheld,
+      watches: this.options.watches,
+      notify: this.notifyLate,
+    };
+  }
+
   /**
-   * `nowMs` is a cached time, because reading the clock is a significant part of the cost of a
-   * read.
+   * Returns the estimated cost in microseconds. `nowMs` is a cached time, because reading the clock
+   * is a significant part of the cost of a read.
    */
-  private execute(request: QueuedRequest, nowMs: number): void {
+  private execute(request: QueuedRequest, nowMs: number): number {
+    const lengthBefore = this.out.length;
     const { type, frame, refused } = request;
     if (refused !== undefined) {
       const { zxid } = this.options.quorum.state();
@@ -257,9 +310,8 @@ export class RequestQueue {
       this.out.reply(request.xid, NO_ZXID, 0);
       this.out.buffer(request.token);
       this.out.end();
-    } else if (type === opcodes.sync) this.sync(request);
-    else if (type === opcodes.closeSession) this.closeSession(request);
-    else if (type === opcodes.reconfig) this.reconfigure(request);
+    } else if (isBarrier(type))
+      executeBarrier(this.connection, request, () => this.endBarrier(request));
     else if (type === opcodes.auth) {
       this.out.reply(request.xid, NO_ZXID, 0);
       this.out.end();
@@ -269,22 +321,22 @@ export class RequestQueue {
       this.out.buffer(null);
       this.out.end();
     } else if (isRead(type)) {
-      const state = this.options.quorum.state();
-      answerRead(request, frame!, this.out, {
-        state,
-        session: this.connection.session,
-        identities: this.identities,
-        isWithheld: this.credentials.isWithheld,
-        watches: this.options.watches,
-        notify: this.notifyLate,
-      });
+      answerRead(request, frame!, this.out, this.readContext);
     } else {
       // Close, as ZooKeeper does: the rest of such a client's input cannot be trusted.
-      this.replyError(request, 'UNIMPLEMENTED', -1);
+      this.connection.replyError(request.xid, 'UNIMPLEMENTED', -1);
       this.connection.close();
     }
     if (!isBarrier(type)) this.recordAnswered(request, this.options.quorum.state().zxid, nowMs);
     this.connection.markDirty();
+    return costsUs.request + Math.max(0, this.out.length - lengthBefore) * costsUs.byte;
+  }
+
+  private endBarrier(request: QueuedRequest): void {
+    const { quorum, clock } = this.options;
+    this.recordAnswered(request, quorum.state().zxid, clock.monotonicMs());
+    this.connection.markDirty();
+    this.frames.unblock();
   }
 
   private readonly notifyLate = (type: number, path: string): void =>
@@ -293,105 +345,5 @@ export class RequestQueue {
   private recordAnswered(request: QueuedRequest, zxid: number, nowMs: number): void {
     const latencyMs = this.connection.statistics.recordReply(request, zxid, nowMs);
     this.options.onAnswered(latencyMs, isWrite(request.type));
-  }
-
-  private sync(request: QueuedRequest): void {
-    const path = readSyncPath(request.frame!);
-    if (path === undefined) {
-      this.replyError(request, 'MARSHALLING_ERROR');
-      this.unblock();
-      return;
-    }
-    this.options.quorum.readIndex(() => {
-      if (this.connection.state !== 'open') return;
-      const { zxid } = this.options.quorum.state();
-      this.out.reply(request.xid, zxid, 0);
-      this.out.string(path);
-      this.out.end();
-      this.recordAnswered(request, zxid, this.options.clock.monotonicMs());
-      this.connection.markDirty();
-      this.unblock();
-    });
-  }
-
-  private reconfigure(request: QueuedRequest): void {
-    const { quorum, settings, clock } = this.options;
-    try {
-      const change = readReconfig(request.frame!, this.identities, settings);
-      quorum.reconfigure(change, (error) => {
-        if (this.connection.state !== 'open') return;
-        if (error !== undefined && !isDefinite(error)) {
-          this.connection.close();
-          return;
-        }
-        const state = quorum.state();
-        if (error !== undefined) this.replyError(request, error.code);
-        else writeConfiguration(this.out, request.xid, state);
-        this.recordAnswered(request, state.zxid, clock.monotonicMs());
-        this.connection.markDirty();
-        this.unblock();
-      });
-    } catch (error) {
-      if (!(error instanceof MesozooError)) throw error;
-      this.replyError(request, error.code);
-      this.unblock();
-    }
-  }
-
-  /**
-   * Processes the blocked frames. Reads among the first `confirmedCount` are covered by the
-   * completed read index.
-   */
-  private unblock(confirmedCount = 0): void {
-    if (this.connection.state !== 'open') return;
-    this.isBlocked = false;
-    const frames = this.blockedFrames;
-    this.blockedFrames = [];
-    for (const [index, frame] of frames.entries()) {
-      this.isConfirmed = index < confirmedCount;
-      if (this.isBlocked) this.blockedFrames.push(frame);
-      else if (this.isOpen()) this.connection.closeOnError(() => this.dispatch(frame));
-    }
-    this.isConfirmed = false;
-  }
-
-  private isOpen(): boolean {
-    return this.connection.state === 'open';
-  }
-
-  private closeSession(request: QueuedRequest): void {
-    this.connection.state = 'closing';
-    if (this.connection.isReadOnly) {
-      this.replyToClose(request, this.options.quorum.state().zxid);
-      return;
-    }
-    const operation = {
-      session: this.connection.session,
-      incarnation: this.connection.incarnation,
-      number: 0,
-      identities: ANONYMOUS,
-      body: { kind: 'closeSession', expired: false },
-    } as const;
-    this.connection.closeOnError(() =>
-      this.options.quorum.submit(operation, (_result, zxid) => {
-        if (this.connection.state === 'closing') this.replyToClose(request, zxid);
-      }),
-    );
-  }
-
-  private replyToClose({ xid }: QueuedRequest, zxid: Zxid): void {
-    this.out.reply(xid, zxid, 0);
-    this.out.end();
-    this.connection.close();
-  }
-
-  private replyError(
-    { xid }: QueuedRequest,
-    code: MesozooError['code'],
-    zxid: number = this.options.quorum.state().zxid,
-  ): void {
-    this.out.reply(xid, zxid, errorNumber(code));
-    this.out.end();
-    this.connection.markDirty();
   }
 }

@@ -6,7 +6,7 @@ import { javaDate } from './java-date.ts';
 import { fourLetterWords } from './names.ts';
 
 const answer = (word: (typeof fourLetterWords)[number], report = recordedReport) =>
-  answerWord(word, fourLetterWords, report);
+  [...answerWord(word, fourLetterWords, report)].join('');
 
 const statistics = `Latency min/avg/max: 1/3.8/8
 Received: 7
@@ -123,7 +123,7 @@ describe('the four-letter words answer as ZooKeeper does', () => {
   });
 
   it('a word that is not whitelisted is refused by name', () => {
-    expect(answerWord('stat', ['srvr'], recordedReport)).toBe(
+    expect([...answerWord('stat', ['srvr'], recordedReport)].join('')).toBe(
       'stat is not executed because it is not in the whitelist.',
     );
   });

@@ -1,8 +1,9 @@
 /** The responses to four-letter words. The coord closes the connection after sending one. */
 
-import { formatAverage, groupBy, hex, NOT_SERVING, type ServerReport } from '../stats/report.ts';
+import { formatAverage, hex, NOT_SERVING, type ServerReport } from '../stats/report.ts';
+import { countItems, type TextPieces } from '../stats/text-output.ts';
 import { configurationLines, environmentLines } from './configuration.ts';
-import { connectionLine, sessionsDump } from './connections.ts';
+import { connectionLine, countWatches, sessionsDump } from './connections.ts';
 import { formatValue, fullVersion, monitorValues, summaryValues } from './monitor.ts';
 import type { FourLetterWord } from './names.ts';
 
@@ -14,22 +15,26 @@ export function answerWord(
   word: FourLetterWord,
   whitelist: readonly FourLetterWord[],
   report: ServerReport,
-): string {
+): TextPieces {
   if (!whitelist.includes(word))
-    return `${word} is not executed because it is not in the whitelist.`;
+    return [`${word} is not executed because it is not in the whitelist.`];
   if (!report.isServing && !withoutQuorum.has(word))
-    return word === 'isro' ? 'null' : `${NOT_SERVING}\n`;
-  return answers[word](report);
+    return [word === 'isro' ? 'null' : `${NOT_SERVING}\n`];
+  const answer = answers[word](report);
+  return typeof answer === 'string' ? [answer] : answer;
 }
 
 /** These words describe the process, and work without a quorum. */
 const withoutQuorum: ReadonlySet<FourLetterWord> = new Set(['ruok', 'envi']);
 
-const answers: Readonly<Record<FourLetterWord, (report: ServerReport) => string>> = {
+const answers: Readonly<Record<FourLetterWord, (report: ServerReport) => string | TextPieces>> = {
   ruok: () => 'imok',
   srvr: (report) => `${versionHeader(report)}${statistics(report)}`,
-  stat: (report) =>
-    `${versionHeader(report)}Clients:\n${connections(report, false)}\n${statistics(report)}`,
+  *stat(report) {
+    yield `${versionHeader(report)}Clients:\n`;
+    yield* connections(report, false);
+    yield statistics(report);
+  },
   envi: environmentLines,
   mntr: (report) =>
     lines(
@@ -38,32 +43,19 @@ const answers: Readonly<Record<FourLetterWord, (report: ServerReport) => string>
       ),
     ),
   conf: configurationLines,
-  cons: (report) => `${connections(report, true)}\n`,
+  cons: (report) => connections(report, true),
   crst: () => 'Connection stats reset.\n',
   srst: () => 'Server stats reset.\n',
   dirs: ({ dataBytes, logBytes }) => `datadir_size: ${dataBytes}\nlogdir_size: ${logBytes}\n`,
   dump: sessionsDump,
-  wchs: ({ watches }) => {
-    const sessions = new Set(watches.map(({ sessionId }) => sessionId)).size;
-    const paths = new Set(watches.map(({ path }) => path)).size;
-    return `${sessions} connections watching ${paths} paths\nTotal watches:${watches.length}\n`;
+  *wchs(report) {
+    const sessions = yield* countItems(report.watchesBySession);
+    const paths = yield* countItems(report.watchesByPath);
+    const total = yield* countWatches(report);
+    yield `${sessions} connections watching ${paths} paths\nTotal watches:${total}\n`;
   },
-  wchc: ({ watches }) =>
-    groups(
-      groupBy(
-        watches,
-        ({ sessionId }) => hex(sessionId),
-        ({ path }) => path,
-      ),
-    ),
-  wchp: ({ watches }) =>
-    groups(
-      groupBy(
-        watches,
-        ({ path }) => path,
-        ({ sessionId }) => hex(sessionId),
-      ),
-    ),
+  wchc: (report) => groups(report.watchesBySession),
+  wchp: (report) => groups(report.watchesByPath),
   isro: ({ mode }) => (mode === 'read-only' ? 'ro' : 'rw'),
   hash: ({ digests }) =>
     lines(digests.map(({ zxid, digest }) => `${hex(zxid)}: ${BigInt.asIntN(64, digest)}`)),
@@ -84,7 +76,7 @@ function statistics(report: ServerReport): string {
     `Latency min/avg/max: ${min}/${formatAverage(avg)}/${max}`,
     `Received: ${report.received}`,
     `Sent: ${report.sent}`,
-    `Connections: ${report.connections.length}`,
+    `Connections: ${report.connectionCount}`,
     `Outstanding: ${report.outstanding}`,
     `Zxid: ${hex(report.zxid)}`,
     `Mode: ${report.mode}`,
@@ -95,13 +87,22 @@ function statistics(report: ServerReport): string {
   ]);
 }
 
-function connections(report: ServerReport, isFull: boolean): string {
-  return lines(report.connections.map((connection) => connectionLine(connection, isFull)));
+function* connections(report: ServerReport, isFull: boolean): Generator<string> {
+  for (const connection of report.connections) yield `${connectionLine(connection, isFull)}\n`;
+  yield '\n';
 }
 
-function groups(grouped: readonly { key: string; values: readonly string[] }[]): string {
-  const parts = grouped.flatMap(({ key, values }) => [key, ...values.map((value) => `\t${value}`)]);
-  return `${lines(parts)}\n`;
+type PathOrSession = string | bigint;
+
+function* groups(
+  grouped: Iterable<readonly [PathOrSession, Iterable<PathOrSession>]>,
+): Generator<string> {
+  const format = (item: PathOrSession) => (typeof item === 'string' ? item : hex(item));
+  for (const [key, values] of grouped) {
+    yield `${format(key)}\n`;
+    for (const value of values) yield `\t${format(value)}\n`;
+  }
+  yield '\n';
 }
 
 const lines = (all: readonly string[]) => all.map((line) => `${line}\n`).join('');

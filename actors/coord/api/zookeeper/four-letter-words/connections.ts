@@ -2,11 +2,11 @@
 
 import {
   type ConnectionReport,
-  groupBy,
   hex,
   type ServerReport,
   type SessionReport,
 } from '../stats/report.ts';
+import { countItems } from '../stats/text-output.ts';
 import { javaDate } from './java-date.ts';
 
 export function connectionLine(connection: ConnectionReport, isFull: boolean): string {
@@ -69,45 +69,61 @@ export function connectionBody(connection: ConnectionReport): Record<string, unk
   };
 }
 
-function sessionsByExpiry(sessions: readonly SessionReport[]) {
-  const sorted = [...sessions].sort((a, b) => a.expiresAtMs - b.expiresAtMs);
-  return groupBy(
-    sorted,
-    ({ expiresAtMs }) => expiresAtMs,
-    ({ sessionId }) => hex(sessionId),
-  );
+/** Counts each combination of session and path. */
+export function* countWatches({ watchesBySession }: ServerReport): Generator<string, number> {
+  let count = 0;
+  for (const [, paths] of watchesBySession) count += yield* countItems(paths);
+  return count;
 }
 
-export function sessionsDump({ sessions, connections }: ServerReport): string {
-  const byExpiry = sessionsByExpiry(sessions);
-  const owners = sessions.filter(({ ephemerals }) => ephemerals.length > 0);
-  const connected = connections.filter(({ session }) => session !== undefined);
-  const expiryBySession = new Map(
-    sessions.map(({ sessionId, expiresAtMs }) => [sessionId, expiresAtMs]),
-  );
-  return [
-    'SessionTracker dump:',
-    `Session Sets (${byExpiry.length})/(${sessions.length}):`,
-    ...byExpiry.flatMap(({ key, values }) => [
-      `${values.length} expire at ${javaDate(key)}:`,
-      ...values.map((sessionId) => `\t${sessionId}`),
-    ]),
-    'ephemeral nodes dump:',
-    `Sessions with Ephemerals (${owners.length}):`,
-    ...owners.flatMap(({ sessionId, ephemerals }) => [
-      `${hex(sessionId)}:`,
-      ...ephemerals.map((path) => `\t${path}`),
-    ]),
-    'Connections dump:',
-    `Connections Sets (${connected.length})/(${connected.length}):`,
-    ...connected.flatMap(({ address, port, session }) => {
-      const sessionId = session?.sessionId ?? 0n;
-      return [
-        `1 expire at ${javaDate(expiryBySession.get(sessionId) ?? 0)}:`,
-        `\tip: /${address}:${port} sessionId: ${hex(sessionId)}`,
-      ];
-    }),
-  ]
-    .map((line) => `${line}\n`)
-    .join('');
+export interface SessionGroups {
+  /** Session ids by time of expiry, in ascending order. */
+  readonly byExpiry: readonly (readonly [expiresAtMs: number, sessionIds: readonly bigint[]])[];
+  /** The sessions that have ephemerals. */
+  readonly owners: readonly SessionReport[];
+}
+
+/** Yields an empty piece for each session. */
+export function* groupSessions({ sessions }: ServerReport): Generator<string, SessionGroups> {
+  const byExpiry = new Map<number, bigint[]>();
+  const owners: SessionReport[] = [];
+  for (const session of sessions) {
+    const group = byExpiry.get(session.expiresAtMs) ?? [];
+    byExpiry.set(session.expiresAtMs, group);
+    group.push(session.sessionId);
+    if (session.ephemeralCount > 0) owners.push(session);
+    yield '';
+  }
+  return { byExpiry: [...byExpiry].sort(([one], [other]) => one - other), owners };
+}
+
+export function* sessionsDump(report: ServerReport): Generator<string> {
+  const { byExpiry, owners } = yield* groupSessions(report);
+  const sessionCount = byExpiry.reduce((sum, [, ids]) => sum + ids.length, 0);
+  const expiryDates = new Map<bigint, string>();
+  yield `SessionTracker dump:\nSession Sets (${byExpiry.length})/(${sessionCount}):\n`;
+  for (const [expiresAtMs, ids] of byExpiry) {
+    const date = javaDate(expiresAtMs);
+    yield `${ids.length} expire at ${date}:\n`;
+    for (const id of ids) {
+      expiryDates.set(id, date);
+      yield `\t${hex(id)}\n`;
+    }
+  }
+  yield `ephemeral nodes dump:\nSessions with Ephemerals (${owners.length}):\n`;
+  for (const { sessionId, ephemerals } of owners) {
+    yield `${hex(sessionId)}:\n`;
+    for (const path of ephemerals) yield `\t${path}\n`;
+  }
+  const lines: string[] = [];
+  for (const { address, port, session } of report.connections) {
+    yield '';
+    if (session === undefined) continue;
+    const date = expiryDates.get(session.sessionId) ?? javaDate(0);
+    lines.push(
+      `1 expire at ${date}:\n\tip: /${address}:${port} sessionId: ${hex(session.sessionId)}\n`,
+    );
+  }
+  yield `Connections dump:\nConnections Sets (${lines.length})/(${lines.length}):\n`;
+  yield* lines;
 }

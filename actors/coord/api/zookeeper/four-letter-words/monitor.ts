@@ -14,12 +14,12 @@ export function monitorValues(report: ServerReport): readonly MonitorValue[] {
   const text = (name: string, value: string): MonitorValue => ({ name, value, kind: 'text' });
   const gauge = (name: string, value: number): MonitorValue => ({ name, value, kind: 'gauge' });
   const counter = (name: string, value: number): MonitorValue => ({ name, value, kind: 'counter' });
-  const { connections, latencyMs, responseBytes } = report;
+  const { latencyMs, responseBytes } = report;
   return [
     text('version', fullVersion(report)),
     text('server_state', report.mode),
     gauge('ephemerals_count', report.ephemeralsCount),
-    gauge('num_alive_connections', connections.length),
+    gauge('num_alive_connections', report.connectionCount),
     { ...gauge('avg_latency', latencyMs.avg), isFloating: true },
     gauge('outstanding_requests', report.outstanding),
     gauge('znode_count', report.nodeCount),

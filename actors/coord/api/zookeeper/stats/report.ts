@@ -30,11 +30,14 @@ export interface ServerReport {
   /** Sizes of the leader's proposals, or -1 if unknown. */
   readonly proposalBytes: SizeReport;
   readonly responseBytes: SizeReport;
-  readonly connections: readonly ConnectionReport[];
-  readonly sessions: readonly SessionReport[];
+  /** The lists can be long, so they are computed while they are iterated. */
+  readonly connections: Iterable<ConnectionReport>;
+  readonly connectionCount: number;
+  readonly sessions: Iterable<SessionReport>;
   readonly sessionCount: number;
   /** Only the watches of this coord's connections. */
-  readonly watches: readonly WatchReport[];
+  readonly watchesBySession: Iterable<readonly [sessionId: bigint, paths: Iterable<string>]>;
+  readonly watchesByPath: Iterable<readonly [path: string, sessionIds: Iterable<bigint>]>;
   /** Counts each combination of session, path and kind. */
   readonly watchCount: number;
 
@@ -122,12 +125,8 @@ export interface SessionReport {
   readonly sessionId: bigint;
   readonly timeoutMs: number;
   readonly expiresAtMs: number;
-  readonly ephemerals: readonly string[];
-}
-
-export interface WatchReport {
-  readonly sessionId: bigint;
-  readonly path: string;
+  readonly ephemeralCount: number;
+  readonly ephemerals: Iterable<string>;
 }
 
 export interface ConfigurationReport {
@@ -166,25 +165,4 @@ export const hex = (id: bigint) => `0x${BigInt.asUintN(64, id).toString(16)}`;
 export function formatAverage(value: number): string {
   const rounded = Math.round(value * 10_000) / 10_000;
   return Number.isInteger(rounded) ? rounded.toFixed(1) : String(rounded);
-}
-
-export interface Grouped<Key, Value> {
-  readonly key: Key;
-  readonly values: readonly Value[];
-}
-
-/** Groups appear in order of first occurrence. Duplicate values are dropped. */
-export function groupBy<Item, Key, Value>(
-  items: readonly Item[],
-  keyOf: (item: Item) => Key,
-  valueFrom: (item: Item) => Value,
-): readonly Grouped<Key, Value>[] {
-  const groups = new Map<Key, Set<Value>>();
-  for (const item of items) {
-    const key = keyOf(item);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, new Set([valueFrom(item)]));
-    else group.add(valueFrom(item));
-  }
-  return [...groups].map(([key, values]) => ({ key, values: [...values] }));
 }

@@ -7,9 +7,12 @@ import type { Operation } from '../../../../../protocol/znodes/operations.ts';
 import type { Clock, Logger, Tcp, TcpConnection, TcpHandlers } from '../../../../ports/actor.ts';
 import type { ReconfigArguments, ReconfigDone } from '../../../membership/membership.ts';
 import type { OperationDone } from '../../../replication/forwarding.ts';
+import { WorkScheduler } from '../../../timing/work-scheduler.ts';
 import { encodeEntry } from '../../../znodes/codec/entry-codec.ts';
 import { encodeOperation } from '../../../znodes/codec/operation-codec.ts';
+import { runAtOnce } from '../../../znodes/model/steps.ts';
 import { znodeStates } from '../../../znodes/state-machine.ts';
+import { notifyWatchers } from '../../client-api.ts';
 import type { Quorum } from '../../quorum.ts';
 import { developmentDefaults, type GatewaySettings } from '../config/settings.ts';
 import { Gateway, type GatewayOptions } from '../gateway.ts';
@@ -40,6 +43,7 @@ export class Peer {
 export class GatewayWorld {
   readonly state = znodeStates.empty({ members: [] });
   readonly gateway: Gateway;
+  readonly scheduler = new WorkScheduler(this.clock(), Number.POSITIVE_INFINITY);
   nowMs = 1_000_000;
   hasCapacity = true;
   isInContact = true;
@@ -143,17 +147,19 @@ export class GatewayWorld {
         this.nowMs,
         operations.map(({ bytes }) => bytes),
       );
-      this.state.applyEach((this.state.slot + 1) as Slot, entry, {
+      const steps = this.state.applyInSteps((this.state.slot + 1) as Slot, entry, {
         needsResult: (tag) => waiting.has(tag),
+        fireWatches: (applied) => notifyWatchers(this.gateway, applied),
         onApplied: (applied) => {
-          this.gateway.fireWatches(applied);
           if (applied.ended !== undefined) this.gateway.handleSessionEnd(applied.ended);
           waiting.get(applied.tag)?.done(applied.result, applied.zxid);
         },
       });
+      runAtOnce(steps);
       this.completeReadIndexes();
       this.gateway.flush();
     }
+    this.scheduler.resume();
     this.gateway.flush();
   }
 
@@ -172,9 +178,14 @@ export class GatewayWorld {
   private quorum(): Quorum {
     return {
       member,
+      scheduler: this.scheduler,
       reportIntervalMs: 200,
       state: () => this.state,
       submit: (operation, done) => this.submit(operation, done),
+      submitInParts: (operation, done) => {
+        this.submit(operation, done);
+        return 1;
+      },
       submitForMember: () => {
         throw new TypeError('the gateway writes in sessions only');
       },

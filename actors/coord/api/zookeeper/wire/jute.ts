@@ -117,6 +117,12 @@ export class JuteReader {
     return this.vector(() => this.string());
   }
 
+  /** Reads the length of a vector that must not be null. */
+  requiredCount(): number {
+    this.rejectNull();
+    return this.int();
+  }
+
   acl(): readonly AclEntry[] {
     if (this.skipEqual(OPEN_ACL_BYTES)) return openAcl.entries;
     return this.vector(() => {
@@ -171,6 +177,8 @@ export class JuteWriter {
   private dataView = EMPTY_DATA_VIEW;
   length = 0;
   private frameStart = 0;
+  /** The end of the last complete frame. */
+  private finishedLength = 0;
   /**
    * Initial capacity of the next buffer: slightly more than recent flushes needed, because clients
    * tend to keep their batch size.
@@ -185,6 +193,7 @@ export class JuteWriter {
     this.bytes = NO_BYTES;
     this.dataView = EMPTY_DATA_VIEW;
     this.length = 0;
+    this.finishedLength = 0;
     return taken;
   }
 
@@ -195,11 +204,12 @@ export class JuteWriter {
 
   end(): void {
     this.dataView.setInt32(this.frameStart, this.length - this.frameStart - 4);
+    this.finishedLength = this.length;
   }
 
-  /** Discards the current frame. */
+  /** Discards the current frame, if one is unfinished. */
   drop(): void {
-    this.length = this.frameStart;
+    this.length = this.finishedLength;
   }
 
   /** Starts a frame with a ReplyHeader. */
@@ -247,6 +257,17 @@ export class JuteWriter {
     const at = this.reserve(4 + bytes.length);
     this.dataView.setInt32(at, bytes.length);
     this.bytes.set(bytes, at + 4);
+  }
+
+  /** Like `buffer`. For short items, copying words is several times faster than creating a view. */
+  range(source: DataView, start: number, length: number): void {
+    const to = this.reserve(4 + length) + 4;
+    const { dataView } = this;
+    dataView.setInt32(to - 4, length);
+    let at = 0;
+    for (; at + 4 <= length; at += 4)
+      dataView.setInt32(to + at, source.getInt32(start + at, true), true);
+    for (; at < length; at++) dataView.setUint8(to + at, source.getUint8(start + at));
   }
 
   vector<Item>(items: readonly Item[], write: (item: Item) => void): void {

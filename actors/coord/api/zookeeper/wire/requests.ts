@@ -16,6 +16,7 @@ import type {
 import type { StringInterner } from '../../../codec/byte-view.ts';
 import type { MutableCreate } from '../../../znodes/codec/operation-codec.ts';
 import { multiFailure } from '../../../znodes/codec/result-codec.ts';
+import { costsUs, type Steps } from '../../../znodes/model/steps.ts';
 import type { GatewaySettings } from '../config/settings.ts';
 import type { JuteReader } from './jute.ts';
 import { createFlags, opcodes } from './opcodes.ts';
@@ -74,13 +75,16 @@ function isAllowedInMulti(type: number): boolean {
   return isWrite(type) && type !== opcodes.multi && type !== opcodes.setAcl;
 }
 
-/** Throws MARSHALLING_ERROR, BAD_REQUEST, INVALID_ACL, NO_AUTH, UNIMPLEMENTED. */
+/**
+ * Parses any write but a multi. Throws MARSHALLING_ERROR, BAD_REQUEST, INVALID_ACL, NO_AUTH,
+ * UNIMPLEMENTED.
+ */
 export function parseWrite(type: number, reader: JuteReader, caller: Caller): ParsedWrite {
-  if (type === opcodes.multi) return readMulti(reader, caller);
   return { operation: readOne(type, reader, caller), types: single };
 }
 
-function readMulti(reader: JuteReader, caller: Caller): ParsedWrite {
+/** Throws MARSHALLING_ERROR. */
+export function* parseMulti(reader: JuteReader, caller: Caller): Steps<ParsedWrite> {
   const operations: ZnodeOperation[] = [];
   const types: number[] = [];
   let refused: Refused | undefined;
@@ -101,7 +105,9 @@ function readMulti(reader: JuteReader, caller: Caller): ParsedWrite {
     } catch (error) {
       if (!(error instanceof MesozooError) || error.code === 'MARSHALLING_ERROR') throw error;
       refused ??= { index: types.length - 1, error };
+      yield costsUs.failure;
     }
+    yield costsUs.request;
   }
   if (refused === undefined) return { operation: { kind: 'multi', operations }, types };
   return {

@@ -1,0 +1,144 @@
+/**
+ * The frames of one connection that are read but not yet dispatched. They wait for a barrier, a
+ * read index, the scheduler, or room for their replies.
+ */
+import Denque from 'denque';
+import { costsUs } from '../../../znodes/model/steps.ts';
+import type { JuteReader } from '../wire/jute.ts';
+import { opcodes } from '../wire/opcodes.ts';
+import type { ClientConnection } from './connection.ts';
+import { HEADER_BYTES } from './queued-request.ts';
+
+/** Behind a barrier, the connection stops reading at this size. */
+const BYTES_MAX = 4 * 1024 * 1024;
+
+export interface FrameConsumer {
+  readonly mayDispatch: boolean;
+  dispatch(frame: JuteReader): void;
+}
+
+export class PendingFrames {
+  /** True while the frame being dispatched is covered by a completed read index. */
+  isConfirmed = false;
+  isWaitingForScheduler = false;
+  private readonly connection: ClientConnection;
+  private readonly consumer: FrameConsumer;
+  private readonly frames = new Denque<JuteReader>();
+  private bytes = 0;
+  /** True while a barrier or a read index is pending. */
+  private isBlocked = false;
+  private isAdvancing = false;
+  /** How many frames the last read index covers. Undefined until its request has been sent. */
+  private confirmedCount: number | undefined = 0;
+
+  constructor(connection: ClientConnection, consumer: FrameConsumer) {
+    this.connection = connection;
+    this.consumer = consumer;
+  }
+
+  get length(): number {
+    return this.frames.length;
+  }
+
+  /** Behind a barrier more frames are welcome, because one read index then covers them all. */
+  get isFull(): boolean {
+    return this.isBlocked ? this.bytes >= BYTES_MAX : !this.frames.isEmpty();
+  }
+
+  /** Must be called in order of arrival. */
+  receive(frame: JuteReader): void {
+    const mayStart = !this.isBlocked && this.frames.isEmpty() && this.consumer.mayDispatch;
+    if (mayStart && this.connection.options.quorum.scheduler.isAvailable) {
+      this.dispatch(frame);
+      return;
+    }
+    this.bytes += frame.remaining;
+    this.frames.push(frame);
+    this.advance();
+  }
+
+  block(): void {
+    this.isBlocked = true;
+  }
+
+  unblock(): void {
+    this.isBlocked = false;
+    this.advance();
+  }
+
+  /**
+   * Takes back a linearizable read whose header was read, and blocks until its read index is
+   * applied. The same read index serves all reads that arrive in this turn.
+   */
+  awaitReadIndex(frame: JuteReader): void {
+    this.block();
+    frame.unread(HEADER_BYTES);
+    this.bytes += frame.remaining;
+    this.frames.unshift(frame);
+    this.confirmedCount = undefined;
+    this.connection.markDirty();
+    this.connection.options.quorum.readIndex(() => {
+      this.confirmedCount ??= 1;
+      this.unblock();
+    });
+  }
+
+  /** The read index request is sent at the end of the turn, and covers all frames received by then. */
+  endTurn(): void {
+    this.confirmedCount ??= this.frames.length;
+  }
+
+  clear(): void {
+    this.frames.clear();
+    this.bytes = 0;
+  }
+
+  /** Dispatches as many frames as it may, and sees to it that it is called again for the rest. */
+  advance(): void {
+    if (this.isAdvancing) return;
+    this.isAdvancing = true;
+    while (this.connection.state === 'open' && !this.isBlocked && this.mayDispatchFirst()) {
+      const frame = this.frames.shift()!;
+      this.bytes -= frame.remaining;
+      this.isConfirmed = (this.confirmedCount ?? 0) > 0;
+      if (this.isConfirmed) this.confirmedCount! -= 1;
+      this.connection.closeOnError(() => this.dispatch(frame));
+      this.isConfirmed = false;
+    }
+    this.isAdvancing = false;
+  }
+
+  private dispatch(frame: JuteReader): void {
+    const { scheduler } = this.connection.options.quorum;
+    const costUs = costsUs.request + frame.remaining * costsUs.byte;
+    this.consumer.dispatch(frame);
+    scheduler.spend(costUs);
+  }
+
+  private mayDispatchFirst(): boolean {
+    const { connection } = this;
+    const { scheduler } = connection.options.quorum;
+    const frame = this.frames.peekFront();
+    if (frame === undefined || this.isWaitingForScheduler) return false;
+    if (!this.consumer.mayDispatch || !connection.mayAnswer()) {
+      connection.markDirty();
+      return false;
+    }
+    // A ping reads no znode, and a late reply would make its client disconnect.
+    if (scheduler.isAvailable || isPing(frame)) return true;
+    this.isWaitingForScheduler = true;
+    scheduler.whenAvailable(() => {
+      this.isWaitingForScheduler = false;
+      connection.resumeAfterWait();
+    });
+    return false;
+  }
+}
+
+function isPing(frame: JuteReader): boolean {
+  if (frame.remaining !== HEADER_BYTES) return false;
+  frame.int();
+  const type = frame.int();
+  frame.unread(HEADER_BYTES);
+  return type === opcodes.ping;
+}

@@ -1,0 +1,62 @@
+/** Writes that need a raised `jute.maxbuffer`, and are replicated in parts. */
+import { expect, test } from 'vitest';
+import { limits } from '../../../protocol/core/limits.ts';
+import { multi } from '../../../tests/zookeeper/wire/multi.ts';
+import { create, exists, setData } from '../../../tests/zookeeper/wire/requests.ts';
+import { Cluster, SYSTEM_DIGEST, subjects } from '../testing/cluster.ts';
+import { ZooKeeperClient } from '../testing/zookeeper-client.ts';
+import { encodeOperation } from '../znodes/codec/operation-codec.ts';
+import { znodeStates } from '../znodes/state-machine.ts';
+import * as driven from '../znodes/testing/driver.ts';
+
+const BAD_ARGUMENTS = -8;
+const data = 'x'.repeat(limits.znodeDataBytes + 1);
+const gatewaySettings = { maxFrameBytes: limits.largeRequestBytes };
+
+test('a large multi is applied once, although the leader dies between its parts', () => {
+  const cluster = new Cluster({ hasGateway: true, gatewaySettings, limits: { slotsInFlight: 1 } });
+  const [leader, follower] = [cluster.ready().leader()!, cluster.follower()];
+  const client = new ZooKeeperClient(cluster, follower);
+  const tree = follower.process.actor!.tree();
+  const { zxid, nodeCount } = tree;
+  const reply = client.send(multi(create('/a', { data }), create('/s', { flags: 2 })));
+  while (tree.zxid === zxid) cluster.world.scheduler.step();
+  expect(tree.nodeCount).toBe(nodeCount);
+  leader.process.crash('process');
+  const next = client.request(exists('/a'));
+  expect(reply.body?.results).toMatchObject([{ type: 1 }, { type: 1 }]);
+  expect(next.body?.stat.dataLength).toBe(data.length);
+  expect(client.request(setData('/a', '')).error).toBe(0);
+  expect(tree.nodeCount).toBe(nodeCount + 2);
+});
+
+test('a large write is refused until the upgrade is finalized', () => {
+  const cluster = new Cluster({ members: 1, hasGateway: true, gatewaySettings }).ready();
+  const client = new ZooKeeperClient(cluster, cluster.member(1));
+  const auth = [{ scheme: 'digest', auth: SYSTEM_DIGEST }];
+  const setVersion = (version: string) =>
+    cluster.client().request(subjects.znode('set'), { path: '/mesozoo', data: version, auth });
+  setVersion('');
+  expect(client.request(create('/a', { data })).error).toBe(BAD_ARGUMENTS);
+  expect(client.request(create('/small')).error).toBe(0);
+  setVersion('1.1');
+  expect(client.request(create('/a', { data })).error).toBe(0);
+});
+
+test('parts survive a snapshot, end with their incarnation, and may be garbage', () => {
+  const driver = new driven.Driver();
+  const session = driver.open();
+  const bytes = encodeOperation(session.operation(driven.create('/a', { data: 'abc' })));
+  const first = { kind: 'part', bytes: bytes.subarray(0, 9), isLast: false } as const;
+  const last = { kind: 'part', bytes: bytes.subarray(9), isLast: true } as const;
+  session.write(first);
+  session.attach();
+  expect(session.outcome(last)).toBe('BAD_REQUEST');
+  session.write(first);
+  const reader = driver.state.snapshot(50);
+  const chunks: Uint8Array[] = [];
+  for (let chunk = reader.next(); chunk !== undefined; chunk = reader.next()) chunks.push(chunk);
+  driver.state = znodeStates.restore(chunks);
+  expect(session.outcome(last)).toBe('created');
+  expect(driven.toText(driver.state.get('/a', []).data)).toBe('abc');
+});
