@@ -1,10 +1,13 @@
 /** Upgrades the real release 1.0.0 to this checkout under load, with the guide's commands. */
+
 import { copyFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { releaseVersion } from '../../../runtime/process/version.ts';
 import { DataDirectory } from '../../../supervisor/config/data-directory.ts';
 import { findLocalCluster } from '../../../supervisor/coords/local.ts';
+import { ZooKeeperClient } from '../../cluster/zookeeper-client.ts';
+import { create } from '../../zookeeper/wire/requests.ts';
 import { buildFirstRelease } from '../releases/build.ts';
 import { openShell } from '../shell.ts';
 import { type Shell, startLoad } from './load.ts';
@@ -12,6 +15,18 @@ import { packCheckout } from './release.ts';
 
 const GUIDE = 'upgrading.md';
 const PATIENT = { timeout: 120_000, interval: 500 };
+const BAD_ARGUMENTS = -8;
+
+/** Uses the feature `largeRequests`. Resolves with ZooKeeper's error code. */
+async function createLargeZnode(port: number): Promise<number> {
+  const client = new ZooKeeperClient([{ host: '127.0.0.1', port }], 0, 30_000);
+  try {
+    const sequential = { data: 'x'.repeat(2_000_000), flags: 2 };
+    return (await client.request(create('/large-', sequential))).error;
+  } finally {
+    client.disconnect();
+  }
+}
 
 /**
  * Submits a task, a gang, an array and three tasks that compete for two slots, which all block.
@@ -58,17 +73,20 @@ test('release 1.0.0 is upgraded, rolled back, upgraded and finalized, and loses 
   const readClusterVersion = async () =>
     JSON.parse(await run('mesozoo status --json 2>/dev/null')).state.clusterVersion;
 
+  await run('echo jute.maxbuffer=4194304 > zoo.cfg');
   await run(
-    'mesozoo up --detach --no-example --no-link --agents 2 --resources "before:1;during:1"',
+    'mesozoo up --detach --no-example --no-link --agents 2 --resources "before:1;during:1" --zoo-cfg zoo.cfg',
   );
   const data = new DataDirectory(join(directory, '.mesozoo'));
-  const checkLoad = await startLoad(shell, [1, 2, 3].map(findLocalCluster(data)!.clientPort));
+  const clientPorts = [1, 2, 3].map(findLocalCluster(data)!.clientPort);
+  const checkLoad = await startLoad(shell, clientPorts);
   const finishEarlierTasks = await submitBlockingTasks(shell, 'before');
   expect(await listReleases()).toEqual(['1.0.0']);
 
   await runGuide(GUIDE, 'Upgrade');
   expect(await listReleases()).toEqual([releaseVersion]);
   expect(await readClusterVersion()).toBe('1.0');
+  expect(await createLargeZnode(clientPorts[0]!)).toBe(BAD_ARGUMENTS);
   // Release 1.0.0 must take over what the new one has written and started.
   const finishLaterTasks = await submitBlockingTasks(shell, 'during');
 
@@ -80,6 +98,7 @@ test('release 1.0.0 is upgraded, rolled back, upgraded and finalized, and loses 
   await run('mkdir .mesozoo/releases/$(pwd | sha256sum | cut -c-64)');
   await runGuide(GUIDE, 'Finalize');
   await expect.poll(readClusterVersion, PATIENT).toBe(releaseVersion.split('.', 2).join('.'));
+  await expect.poll(() => createLargeZnode(clientPorts[0]!), PATIENT).toBe(0);
   expect(await run('ls .mesozoo/releases | grep -vc current')).toBe('1\n');
   expect(await fail('mesozoo upgrade rollback')).toContain('no upgrade is in progress');
   await finishEarlierTasks();
