@@ -44,6 +44,11 @@ export const benchmarks: readonly Benchmark[] = [
     nodeOptions: '--max-semi-space-size=8',
   },
   {
+    name: 'turns',
+    file: 'scheduler/longest-turn.ts',
+    measures: "the master's longest turn in operations on very many tasks",
+  },
+  {
     name: 'policies',
     file: 'policies/main.ts',
     measures: 'waiting times and utilisation under each policy',

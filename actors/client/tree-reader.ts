@@ -27,7 +27,15 @@ export interface TreeReaderDeps {
   readonly log: Logger;
   /** Filled by an earlier reader of the same session. */
   readonly cache?: TreeCache;
+  /** A standby has none: it meets the same records again when it leads. */
+  readonly skipRecord?: SkipRecord;
 }
+
+/** Reports a record that cannot be used. `children` are the paths of its other znodes. */
+export type SkipRecord = (path: string, error: unknown, children?: readonly string[]) => void;
+
+/** What a store needs to recover its records. */
+export type RecordReader = Pick<TreeReader, 'get' | 'children' | 'skip'>;
 
 /** Cached records, keyed by the path of their parent. */
 export type TreeCache = Map<string, CachedRecords<unknown>>;
@@ -88,6 +96,10 @@ export class TreeReader {
   /** Reads a znode's data. `handler` gets undefined if the znode does not exist. */
   get(path: string, handler: (data: Uint8Array | undefined) => void): void {
     this.data.push({ path, handler });
+  }
+
+  skip(...args: Parameters<SkipRecord>): void {
+    this.deps.skipRecord?.(...args);
   }
 
   /** Calls `handler` once for each child name. A missing znode has no children. */

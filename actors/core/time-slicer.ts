@@ -3,6 +3,8 @@
  * between. Identical requests that arrive before a job starts share its result. A later request
  * waits for the next job, because the running one may miss a change that the caller has just made.
  */
+
+import { MesozooError } from '../../protocol/core/errors.ts';
 import type { Steps } from '../../protocol/mesos/codec/incremental-writer.ts';
 import type { Clock, Timer } from '../ports/actor.ts';
 
@@ -18,8 +20,11 @@ const SLICE_STEPS = 500;
  */
 const RUNNING_MAX = 4;
 const ITEMS_PER_STEP = 2000;
+const REQUESTS_MS_PER_TURN = 40;
 /** The maximum number of distinct queued jobs. */
 export const WAITING_MAX = 10_000;
+
+type Refuse = (error: MesozooError) => void;
 
 interface Job {
   readonly steps: Steps<unknown>;
@@ -32,6 +37,7 @@ export class TimeSlicer {
   private readonly waiting = new Map<string, Job>();
   private readonly running = new Map<string, Job>();
   private timer: Timer | undefined;
+  private answered = 0;
 
   constructor(clock: Clock, onShared: () => void = () => undefined) {
     this.clock = clock;
@@ -58,6 +64,16 @@ export class TimeSlicer {
     this.running.set(key, { steps, callers: [done] });
     this.timer?.cancel();
     this.slice();
+  }
+
+  /**
+   * For a request that is usually small: runs the first step at once, and queues the rest. A
+   * MesozooError of the steps or of `done` goes to `refuse`, as does TOO_MANY_REQUESTS.
+   */
+  answer<Result>(steps: Steps<Result>, done: (result: Result) => void, refuse: Refuse): void {
+    const job = catchErrors(steps, done, refuse);
+    if (!job.next().done && !this.add(`#${this.answered++}`, job, () => undefined))
+      refuse(new MesozooError('TOO_MANY_REQUESTS', 'too many requests are pending: try again'));
   }
 
   end(): void {
@@ -88,6 +104,45 @@ export class TimeSlicer {
   }
 }
 
+/** Returns a function that tells whether `ms` have passed since its first call. */
+export function createTimeLimit(clock: Clock, ms: number): () => boolean {
+  let untilMs: number | undefined;
+  return () => {
+    untilMs ??= clock.monotonicMs() + ms;
+    return clock.monotonicMs() > untilMs;
+  };
+}
+
+/** Limits the time that one turn spends on requests, however many arrive together. */
+export class TurnBudget {
+  private readonly clock: Clock;
+  private spentMs = 0;
+
+  constructor(clock: Clock) {
+    this.clock = clock;
+  }
+
+  get isSpent(): boolean {
+    return this.spentMs >= REQUESTS_MS_PER_TURN;
+  }
+
+  spend(work: () => void): void {
+    const beganMs = this.clock.monotonicMs();
+    work();
+    this.spentMs += this.clock.monotonicMs() - beganMs;
+  }
+
+  /**
+   * Call at the end of each turn. `serveWaiting` gets a new budget; if it uses that up, another turn
+   * follows at once.
+   */
+  renew(serveWaiting: () => void): void {
+    this.spentMs = 0;
+    serveWaiting();
+    if (this.isSpent) this.clock.after(0, () => undefined);
+  }
+}
+
 /** Visits the items that exist at the first step, yielding after each batch. */
 export function* forEachInSteps<Item>(
   items: ArrayLike<Item>,
@@ -97,5 +152,19 @@ export function* forEachInSteps<Item>(
     const end = Math.min(length, from + ITEMS_PER_STEP);
     for (let at = from; at < end; at++) each(items[at]!);
     yield;
+  }
+}
+
+/** Passes the result to `done`, and a MesozooError of either to `refuse`. */
+export function* catchErrors<Result>(
+  steps: Steps<Result>,
+  done: (result: Result) => void,
+  refuse: Refuse,
+): Steps<void> {
+  try {
+    done(yield* steps);
+  } catch (error) {
+    if (!(error instanceof MesozooError)) throw error;
+    refuse(error);
   }
 }

@@ -70,6 +70,8 @@ export interface HistoryQuery {
   readonly sinceMs?: number | undefined;
   readonly order: 'id' | 'oldest' | 'newest';
   readonly after?: ListPosition | undefined;
+  /** The last task to examine, as `seek` returned it for the same query. */
+  readonly until?: ListPosition | undefined;
   readonly limit: number;
 }
 
@@ -98,6 +100,11 @@ export interface HistoryStore {
   summary(): HistorySummary;
   get(id: string): HistoryRecord | undefined;
   list(query: HistoryQuery): readonly ListPosition[];
+  /**
+   * Returns the `count`th task that `list` would examine, whether it matches or not. Undefined if
+   * `list` is cheap without `until`.
+   */
+  seek(query: HistoryQuery, count: number): ListPosition | undefined;
   /**
    * Pages through all tasks, descending by array, number and position, so that array elements come
    * before any array.

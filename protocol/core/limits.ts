@@ -247,7 +247,7 @@ export const limits = {
   configBytesPerService: 192 * 1024,
   /** All configuration files of an instance are replaced with one message. */
   configKeysPerService: 24,
-  /** Tasks that one request retries; all are submitted in one turn. */
+  /** Tasks that one request retries; their payloads are read first, and held in memory. */
   retriesPerRequest: 5_000,
   /** Elements of one array. Each becomes a task when it runs. */
   arrayElements: 1_000_000,

@@ -4,6 +4,7 @@
  */
 import { RE2JS } from 're2js';
 import { z } from 'zod';
+import { PATTERN_PROGRAM_MAX } from '../resources/constraints.ts';
 import { roleName } from '../resources/mesos-resources.ts';
 
 /**
@@ -12,7 +13,6 @@ import { roleName } from '../resources/mesos-resources.ts';
  */
 const CONSTRAINTS_MAX = 2000;
 const PATTERNS_MAX = 32;
-const PATTERN_PROGRAM_MAX = 1000;
 
 const hasOneField = (fields: object) =>
   Object.values(fields).filter((value) => value !== undefined).length === 1;

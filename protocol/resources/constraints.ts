@@ -5,7 +5,7 @@ import { z } from 'zod';
 const value = z.string().max(1024);
 
 /** All given conditions must hold. */
-export const constraint = z.strictObject({
+const constraint = z.strictObject({
   attribute: z.string().min(1).max(128),
   equals: value.optional(),
   not: value.optional().describe('Matches any other value, or a missing attribute'),
@@ -13,7 +13,6 @@ export const constraint = z.strictObject({
   like: z
     .string()
     .max(256)
-    .refine(isPattern, 'a regular expression in RE2 syntax')
     .optional()
     .describe('A regular expression that must match the whole value'),
   exists: z.boolean().optional(),
@@ -44,7 +43,27 @@ export const EVERYWHERE = '*';
 
 export type Constraint = z.output<typeof constraint>;
 
-export const constraints = z.array(constraint).max(32).default([]);
+/** The leader matches each pattern against every agent in one turn. */
+const PATTERNS_MAX = 8;
+/** In RE2's instructions. A larger pattern may take 100 ms for one match. */
+export const PATTERN_PROGRAM_MAX = 1000;
+
+/** Stops at the first invalid pattern, because compiling a large one takes a while too. */
+export const constraints = z
+  .array(constraint)
+  .max(32)
+  .superRefine((all, context) => {
+    let count = 0;
+    for (const [at, { like }] of all.entries()) {
+      if (like === undefined) continue;
+      const message =
+        ++count > PATTERNS_MAX ? `at most ${PATTERNS_MAX} patterns` : validatePattern(like);
+      if (message === undefined) continue;
+      context.addIssue({ code: 'custom', path: [at, 'like'], message });
+      return;
+    }
+  })
+  .default([]);
 
 /**
  * Compiles a `like` pattern for whole-value matching. RE2 runs in linear time, which matters
@@ -55,11 +74,12 @@ export function compileMatcher(pattern: string): (value: string) => boolean {
   return (value) => compiled.matches(value);
 }
 
-function isPattern(pattern: string): boolean {
+/** Returns what was expected instead, if the pattern is not valid. */
+function validatePattern(pattern: string): string | undefined {
   try {
-    RE2JS.compile(pattern);
-    return true;
+    const isSmall = RE2JS.compile(pattern).programSize() <= PATTERN_PROGRAM_MAX;
+    return isSmall ? undefined : 'a simpler regular expression, with fewer counted repetitions';
   } catch {
-    return false;
+    return 'a regular expression in RE2 syntax';
   }
 }

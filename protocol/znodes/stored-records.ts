@@ -6,31 +6,58 @@ import {
   anyNumber,
   anyText,
   check,
+  flag,
   integer,
   list,
+  numberIn,
+  oneOf,
   optional,
   record,
   refine,
   tuple,
 } from '../core/checks.ts';
+import { taskStates } from '../tasks/task-states.ts';
 
 const anyRecord = record({});
 const anyList = check<readonly unknown[]>(Array.isArray);
 const port = refine(integer(), (value) => value <= 65_535);
 /** The range of JavaScript dates. */
 const time = refine(anyNumber, (value) => Math.abs(value) <= 8.64e15);
-const resources = record({ ports: list(tuple(port, port)) });
+const amount = refine(anyNumber, (value) => value >= 0);
+const isAmounts = (all: object) =>
+  Object.entries(all).every(([name, value]) => name === 'ports' || amount(value));
+const portRange = refine(tuple(port, port), ([first, last]) => first <= last);
+const resources = refine(
+  record({ cpus: amount, mem: amount, disk: amount, gpus: amount, ports: list(portRange) }),
+  isAmounts,
+);
+const id = record({ value: anyText });
+const constraint = record({
+  attribute: anyText,
+  in: optional(anyList),
+  or: optional(list(anyRecord)),
+});
+const dependencyRecord = record({ taskId: anyText, elements: optional(anyText) });
+const dependency = check((value) => anyText(value) || dependencyRecord(value));
+/** These become digits of attempt ids, whose length is limited. */
+const count = refine(integer(), (value) => value <= 5e10);
+export const storedTaskNumber = count;
+
 const probe = optional(record({ port: check((value) => value !== null) }));
 const taskCheck = optional(record({ tcp: probe, http: probe }));
 
 export const storedRequest = record({
   name: anyText,
   queue: anyText,
+  priority: optional(anyNumber),
   env: anyRecord,
-  resources: anyRecord,
-  retry: anyRecord,
-  dependsOn: anyList,
-  constraints: anyList,
+  resources: refine(anyRecord, isAmounts),
+  retry: record({ attempts: anyNumber, delaySeconds: anyNumber }),
+  dependsOn: list(dependency),
+  constraints: list(constraint),
+  gang: optional(record({ ranks: integer(1), perAgent: integer(1) })),
+  volumes: optional(list(anyRecord)),
+  lease: optional(anyRecord),
   idempotencyKey: optional(anyText),
   array: optional(anyRecord),
   healthCheck: taskCheck,
@@ -38,19 +65,25 @@ export const storedRequest = record({
 });
 
 export const storedTask = record({
-  order: integer(),
-  submittedAtMs: anyNumber,
+  order: count,
+  submittedAtMs: numberIn(0, 1e14),
   request: optional(storedRequest),
   element: optional(record({ array: anyText, position: integer() })),
 });
 
 export const storedTaskState = record({
-  attempts: integer(),
+  chart: record({ value: anyText, attemptsLeft: anyNumber, killRequested: flag, held: flag }),
+  attempts: count,
+  endedAtMs: optional(anyNumber),
+  changes: optional(anyRecord),
+  earlier: optional(record({ attempts: list(anyRecord), spent: anyRecord })),
+  array: optional(record({ next: integer() })),
   attempt: optional(
     record({
       attemptId: anyText,
       agentId: anyText,
       resources,
+      ranks: optional(list(record({ attemptId: anyText, agentId: anyText, resources }))),
       stagedAtMs: anyNumber,
       endedAtMs: optional(anyNumber),
     }),
@@ -60,23 +93,33 @@ export const storedTaskState = record({
 });
 
 export const storedLaunch = record({
-  info: record({ task_id: record({ value: anyText }), resources: list(anyRecord) }),
+  info: record({ task_id: id, agent_id: id, resources: list(anyRecord) }),
+  chart: record({ value: anyText, killRequested: flag }),
   stagedAtMs: anyNumber,
   role: anyText,
+  user: anyText,
   resources,
-  pending: list(anyRecord),
+  updateNumber: integer(),
+  statuses: integer(),
+  pending: list(record({ task_id: id, state: oneOf(taskStates), timestamp: anyNumber })),
+  executor: optional(anyRecord),
+  membership: optional(record({ executor: anyText, group: optional(anyList) })),
 });
 
 export const storedFramework = record({
   info: record({
     name: anyText,
+    failover_timeout: anyNumber,
     roles: optional(list(anyText)),
     capabilities: optional(list(anyRecord)),
   }),
   operations: optional(list(record({ operation_id: anyRecord }))),
 });
 
-const scheduledTask = record({ request: storedRequest, dependsOn: optional(anyList) });
+const scheduledTask = record({
+  request: storedRequest,
+  dependsOn: optional(list(check((one) => anyText(one) || anyRecord(one)))),
+});
 export const storedSchedule = record({
   submission: scheduledTask,
   others: optional(list(scheduledTask)),

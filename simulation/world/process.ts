@@ -4,6 +4,7 @@
  * clock error persist across runs.
  */
 
+import { SKIPPED_RECORD } from '../../actors/client/system/skipped-records.ts';
 import { Host, type HostedPorts } from '../../actors/core/host.ts';
 import type { Actor, Logger } from '../../actors/ports/actor.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
@@ -212,6 +213,8 @@ export class SimulatedProcess<A extends Actor = Actor> {
     const line =
       (level: string) =>
       (message: string, fields: Record<string, unknown> = {}) => {
+        // Nothing here damages a record, so the rules of recovery would be too strict.
+        if (message === SKIPPED_RECORD) throw new Error(`${message}: ${describe(fields)}`);
         if (trace.isPrinted)
           trace.record(this.name, level, message, undefined, () =>
             describe({ ...bound, ...fields }),

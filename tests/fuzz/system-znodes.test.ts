@@ -4,22 +4,20 @@ import { z } from 'zod';
 import { discover, parseJson, Registration } from '../../actors/client/recipes/services.ts';
 import { SharedConfig } from '../../actors/client/recipes/shared-config.ts';
 import { recipeWorld } from '../../actors/client/recipes/testing/recipe-world.ts';
-import { web } from '../../actors/framework/services/testing/service-cluster.ts';
 import type { Definition, Progress } from '../../actors/framework/tasks/cron/store.ts';
-import { MemoryHistory } from '../../actors/framework/tasks/history/memory-store.ts';
 import type { TaskStateNode } from '../../actors/framework/tasks/model/task-codec.ts';
 import { ArchivedTasks } from '../../actors/framework/tasks/store/archived-tasks.ts';
-import { TestFramework } from '../../actors/framework/testing/test-framework.ts';
 import type { FrameworkNode } from '../../actors/master/model/framework.ts';
 import type { LaunchNode } from '../../actors/master/model/launch.ts';
-import { SmallCluster } from '../../actors/master/testing/small-cluster.ts';
 import { Seal } from '../../actors/shared/auth/seal.ts';
 import type { Checked } from '../../protocol/core/checks.ts';
-import { InvariantError } from '../../protocol/core/errors.ts';
 import type { TaskId } from '../../protocol/core/ids.ts';
 import type * as shapes from '../../protocol/znodes/stored-records.ts';
 import { systemRandom } from '../../runtime/basics/random.ts';
+import { isLong } from '../long-form.ts';
+import { listContradictions } from './contradictions.ts';
 import { fuzz } from './fuzzer.ts';
+import { exercise, getTaskId, records, recover, tree } from './system-tree.ts';
 
 // A shape that is stricter than its record's type would make recovery skip valid records.
 expectTypeOf<TaskStateNode>().toExtend<Checked<typeof shapes.storedTaskState>>();
@@ -28,79 +26,85 @@ expectTypeOf<Progress>().toExtend<Checked<typeof shapes.storedProgress>>();
 expectTypeOf<LaunchNode>().toExtend<Checked<typeof shapes.storedLaunch>>();
 expectTypeOf<FrameworkNode>().toExtend<Checked<typeof shapes.storedFramework>>();
 
-const REQUESTS: readonly (readonly [endpoint: string, request: object])[] = [
-  ['user.add', { name: 'ada' }],
-  ['user.grant', { to: 'ada', right: 'operate' }],
-  ['role.set', { role: 'small', maximum: 'mem=2500' }],
-  ['volume.create', { name: 'v', sizeMiB: 10 }],
-  ['config.set', { key: 'k', value: 'v' }],
-  ['service.apply', { ...web, count: 1 }],
-  ['cron.add', { schedule: '* * * * *', task: { name: 'n', command: 'true' } }],
-  ['task.submit', { name: 'archived', command: 'true' }],
-  ['task.submit', { name: 'ended', command: 'true' }],
-  ['task.submit', { name: 'running', command: 'sleep', env: { A: 'b' } }],
-  ['task.submit', { name: 'array', command: 'sleep', array: { indices: '1-2', atOnce: 1 } }],
-  ['cluster.drain', { agentId: 'a2' }],
-];
-const QUERIES = `task.list task.usage cron.list service.list config.list volume.list role.list
-  user.list user.audit cluster.state cluster.frameworks cluster.overview`.split(/\s+/);
+/** Records that depend on each other are not changed together, or one would hide the other. */
+const getFamily = (path: string) => /service|cron|key-\w{16}|fw\b/.exec(path)?.[0] ?? path;
 
-function startMaster(cluster: SmallCluster) {
-  const history = new MemoryHistory((run) => cluster.world.clock.after(0, run));
-  const master = cluster.master('m1', { history, retention: { timeMs: 60_000 } });
-  cluster.world.runUntil(
-    () => cluster.crashes.length > 0 || master.actor.state().endsWith('serving'),
+/** Each round changes one value in one record of every family. */
+function listRounds() {
+  const families = Map.groupBy(
+    records.flatMap(([path, data]) => listContradictions(data).map((one) => ({ path, ...one }))),
+    ({ path }) => getFamily(path),
   );
-  if (cluster.crashes.length > 0) throw cluster.crashes[0];
-  const agent = cluster.agent('a1', master);
-  agent.onLaunch = ({ attemptId, info }) => {
-    agent.run(attemptId);
-    if (info.command?.value === 'true') agent.finish(attemptId);
-  };
-  return master;
+  const length = Math.max(...families.values().map((family) => family.length));
+  return Array.from({ length }, (_, at) => [...families.values()].flatMap((all) => all[at] ?? []));
 }
 
-/** Returns the data of the persistent znodes by path, parents first. */
-function buildTree(): Map<string, Uint8Array> {
-  const cluster = new SmallCluster();
-  cluster.agent('a2', startMaster(cluster), { cpus: 0, disk: 0 });
-  cluster.run(4000);
-  for (const [endpoint, request] of REQUESTS) {
-    expect(cluster.refusal(endpoint, request)).toBeUndefined();
-    cluster.run('name' in request && request.name === 'archived' ? 130_000 : 100);
+test('values that contradict each other stop nothing else', { timeout: 1_800_000 }, () => {
+  for (const [at, round] of listRounds().entries()) {
+    if (!isLong && at % 80 !== 0) continue;
+    const changed = round.map(({ path, data }) => [path, data] as const);
+    const changes = round.map(({ path, change }) => `${path}: ${change}`).join('\n');
+    expect(() => exercise(new Map([...tree, ...changed])), changes).not.toThrow();
   }
-  new TestFramework(cluster.world, 'f1', { id: { value: 'fw' }, roles: ['db'] });
-  cluster.run(100);
-  const persistent = [...cluster.coord.nodes].filter(([path]) => path.startsWith('/mesozoo/'));
-  return new Map(persistent.map(([path, { data }]) => [path, data]));
+});
+
+const getPath = (pattern: string) => [...tree.keys()].find((path) => RegExp(pattern).test(path))!;
+const taskPath = (name: string) => getPath(`/${getTaskId(name)}$`);
+const launchPath = (name: string) => getPath(`tasks/tasks/${getTaskId(name)}\\.`);
+const readText = (path: string) => Buffer.from(tree.get(path)!).toString();
+
+function damage(path: string, from: string | RegExp, to: string): Map<string, Uint8Array> {
+  const text = readText(path).replace(from, to);
+  expect(text).not.toBe(readText(path));
+  return new Map(tree).set(path, Buffer.from(text));
 }
 
-function recover(znodes: ReadonlyMap<string, Uint8Array>): void {
-  const cluster = new SmallCluster();
-  for (const [path, data] of znodes)
-    if (!cluster.coord.nodes.has(path)) cluster.coord.write('create', { path, data });
-  // Long enough for the schedule to be due, and for the ended task to be archived.
-  cluster.run(200_000);
-  startMaster(cluster);
-  cluster.run(4000);
-  const replies = QUERIES.map((endpoint) => cluster.send(endpoint, Buffer.alloc(0)));
-  cluster.run(1000);
-  if (cluster.crashes.length > 0) throw cluster.crashes[0];
-  expect(QUERIES.filter((_, at) => replies[at]!.answer === undefined)).toEqual([]);
-}
+test('a valid tree causes no warning', () => expect(recover(tree).warnings()).toEqual([]));
 
-const tree = buildTree();
-const records = [...tree].filter(([, data]) => data.length > '{}'.length);
+test.each([
+  [`${taskPath('held')}/state`, '"held":true', '"held":false', 'the task is held, but'],
+  [`${taskPath('running')}/state`, '"attempt":', '"was":', 'it has no attempt of its own'],
+  [launchPath('running'), '"agentId":"a1"', '"agentId":"a2"', 'the launch names two agents'],
+  [launchPath('gang'), /"ports":\[\[\d+,\d+/, '"ports":[[31000,31009', 'has one of its ports'],
+  [launchPath('running'), '"value":"running","kill', '"value":"finished","kill', 'has no status'],
+  [getPath('roles/small'), '{', '[', 'JSON'],
+])('%s is reported and kept, after %s became %s', (path, from, to, cause) => {
+  const damaged = damage(path, from, to);
+  const { cluster, warnings } = recover(damaged);
+  const [warning] = warnings();
+  expect(warning).toContain(`the record ${path.replace(/\/state$/, '')} is not valid`);
+  expect(warning).toContain(cause);
+  expect(warning).toContain('correct or delete it');
+  expect(cluster.coord.nodes.get(path)!.data).toEqual(damaged.get(path));
+});
+
+test('the elements of an invalid array stay, and an invalid element has not finished', () => {
+  const element = getPath(`/${getTaskId('array')}_1$`);
+  const { cluster } = recover(damage(`${taskPath('array')}/state`, '"next":1', '"next":9'));
+  expect(cluster.coord.nodes.has(element)).toBe(true);
+  const { ask } = recover(damage(element, '"position":0', '"position":2'));
+  const { array } = ask('task.get', { taskId: getTaskId('array') });
+  expect(array).toMatchObject({ finished: 0, unsuccessful: 1, running: 1 });
+});
+
+test('the tasks of frameworks whose records are invalid keep running', () => {
+  const paths = ['fw', 'tasks'].map((id) => getPath(`frameworks/${id}$`));
+  const invalid = paths.map((path) => [path, Buffer.from('{}')] as const);
+  const { agent, warnings } = recover(new Map([...tree, ...invalid]));
+  expect([...agent.abandoned, ...agent.killed]).toEqual([]);
+  // The bundled framework writes its record anew.
+  expect(warnings()).toEqual([expect.stringContaining(paths[0]!)]);
+});
 
 test('no record is JSON', () =>
-  recover(new Map([...tree].map(([path, data]) => [path, data.subarray(1)]))));
+  exercise(new Map([...tree].map(([path, data]) => [path, data.subarray(1)]))));
 
 test('the main fields of the records are null', () => {
   const damage = (data: Uint8Array) =>
     Buffer.from(
       String(Buffer.from(data)).replace(/"(info|request|resources|lastRun)":/g, '"$1":null,"was":'),
     );
-  recover(new Map([...tree].map(([path, data]) => [path, damage(data)])));
+  exercise(new Map([...tree].map(([path, data]) => [path, damage(data)])));
 });
 
 /** The history stores an ended task's state in the same form. */
@@ -159,10 +163,8 @@ fuzz({
       const [path, original] = records[index]!;
       // A recovery takes too long to repeat it for each syntax error.
       if (parseJson(bytes) !== undefined && !bytes.equals(original))
-        recover(new Map(tree).set(path, bytes));
+        exercise(new Map(tree).set(path, bytes));
     },
-    // A value of the right type can still be impossible, which stops the master.
-    errors: [InvariantError, 'BAD_REQUEST'],
     runs: 15,
   },
 });

@@ -16,6 +16,7 @@ import type { NamedVolumes } from '../../../protocol/resources/volumes.ts';
 import type { TaskState } from '../../../protocol/tasks/task-states.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import type { multiOperation } from '../../../protocol/znodes/znode-api.ts';
+import type { CommitSlicer } from '../../core/commit-slicer.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Ports } from '../../ports/actor.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
@@ -24,7 +25,7 @@ import type { BundledEndpoint, EndpointHandlers } from '../../shared/scheduler/h
 import type { SchedulerLink } from '../../shared/scheduler/scheduler-link.ts';
 import type { Sums, TimeWindow } from '../../shared/sliding-window.ts';
 import type { CoordClient } from '../contract.ts';
-import type { TreeCache, TreeReader } from '../tree-reader.ts';
+import type { SkipRecord, TreeCache, TreeReader } from '../tree-reader.ts';
 import type { ServiceHost } from './service-host.ts';
 
 /**
@@ -108,6 +109,8 @@ export interface BundledDeps {
   readonly client: CoordClient;
   /** The part of that state which the master preloaded as a standby. */
   readonly memory: TreeCache;
+  /** Reports a record that cannot be recovered. */
+  readonly skipRecord: SkipRecord;
   /** The ACL of system znodes. */
   readonly acl: AclEntry[];
   /** The ACL of the znodes that hold task commands. */
@@ -122,6 +125,8 @@ export interface BundledDeps {
   readonly afterCommit: (effect: () => void) => void;
   /** Returns the number of pending effects, for admission control. */
   readonly backlog: () => number;
+  /** Spreads large changes over several commits. */
+  readonly slicer: CommitSlicer;
   /** Encrypts data that only agents may read. */
   readonly seal: Seal;
   readonly secrets: SecretStorage;
@@ -179,6 +184,8 @@ export interface BundledFramework {
    * `takeChanges`.
    */
   beforeWrites(): void;
+  /** True while its requests at the master are out of date. Nothing is allocated meanwhile. */
+  isCatchingUp(): boolean;
   /** Returns this turn's writes. They are committed before the master's own. */
   takeChanges(): Iterable<WriteGroup>;
   metrics(): TaskMetrics;

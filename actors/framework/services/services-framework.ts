@@ -6,6 +6,7 @@
  * asks rollout/planner.ts for the next step, and publishes the ready instances (discovery/).
  */
 import type { ServiceListener } from '../../client/system/service-host.ts';
+import type { WeightedSteps } from '../../core/commit-slicer.ts';
 import type { EndpointHandlers, EndpointsIn } from '../../shared/scheduler/handlers.ts';
 import { createConfigHandlers } from './api/config-handlers.ts';
 import { createServiceHandlers } from './api/service-handlers.ts';
@@ -48,12 +49,19 @@ export class ServicesFramework implements ServiceListener {
 
   /** Reconciles the services that have changed. Called at the end of each turn, after recovery. */
   reconcile(): void {
+    if (this.store.changed.size > 0 || !this.isStarted)
+      this.deps.slicer.runIfIdle(this, this.reconcileChanged());
+  }
+
+  private *reconcileChanged(): WeightedSteps {
     const { changed } = this.store;
     for (let pass = 0; pass < PASSES_PER_TURN && changed.size > 0; pass++)
       for (const service of [...changed]) {
         changed.delete(service);
         if (!service.chart.isFinal) this.reconciler.reconcile(service);
         this.scheduleNextPass(service);
+        // A pass that changes nothing counts only by its time.
+        yield 0;
       }
     if (!this.isStarted) this.start();
   }

@@ -1,5 +1,6 @@
 /** Recovery after a failover: reads all tasks from the tree, bucket by bucket. */
 
+import { assert } from '../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../protocol/core/ids.ts';
 import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
 import { taskBuckets, treePaths } from '../../../protocol/znodes/paths.ts';
@@ -15,6 +16,7 @@ import {
   type TaskNode,
   type TaskStateNode,
 } from './model/task-codec.ts';
+import { requireConsistent } from './model/task-consistency.ts';
 
 /** An array element that is turned into a task once its array has been read. */
 interface RecoveredElement {
@@ -28,9 +30,8 @@ type RecoveredRecord = Task | RecoveredElement;
 type Restore = (tasks: readonly Task[], orphans: readonly TaskId[]) => Steps<void>;
 
 export class TaskRecovery {
-  /** The ids of tasks whose znodes could not be decoded. */
+  /** The ids of tasks whose records were skipped. */
   readonly unreadable = new Set<string>();
-  private readonly deps: TreeReaderDeps;
   private readonly reader: TreeReader;
   private readonly work: TimeSlicer;
   /** Includes the arrays. */
@@ -39,7 +40,6 @@ export class TaskRecovery {
   private readonly elements: RecoveredElement[] = [];
 
   constructor(deps: TreeReaderDeps) {
-    this.deps = deps;
     this.reader = new TreeReader(deps);
     this.work = new TimeSlicer(deps.clock);
   }
@@ -51,11 +51,11 @@ export class TaskRecovery {
    */
   start(accounting: Accounting, restore: Restore, done: () => void): void {
     const begin = () => {
-      accounting.recover(this.reader, this.deps.log);
+      accounting.recover(this.reader);
       readTasks(
         this.reader,
         (found) => this.collect(found),
-        (id, error) => this.markUnreadable(id, error),
+        (...args) => this.skip(...args),
       );
     };
     this.reader.start(treePaths.tasks, begin, () =>
@@ -74,14 +74,24 @@ export class TaskRecovery {
     const arrays = new Map(this.arrays.splice(0).map((array) => [array.id, array]));
     const orphans: TaskId[] = [];
     yield* forEachInSteps(this.elements.splice(0), ({ id, node, state }) => {
-      const array = arrays.get(node.element!.array);
+      const arrayId = node.element!.array;
+      const array = arrays.get(arrayId);
       try {
+        assert(id.replace(/_\d+$/, '') === arrayId, `it is no element of the array ${arrayId}`);
+        assert(!this.unreadable.has(arrayId), `the record of its array ${arrayId} is ignored`);
         if (array === undefined) orphans.push(id);
-        else tasks.push(restoreTask(id, node, state, array));
+        else tasks.push(requireConsistent(restoreTask(id, node, state, array), state));
       } catch (error) {
-        this.markUnreadable(id, error);
+        this.skip(id, error, true);
       }
     });
+    // An array takes an element that is not in the tree for one that has finished and was archived.
+    for (const id of this.unreadable) {
+      const [, arrayId, index] = /^(.+)_(\d+)$/.exec(id) ?? [];
+      const progress = arrays.get(arrayId as TaskId)?.array;
+      const position = progress?.elements.positionOf(Number(index));
+      if (position !== undefined) progress!.unsuccessful.add(position);
+    }
     yield* restore(
       tasks.sort((a, b) => a.order - b.order),
       orphans,
@@ -96,13 +106,9 @@ export class TaskRecovery {
     }
   }
 
-  /**
-   * Masters never write invalid records, so this one was modified externally. It is left in the
-   * tree.
-   */
-  private markUnreadable(id: TaskId, error: unknown): void {
+  private skip(id: TaskId, error: unknown, hasState: boolean): void {
     this.unreadable.add(id);
-    this.deps.log.error('cannot decode task', { taskId: id, error: String(error) });
+    this.reader.skip(treePaths.task(id), error, hasState ? [treePaths.taskState(id)] : []);
   }
 }
 
@@ -113,7 +119,7 @@ export class TaskRecovery {
 export function readTasks(
   reader: TreeReader,
   found: (task: RecoveredRecord) => void = () => undefined,
-  unreadable: (id: TaskId, error: unknown) => void = () => undefined,
+  unreadable: (id: TaskId, error: unknown, hasState: boolean) => void = () => undefined,
 ): void {
   let last: TaskNode | undefined;
   const read: ReadRecord<RecoveredRecord> = (name, keep) => {
@@ -122,15 +128,16 @@ export function readTasks(
       if (node.element !== undefined) keep({ id, node, state });
       else {
         last = internSubtrees(node, last);
-        keep(restoreTask(id, last, state, undefined));
+        keep(requireConsistent(restoreTask(id, last, state, undefined), state));
       }
     };
     const get = (path: string, use: (data: Uint8Array) => void) =>
       reader.get(path, (data) => {
         try {
-          if (data !== undefined) use(data);
+          assert(data !== undefined, `the znode ${path} is missing`);
+          use(data);
         } catch (error) {
-          unreadable(id, error);
+          unreadable(id, error, data !== undefined || path === treePaths.task(id));
         }
       });
     // The state znode of an ended task includes the task znode's data.
@@ -140,5 +147,13 @@ export function readTasks(
       else get(treePaths.task(id), (node) => collect(decodeTaskNode(node), state));
     });
   };
-  for (const bucket of taskBuckets) reader.records(`${treePaths.tasks}/${bucket}`, read, found);
+  for (const bucket of taskBuckets) {
+    const parent = `${treePaths.tasks}/${bucket}`;
+    const readIfTask: typeof read = (name, keep) => {
+      const path = `${parent}/${name}`;
+      if (path === treePaths.task(name as TaskId)) read(name, keep);
+      else reader.skip(path, `a task with this id belongs in ${treePaths.task(name as TaskId)}`);
+    };
+    reader.records(parent, readIfTask, found);
+  }
 }

@@ -24,7 +24,7 @@ import {
   type PastAllocation,
   type WriteGroup,
 } from '../../client/system/bundled-framework.ts';
-import { forEachInSteps } from '../../core/time-slicer.ts';
+import { forEachInSteps, TimeSlicer } from '../../core/time-slicer.ts';
 import type { Ports } from '../../ports/actor.ts';
 import type { HistoryStore } from '../../ports/history-store.ts';
 import type { BundledEndpoint, EndpointHandlers } from '../../shared/scheduler/handlers.ts';
@@ -108,6 +108,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   readonly schedules: CronScheduler;
   readonly waits: WaitRegistry;
   readonly searches: SearchService;
+  readonly scans: TimeSlicer;
   private readonly services: ServicesFramework;
   private readonly notifications: NotificationController;
   private readonly subjects: Subjects;
@@ -142,11 +143,12 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
         log.error('scheduler call failed', { type: call.type, error: error.message }),
     });
     const { scheduler } = this;
-    this.requests = new ResourceRequests(scheduler, deps.injectedBugs);
+    this.requests = new ResourceRequests(scheduler, clock, deps.injectedBugs);
     this.events = new TaskEventPublisher(deps);
     this.output = new TaskIo(clock, scheduler);
     this.directories = new TaskDirectories({
       clock,
+      slicer: deps.slicer,
       search: deps.directories,
       // The user `local` is an operator, and may run tasks under any account.
       getAccount: (owner) => (owner === LOCAL_USER ? undefined : deps.getAccount(owner)),
@@ -158,6 +160,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.lifecycle = new TaskLifecycle({
       clock,
       client: deps.client,
+      slicer: deps.slicer,
       taskStore,
       metrics,
       inspection: deps.ports.inspection,
@@ -166,7 +169,8 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       events: this.events,
       observer: this,
     });
-    this.recovery = new TaskRecovery({ client: deps.client, cache: deps.memory, clock, log });
+    const readerDeps = { client: deps.client, skipRecord: deps.skipRecord, clock, log };
+    this.recovery = new TaskRecovery({ ...readerDeps, cache: deps.memory });
     // Scheduled submissions have no client to reject: an oversized gang waits, and `explain` shows
     // why.
     const submit = (submission: Submission) =>
@@ -182,15 +186,14 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.services = new ServicesFramework({ ...deps, tasks });
     taskStore.changeListeners.push(({ id }) => this.services.onTaskChanged(id));
     this.schedules = new CronScheduler({
-      client: deps.client,
-      clock,
-      log,
+      ...readerDeps,
       taskStore,
       submit: authorizeAndSubmit,
       kill: (task) => this.lifecycle.kill(task, undefined),
     });
     this.notifications = new NotificationController(taskStore, submit);
     this.waits = new WaitRegistry(clock, taskStore);
+    this.scans = new TimeSlicer(clock);
     this.searches = new SearchService({
       taskStore,
       scheduler,
@@ -273,6 +276,10 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.requests.flush();
   }
 
+  isCatchingUp(): boolean {
+    return this.requests.hasUnsent || this.lifecycle.leases.isCatchingUp;
+  }
+
   takeChanges(): Iterable<WriteGroup> {
     const acl = this.deps.privateAcl();
     const services = this.services.store.takeChanges();
@@ -337,6 +344,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.services.end();
     this.lifecycle.end();
     this.searches.end();
+    this.scans.end();
   }
 
   private secretIds(endedToo: boolean): Set<string> {

@@ -7,12 +7,13 @@
 import type { AgentId } from '../../../protocol/core/ids.ts';
 import { contains, NOTHING, type Resources } from '../../../protocol/resources/resources.ts';
 import type { TaskReason } from '../../../protocol/tasks/task-states.ts';
+import type { CommitSlicer, WeightedSteps } from '../../core/commit-slicer.ts';
 import { LocalHealth } from '../../core/local-health.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { UserStore } from '../auth/user-store.ts';
 import { IDLE_TICKS, type MasterTiming } from '../config/options.ts';
 import type { LaunchDispatcher } from '../launches/dispatcher.ts';
-import type { LaunchLifecycle } from '../launches/lifecycle.ts';
+import type { LaunchLifecycle, TransitionDetails } from '../launches/lifecycle.ts';
 import type { Agent } from '../model/agent.ts';
 import { isConnected } from '../model/agent.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
@@ -27,6 +28,7 @@ import type { MaintenanceStore } from '../state/maintenance.ts';
 import { RemovalLimiter } from './removal.ts';
 
 export interface LivenessMonitorDeps {
+  readonly slicer: CommitSlicer;
   readonly clock: Clock;
   readonly log: Logger;
   readonly timing: MasterTiming;
@@ -77,7 +79,7 @@ export class LivenessMonitor {
   }
 
   tick(): void {
-    const { clock, timing, agents } = this.deps;
+    const { clock, timing, agents, slicer } = this.deps;
     const nowMs = clock.monotonicMs();
     // Time during which this process was paused or disconnected does not count against the agents.
     const isCutOff = !this.deps.leader.isReachable();
@@ -94,11 +96,10 @@ export class LivenessMonitor {
       if (!isCutOff) this.checkAgent(agent, nowMs, timeoutMs);
     }
     if (isCutOff) return;
-    for (const agent of this.removal.findDue(nowMs)) this.remove(agent);
+    slicer.runIfIdle(this.removal, this.removeEach(this.removal.findDue(nowMs)));
     if (nowMs - this.resentAtMs < timing.resendMs / 2) return;
     this.resentAtMs = nowMs;
-    for (const agent of agents.all())
-      if (agent.chart.state === 'active') this.deps.dispatcher.resend(agent);
+    slicer.runIfIdle(this, this.resendToAll());
   }
 
   /**
@@ -124,6 +125,25 @@ export class LivenessMonitor {
       this.deps.agents.send(agent, 'LEFT');
     } else if (restarts) this.onStopping(agent, true);
     else this.loseContact(agent, 'REASON_AGENT_DISCONNECTED', 'the agent has left');
+  }
+
+  private *removeEach(due: readonly Agent[]): WeightedSteps {
+    const { agents, clock } = this.deps;
+    for (const agent of due) {
+      // The agent may have returned since an earlier slice.
+      if (agents.get(agent.id) !== agent || isConnected(agent)) continue;
+      if (agent.removeAtMs > clock.monotonicMs()) continue;
+      const { size } = agent.attempts;
+      this.remove(agent);
+      yield weigh(size);
+    }
+  }
+
+  private *resendToAll(): WeightedSteps {
+    for (const agent of this.deps.agents.all()) {
+      const count = agent.chart.state === 'active' ? this.deps.dispatcher.resend(agent) : 0;
+      if (count > 0) yield count;
+    }
   }
 
   private checkAgent(agent: Agent, nowMs: number, timeoutMs: number): void {
@@ -170,7 +190,7 @@ export class LivenessMonitor {
   }
 
   private loseContact(agent: Agent, reason: TaskReason, explanation: string): void {
-    const { clock, log, timing, launchLifecycle } = this.deps;
+    const { clock, log, timing, slicer } = this.deps;
     log.warn('agent is unreachable', { agentId: agent.id, attempts: agent.attempts.size });
     this.deps.agents.send(agent, 'CONTACT_LOST');
     const restarts = agent.chart.context.isRestarting;
@@ -180,11 +200,18 @@ export class LivenessMonitor {
       : explanation;
     agent.removeAtMs = clock.monotonicMs() + waitMs;
     this.withdraw(agent);
-    const atMs = clock.wallMs();
+    // The agent's own state changes at once, because the detection of a mass failure depends on it.
+    slicer.run(agent, this.markUnreachable(agent, { atMs: clock.wallMs(), reason, message }));
+    this.deps.eventBus.onAgentLost(agent, 'unreachable');
+  }
+
+  private *markUnreachable(agent: Agent, details: TransitionDetails): WeightedSteps {
+    const { agents, launchLifecycle } = this.deps;
+    if (agents.get(agent.id) !== agent || isConnected(agent)) return;
     for (const launch of [...agent.attempts.values()])
       if (launchLifecycle.accepts(launch, 'AGENT_UNREACHABLE'))
-        launchLifecycle.send(launch, 'AGENT_UNREACHABLE', { atMs, reason, message });
-    this.deps.eventBus.onAgentLost(agent, 'unreachable');
+        launchLifecycle.send(launch, 'AGENT_UNREACHABLE', details);
+    yield weigh(agent.attempts.size);
   }
 
   /** Excludes the resources that programs outside the cluster use from offers. */
@@ -223,4 +250,9 @@ export class LivenessMonitor {
     for (const framework of frameworkStore.all())
       framework.send({ type: 'FAILURE', failure: { agent_id: { value: agent.id } } });
   }
+}
+
+/** Each attempt changes a launch, and later in the turn its task. */
+function weigh(attempts: number): number {
+  return 1 + 2 * attempts;
 }

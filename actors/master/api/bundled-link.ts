@@ -62,13 +62,20 @@ export class BundledLink implements SchedulerLink, EventStream {
     this.events.push(event);
   }
 
-  /** Delivers the queued events, including those that they cause. */
-  flush(): void {
+  /** Delivers the queued events, including those that they cause. Returns false if some remain. */
+  flush(isOutOfTime = () => false): boolean {
     // A new leader queues one event per task; removing them with `shift` would take minutes.
     for (let events = this.events; events.length > 0; events = this.events) {
       this.events = [];
-      for (const event of events) this.handler(event);
+      for (const [at, event] of events.entries()) {
+        if (isOutOfTime()) {
+          this.events = events.slice(at).concat(this.events);
+          return false;
+        }
+        this.handler(event);
+      }
     }
+    return true;
   }
 
   markAlive(): void {

@@ -8,7 +8,7 @@ import type { FrameworkId } from '../../../protocol/core/ids.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import { taskBuckets, treePaths } from '../../../protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
-import { TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
+import { type RecordReader, TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
 import type { UserStore } from './user-store.ts';
 
 export interface AclMigrationDeps extends TreeReaderDeps {
@@ -46,7 +46,7 @@ export class AclMigration {
     return this.step === 'pending' && !this.isShared() ? this.deps.acl : this.restrictedAcl;
   }
 
-  recover(reader: Pick<TreeReader, 'get'>): void {
+  recover(reader: RecordReader): void {
     reader.get(treePaths.closed, (data) => {
       if (data !== undefined) this.step = 'done';
     });

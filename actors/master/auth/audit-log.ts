@@ -10,7 +10,7 @@ import { limits } from '../../../protocol/core/limits.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
-import type { TreeReader } from '../../client/tree-reader.ts';
+import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
 import { ZnodeRecords } from '../persistence/znode-records.ts';
@@ -92,17 +92,12 @@ export class AuditLog {
   }
 
   /** Loads the entries that earlier leaders have stored. */
-  recover(reader: Pick<TreeReader, 'get' | 'children'>): void {
-    this.records.recover(
-      reader,
-      (name, data) => {
-        const entries = requireValid(data, storedPage) as Entry[];
-        this.nextId = Math.max(this.nextId, entries.at(-1)!.id + 1);
-        this.pages.set(Number(name), entries);
-      },
-      (page, error) =>
-        this.log.error('cannot parse audit log page', { page, error: String(error) }),
-    );
+  recover(reader: RecordReader): void {
+    this.records.recover(reader, (name, data) => {
+      const entries = requireValid(data, storedPage) as Entry[];
+      this.nextId = Math.max(this.nextId, entries.at(-1)!.id + 1);
+      this.pages.set(Number(name), entries);
+    });
   }
 
   takeChanges(acl: AclEntry[]): readonly WriteGroup[] {

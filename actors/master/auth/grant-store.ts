@@ -6,8 +6,7 @@ import { limits } from '../../../protocol/core/limits.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
-import type { TreeReader } from '../../client/tree-reader.ts';
-import type { Logger } from '../../ports/actor.ts';
+import type { RecordReader } from '../../client/tree-reader.ts';
 
 export class GrantStore {
   /** By default every user may submit. */
@@ -50,7 +49,7 @@ export class GrantStore {
   }
 
   /** Loads the grants that an earlier leader has stored. */
-  recover(reader: Pick<TreeReader, 'get'>, log: Logger): void {
+  recover(reader: RecordReader): void {
     reader.get(treePaths.grants, (data) => {
       if (data === undefined) return;
       this.isPersisted = true;
@@ -59,7 +58,7 @@ export class GrantStore {
       try {
         this.list = grantsRecord.parse(JSON.parse(new TextDecoder().decode(data)));
       } catch (error) {
-        log.error('cannot parse the stored grants', { error: String(error) });
+        reader.skip(treePaths.grants, error);
       }
     });
   }

@@ -22,8 +22,8 @@ import { limits } from '../../../protocol/core/limits.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
-import type { TreeReader } from '../../client/tree-reader.ts';
-import type { Clock, Logger, Random } from '../../ports/actor.ts';
+import type { RecordReader } from '../../client/tree-reader.ts';
+import type { Clock, Random } from '../../ports/actor.ts';
 import { type Caller, hasGrant } from '../../shared/auth/caller.ts';
 import { deriveLogins, hasPassword } from '../../shared/auth/user-logins.ts';
 import { passwordSha256 } from '../../shared/auth/user-password.ts';
@@ -33,7 +33,6 @@ import { GrantStore } from './grant-store.ts';
 export interface UserStoreDeps {
   readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
   readonly digest: SecretSource;
   /** The account of `local`; undefined if it is root. */
   readonly localAccount: string | undefined;
@@ -217,14 +216,9 @@ export class UserStore {
   }
 
   /** Loads the users and grants that earlier leaders have stored. */
-  recover(reader: Pick<TreeReader, 'get' | 'children'>): void {
-    const { log } = this.deps;
-    this.grants.recover(reader, log);
-    this.records.recover(
-      reader,
-      (name, data) => this.users.set(name, userRecord.parse(data)),
-      (name, error) => log.error('cannot parse user record', { name, error: String(error) }),
-    );
+  recover(reader: RecordReader): void {
+    this.grants.recover(reader);
+    this.records.recover(reader, (name, data) => this.users.set(name, userRecord.parse(data)));
   }
 
   /**

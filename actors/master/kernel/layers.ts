@@ -8,6 +8,8 @@ import type { Epoch } from '../../../protocol/core/ids.ts';
 import { createSubjects } from '../../../protocol/nats/subjects.ts';
 import type { CoordClient } from '../../client/contract.ts';
 import type { AcquiredLock } from '../../client/recipes/contender.ts';
+import { SkippedRecords } from '../../client/system/skipped-records.ts';
+import { CommitSlicer } from '../../core/commit-slicer.ts';
 import { NO_INJECTED_BUGS } from '../../core/injected-bugs.ts';
 import type { Ports } from '../../ports/actor.ts';
 import { Seal } from '../../shared/auth/seal.ts';
@@ -101,6 +103,13 @@ export function createBaseLayer(deps: KernelDeps) {
   const timing: MasterTiming = { ...defaultTiming, ...options.timing };
   const settings: OfferSettings = { ...defaultOffers, ...options.offers };
   const seal = new Seal(digest);
+  const writes = new WriteBatcher(
+    client,
+    candidate.path,
+    (error) =>
+      master.onLeadershipLost(`write to the quorum failed: ${error.code}: ${error.message}`),
+    () => clock.monotonicMs(),
+  );
   return {
     clock,
     random,
@@ -116,15 +125,11 @@ export function createBaseLayer(deps: KernelDeps) {
     subjects: createSubjects(cluster),
     injectedBugs: options.injectedBugs ?? NO_INJECTED_BUGS,
     leader: new LeaderStatus(clock, transport, master),
-    writes: new WriteBatcher(
-      client,
-      candidate.path,
-      (error) =>
-        master.onLeadershipLost(`write to the quorum failed: ${error.code}: ${error.message}`),
-      () => clock.monotonicMs(),
-    ),
+    skipped: new SkippedRecords(log),
+    writes,
+    slicer: new CommitSlicer(clock, () => writes.backlog()),
     clusterVersion: new ClusterVersionStore(),
-    users: new UserStore({ clock, random, log, digest, localAccount }),
+    users: new UserStore({ clock, random, digest, localAccount }),
     audit: new AuditLog(clock, log),
     seal,
     secrets: new SecretManager({ clock, random, client, log, seal, copy: deps.secrets }),
@@ -144,7 +149,7 @@ export function addStateLayer(
     minAllocatable: settings.minAllocatable,
     injectedBugs: below.injectedBugs,
   });
-  const maintenance = new MaintenanceStore(log);
+  const maintenance = new MaintenanceStore();
   const agents = new AgentRegistry(clock, ledger, maintenance, below.clusterVersion);
   const messenger = new AgentMessenger(transport, subjects, options.masterId, epoch, seal);
   return {
@@ -181,9 +186,9 @@ export function addOfferLayer(below: ReturnType<typeof addStateLayer>) {
 
 /** Layer 4: launches, from the message to the agent to the status for the framework. */
 export function addLaunchLayer(below: ReturnType<typeof addOfferLayer>) {
-  const { clock, launches, eventBus, injectedBugs, options } = below;
+  const { options } = below;
   const dispatcher = new LaunchDispatcher({ ...below, executor: options.executor ?? 'process' });
-  const statuses = new StatusSender(clock, launches, eventBus, injectedBugs);
+  const statuses = new StatusSender(below);
   const launchLifecycle = new LaunchLifecycle({ ...below, dispatcher, statuses });
   return {
     ...below,

@@ -10,7 +10,7 @@ import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { TreeReader } from '../../client/tree-reader.ts';
-import type { Clock, Logger } from '../../ports/actor.ts';
+import type { Clock } from '../../ports/actor.ts';
 import { ZnodeRecords } from '../persistence/znode-records.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 
@@ -26,7 +26,6 @@ const storedRunTimes = z.array(z.tuple([z.string(), z.number(), z.number()]));
 
 export interface BackfillStoreDeps {
   readonly clock: Clock;
-  readonly log: Logger;
   readonly allocator: Allocator;
 }
 
@@ -43,20 +42,16 @@ export class BackfillStore {
   }
 
   recover(reader: TreeReader): void {
-    const { allocator, log } = this.deps;
-    this.records.recover(
-      reader,
-      (id, record) => {
-        if (id === 'run-times') allocator.runTimes.restore(storedRunTimes.parse(record));
-        else {
-          const holders = storedReservations.parse(record);
-          this.storedHolders = holders.join();
-          for (const [requestId, agentIds] of holders)
-            allocator.backfiller.suspend(requestId as RequestId, agentIds as AgentId[]);
-        }
-      },
-      (id, error) => log.error('cannot parse the stored backfill state', { id, error: `${error}` }),
-    );
+    const { allocator } = this.deps;
+    this.records.recover(reader, (id, record) => {
+      if (id === 'run-times') allocator.runTimes.restore(storedRunTimes.parse(record));
+      else {
+        const holders = storedReservations.parse(record);
+        this.storedHolders = holders.join();
+        for (const [requestId, agentIds] of holders)
+          allocator.backfiller.suspend(requestId as RequestId, agentIds as AgentId[]);
+      }
+    });
   }
 
   tick(): void {

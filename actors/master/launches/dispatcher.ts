@@ -117,9 +117,10 @@ export class LaunchDispatcher {
 
   /**
    * Resends the agent's unanswered launch, kill and amend messages that are due; with `atOnce`, all of
-   * them.
+   * them. Returns how many were due.
    */
-  resend(agent: Agent, atOnce = false): void {
+  resend(agent: Agent, atOnce = false): number {
+    let count = 0;
     const { clock, timing } = this.deps;
     const before = clock.monotonicMs() - timing.resendMs;
     for (const launch of agent.attempts.values()) {
@@ -128,7 +129,10 @@ export class LaunchDispatcher {
       if (launch.chart.value === 'killing') this.sendKill(launch);
       else if (launch.updateNumber === 0) this.sendLaunch(launch);
       else if (launch.amendment !== undefined) this.sendAmendment(launch);
+      else continue;
+      count += 1;
     }
+    return count;
   }
 
   private canSendTo(agentId: AgentId): boolean {

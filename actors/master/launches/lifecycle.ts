@@ -8,7 +8,9 @@ import { launchMachine } from '../../../machines/scheduling/launch.ts';
 import type { StatusUpdate } from '../../../protocol/agents/messages.ts';
 import { assert } from '../../../protocol/core/errors.ts';
 import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
+import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
 import type { TaskReason } from '../../../protocol/tasks/task-states.ts';
+import type { CommitSlicer } from '../../core/commit-slicer.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import { InspectedCollection } from '../../core/inspected-collection.ts';
 import type { Clock } from '../../ports/actor.ts';
@@ -41,6 +43,7 @@ export interface TransitionDetails {
 }
 
 export interface LaunchLifecycleDeps {
+  readonly slicer: CommitSlicer;
   readonly clock: Clock;
   readonly launches: LaunchStore;
   readonly ledger: Ledger;
@@ -143,11 +146,19 @@ export class LaunchLifecycle {
       this.send(launch, 'END_ACKNOWLEDGED', { atMs: this.deps.clock.wallMs() });
   }
 
-  /** Kills all launches of a torn-down framework. Their status updates need no acknowledgement. */
+  /**
+   * Kills all launches of a torn-down framework, in slices. Their status updates need no
+   * acknowledgement. A new leader repeats this.
+   */
   killAll(framework: Framework): void {
-    const { clock } = this.deps;
+    this.deps.slicer.run(framework, this.killEach(framework));
+  }
+
+  private *killEach(framework: Framework): Steps<void> {
+    const { clock, launches } = this.deps;
     const executors = [...framework.executors.values()].flatMap((some) => [...some.values()]);
     for (const launch of [...framework.launches.values(), ...executors]) {
+      if (launches.get(launch.attemptId) !== launch) continue;
       launch.pending.length = 0;
       if (this.accepts(launch, 'KILL_REQUESTED') && !launch.chart.context.killRequested)
         this.send(launch, 'KILL_REQUESTED', {
@@ -155,6 +166,7 @@ export class LaunchLifecycle {
           reason: 'REASON_FRAMEWORK_REMOVED',
         });
       else this.onAcknowledged(launch);
+      yield;
     }
   }
 

@@ -5,9 +5,11 @@
 
 import { limits } from '../../../protocol/core/limits.ts';
 import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
+import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
 import { toWaitStatus } from '../../../protocol/mesos/wait-status.ts';
 import { type CheckResults, HEALTH_REASON } from '../../../protocol/tasks/check-results.ts';
 import { isFinal, type TaskState } from '../../../protocol/tasks/task-states.ts';
+import type { CommitSlicer } from '../../core/commit-slicer.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Clock } from '../../ports/actor.ts';
 import { buildContainerStatus } from '../../shared/scheduler/container-status.ts';
@@ -39,19 +41,21 @@ const capabilities: Readonly<Partial<Record<TaskState, string>>> = {
   TASK_UNREACHABLE: 'PARTITION_AWARE',
 };
 
+export interface StatusSenderDeps {
+  readonly clock: Clock;
+  readonly launches: LaunchStore;
+  readonly eventBus: EventBus;
+  readonly slicer: CommitSlicer;
+  readonly injectedBugs: InjectedBugs;
+}
+
 export class StatusSender {
-  private readonly clock: Clock;
-  private readonly launches: LaunchStore;
-  private readonly injectedBugs: InjectedBugs;
-  private readonly eventBus: EventBus;
+  private readonly deps: StatusSenderDeps;
   /** Launches that may have an unacknowledged status, so that a tick need not scan all. */
   private readonly unacknowledged = new Set<Launch>();
 
-  constructor(clock: Clock, launches: LaunchStore, eventBus: EventBus, injectedBugs: InjectedBugs) {
-    this.eventBus = eventBus;
-    this.clock = clock;
-    this.launches = launches;
-    this.injectedBugs = injectedBugs;
+  constructor(deps: StatusSenderDeps) {
+    this.deps = deps;
   }
 
   /** Queues a status for the launch's current state. */
@@ -59,13 +63,13 @@ export class StatusSender {
     const state = launch.chart.state!;
     if (!supportsState(launch.framework, state)) {
       if (state === 'TASK_UNREACHABLE')
-        this.eventBus.onStatus(launch, buildStatus(launch, state, transition));
+        this.deps.eventBus.onStatus(launch, buildStatus(launch, state, transition));
       return;
     }
     launch.statusCount += 1;
     const uuid = deriveStatusUuid(launch.attemptId, launch.statusCount);
     launch.pending.push({ ...buildStatus(launch, state, transition), uuid });
-    this.eventBus.onStatus(launch, launch.pending.at(-1)!);
+    this.deps.eventBus.onStatus(launch, launch.pending.at(-1)!);
     // Keep the first status, which is already in flight.
     while (hasTooManyPending(launch)) launch.pending.splice(1, 1);
     if (launch.pending.length === 1) this.sendOldest(launch);
@@ -89,7 +93,7 @@ export class StatusSender {
     if (launch.pending[0]?.uuid !== uuid) return false;
     launch.framework.activity.validCalls.add('ACKNOWLEDGE');
     launch.pending.shift();
-    if (this.injectedBugs.has('status-skipped') && launch.pending.length > 1)
+    if (this.deps.injectedBugs.has('status-skipped') && launch.pending.length > 1)
       launch.pending.shift();
     launch.statusSentAtMs = undefined;
     this.sendOldest(launch);
@@ -98,19 +102,32 @@ export class StatusSender {
 
   /** Resends all unacknowledged statuses, after a framework has subscribed. */
   resendAll(launches: Iterable<Launch>): void {
-    for (const launch of launches) this.sendOldest(launch);
+    this.deps.slicer.run(launches, this.resendEach(launches));
   }
 
   tick(): void {
-    const nowMs = this.clock.monotonicMs();
+    this.deps.slicer.runIfIdle(this, this.resendDue());
+  }
+
+  private *resendEach(launches: Iterable<Launch>): Steps<void> {
+    for (const launch of [...launches]) {
+      if (launch.pending.length === 0) continue;
+      this.sendOldest(launch);
+      yield;
+    }
+  }
+
+  private *resendDue(): Steps<void> {
+    const nowMs = this.deps.clock.monotonicMs();
     for (const launch of this.unacknowledged) {
-      if (launch.pending.length === 0 || this.launches.get(launch.attemptId) !== launch) {
+      if (launch.pending.length === 0 || this.deps.launches.get(launch.attemptId) !== launch) {
         this.unacknowledged.delete(launch);
         continue;
       }
       const { statusSentAtMs = Number.NEGATIVE_INFINITY, repeatMs = REPEAT_MS, framework } = launch;
-      if (nowMs - statusSentAtMs >= repeatMs)
-        this.sendOldest(launch, framework.stream?.usesMesosTiming ? 2 * repeatMs : REPEAT_MS);
+      if (nowMs - statusSentAtMs < repeatMs) continue;
+      this.sendOldest(launch, framework.stream?.usesMesosTiming ? 2 * repeatMs : REPEAT_MS);
+      yield;
     }
   }
 
@@ -118,7 +135,7 @@ export class StatusSender {
     const status = launch.pending[0];
     if (status === undefined) return;
     this.unacknowledged.add(launch);
-    launch.statusSentAtMs = this.clock.monotonicMs();
+    launch.statusSentAtMs = this.deps.clock.monotonicMs();
     launch.repeatMs = Math.min(repeatMs, REPEAT_MAX_MS);
     launch.framework.send({ type: 'UPDATE', update: { status } });
   }

@@ -16,9 +16,9 @@ import {
   type WriteGroup,
 } from '../../client/system/bundled-framework.ts';
 import { systemAcl } from '../../client/system-acl.ts';
-import type { TreeCache } from '../../client/tree-reader.ts';
+import type { SkipRecord, TreeCache } from '../../client/tree-reader.ts';
 import { NO_INJECTED_BUGS } from '../../core/injected-bugs.ts';
-import { forEachInSteps, TimeSlicer } from '../../core/time-slicer.ts';
+import { createTimeLimit, forEachInSteps, TimeSlicer } from '../../core/time-slicer.ts';
 import { msUntilAlignedTick } from '../../core/timer-coalescing.ts';
 import type { Subscription, Timer } from '../../ports/actor.ts';
 import { BundledLink } from '../api/bundled-link.ts';
@@ -30,8 +30,8 @@ import { createKernel, type Kernel, type ServingLeadership, tickKernel } from '.
 import type { KernelDeps } from '../kernel/layers.ts';
 import type { Counts, LeaderMetricsInput } from '../metrics/prometheus.ts';
 import { SupervisorRelay } from '../relay/supervisors.ts';
-import { PLACEMENTS_PER_TURN } from '../scheduling/allocator/allocator.ts';
 import { VolumeController } from '../volumes/volume-controller.ts';
+import { closeUnbalancedAgents, makeOffers } from './allocation.ts';
 import type { RecoveredLaunches } from './recovered-launches.ts';
 import { Recovery } from './recovery.ts';
 import { createServiceHost } from './service-host.ts';
@@ -41,6 +41,9 @@ export interface LeadershipDeps extends KernelDeps {
   readonly cache: TreeCache;
   readonly recoveredLaunches: RecoveredLaunches;
 }
+
+/** Thousands of agents that return together cause an event for each of their tasks. */
+const EVENTS_MS_PER_TURN = 50;
 
 /** A bundled framework and its in-process connection. */
 interface Bundled {
@@ -77,6 +80,7 @@ export class Leadership implements ServingLeadership {
     const { clock, transport, log, epoch, writes } = this.kernel;
     const { ledger, volumes, directories, users, audit, seal } = this.kernel;
     const afterCommit = (effect: () => void) => writes.afterCommit(effect);
+    const skipRecord: SkipRecord = (...args) => this.kernel.skipped.add(...args);
     this.sinceMs = clock.wallMs();
     this.acl = systemAcl(options.digest);
     const { requiresCredentials = () => false } = options;
@@ -103,6 +107,7 @@ export class Leadership implements ServingLeadership {
         link,
         client,
         memory: cache,
+        skipRecord,
         acl: this.acl,
         privateAcl: () => aclMigration.acl,
         getCaller: (owner) => users.onBehalfOf(owner),
@@ -110,6 +115,7 @@ export class Leadership implements ServingLeadership {
         getCredentialVersion: (name) => users.getCredentialVersion(name),
         afterCommit,
         backlog: () => writes.backlog(),
+        slicer: this.kernel.slicer,
         seal,
         secrets: this.kernel.secrets,
         checkVolumes: (named, owner) => volumes.check(named, owner),
@@ -147,6 +153,7 @@ export class Leadership implements ServingLeadership {
       cache,
       clock,
       log,
+      skipRecord,
       frameworks: this.kernel.frameworks,
       stores: [
         this.kernel.clusterVersion,
@@ -180,32 +187,26 @@ export class Leadership implements ServingLeadership {
     const { kernel } = this;
     this.natsApi.serveHeld();
     if (kernel.leader.ended || this.messages === undefined || !kernel.writes.canSend()) return;
+    kernel.slicer.resume();
     kernel.executors.settle();
     kernel.frameworks.settle();
-    this.flushBundledEvents();
+    const isOutOfTime = createTimeLimit(kernel.clock, EVENTS_MS_PER_TURN);
+    const isFlushed = this.bundled.every(({ link }) => link.flush(isOutOfTime));
     for (const { framework } of this.bundled) framework.beforeWrites();
-    const beganMs = kernel.clock.monotonicMs();
-    // Offer-based frameworks are served only once per tick, so that resources freed at about the
-    // same time make one offer.
-    const allocation = kernel.allocator.allocate({
-      placedMax: PLACEMENTS_PER_TURN,
-      includeOfferQueues: this.areOffersDue,
-    });
-    kernel.eventBus.allocationTimes.add(kernel.clock.monotonicMs() - beganMs);
-    const made = kernel.offers.sendOffers(allocation.placements);
-    const more = kernel.offerTimeouts.releaseContendedOffers(made) || allocation.more;
-    if (this.areOffersDue && !more) {
-      this.areOffersDue = false;
-      kernel.preemptor.preempt(kernel.catalog.listener);
+    // A bundled framework must answer an offer in the same turn, so none may wait behind other events.
+    let more = !isFlushed || this.bundled.some(({ framework }) => framework.isCatchingUp());
+    if (!more) {
+      more = makeOffers(kernel, this.areOffersDue);
+      this.areOffersDue &&= more;
     }
-    this.flushBundledEvents();
+    if (isFlushed) for (const { link } of this.bundled) link.flush();
     for (const { framework } of this.bundled) framework.beforeWrites();
     kernel.updates.acknowledgeReceived();
-    this.closeUnbalancedAgents();
-    kernel.writes.send(this.takeChanges());
+    closeUnbalancedAgents(kernel);
+    kernel.writes.send(kernel.skipped.adaptWrites(this.takeChanges()));
     if (this.idleTick !== undefined && !this.isIdle()) this.scheduleTick();
-    // Triggers another turn to continue the allocation.
-    if (more) kernel.clock.after(0, () => undefined);
+    // Triggers another turn to continue the allocation or a sliced job.
+    if (more || !kernel.slicer.isIdle) kernel.clock.after(0, () => undefined);
   }
 
   end(): void {
@@ -240,7 +241,7 @@ export class Leadership implements ServingLeadership {
       leader: this.leader,
       agents: this.kernel.agents.listViews(),
       frameworks: this.kernel.frameworks.listViews(),
-      warnings: this.taskFramework().warnings(),
+      warnings: this.warnings(),
       tasks: this.taskFramework().countByState(),
     };
   }
@@ -255,7 +256,7 @@ export class Leadership implements ServingLeadership {
       ...this.kernel.clusterMetrics.report(this.taskFramework()),
       epoch: this.kernel.epoch,
       queueAgeMs: this.taskFramework().queueAgeMs(this.deps.ports.clock.wallMs()),
-      warnings: this.taskFramework().warnings().length,
+      warnings: this.warnings().length,
       agents: countByState(this.kernel.agents.all(), ({ chart }) => chart.state),
       frameworks: countByState(this.kernel.frameworks.all(), ({ lifecycle }) => lifecycle.state()),
       tasks: this.taskFramework().countByState(),
@@ -266,6 +267,10 @@ export class Leadership implements ServingLeadership {
     this.kernel.allocator.invariants();
   }
 
+  private warnings(): readonly string[] {
+    return [...this.kernel.skipped.warnings(), ...this.taskFramework().warnings()];
+  }
+
   /** Returns the framework that runs the tasks submitted over NATS. */
   private taskFramework(): BundledFramework {
     const first = this.bundled[0];
@@ -273,24 +278,8 @@ export class Leadership implements ServingLeadership {
     return first.framework;
   }
 
-  /** An accounting bug on one agent must not stop the cluster: only that agent is taken out of scheduling. */
-  private closeUnbalancedAgents(): void {
-    const { ledger, offers, log } = this.kernel;
-    for (const agentId of ledger.takeUnbalanced()) {
-      log.error('resource accounting mismatch on agent; agent removed from scheduling', {
-        agentId,
-      });
-      offers.rescindOfAgent(agentId);
-      ledger.close(agentId);
-    }
-  }
-
   private isBundled(id: FrameworkId): boolean {
     return this.bundled.some(({ framework }) => framework.id === id);
-  }
-
-  private flushBundledEvents(): void {
-    for (const { link } of this.bundled) link.flush();
   }
 
   /**
@@ -320,7 +309,7 @@ export class Leadership implements ServingLeadership {
   private *loadLaunches(): Steps<void> {
     const { kernel } = this;
     const { recoveredLaunches } = this.deps;
-    yield* recoveredLaunches.loadAll();
+    yield* recoveredLaunches.loadAll((path, error) => kernel.skipped.add(path, error));
     kernel.liveness.awaitAgents(recoveredLaunches.byAgent);
     recoveredLaunches.byAgent.clear();
     const held: PastAllocation[] = [];

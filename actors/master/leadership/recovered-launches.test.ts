@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { AgentId, AttemptId, FrameworkId } from '../../../protocol/core/ids.ts';
+import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
 import { NOTHING } from '../../../protocol/resources/resources.ts';
 import { type DecodedLaunch, decodeLaunch } from '../model/launch.ts';
 import { RecoveredLaunches } from './recovered-launches.ts';
@@ -9,9 +10,16 @@ const agentId = 'a1' as AgentId;
 
 /** Decodes a launch as a scan does, into a new object each time. */
 function read(taskId: string, stagedAtMs: number, port: number): DecodedLaunch {
+  const resources = { ...NOTHING, cpus: 1, ports: [[port, port] as const] };
   const node = {
-    info: { task_id: { value: taskId }, resources: [] },
-    resources: { ...NOTHING, cpus: 1, ports: [[port, port]] },
+    info: {
+      task_id: { value: taskId },
+      agent_id: { value: agentId },
+      resources: toMesos(resources),
+    },
+    resources,
+    updateNumber: 0,
+    statuses: 0,
     chart: { value: 'running', killRequested: false },
     agentId,
     stagedAtMs,
@@ -30,7 +38,7 @@ function reading(
 ) {
   of.beginScan();
   for (const launch of all) of.addFound(launch, of.getLauncher(frameworkId));
-  Array.from(of[enter]());
+  Array.from(of[enter](() => expect.unreachable()));
 }
 
 test('a standby loads the launches that persist, and unloads those that are gone', () => {
@@ -92,7 +100,7 @@ test('a framework whose only launch has changed keeps its age', () => {
     recoveredLaunches.beginScan();
     recoveredLaunches.addFound(old, recoveredLaunches.getLauncher(frameworkId));
     recoveredLaunches.addFound(young, recoveredLaunches.getLauncher('g' as FrameworkId));
-    Array.from(recoveredLaunches[enter]());
+    Array.from(recoveredLaunches[enter](() => expect.unreachable()));
   };
   const [old, changed] = [read('old', 1, 80), read('old', 1, 80)];
   for (const _ of [1, 2]) readBoth(old, 'loadConfirmed');

@@ -5,6 +5,8 @@
  */
 import type { AgentId, AttemptId, FrameworkId } from '../../../protocol/core/ids.ts';
 import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { SkipRecord } from '../../client/tree-reader.ts';
 import { forEachInSteps } from '../../core/time-slicer.ts';
 import { joinSeries } from '../launches/series.ts';
 import type { Framework } from '../model/framework.ts';
@@ -74,16 +76,17 @@ export class RecoveredLaunches {
    * scans all existed at one moment between the two.
    */
   loadConfirmed(): Steps<void> {
-    return this.load(this.confirmed.splice(0));
+    return this.load(this.confirmed.splice(0), () => undefined);
   }
 
   /** Loads after the new leader's own scan, during which there is no other writer. */
-  *loadAll(): Steps<void> {
-    yield* this.load(this.confirmed.splice(0).concat(this.fresh.splice(0)));
+  *loadAll(skip: SkipRecord): Steps<void> {
+    yield* this.load(this.confirmed.splice(0).concat(this.fresh.splice(0)), skip);
     const holders = new Map<string, Launch>();
     yield* forEachInSteps([...this.prefetched], (launch) => {
       const series = launch.info.series as AttemptId;
-      const holder = holders.get(series) ?? this.byAgent.get(launch.agentId)!.get(series);
+      const first = this.byAgent.get(launch.agentId)!.get(series);
+      const holder = holders.get(series) ?? (first?.allocations.length ? first : undefined);
       if (holder === undefined) this.allocate(launch);
       else joinSeries(launch, holder);
       holders.set(series, holder ?? launch);
@@ -92,16 +95,34 @@ export class RecoveredLaunches {
   }
 
   /** May be abandoned after any step. */
-  private *load(more: RecoveredLaunch[]): Steps<void> {
+  private *load(more: RecoveredLaunch[], skip: SkipRecord): Steps<void> {
     yield* forEachInSteps([...this.launches.all()] as RecoveredLaunch[], (launch) => {
       if (launch.lastScan !== this.scanNumber) this.unload(launch);
     });
     yield* forEachInSteps(
       more.sort((a, b) => a.stagedAtMs - b.stagedAtMs),
-      (launch) => this.loadOne(launch),
+      (launch) => {
+        const conflict = this.findConflict(launch);
+        if (conflict === undefined) this.loadOne(launch);
+        else skip(treePaths.launch(launch.framework.id, launch.attemptId), conflict);
+      },
     );
     for (const [id, { launches, executors }] of this.launchers)
       if (launches.size + executors.size === 0) this.launchers.delete(id);
+  }
+
+  /** Returns how the launch contradicts an older one, if it does. */
+  private findConflict(launch: Launch): string | undefined {
+    const { attemptId, framework, agentId, info, executor, resources, chart } = launch;
+    const ids = executor === undefined ? framework.launches : framework.executors.get(agentId);
+    const other = this.launches.get(attemptId) ?? ids?.get(info.task_id.value);
+    if (other !== undefined) return `it has the id of the launch ${other.attemptId}`;
+    if (!chart.isActive || resources.ports.length === 0) return undefined;
+    const { ports } = this.ledger.sumAllocatedOn(agentId);
+    const isTaken = resources.ports.some(([from, to]) =>
+      ports.some(([a, b]) => from <= b && a <= to),
+    );
+    return isTaken ? `another launch on the agent ${agentId} has one of its ports` : undefined;
   }
 
   private loadOne(launch: RecoveredLaunch): void {

@@ -12,6 +12,8 @@ import { type DecodedLaunch, decodeLaunch } from '../model/launch.ts';
 import type { Reservations } from '../scheduling/ledger/reservations.ts';
 import type { RecoveredLaunches } from './recovered-launches.ts';
 
+const YEAR_SECONDS = 365 * 86_400;
+
 export interface RecoveryDeps extends TreeReaderDeps {
   readonly frameworks: FrameworkManager;
   /** Stores that recover their own znodes. */
@@ -38,7 +40,7 @@ export class Recovery {
       treePaths.root,
       () => {
         for (const store of this.deps.stores) store.recover(this.reader);
-        this.deps.reservations.recover(this.reader, this.deps.log);
+        this.deps.reservations.recover(this.reader);
         this.reader.children(treePaths.frameworks, (id) => this.readFramework(id as FrameworkId));
       },
       this.deps.done,
@@ -50,16 +52,16 @@ export class Recovery {
   }
 
   private readFramework(id: FrameworkId): void {
-    this.reader.get(treePaths.framework(id), (data) => {
-      const node = data && this.tryDecode(id, () => decodeFramework(data));
-      if (node === undefined) return;
+    const { reader } = this;
+    const read = (data: Uint8Array, hasLaunchesZnode: boolean) => {
+      // The next writes depend on which znodes exist, whatever the record says.
+      const node = { ...this.decode(id, data), isCompleted: !hasLaunchesZnode };
       const framework = this.recoverFramework(id, node);
-      readLaunches(
-        this.reader,
-        id,
-        (found) => this.deps.recoveredLaunches.addFound(found, framework),
-        (attemptId, error) => this.logUnreadable(attemptId, error),
-      );
+      readLaunches(reader, id, (found) => this.deps.recoveredLaunches.addFound(found, framework));
+    };
+    reader.get(treePaths.framework(id), (data) => {
+      if (data !== undefined)
+        reader.get(treePaths.launches(id), (launches) => read(data, launches !== undefined));
     });
   }
 
@@ -69,33 +71,26 @@ export class Recovery {
     return Object.assign(framework, { launches, executors });
   }
 
-  private tryDecode<Value>(id: string, decode: () => Value): Value | undefined {
-    try {
-      return decode();
-    } catch (error) {
-      this.logUnreadable(id, error);
-      return undefined;
-    }
-  }
-
   /**
-   * No master writes an unreadable record, so it was written by hand with the system secret. It is
-   * skipped and left in place.
+   * Without a framework, its agents would be told to abandon its tasks. So an invalid record is
+   * replaced, in memory, by one that keeps them for a year and that only operators may take over.
    */
-  private logUnreadable(id: string, error: unknown): void {
-    this.deps.log.error('skipping unreadable znode', { id, error: String(error) });
+  private decode(id: FrameworkId, data: Uint8Array): FrameworkNode {
+    try {
+      return decodeFramework(data);
+    } catch (error) {
+      this.reader.skip(treePaths.framework(id), error);
+      const info = { user: '', name: id, failover_timeout: YEAR_SECONDS };
+      return { info, subscribedAtMs: this.deps.clock.wallMs() };
+    }
   }
 }
 
-/**
- * Reads all launches of a framework. A warm standby ignores unreadable ones; it reports them when
- * it becomes the leader.
- */
+/** Reads all launches of a framework, and skips the invalid ones. */
 export function readLaunches(
   reader: TreeReader,
   frameworkId: FrameworkId,
   found: (launch: DecodedLaunch) => void,
-  unreadable: (id: AttemptId, error: unknown) => void = () => undefined,
 ): void {
   let last: DecodedLaunch | undefined;
   const read: ReadRecord<DecodedLaunch> = (name, keep) => {
@@ -106,7 +101,7 @@ export function readLaunches(
         last = decodeLaunch(attemptId, data, last);
         keep(last);
       } catch (error) {
-        unreadable(attemptId, error);
+        reader.skip(treePaths.launch(frameworkId, attemptId), error);
       }
     });
   };

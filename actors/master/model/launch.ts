@@ -12,10 +12,12 @@ import type {
 } from '../../../protocol/agents/messages.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import { decodeStored } from '../../../protocol/core/checks.ts';
+import { assert } from '../../../protocol/core/errors.ts';
 import type { AgentId, AttemptId, TaskId } from '../../../protocol/core/ids.ts';
 import type { ExecutorInfo } from '../../../protocol/frameworks/executor-api.ts';
 import type { TaskInfo } from '../../../protocol/frameworks/framework-api.ts';
 import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
+import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import type { CheckResults } from '../../../protocol/tasks/check-results.ts';
 import { getTaskGraceMs } from '../../../protocol/tasks/spec/task-info.ts';
@@ -183,7 +185,7 @@ export interface DecodedLaunch extends Omit<Launch, 'framework'> {
 
 /**
  * Throws SyntaxError or BAD_REQUEST for malformed data, and InvariantError for a state that the
- * chart does not have.
+ * chart does not have or values that contradict each other.
  */
 export function decodeLaunch(
   attemptId: AttemptId,
@@ -192,6 +194,7 @@ export function decodeLaunch(
 ): DecodedLaunch {
   const node = decodeStored<LaunchNode>(data, storedLaunch);
   const { value, killRequested } = node.chart;
+  requireConsistent(node);
   Object.assign(node.info.task_id, { value: internString(node.info.task_id.value) });
   // Copied field by field: a spread followed by more fields is slow in V8, and recovery decodes
   // very many launches.
@@ -226,6 +229,24 @@ export function decodeLaunch(
     lastScan: 0,
     isLoaded: false,
   };
+}
+
+function requireConsistent(node: LaunchNode): void {
+  const { info, agentId, resources, chart, executor, membership, pending } = node;
+  const { cpus, mem } = fromMesos(info.resources);
+  const difference = Math.abs(cpus - resources.cpus) + Math.abs(mem - resources.mem);
+  assert(difference < 0.01, "the launch's resources are not those of its task");
+  const { value, killRequested } = chart;
+  assert(info.agent_id.value === agentId, 'the launch names two agents');
+  assert(
+    executor === undefined || membership === undefined,
+    'the launch is an executor and a task',
+  );
+  assert(value !== 'killing' || killRequested, 'the launch is killing, but killRequested is false');
+  const { outerState } = launchChart.restore({ value, context: { killRequested } });
+  assert(outerState !== 'ended' || pending.length > 0, `the launch is ${value}, but has no status`);
+  for (const { task_id } of pending)
+    assert(task_id.value === info.task_id.value, 'the launch has a status of another task');
 }
 
 /** Mutates the object, because copying 100,000 launches would slow down failover. */

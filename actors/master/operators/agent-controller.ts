@@ -9,6 +9,7 @@ import {
 } from '../../../protocol/cluster/agent-api.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { AgentId } from '../../../protocol/core/ids.ts';
+import type { CommitSlicer, WeightedSteps } from '../../core/commit-slicer.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { LivenessMonitor } from '../agents/liveness.ts';
 import type { LaunchLifecycle } from '../launches/lifecycle.ts';
@@ -25,6 +26,7 @@ import {
 } from '../state/maintenance.ts';
 
 export interface AgentControllerDeps {
+  readonly slicer: CommitSlicer;
   readonly clock: Clock;
   readonly log: Logger;
   readonly maintenance: MaintenanceStore;
@@ -115,8 +117,22 @@ export class AgentController {
     return this.describe(agentId, undefined);
   }
 
+  /** Like `evict`, in slices. The agents get no more tasks from now on. */
+  evictAll(agents: readonly Agent[], describe: (agent: Agent) => string): void {
+    for (const agent of agents) this.deps.liveness.withdraw(agent);
+    this.deps.slicer.run(agents, this.evictEach(agents, describe));
+  }
+
+  private *evictEach(agents: readonly Agent[], describe: (agent: Agent) => string): WeightedSteps {
+    for (const agent of agents) {
+      const { size } = agent.attempts;
+      if (this.deps.agents.get(agent.id) === agent) this.evict(agent, describe(agent));
+      yield 1 + size;
+    }
+  }
+
   /** Removes the agent, declares its attempts lost, and tells it to abandon them. */
-  evict(agent: Agent, reason: string): void {
+  private evict(agent: Agent, reason: string): void {
     const { liveness, messenger, afterCommit } = this.deps;
     const attempts = [...agent.attempts.keys(), ...agent.orphans.keys()];
     liveness.withdraw(agent);
@@ -176,6 +192,10 @@ export class AgentController {
 
   /** Enforces drain deadlines, and marks drained agents as gone where that was requested. */
   tick(): void {
+    this.deps.slicer.runIfIdle(this, this.enforceDrains());
+  }
+
+  private *enforceDrains(): WeightedSteps {
     const { maintenance, agents, clock } = this.deps;
     const nowMs = clock.wallMs();
     for (const [agentId, record] of maintenance.all()) {
@@ -183,6 +203,8 @@ export class AgentController {
       const agent = agents.get(agentId);
       if (record.thenGone && !agent?.attempts.size) this.markGone({ agentId });
       else if (agent !== undefined) this.enforceDrainDeadline(agent, nowMs);
+      // Each kill counts, as an effect.
+      yield 0;
     }
   }
 

@@ -29,11 +29,10 @@ export class MaintenanceController {
   }
 
   takeDown(hosts: readonly ScheduledMachine[]): void {
-    for (const agent of this.deps.schedule.takeDown(hosts))
-      this.deps.agentController.evict(
-        agent,
-        `the host of agent ${agent.id} is down for maintenance`,
-      );
+    this.deps.agentController.evictAll(
+      this.deps.schedule.takeDown(hosts),
+      ({ id }) => `the host of agent ${id} is down for maintenance`,
+    );
   }
 
   bringUp(hosts: readonly ScheduledMachine[]): void {

@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { type PolicyName, roleRequests } from '../../../protocol/cluster/role-api.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { silentLog } from '../../testing/silent-log.ts';
 import {
   createAgent,
   createRequest,
@@ -24,9 +23,8 @@ class Leader {
     const first = { policy, strict: false };
     this.operators = new Operators({
       roles,
-      maintenance: new MaintenanceStore(silentLog),
+      maintenance: new MaintenanceStore(),
       allocator,
-      log: silentLog,
       policy: first,
     });
     this.operators.recover(tree.reader);

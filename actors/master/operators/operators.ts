@@ -6,9 +6,8 @@
 import type { PolicySetting } from '../../../protocol/cluster/role-api.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
-import type { TreeReader } from '../../client/tree-reader.ts';
+import type { RecordReader } from '../../client/tree-reader.ts';
 import { type InjectedBugs, NO_INJECTED_BUGS } from '../../core/injected-bugs.ts';
-import type { Logger } from '../../ports/actor.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import type { Roles } from '../scheduling/roles/roles.ts';
 import type { MaintenanceStore } from '../state/maintenance.ts';
@@ -19,7 +18,6 @@ export interface OperatorsDeps {
   readonly roles: Roles;
   readonly maintenance: MaintenanceStore;
   readonly allocator: Pick<Allocator, 'settingsChanged' | 'usePolicy' | 'fairShare' | 'queries'>;
-  readonly log: Logger;
   /** The configured policy, with which the allocator was created. */
   readonly policy: PolicySetting;
   readonly injectedBugs?: InjectedBugs;
@@ -32,20 +30,19 @@ export class Operators {
   readonly maintenance: MaintenanceStore;
   private readonly injectedBugs: InjectedBugs;
 
-  constructor({ roles, maintenance, allocator, log, policy: first, injectedBugs }: OperatorsDeps) {
+  constructor({ roles, maintenance, allocator, policy: first, injectedBugs }: OperatorsDeps) {
     this.injectedBugs = injectedBugs ?? NO_INJECTED_BUGS;
-    this.policy = new PolicyStore({ roles, allocator, log, first });
+    this.policy = new PolicyStore({ roles, allocator, first });
     this.maintenance = maintenance;
     this.roles = new RoleStore({
       roles,
       allocator,
-      log,
       policy: () => this.policy.current.policy,
     });
   }
 
   /** Loads the stored settings. Runs early in a new leader's recovery. */
-  recover(reader: Pick<TreeReader, 'get' | 'children'>): void {
+  recover(reader: RecordReader): void {
     if (this.injectedBugs.has('operators-not-recovered')) return;
     this.policy.recover(reader);
     this.roles.recover(reader);

@@ -4,8 +4,7 @@ import { type PolicySetting, policyRequests } from '../../../protocol/cluster/ro
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
-import type { TreeReader } from '../../client/tree-reader.ts';
-import type { Logger } from '../../ports/actor.ts';
+import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import { policies } from '../scheduling/policies/policies.ts';
 import type { Roles } from '../scheduling/roles/roles.ts';
@@ -13,7 +12,6 @@ import type { Roles } from '../scheduling/roles/roles.ts';
 export interface PolicyStoreDeps {
   readonly roles: Roles;
   readonly allocator: Pick<Allocator, 'usePolicy' | 'fairShare'>;
-  readonly log: Logger;
   /** The configured policy, with which the allocator was created. */
   readonly first: PolicySetting;
 }
@@ -42,11 +40,11 @@ export class PolicyStore {
   }
 
   /** Loads the stored policy. If there is none, the initial one will be written. */
-  recover(reader: Pick<TreeReader, 'get'>): void {
+  recover(reader: RecordReader): void {
     reader.get(treePaths.policy, (data) => {
       this.isPersisted = data !== undefined;
       this.isDirty = data === undefined;
-      if (data !== undefined) this.recoverFrom(data);
+      if (data !== undefined) this.recoverFrom(reader, data);
     });
   }
 
@@ -75,11 +73,11 @@ export class PolicyStore {
    * Unparsable data can only come from a manual write with the system secret. It is logged and left
    * in place.
    */
-  private recoverFrom(data: Uint8Array): void {
+  private recoverFrom(reader: RecordReader, data: Uint8Array): void {
     try {
       this.apply(policyRequests.set.parse(JSON.parse(new TextDecoder().decode(data))));
     } catch (error) {
-      this.deps.log.error('cannot parse the stored policy', { error: String(error) });
+      reader.skip(treePaths.policy, error);
     }
   }
 }

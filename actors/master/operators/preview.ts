@@ -20,7 +20,6 @@ import {
   times,
   toAmounts,
 } from '../../../protocol/resources/quantities.ts';
-import type { Logger } from '../../ports/actor.ts';
 import type { FrameworkManager } from '../frameworks/framework-manager.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import { isLess, type Policy } from '../scheduling/policies/contract.ts';
@@ -36,7 +35,6 @@ interface Deps {
   readonly allocator: Allocator;
   readonly frameworks: FrameworkManager;
   readonly operators: Operators;
-  readonly log: Logger;
 }
 
 /** A role's allocated and pending resources, without its descendants. */
@@ -59,9 +57,7 @@ export function preview(deps: Deps, changes: RoleChanges): RoleReplies['preview'
     settingsChanged: () => undefined,
     queries: { countPendingByRole: () => new Map() },
   };
-  new RoleStore({ roles: after, allocator, log: deps.log, policy: () => next.policy }).setAll(
-    changes.roles,
-  );
+  new RoleStore({ roles: after, allocator, policy: () => next.policy }).setAll(changes.roles);
   const demands = collectDemands(deps);
   const [wasSettled, isSettled] = [
     simulateAllocation(before, current, demands),

@@ -15,8 +15,7 @@ import { type Quantities, toAmounts } from '../../../protocol/resources/quantiti
 import { validateRoleName } from '../../../protocol/resources/role-names.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
-import type { TreeReader } from '../../client/tree-reader.ts';
-import type { Logger } from '../../ports/actor.ts';
+import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import { DEFAULT_SETTINGS, type Role } from '../scheduling/roles/role.ts';
 import type { Roles } from '../scheduling/roles/roles.ts';
@@ -39,7 +38,6 @@ export interface RoleStoreDeps {
   readonly allocator: Pick<Allocator, 'settingsChanged'> & {
     readonly queries: Pick<Allocator['queries'], 'countPendingByRole'>;
   };
-  readonly log: Logger;
   readonly policy: () => PolicyName;
 }
 
@@ -114,7 +112,7 @@ export class RoleStore {
   }
 
   /** Loads the roles that earlier leaders have stored, and applies each as it arrives. */
-  recover(reader: Pick<TreeReader, 'get' | 'children'>): void {
+  recover(reader: RecordReader): void {
     reader.get(getRolePath(ROOT), (data) => {
       if (data === undefined) return;
       this.znodes.markExisting(ROOT);
@@ -180,17 +178,17 @@ export class RoleStore {
     };
   }
 
-  private recoverBelow(reader: Pick<TreeReader, 'get' | 'children'>, parent: string): void {
+  private recoverBelow(reader: RecordReader, parent: string): void {
     reader.children(getRolePath(parent), (part) => {
       const name = parent === ROOT ? part : `${parent}/${part}`;
       if (validateRoleName(name) !== undefined) {
-        this.deps.log.error('ignoring znode with an invalid role name', { name });
+        reader.skip(getRolePath(name), 'its name is not that of a role');
         return;
       }
       reader.get(getRolePath(name), (data) => {
         if (data === undefined) return;
         this.znodes.markExisting(name);
-        if (data.length > 0) this.recoverOne(name, data);
+        if (data.length > 0) this.recoverOne(reader, name, data);
         this.recoverBelow(reader, name);
       });
     });
@@ -200,12 +198,12 @@ export class RoleStore {
    * Unparsable data can only come from a manual write with the system secret. It is logged and left
    * in place.
    */
-  private recoverOne(name: string, data: Uint8Array): void {
-    const { roles, log } = this.deps;
+  private recoverOne(reader: RecordReader, name: string, data: Uint8Array): void {
+    const { roles } = this.deps;
     try {
       roles.set(name, decodeSettings(data));
     } catch (error) {
-      log.error('cannot parse the stored role settings', { name, error: String(error) });
+      reader.skip(getRolePath(name), error);
     }
   }
 }

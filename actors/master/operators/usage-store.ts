@@ -7,8 +7,8 @@ import { z } from 'zod';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
-import type { TreeReader } from '../../client/tree-reader.ts';
-import type { Clock, Logger } from '../../ports/actor.ts';
+import type { RecordReader } from '../../client/tree-reader.ts';
+import type { Clock } from '../../ports/actor.ts';
 import { ZnodeRecords } from '../persistence/znode-records.ts';
 import type { UsageRecord } from '../scheduling/fair-share/fair-share.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
@@ -30,7 +30,6 @@ const checkpoint = z.object({
 
 export interface UsageStoreDeps {
   readonly clock: Clock;
-  readonly log: Logger;
   readonly ledger: Ledger;
 }
 
@@ -46,19 +45,15 @@ export class UsageStore {
     this.deps = deps;
   }
 
-  recover(reader: Pick<TreeReader, 'get' | 'children'>): void {
-    const { clock, log, ledger } = this.deps;
-    this.records.recover(
-      reader,
-      (_, record) => {
-        const { atMs, users } = checkpoint.parse(record);
-        const ageMs = Math.max(0, clock.wallMs() - atMs);
-        ledger.fairShare.restore(users, ageMs, Math.min(ageMs, EXTRAPOLATED_MS_MAX));
-        // The tasks may have ended since, which no release would show.
-        if (users.some(isHolding)) this.storedVersion = -1;
-      },
-      (_, error) => log.error('cannot parse the stored fair-share usage', { error: `${error}` }),
-    );
+  recover(reader: RecordReader): void {
+    const { clock, ledger } = this.deps;
+    this.records.recover(reader, (_, record) => {
+      const { atMs, users } = checkpoint.parse(record);
+      const ageMs = Math.max(0, clock.wallMs() - atMs);
+      ledger.fairShare.restore(users, ageMs, Math.min(ageMs, EXTRAPOLATED_MS_MAX));
+      // The tasks may have ended since, which no release would show.
+      if (users.some(isHolding)) this.storedVersion = -1;
+    });
   }
 
   tick(): void {

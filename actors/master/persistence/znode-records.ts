@@ -4,7 +4,7 @@
  */
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import type { Write, WriteGroup } from '../../client/system/bundled-framework.ts';
-import type { TreeReader } from '../../client/tree-reader.ts';
+import type { RecordReader } from '../../client/tree-reader.ts';
 
 export class ZnodeRecords<Id extends string> {
   private readonly root: string;
@@ -23,12 +23,8 @@ export class ZnodeRecords<Id extends string> {
     this.changes.set(id, record);
   }
 
-  /** Reads the records that earlier leaders have written. */
-  recover(
-    reader: Pick<TreeReader, 'get' | 'children'>,
-    onRecord: (id: Id, record: unknown) => void,
-    onUnreadable: (id: Id, error: unknown) => void,
-  ): void {
+  /** Reads the records that earlier leaders have written. One for which `onRecord` throws is skipped. */
+  recover(reader: RecordReader, onRecord: (id: Id, record: unknown) => void): void {
     reader.get(this.root, (data) => {
       if (data === undefined) return;
       this.hasRoot = true;
@@ -40,9 +36,7 @@ export class ZnodeRecords<Id extends string> {
           try {
             onRecord(id, JSON.parse(new TextDecoder().decode(bytes)));
           } catch (error) {
-            // No master writes such data, so it was written by hand with the system secret. It is
-            // left in place.
-            onUnreadable(id, error);
+            reader.skip(`${this.root}/${id}`, error);
           }
         });
       });

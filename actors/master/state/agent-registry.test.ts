@@ -11,8 +11,8 @@ import { MaintenanceStore } from './maintenance.ts';
 const id = 'a1' as AgentId;
 
 function createRegistry() {
-  const { clock, log } = new VirtualWorld().ports('master');
-  const maintenance = new MaintenanceStore(log);
+  const { clock } = new VirtualWorld().ports('master');
+  const maintenance = new MaintenanceStore();
   return {
     maintenance,
     agents: new AgentRegistry(

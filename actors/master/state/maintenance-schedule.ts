@@ -10,7 +10,7 @@ import { limits } from '../../../protocol/core/limits.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
-import type { TreeReader } from '../../client/tree-reader.ts';
+import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { Agent } from '../model/agent.ts';
 import { ZnodeRecords } from '../persistence/znode-records.ts';
@@ -128,16 +128,11 @@ export class MaintenanceSchedule {
     return changed;
   }
 
-  recover(reader: Pick<TreeReader, 'get' | 'children'>): void {
-    this.znodes.recover(
-      reader,
-      (_, data) => {
-        const { windows, down } = record.parse(data);
-        this.load(windows, down);
-      },
-      (_, error) =>
-        this.deps.log.error('skipping unreadable maintenance schedule', { error: String(error) }),
-    );
+  recover(reader: RecordReader): void {
+    this.znodes.recover(reader, (_, data) => {
+      const { windows, down } = record.parse(data);
+      this.load(windows, down);
+    });
   }
 
   takeChanges(acl: AclEntry[]): readonly WriteGroup[] {

@@ -10,8 +10,7 @@ import { limits } from '../../../protocol/core/limits.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
-import type { TreeReader } from '../../client/tree-reader.ts';
-import type { Logger } from '../../ports/actor.ts';
+import type { RecordReader } from '../../client/tree-reader.ts';
 import { ZnodeRecords } from '../persistence/znode-records.ts';
 
 /**
@@ -37,15 +36,10 @@ export function toDrainView({ sinceMs, untilMs }: DrainRecord): DrainView {
 }
 
 export class MaintenanceStore {
-  private readonly log: Logger;
   private readonly records = new Map<AgentId, MaintenanceRecord>();
   private readonly znodes = new ZnodeRecords<AgentId>(treePaths.maintenance);
   private readonly restarting = new Set<AgentId>();
   private readonly restartZnodes = new ZnodeRecords<AgentId>(treePaths.restarts);
-
-  constructor(log: Logger) {
-    this.log = log;
-  }
 
   all(): Iterable<readonly [AgentId, MaintenanceRecord]> {
     return this.records;
@@ -91,18 +85,10 @@ export class MaintenanceStore {
   }
 
   /** Reads the records that earlier leaders have written. */
-  recover(reader: Pick<TreeReader, 'get' | 'children'>): void {
+  recover(reader: RecordReader): void {
     const restarts = (agentId: AgentId) => this.restarting.add(agentId);
-    this.restartZnodes.recover(reader, restarts, restarts);
-    this.znodes.recover(
-      reader,
-      (agentId, data) => this.records.set(agentId, record.parse(data)),
-      (agentId, error) =>
-        this.log.error('skipping unreadable maintenance record of an agent', {
-          agentId,
-          error: String(error),
-        }),
-    );
+    this.restartZnodes.recover(reader, restarts);
+    this.znodes.recover(reader, (agentId, data) => this.records.set(agentId, record.parse(data)));
   }
 
   takeChanges(acl: AclEntry[]): readonly WriteGroup[] {

@@ -22,15 +22,13 @@ export function collectConstraints(
  * slowly than the rest of `submit`.
  */
 export async function validateConstraints(constraints: readonly Constraint[]): Promise<void> {
-  const { constraint } = await import('../../../protocol/resources/constraints.ts');
-  for (const each of constraints) {
-    const { error } = constraint.safeParse(each);
-    if (error !== undefined)
-      throw new MesozooError(
-        'BAD_ARGUMENT',
-        `--constraint: ${error.issues[0]?.message ?? ''}. ${RULE_EXPECTED}`,
-      );
-  }
+  const { constraints: schema } = await import('../../../protocol/resources/constraints.ts');
+  const { error } = schema.safeParse(constraints);
+  if (error !== undefined)
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      `--constraint: ${error.issues[0]?.message ?? ''}. ${RULE_EXPECTED}`,
+    );
 }
 
 /** Collects custom resources such as `licence=3`. */

@@ -39,3 +39,17 @@ test('a set contains what was added in any order, and round-trips through its te
     }),
   );
 });
+
+test('adding a range equals adding each of its indices to a plain set', () => {
+  fc.assert(
+    fc.property(fc.array(fc.tuple(fc.nat(40), fc.nat(40))), (ranges) => {
+      const [set, plain] = [new IndexSet(), new Set<number>()];
+      for (const [first, last] of ranges) {
+        set.addRange(first, last);
+        for (let index = first; index <= last; index++) plain.add(index);
+      }
+      expect([set.size, ...set]).toEqual([plain.size, ...[...plain].sort((a, b) => a - b)]);
+      for (const [, last] of set.ranges()) expect(plain.has(last + 1)).toBe(false);
+    }),
+  );
+});

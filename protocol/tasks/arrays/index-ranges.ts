@@ -137,15 +137,29 @@ export class IndexSet {
   }
 
   add(index: number): void {
+    this.addRange(index, index);
+  }
+
+  /** Adds `first` to `last` inclusive, or nothing if `last` is less. The time does not depend on their distance. */
+  addRange(first: number, last: number): void {
+    if (last < first) return;
     const { lower, upper } = this;
-    this.moveGap(index);
-    const before = lower.at(-1);
-    if (before !== undefined && index <= before[1]) return;
-    this.size += 1;
+    this.moveGap(first);
+    let range = lower.at(-1);
+    if (range !== undefined && last <= range[1]) return;
+    if (range === undefined || range[1] < first - 1) {
+      range = [first, first - 1];
+      lower.push(range);
+    }
+    let end = last;
+    while (upper.length > 0 && upper.at(-1)![0] <= last + 1) {
+      const [from, to] = upper.pop()!;
+      this.size -= to - from + 1;
+      end = Math.max(end, to);
+    }
+    this.size += end - range[1];
+    range[1] = end;
     this.packed = undefined;
-    const last = upper.at(-1)?.[0] === index + 1 ? upper.pop()![1] : index;
-    if (before?.[1] === index - 1) before[1] = last;
-    else lower.push([index, last]);
   }
 
   delete(index: number): void {
@@ -156,6 +170,17 @@ export class IndexSet {
     if (index < last) this.upper.push([index + 1, last]);
     this.size -= 1;
     this.packed = undefined;
+  }
+
+  /** Whether the set is well-formed, which `parse` does not check, and within 0 to `end` - 1. */
+  isBelow(end: number): boolean {
+    let before = -1;
+    for (const [first, last] of this.ranges()) {
+      if (!(Number.isInteger(first) && Number.isInteger(last) && before < first && first <= last))
+        return false;
+      before = last;
+    }
+    return before < end;
   }
 
   countBelow(index: number): number {

@@ -63,6 +63,9 @@ const SCHEMA = `
 
 const ORDERS = { id: 'id', oldest: 'number, position', newest: 'number DESC, position DESC' };
 
+/** A term of a WHERE clause. It is left out if its first value is undefined. */
+type Condition = readonly [sql: string, ...values: (SQLInputValue | undefined)[]];
+
 /** All methods throw the errors of `node:sqlite`. */
 export class HistoryDatabase {
   private readonly database: DatabaseSync;
@@ -101,35 +104,23 @@ export class HistoryDatabase {
   }
 
   list(query: HistoryQuery): readonly ListPosition[] {
-    const { order, after, numbers, idPrefix, states } = query;
+    const { numbers, idPrefix, states } = query;
     const inList = 'IN (SELECT value FROM json_each(?))';
-    const all: [condition: string, ...values: (SQLInputValue | undefined)[]][] = [
-      ['array = ?', query.array ?? ''],
+    // "+" keeps SQLite from using a condition for the range of the index, which `listRange` decides.
+    return this.select(query, query.limit, 0, [
       [`state ${inList}`, states && JSON.stringify(states)],
-      [`number ${inList}`, numbers && JSON.stringify(numbers)],
+      [`${isByNumbers(query) ? '' : '+'}number ${inList}`, numbers && JSON.stringify(numbers)],
       ['name GLOB ?', query.name?.replaceAll('[', '[[]')],
       ['queue = ?', query.queue],
       ['owner = ?', query.owner],
       ['agentId = ?', query.agentId],
       ['endedAtMs >= ?', query.sinceMs],
-      // "~" sorts after every character of an id.
-      ['id BETWEEN ? AND ?', idPrefix, `${idPrefix}~`],
-      order === 'id'
-        ? ['id > ?', after?.id]
-        : [
-            `(number, position) ${order === 'oldest' ? '>' : '<'} (?, ?)`,
-            after?.number,
-            after?.position,
-          ],
-    ];
-    const conditions = all.filter(([, value]) => value !== undefined);
-    const index = order === 'id' && numbers === undefined ? 'tasks_by_id' : 'tasks_by_number';
-    return this.rows<ListPosition>(
-      `SELECT id, number, position FROM tasks INDEXED BY ${index}
-       WHERE ${conditions.map(([condition]) => condition).join(' AND ')} ORDER BY ${ORDERS[order]} LIMIT ?`,
-      ...conditions.flatMap(([, ...values]) => values as SQLInputValue[]),
-      query.limit,
-    );
+      ['+id BETWEEN ? AND ?', idPrefix, `${idPrefix}~`],
+    ]);
+  }
+
+  seek(query: HistoryQuery, count: number): ListPosition | undefined {
+    return isByNumbers(query) ? undefined : this.select(query, 1, count - 1, [])[0];
   }
 
   columns(after: Columns | undefined, limit: number): readonly Columns[] {
@@ -201,6 +192,25 @@ export class HistoryDatabase {
     this.database.close();
   }
 
+  private select(
+    query: HistoryQuery,
+    limit: number,
+    offset: number,
+    filters: readonly Condition[],
+  ): ListPosition[] {
+    const { order } = query;
+    const conditions = [...listRange(query), ...filters].filter(([, value]) => value !== undefined);
+    const index = order === 'id' && !isByNumbers(query) ? 'tasks_by_id' : 'tasks_by_number';
+    return this.rows<ListPosition>(
+      `SELECT id, number, position FROM tasks INDEXED BY ${index}
+       WHERE ${conditions.map(([condition]) => condition).join(' AND ')}
+       ORDER BY ${ORDERS[order]} LIMIT ? OFFSET ?`,
+      ...conditions.flatMap(([, ...values]) => values as SQLInputValue[]),
+      limit,
+      offset,
+    );
+  }
+
   private add(record: HistoryRecord): void {
     const existing = this.get(record.id);
     if (existing !== undefined) {
@@ -238,6 +248,30 @@ export class HistoryDatabase {
     if (!this.statements.has(text)) this.statements.set(text, this.database.prepare(text));
     return this.statements.get(text)!;
   }
+}
+
+/** Whether each of the query's numbers is one task, which the index finds directly. */
+function isByNumbers({ numbers, array }: HistoryQuery): boolean {
+  return numbers !== undefined && !array;
+}
+
+/** Returns the part of the index that a query examines: at most one bound on each side. */
+function listRange({ order, array = '', after, until, idPrefix }: HistoryQuery): Condition[] {
+  if (order !== 'id') {
+    const [from, to] = order === 'oldest' ? ['>', '<='] : ['<', '>='];
+    return [
+      ['array = ?', array],
+      [`(number, position) ${from} (?, ?)`, after?.number, after?.position],
+      [`(number, position) ${to} (?, ?)`, until?.number, until?.position],
+    ];
+  }
+  const isInPrefix = after !== undefined && after.id >= (idPrefix ?? '');
+  return [
+    ['array = ?', array],
+    isInPrefix ? ['id > ?', after.id] : ['id >= ?', idPrefix],
+    // "~" sorts after every character of an id.
+    ['id <= ?', until?.id ?? (idPrefix ? `${idPrefix}~` : undefined)],
+  ];
 }
 
 export interface DatabaseFailure {

@@ -91,6 +91,17 @@ describe.each([
     for (const [query, ids] of rows) {
       const found = store.list({ order: 'id', limit: 9, ...query });
       expect(found.map(({ id }) => id).join(' '), JSON.stringify(query)).toBe(ids);
+      const whole: HistoryQuery = { order: 'id', limit: 9, ...query };
+      const inSteps: unknown[] = [];
+      let { after } = whole;
+      do {
+        const until = store.seek({ ...whole, after }, 1);
+        const step = store.list({ ...whole, after, until });
+        if (query.numbers === undefined) expect(step.length).toBeLessThanOrEqual(1);
+        inSteps.push(...step);
+        after = until;
+      } while (after !== undefined);
+      expect(inSteps.slice(0, whole.limit), JSON.stringify(query)).toEqual(found);
     }
   });
 

@@ -76,6 +76,10 @@ export class SqliteHistory implements HistoryStore {
     return this.read((database) => database.list(query)) ?? [];
   }
 
+  seek(query: HistoryQuery, count: number): ListPosition | undefined {
+    return this.read((database) => database.seek(query, count));
+  }
+
   columns(after: Columns | undefined, limit: number): readonly Columns[] {
     return this.read((database) => database.columns(after, limit)) ?? [];
   }

@@ -1,9 +1,9 @@
 /** Persists JSON records as the children of one znode, in the leading master's fenced multis. */
 import type { ZodType } from 'zod';
+import { assert } from '../../../../protocol/core/errors.ts';
 import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
 import type { WriteGroup } from '../../../client/system/bundled-framework.ts';
 import type { TreeReader } from '../../../client/tree-reader.ts';
-import type { Logger } from '../../../ports/actor.ts';
 
 export class RecordDirectory<Value> {
   /** Whether the parent znode exists. It is created with the first record, and never deleted. */
@@ -23,7 +23,7 @@ export class RecordDirectory<Value> {
   }
 
   /** Queues the reads of all records. The returned list is complete when the reader is done. */
-  read(reader: TreeReader, schema: ZodType, log: Logger): Value[] {
+  read(reader: TreeReader, schema: ZodType, getName: (value: Value) => string): Value[] {
     const values: Value[] = [];
     reader.get(this.path, (parent) => {
       this.exists = parent !== undefined;
@@ -34,18 +34,20 @@ export class RecordDirectory<Value> {
           try {
             const value = JSON.parse(new TextDecoder().decode(data));
             schema.parse(value);
+            assert(getName(value) === name, `it is the record of ${getName(value)}`);
             values.push(value);
           } catch (error) {
-            this.skipped.add(name);
-            log.error('skipping unreadable znode', {
-              path: `${this.path}/${name}`,
-              error: String(error),
-            });
+            this.skip(reader, name, error);
           }
         }),
       );
     });
     return values;
+  }
+
+  skip(reader: TreeReader, name: string, error: unknown): void {
+    this.skipped.add(name);
+    reader.skip(`${this.path}/${name}`, error);
   }
 
   put(name: string, value: Value): void {

@@ -8,9 +8,12 @@ const anyObject = z.looseObject({});
 const objects = z.array(anyObject);
 
 /** Parsing throws InvariantError for a state that the chart does not have. */
-function createChartSchema(chart: { restore(stored: never): unknown }) {
+function createChartSchema(
+  chart: { restore(stored: never): unknown },
+  context: z.ZodType = anyObject,
+) {
   return z
-    .object({ value: z.string(), context: anyObject })
+    .object({ value: z.string(), context })
     .transform((stored) => chart.restore(stored as never));
 }
 
@@ -56,5 +59,5 @@ export const instanceRecord = z.object({
   service: z.string(),
   index: z.int(),
   version: z.int(),
-  chart: createChartSchema(instanceChart),
+  chart: createChartSchema(instanceChart, z.looseObject({ crashes: z.int().min(0) })),
 });

@@ -56,7 +56,11 @@ export class ServiceStore {
 
   constructor(deps: ServiceDeps) {
     this.deps = deps;
-    this.reader = new TreeReader({ ...deps.ports, client: deps.client });
+    this.reader = new TreeReader({
+      ...deps.ports,
+      client: deps.client,
+      skipRecord: deps.skipRecord,
+    });
   }
 
   /** Whether the cluster has ever had a service. */
@@ -67,11 +71,12 @@ export class ServiceStore {
   /** Loads all records from the tree. Calls `done` once, unless `end` is called first. */
   recover(done: () => void): void {
     const { reader } = this;
-    const { log } = this.deps.ports;
-    const config = this.config.records.read(reader, configRecord, log);
-    const versions = this.versionRecords.read(reader, versionRecord, log);
-    const services = this.serviceRecords.read(reader, serviceRecord, log);
-    const instances = this.instanceRecords.read(reader, instanceRecord, log);
+    const config = this.config.records.read(reader, configRecord, ({ sequence }) =>
+      String(sequence),
+    );
+    const versions = this.versionRecords.read(reader, versionRecord, getRecordName);
+    const services = this.serviceRecords.read(reader, serviceRecord, ({ name }) => name);
+    const instances = this.instanceRecords.read(reader, instanceRecord, ({ id }) => id);
     const restore = () => {
       const used = services
         .map((one) => one.configSequence)
@@ -239,15 +244,15 @@ export class ServiceStore {
 
   /** Skips the records that depend on an unreadable one. */
   private restore(services: Service[], versions: Version[], instances: Instance[]): void {
-    const { log, inspection } = this.deps.ports;
+    const { reader } = this;
+    const { inspection } = this.deps.ports;
     const readable = new Set(versions.map(getRecordName));
     for (const stored of services) {
       const isReadable = (number: number) =>
         number <= stored.lastVersion && readable.has(`${stored.name}-${number}`);
       const { version: latest } = getDeployment(stored);
       if (!isReadable(latest) || !isReadable(stored.stableVersion ?? latest)) {
-        log.error('skipping service whose version is unreadable', { service: stored.name });
-        this.serviceRecords.skipped.add(stored.name);
+        this.serviceRecords.skip(reader, stored.name, 'one of its versions is missing');
         continue;
       }
       stored.deployments = stored.deployments.filter(({ version }) => isReadable(version));
@@ -270,11 +275,7 @@ export class ServiceStore {
         getNumber(stored) <= service.lastInstance
       )
         this.insertInstance({ ...stored, chart: instanceChart.restore(stored.chart) });
-      else {
-        const { id, taskId } = stored;
-        log.error('skipping instance whose service or version is unreadable', { id, taskId });
-        this.instanceRecords.skipped.add(id);
-      }
+      else this.instanceRecords.skip(reader, stored.id, 'its service or version is missing');
     }
     this.inspected = inspection && inspectServices(inspection, this.services, this.instances);
   }

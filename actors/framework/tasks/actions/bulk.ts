@@ -2,7 +2,9 @@
 
 import type { z } from 'zod';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 import type { TaskReplies, taskRequests } from '../../../../protocol/tasks/task-api.ts';
+import type { CommitSlicer } from '../../../core/commit-slicer.ts';
 import type { Caller } from '../../../shared/auth/caller.ts';
 import { countUncreated } from '../model/array-progress.ts';
 import type { Task } from '../model/task.ts';
@@ -17,12 +19,6 @@ import { changeTaskAs } from './priority.ts';
 export type BulkRequest = z.output<(typeof taskRequests)['bulk']>;
 
 const LISTED_IDS_MAX = 1000;
-/**
- * Tasks processed per turn. Processing all at once could block the leader long enough to lose its
- * session.
- */
-const TASKS_PER_TURN = 1000;
-
 /** A task to act on, and the number of tasks that it counts as in the reply. */
 export interface Target {
   readonly task: Task;
@@ -34,27 +30,27 @@ export interface Target {
 export interface BulkDeps extends ChangeDeps {
   readonly taskStore: TaskStore;
   readonly caller: Caller;
-  /** Runs `effect` once all changes so far are committed; never, if leadership is lost first. */
-  afterwards(effect: () => void): void;
+  readonly slicer: CommitSlicer;
 }
 
 /**
  * Acts on the matching tasks that have not ended. An array counts as one task unless the filter
  * selects its elements. Throws NO_TASK or NOT_ALLOWED.
  */
-export function runBulkAction(
+export function* runBulkAction(
   deps: BulkDeps,
   request: BulkRequest,
   respond: (reply: TaskReplies['bulk']) => void,
-): void {
+): Steps<void> {
   const { taskStore, caller } = deps;
   const matches = createMatcher({ ...request, order: 'id', limit: 0 });
-  const tasks = [...taskStore.all()].filter(
-    (task) => !task.chart.isFinal && matches(toColumns(task)),
-  );
+  const targets: Target[] = [];
+  yield* taskStore.scan((task) => {
+    if (!task.chart.isFinal && matches(toColumns(task))) targets.push({ task, count: 1 });
+  });
   // Kill the newest first, so that a dependent ends as killed instead of failing because of its
   // killed dependency.
-  if (request.do === 'kill') tasks.reverse();
+  if (request.do === 'kill') targets.reverse();
   const array =
     request.array === undefined
       ? undefined
@@ -69,14 +65,13 @@ export function runBulkAction(
       state: array.chart.isActive ? 'TASK_QUEUED' : array.chart.state,
     });
   const uncreated = includesUncreated ? countUncreated(array.array!) : 0;
-  if (uncreated > 0 && request.dryRun !== true) deps.lifecycle.arrays.stop(array!, () => undefined);
-  const targets = tasks.map((task) => ({ task, count: 1 }));
+  if (uncreated > 0 && request.dryRun !== true) cancelUncreated(deps, array!);
   applyToTargets(deps, request, targets, (reply) =>
     respond({ ...reply, count: reply.count + uncreated }),
   );
 }
 
-/** Applies the action to the targets, in batches over several turns if there are many. */
+/** Applies the action to the targets, in slices if there are many. */
 export function applyToTargets(
   deps: BulkDeps,
   request: BulkRequest,
@@ -87,22 +82,22 @@ export function applyToTargets(
     requireControl(deps.caller, task);
     if (request.dryRun) return task.id;
     // The task may have ended since it was selected in an earlier turn.
-    if (onlyUncreated && !task.chart.isFinal) deps.lifecycle.arrays.stop(task, () => undefined);
+    if (onlyUncreated && !task.chart.isFinal) cancelUncreated(deps, task);
     else applyAction(deps, task, request);
     return task.id;
   };
-  const runBatch = (before?: TaskReplies['bulk']) => {
-    const next = targets.splice(0, request.dryRun ? targets.length : TASKS_PER_TURN);
-    const reply = actOnEach(next, act, before);
-    if (targets.length === 0) respond(reply);
-    else
-      deps.afterwards(() => {
-        runBatch(reply);
-        // Schedule an empty timer to force another turn.
-        deps.clock.after(0, () => undefined);
-      });
-  };
-  runBatch();
+  function* actAndRespond(): Steps<void> {
+    const reply = yield* actOnEach(targets, act);
+    // The elements of arrays are visited by jobs of their own.
+    for (const { task } of targets) while (deps.slicer.isRunning(task)) yield;
+    respond(reply);
+  }
+  deps.slicer.run(targets, actAndRespond());
+}
+
+function cancelUncreated({ lifecycle }: BulkDeps, array: Task): void {
+  lifecycle.arrays.cancelUncreated(array);
+  lifecycle.arrays.advance(array);
 }
 
 /**
@@ -129,14 +124,14 @@ function applyAction(deps: BulkDeps, task: Task, request: BulkRequest): Task {
  * Targets for which `act` throws (for example, holding a running task) are skipped and counted in
  * the reply.
  */
-export function actOnEach<One extends Target>(
+export function* actOnEach<One extends Target>(
   targets: readonly One[],
   act: (target: One) => string,
-  before: TaskReplies['bulk'] = { count: 0, taskIds: [] },
-): TaskReplies['bulk'] {
-  let { count, skipped } = before;
-  const taskIds = [...before.taskIds];
-  for (const target of targets)
+): Steps<TaskReplies['bulk']> {
+  let count = 0;
+  let skipped: TaskReplies['bulk']['skipped'];
+  const taskIds: string[] = [];
+  for (const target of targets) {
     try {
       const id = act(target);
       count += target.count;
@@ -148,5 +143,7 @@ export function actOnEach<One extends Target>(
         reason: skipped?.reason ?? error.message,
       };
     }
+    yield;
+  }
   return { count, taskIds, ...(skipped && { skipped }) };
 }

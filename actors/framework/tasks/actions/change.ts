@@ -45,20 +45,27 @@ export function changeTask(deps: ChangeDeps, task: Task, changes: TaskChanges): 
   const running = Object.fromEntries(
     Object.entries(changes).filter(([field]) => RUNNING_FIELDS.includes(field)),
   );
-  const elements = [...(array?.live ?? [])];
-  apply(task, changes);
-  for (const [position, element] of elements) {
+  const changeElement = (element: Task) => {
     const { chart, request } = element;
-    if (chart.isFinal) continue;
     if (!chart.isActive) {
-      const dependsOn = getElementDependencies(task.request, array!.elements.at(position));
+      const dependsOn = getElementDependencies(
+        task.request,
+        array!.elements.at(element.element!.position),
+      );
       apply(element, { ...common, ...(changes.dependsOn && { dependsOn }) });
     } else if (raisesLimit(request, changes) && !caller.may('manage', request.queue))
       // The old limit is recorded, because a new leader derives the request from the array's.
       apply(element, { ...running, timeoutSeconds: request.timeoutSeconds });
     else if (Object.keys(running).length > 0) apply(element, running);
-  }
-  if (array !== undefined) lifecycle.arrays.advance(task);
+  };
+  // Elements that the change itself creates have the new request already.
+  const before = new Set(array?.live.values());
+  apply(task, changes);
+  if (array !== undefined)
+    lifecycle.arrays.forEachElement(
+      task,
+      (element) => before.has(element) && changeElement(element),
+    );
   return task;
 }
 

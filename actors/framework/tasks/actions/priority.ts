@@ -19,7 +19,7 @@ export function changeTaskAs(deps: ChangeDeps, task: Task, changes: TaskChanges)
     [task, ...elements].map((one) => [one, authorizePriority(deps.caller, one, changes)]),
   );
   changeTask(deps, task, changes);
-  // `changeTask` has marked these tasks as changed, and they are encoded at the end of the turn.
+  // `changeTask` marks these tasks as changed, and they are encoded after that, at the end of a turn.
   for (const [one, priorityMax] of maxima) one.priorityMax = priorityMax;
   return task;
 }

@@ -9,6 +9,7 @@
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 import { IndexSet, parseIndices } from '../../../../protocol/tasks/arrays/index-ranges.ts';
 import { AUTOMATIC_KEY_PREFIX } from '../../../../protocol/tasks/history-api.ts';
 import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
@@ -21,9 +22,12 @@ import {
 import { finalTaskStates, isFinal } from '../../../../protocol/tasks/task-states.ts';
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
 import type { CoordClient } from '../../../client/contract.ts';
+import type { CommitSlicer } from '../../../core/commit-slicer.ts';
+import { catchErrors } from '../../../core/time-slicer.ts';
 import type { Caller } from '../../../shared/auth/caller.ts';
 import { findProducers, inheritArtifacts } from '../files/files.ts';
 import type { LeaseTracker } from '../lifecycle/lease-tracker.ts';
+import type { ArrayProgress } from '../model/array-progress.ts';
 import { Condition } from '../model/condition.ts';
 import { deriveTaskId } from '../model/identity.ts';
 import { applyChanges, validateChanges } from '../model/request.ts';
@@ -37,7 +41,11 @@ import { findTask, type TaskStore } from '../store/task-store.ts';
 import { actOnEach, type BulkRequest, type Target } from './bulk.ts';
 import { inheritPriority } from './priority.ts';
 
+/** Each candidate of a bulk retry may have to be read from the history. */
+const READS_PER_STEP = 100;
+
 export interface RetryDeps {
+  readonly slicer: CommitSlicer;
   readonly taskStore: TaskStore;
   readonly caller: Caller;
   readonly leases: Pick<LeaseTracker, 'refresh' | 'requireLive'>;
@@ -75,29 +83,32 @@ export function retryTask(
  * Retries the oldest task first, so that each finds the successors of its dependencies. Throws
  * BAD_REQUEST if too many tasks match.
  */
-export function retryBulk(
+export function* retryBulk(
   deps: RetryDeps,
   request: BulkRequest,
   respond: (reply: TaskReplies['bulk']) => void,
-): void {
+): Steps<void> {
   const { taskStore, caller } = deps;
   const { array, dryRun, idempotencyKey, changes } = request;
   if (array !== undefined) requireControl(caller, findTask(taskStore, array));
   const states =
     request.states?.filter(isFinal) ?? finalTaskStates.filter((state) => state !== 'TASK_FINISHED');
   const limit = limits.retriesPerRequest;
-  const { first, offered } = selectPage(taskStore, { ...request, states, order: 'oldest', limit });
+  const { first, offered } = yield* selectPage(taskStore, {
+    ...request,
+    states,
+    order: 'oldest',
+    limit,
+  });
   validateRetryCount(offered);
   if (array === undefined) {
-    const tasks = first
-      .flatMap(({ id }) => taskStore.find(id as TaskId) ?? [])
-      .filter((task) => isRetryCandidate(taskStore, task, request));
-    retryEach(
-      deps,
-      request,
-      tasks.map((task) => ({ task, count: 1 })),
-      respond,
-    );
+    const targets: RetryTarget[] = [];
+    for (const [at, { id }] of first.entries()) {
+      const task = taskStore.find(id as TaskId);
+      if (task && isRetryCandidate(taskStore, task, request)) targets.push({ task, count: 1 });
+      if (at % READS_PER_STEP === READS_PER_STEP - 1) yield;
+    }
+    retryEach(deps, request, targets, respond);
   } else if (dryRun || offered === 0) respond({ count: offered, taskIds: [] });
   else {
     const elements = first.map(({ id }) => id.slice(array.length + 1)).join(',');
@@ -136,13 +147,17 @@ export function retryEach(
   targets: readonly RetryTarget[],
   respond: (reply: TaskReplies['bulk']) => void,
 ): void {
+  const run = (act: (target: RetryTarget) => string) =>
+    deps.slicer.run(targets, catchErrors(actOnEach(targets, act), respond, deps.refuse));
   if (request.dryRun) {
-    respond(actOnEach(targets, ({ task }) => requireControl(deps.caller, task).id));
+    run(({ task }) => requireControl(deps.caller, task).id);
     return;
   }
   const { idempotencyKey: key, changes } = request;
   const retry = ({ task, elements }: RetryTarget, payloads: Payloads) => {
     requireControl(deps.caller, task);
+    if (!isRetryCandidate(deps.taskStore, task, request))
+      throw new MesozooError('BAD_REQUEST', `task ${task.id} has been retried in the meantime`);
     // Partial retries of several arrays create several tasks, which cannot share one idempotency
     // key.
     const ownKey = key && elements !== undefined ? `${key}/${task.order}` : key;
@@ -152,7 +167,7 @@ export function retryEach(
   prepareRerun(
     deps,
     targets.map(({ task }) => task),
-    (payloads) => respond(actOnEach(targets, (target) => retry(target, payloads))),
+    (payloads) => run((target) => retry(target, payloads)),
   );
 }
 
@@ -265,9 +280,9 @@ function selectRetryElements(task: Task, elements: string | undefined): TaskRequ
     if (elements === undefined) return undefined;
     throw new MesozooError('BAD_REQUEST', `elements: task ${id} is not an array`);
   }
-  const indices = new IndexSet();
-  for (const index of elements === undefined ? listUnsuccessful(task) : parseIndices(elements)!) {
-    if (progress.elements.positionOf(index) === undefined) continue;
+  // Without `elements` the array has ended, and so have all of its elements.
+  const indices = elements === undefined ? listUnsuccessful(task) : new IndexSet();
+  for (const index of elements === undefined ? [] : listExisting(progress, elements)) {
     if (progress.hasFinished(index) === undefined)
       throw new MesozooError('BAD_REQUEST', `element ${index} of task ${id} has not ended`);
     indices.add(index);
@@ -289,9 +304,22 @@ function selectRetryElements(task: Task, elements: string | undefined): TaskRequ
   };
 }
 
+/** Iterates over the shorter list, because a selection may have a billion indices. */
+function* listExisting({ elements }: ArrayProgress, selection: string): Generator<number> {
+  const selected = parseIndices(selection)!;
+  const [fewer, more] =
+    selected.count < elements.count ? [selected, elements] : [elements, selected];
+  for (const index of fewer) if (more.positionOf(index) !== undefined) yield index;
+}
+
 function listUnsuccessful({ array }: Task): IndexSet {
+  const { unsuccessful, elements } = array!;
   const indices = new IndexSet();
-  for (const position of array!.unsuccessful) indices.add(array!.elements.at(position));
+  for (const [first, last] of unsuccessful.ranges()) {
+    const [from, to] = [elements.at(first), elements.at(last)];
+    if (to - from === last - first) indices.addRange(from, to);
+    else for (let at = first; at <= last; at++) indices.add(elements.at(at));
+  }
   return indices;
 }
 

@@ -1,6 +1,7 @@
 /** The components of the `tasks` framework that its endpoint handlers call. */
 
 import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
+import type { TimeSlicer } from '../../../core/time-slicer.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
 import type { TaskIo } from '../actions/task-io.ts';
 import type { WaitRegistry } from '../completion/waits.ts';
@@ -26,6 +27,8 @@ export interface TaskComponents {
   readonly schedules: CronScheduler;
   readonly waits: WaitRegistry;
   readonly searches: SearchService;
+  /** Runs the scans of lists and bulk actions. */
+  readonly scans: TimeSlicer;
   readonly archiver: Archiver;
   readonly health: HistoryHealth;
 }

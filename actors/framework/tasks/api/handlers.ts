@@ -10,6 +10,7 @@ import type { TaskEvent } from '../../../../protocol/tasks/task-views.ts';
 import type { Caller } from '../../../shared/auth/caller.ts';
 import type {
   BundledEndpoint,
+  DeferredHandler,
   EndpointHandlers,
   EndpointsIn,
 } from '../../../shared/scheduler/handlers.ts';
@@ -99,6 +100,7 @@ export function createTaskHandlers(
   const createRetryDeps = (caller: Caller, refuse: (error: MesozooError) => void): RetryDeps => ({
     taskStore,
     leases,
+    slicer: deps.slicer,
     client: deps.client,
     caller,
     refuse,
@@ -137,6 +139,15 @@ export function createTaskHandlers(
     return findControllable(caller, taskId);
   };
   const toStateReply = ({ id, chart }: Task) => ({ taskId: id, state: chart.state });
+  /** For an action that reaches the elements of an array in slices. */
+  const replyAfterElements = <Request>(
+    act: (request: Request, caller: Caller) => Task,
+  ): DeferredHandler<Request, ReturnType<typeof toStateReply>> => ({
+    handle: (request, { caller, respond }) => {
+      const task = act(request, caller);
+      lifecycle.arrays.afterElements(task, () => respond(toStateReply(task)));
+    },
+  });
   return {
     'task.submit': {
       handle: (body, { caller: { name: owner }, respond, refuse }) => {
@@ -170,14 +181,17 @@ export function createTaskHandlers(
     },
     'task.get': ({ taskId }, caller) =>
       addExpectedStart(framework, toAuthorizedView(caller, findTask(taskStore, taskId))),
-    'task.list': (filter, caller) => {
-      const warnings = health.warnings();
-      const { tasks, more } = listTasks(taskStore, filter, caller);
-      return {
-        tasks: tasks.map((view) => addExpectedStart(framework, view)),
-        more,
-        ...(warnings.length > 0 && { warnings }),
-      };
+    'task.list': {
+      handle: (filter, { caller, respond, refuse }) => {
+        const warnings = health.warnings();
+        const sendReply = ({ tasks, more }: TaskReplies['list']) =>
+          respond({
+            tasks: tasks.map((view) => addExpectedStart(framework, view)),
+            more,
+            ...(warnings.length > 0 && { warnings }),
+          });
+        framework.scans.answer(listTasks(taskStore, filter, caller), sendReply, refuse);
+      },
     },
     'task.search': {
       handle: (request, { caller, respond, refuse }) => {
@@ -192,13 +206,13 @@ export function createTaskHandlers(
       if (acceptLoss) archiver.acceptLoss();
       return health.getView();
     },
-    'task.kill': ({ taskId, graceSeconds, elements }, caller) => {
+    'task.kill': replyAfterElements(({ taskId, graceSeconds, elements }, caller) => {
       const task = findControllable(caller, taskId);
       const kill = (one: Task) => void killTask({ lifecycle }, one, graceSeconds);
       if (elements === undefined) kill(task);
       else lifecycle.arrays.stopElements(task, elements, kill);
-      return toStateReply(task);
-    },
+      return task;
+    }),
     'task.retry': {
       handle: (request, { caller, respond, refuse }) => {
         authorizeMove(caller, request.changes);
@@ -215,7 +229,7 @@ export function createTaskHandlers(
       handle: (body, { caller, respond, refuse }) => {
         const request = scopeToCaller(caller, body);
         authorizeMove(caller, request.changes);
-        const bulkDeps = { ...actionDeps, afterwards: deps.afterCommit, caller };
+        const bulkDeps = { ...actionDeps, slicer: deps.slicer, caller };
         const isRetry = request.do === 'retry';
         if (isRetry) rejectIfOverloaded();
         if (request.search !== undefined) {
@@ -224,22 +238,24 @@ export function createTaskHandlers(
               ? retryMatches(createRetryDeps(caller, refuse), request, result, search, respond)
               : applyToMatches(bulkDeps, request, result, respond);
           framework.searches.act(request.search, caller.name, act, refuse);
-        } else if (isRetry) retryBulk(createRetryDeps(caller, refuse), request, respond);
-        else runBulkAction(bulkDeps, request, respond);
+        } else {
+          const steps = isRetry
+            ? retryBulk(createRetryDeps(caller, refuse), request, respond)
+            : runBulkAction(bulkDeps, request, respond);
+          framework.scans.answer(steps, () => undefined, refuse);
+        }
       },
     },
-    'task.hold': ({ taskId, ownerMayRelease }, caller) =>
-      toStateReply(
-        holdTask({ ...actionDeps, caller }, findChangeable(caller, taskId), ownerMayRelease),
-      ),
-    'task.release': ({ taskId }, caller) =>
-      toStateReply(releaseTask({ ...actionDeps, caller }, findChangeable(caller, taskId))),
-    'task.change': ({ taskId, changes }, caller) => {
+    'task.hold': replyAfterElements(({ taskId, ownerMayRelease }, caller) =>
+      holdTask({ ...actionDeps, caller }, findChangeable(caller, taskId), ownerMayRelease),
+    ),
+    'task.release': replyAfterElements(({ taskId }, caller) =>
+      releaseTask({ ...actionDeps, caller }, findChangeable(caller, taskId)),
+    ),
+    'task.change': replyAfterElements(({ taskId, changes }, caller) => {
       authorizeMove(caller, changes);
-      return toStateReply(
-        changeTaskAs({ ...actionDeps, caller }, findChangeable(caller, taskId), changes),
-      );
-    },
+      return changeTaskAs({ ...actionDeps, caller }, findChangeable(caller, taskId), changes);
+    }),
     'task.requeue': {
       handle: ({ taskId, held, evenIfEnded }, { caller, respond, refuse }) => {
         const task = findControllable(caller, taskId);

@@ -42,19 +42,14 @@ export interface Schedule {
 }
 
 export class ScheduleStore {
-  private readonly deps: TreeReaderDeps;
   private readonly reader: TreeReader;
   private readonly schedules = new Map<string, Schedule>();
-  /**
-   * The definitions that are written or being written; undefined for a znode that could not be
-   * decoded.
-   */
-  private readonly written = new Map<string, Definition | undefined>();
+  /** The definitions that are written or being written. */
+  private readonly written = new Map<string, Definition>();
   private readonly dirty = new Set<string>();
   private hasRoot = false;
 
   constructor(deps: TreeReaderDeps) {
-    this.deps = deps;
     this.reader = new TreeReader(deps);
   }
 
@@ -140,9 +135,9 @@ export class ScheduleStore {
       const progress = decodeStored<Progress>(state, storedProgress);
       const calendar = new Calendar(definition.schedule, definition.timeZone);
       this.schedules.set(name, { name, definition, calendar, progress });
+      this.written.set(name, definition);
     } catch (error) {
-      this.deps.log.error('cannot decode schedule', { name, error: String(error) });
+      this.reader.skip(treePaths.schedule(name), error, state && [treePaths.scheduleState(name)]);
     }
-    this.written.set(name, this.schedules.get(name)?.definition);
   }
 }

@@ -5,7 +5,7 @@
  * even if leaders or their disks fail.
  */
 
-import { integer, list, record, requireValid } from '../../../../protocol/core/checks.ts';
+import { anyNumber, list, record, requireValid, table } from '../../../../protocol/core/checks.ts';
 import {
   addUsageRecords,
   DAY_MS,
@@ -15,9 +15,9 @@ import {
 import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
 import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
+import { storedTaskNumber } from '../../../../protocol/znodes/stored-records.ts';
 import type { Write } from '../../../client/system/bundled-framework.ts';
 import type { TreeReader } from '../../../client/tree-reader.ts';
-import type { Logger } from '../../../ports/actor.ts';
 import type { Watermark } from '../../../ports/history-store.ts';
 import { sumSpent } from '../model/earlier-attempts.ts';
 import { getLastNumber, type Task } from '../model/task.ts';
@@ -43,7 +43,7 @@ export class Accounting {
   /** The paths of the existing accounting znodes. */
   private readonly paths = new Set<string>();
 
-  recover(reader: TreeReader, log: Logger): void {
+  recover(reader: TreeReader): void {
     const read = <Value>(path: string, apply: (value: Value) => void) =>
       reader.get(path, (data) => {
         if (data === undefined) return;
@@ -51,20 +51,26 @@ export class Accounting {
         try {
           apply(JSON.parse(new TextDecoder().decode(data)));
         } catch (error) {
-          log.error('cannot decode accounting record', { path, error: String(error) });
+          reader.skip(path, error);
         }
       });
     read<Pick<Accounting, 'numbersUpTo' | 'watermarks'>>(
       treePaths.history,
       ({ numbersUpTo, watermarks }) => {
-        requireValid(watermarks, list(record({})));
+        requireValid(
+          watermarks,
+          list(record({ epoch: anyNumber, upTo: anyNumber, untilMs: anyNumber })),
+        );
         this.watermarks = watermarks;
-        this.numbersUpTo = requireValid(numbersUpTo, integer());
+        this.numbersUpTo = requireValid(numbersUpTo, storedTaskNumber);
       },
     );
     reader.children(treePaths.history, (day) =>
       read<Record<string, Usage>>(treePaths.usage(Number(day)), (owners) =>
-        this.days.set(Number(day), new Map(Object.entries(owners))),
+        this.days.set(
+          Number(day),
+          new Map(Object.entries(requireValid(owners, table(record({}))) as typeof owners)),
+        ),
       ),
     );
   }

@@ -44,6 +44,10 @@ export class MemoryHistory implements HistoryStore {
       .slice(0, query.limit);
   }
 
+  seek({ array, order, after, idPrefix }: HistoryQuery, count: number): ListPosition | undefined {
+    return this.list({ array, order, after, idPrefix, limit: count })[count - 1];
+  }
+
   columns(after: Columns | undefined, limit: number): readonly Columns[] {
     const compare = (a: Columns, b: Columns) =>
       a.array === b.array ? comparisons.newest(a, b) : a.array < b.array ? 1 : -1;

@@ -7,7 +7,9 @@
 
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 import { parseIndices } from '../../../../protocol/tasks/arrays/index-ranges.ts';
+import type { CommitSlicer } from '../../../core/commit-slicer.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import { countUncreated, formatUnsuccessful } from '../model/array-progress.ts';
 import { createTaskChart } from '../model/chart.ts';
@@ -27,6 +29,7 @@ const QUEUED_ELEMENTS_MAX = 256;
 const PARKED_ELEMENTS_MAX = 10_000;
 
 export interface ArrayControllerDeps {
+  readonly slicer: CommitSlicer;
   readonly clock: Clock;
   readonly taskStore: TaskStore;
   readonly lifecycle: TaskLifecycle;
@@ -74,6 +77,7 @@ export class ArrayController {
       // The znode does not say whether a waiting element had its turn, so it takes it again.
       const { isActive, context, value } = task.chart;
       if (!isActive && (isEarly || context.held || value === 'queued')) progress.parked.add(task);
+      if (value === 'queued') progress.parkedInQueue.add(task);
     } else recordResult(task);
   }
 
@@ -110,6 +114,7 @@ export class ArrayController {
     const progress = array.array!;
     progress.live.delete(position);
     progress.parked.delete(task);
+    progress.parkedInQueue.delete(task);
     recordArtifactLocation(task);
     if (attempts > 0) progress.started -= 1;
     recordResult(task);
@@ -149,22 +154,68 @@ export class ArrayController {
 
   /** Kills the live elements with `kill`, and cancels those that have not been created. */
   stop(array: Task, kill: (element: Task) => void): void {
-    const progress = array.array!;
-    const { count } = progress.elements;
-    for (; progress.next < count; progress.next++)
-      if (!progress.early.has(progress.next)) progress.unsuccessful.add(progress.next);
-    for (const element of [...progress.live.values()]) kill(element);
+    this.cancelUncreated(array);
+    // The waiting ones come first, or they would start on the resources that the others free.
+    const elements = [...array.array!.live.values()].sort(
+      (a, b) => +a.chart.isActive - +b.chart.isActive,
+    );
+    // A new leader would not continue for an array that has ended. Such an array has few elements.
+    if (array.chart.isFinal) for (const element of elements) kill(element);
+    else this.deps.slicer.run(array, visitLive(elements, kill));
     this.advance(array);
   }
 
-  /** Holds or releases an array. Running elements are not affected. */
-  hold(array: Task, isHeld: boolean, applyHold: (element: Task) => void): void {
+  /** The caller must `advance` the array afterwards. */
+  cancelUncreated(array: Task): void {
     const progress = array.array!;
+    const { early, unsuccessful, elements } = progress;
+    if (progress.next === elements.count) return;
+    for (const [first, last] of [
+      ...early.ranges(),
+      [elements.count, elements.count - 1] as const,
+    ]) {
+      unsuccessful.addRange(progress.next, first - 1);
+      progress.next = Math.max(progress.next, last + 1);
+    }
+    this.deps.taskStore.changed(array, array.chart.state);
+  }
+
+  /**
+   * Visits the live elements in slices, and then advances the array. A new leader does not continue
+   * this, so the reply must wait: see `afterElements`.
+   */
+  forEachElement(array: Task, visit: (element: Task) => void): void {
+    const { slicer } = this.deps;
+    slicer.run(array, visitLive([...array.array!.live.values()], visit));
+    slicer.after(array, () => this.advance(array));
+  }
+
+  /** Calls `done` when all actions so far on the task have reached all of its elements. */
+  afterElements(task: Task, done: () => void): void {
+    this.deps.slicer.after(task, done);
+  }
+
+  /** Holds or releases an array, in slices like `forEachElement`. Running elements are not affected. */
+  hold(array: Task, isHeld: boolean, applyHold: (element: Task) => void): void {
+    this.deps.slicer.run(array, this.holdElements(array, isHeld, applyHold));
+  }
+
+  private *holdElements(
+    array: Task,
+    isHeld: boolean,
+    applyHold: (element: Task) => void,
+  ): Steps<void> {
+    if (array.chart.isFinal) return;
+    const progress = array.array!;
+    const visit = (element: Task) => element.chart.isActive || applyHold(element);
     // Until all elements are released, so that they keep their turn ahead of new ones.
     progress.held = true;
-    for (const element of [...progress.live.values()])
-      if (!element.chart.isActive) applyHold(element);
+    yield* visitLive([...progress.live.values()], visit);
+    // An element that was created or returned between two slices has inherited the hold.
+    if (!isHeld) yield* visitLive(progress.parked, visit);
     progress.held = isHeld;
+    // An array that has ended meanwhile may be archived already.
+    if (array.chart.isFinal) return;
     this.deps.taskStore.changed(array, array.chart.state);
     if (!isHeld) this.advance(array);
   }
@@ -183,10 +234,8 @@ export class ArrayController {
       selected.positionOf(elements.at(position)) !== undefined;
     for (let position = next; position < elements.count; position++)
       if (isSelected(position) && !progress.early.has(position)) unsuccessful.add(position);
-    for (const element of [...progress.live.values()])
-      if (isSelected(element.element!.position)) kill(element);
     this.deps.taskStore.changed(array, array.chart.state);
-    this.advance(array);
+    this.forEachElement(array, (element) => isSelected(element.element!.position) && kill(element));
   }
 
   /**
@@ -209,20 +258,30 @@ export class ArrayController {
 
   /** Withdraws the request of a waiting element, and lets another element take its place. */
   park(element: Task): void {
-    element.element!.array.array!.parked.add(element);
+    const { parked, parkedInQueue } = element.element!.array.array!;
+    parked.add(element);
+    if (element.chart.value === 'queued') parkedInQueue.add(element);
     this.deps.requests.dequeue(element);
+  }
+
+  /** Called when a parked element enters the state `queued`. */
+  onParkedQueued(element: Task): void {
+    const { array } = element.element!;
+    array.array!.parkedInQueue.add(element);
+    this.advance(array);
   }
 
   /** A held array creates no elements, so one that was released by itself need not wait for them. */
   private unparkElements(array: Task): void {
-    const { live, parked, next, held } = array.array!;
-    if (parked.size === 0 || !isQueuedOrActive(array)) return;
+    const { live, parked, parkedInQueue, next, held } = array.array!;
+    if (parkedInQueue.size === 0 || !isQueuedOrActive(array)) return;
     const atOnce = array.request.array!.atOnce ?? Number.POSITIVE_INFINITY;
     for (const element of parked) {
-      if (live.size - parked.size >= atOnce) return;
-      if (element.chart.value !== 'queued' || (element.element!.position >= next && !held))
-        continue;
+      if (live.size - parked.size >= atOnce || parkedInQueue.size === 0) return;
+      if (element.chart.value !== 'queued') parkedInQueue.delete(element);
+      if (!parkedInQueue.has(element) || (element.element!.position >= next && !held)) continue;
       parked.delete(element);
+      parkedInQueue.delete(element);
       this.deps.requests.enqueue(element);
     }
   }
@@ -306,6 +365,14 @@ export class ArrayController {
           message: `${unsuccessful.size} of ${count} elements did not finish: ${formatUnsuccessful(array.array!)}${stopped}`,
         },
       );
+  }
+}
+
+/** Skips the elements that have ended since an earlier slice. */
+function* visitLive(elements: Iterable<Task>, visit: (element: Task) => void): Steps<void> {
+  for (const element of elements) {
+    if (!element.chart.isFinal) visit(element);
+    yield;
   }
 }
 

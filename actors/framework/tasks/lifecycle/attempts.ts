@@ -5,10 +5,10 @@
 import { assert } from '../../../../protocol/core/errors.ts';
 import type { AgentId, AttemptId, TaskId } from '../../../../protocol/core/ids.ts';
 import type { Offer, TaskStatus } from '../../../../protocol/frameworks/framework-events.ts';
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 import { fromMesos, type MesosResource } from '../../../../protocol/resources/mesos-resources.ts';
 import { addResources, NOTHING } from '../../../../protocol/resources/resources.ts';
-import { TimeSlicer } from '../../../core/time-slicer.ts';
+import { treePaths } from '../../../../protocol/znodes/paths.ts';
+import type { CommitSlicer, WeightedSteps } from '../../../core/commit-slicer.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { Scheduler, TaskInfoInput } from '../../sdk/scheduler.ts';
 import { findProducers } from '../files/files.ts';
@@ -35,6 +35,7 @@ import { getAgentNames, toTaskInfo } from './translation.ts';
 const RECONCILE_BATCH_SIZE = 1000;
 
 export interface AttemptControllerDeps {
+  readonly slicer: CommitSlicer;
   readonly clock: Clock;
   readonly taskStore: TaskStore;
   readonly lifecycle: TaskLifecycle;
@@ -59,7 +60,8 @@ type AcceptedOffers = ReadonlyMap<Offer, TaskInfoInput[]>;
 export class AttemptController {
   private readonly deps: AttemptControllerDeps;
   private readonly gangs: GangController;
-  private readonly work: TimeSlicer;
+  /** The tasks of the current offers that cannot be launched, each with the reason. */
+  private readonly invalid: [Task, string][] = [];
   /** The offers of the task whose LAUNCHED transition is in progress. */
   private launching:
     | { readonly accepted: AcceptedOffers; readonly rankOffers: readonly RankOffer[] }
@@ -67,7 +69,6 @@ export class AttemptController {
 
   constructor(deps: AttemptControllerDeps) {
     this.deps = deps;
-    this.work = new TimeSlicer(deps.clock);
     this.gangs = new GangController({
       ...deps,
       started: (task, _, atMs) => this.recordStart(task, atMs),
@@ -96,7 +97,8 @@ export class AttemptController {
       this.startAttempt(task, ranks);
       started.push(task);
     }
-    for (const [task, first] of requests.prefetcher.select(started)) {
+    const prefetched = this.invalid.length === 0 ? requests.prefetcher.select(started) : [];
+    for (const [task, first] of prefetched) {
       this.launching = { accepted, rankOffers: rankOffers.get(first.id)! };
       this.startAttempt(task, this.launching.rankOffers, first.attempt!.attemptId);
       started.push(task);
@@ -110,6 +112,10 @@ export class AttemptController {
       observer.onTaskLaunched(task);
       lifecycle.arrays.onLaunched(task);
     }
+    for (const [task, message] of this.invalid.splice(0)) {
+      const atMs = this.deps.clock.wallMs();
+      lifecycle.send(task, 'ATTEMPT_FAILED', { atMs, reason: 'REASON_TASK_INVALID', message });
+    }
   }
 
   /**
@@ -122,13 +128,21 @@ export class AttemptController {
     const { accepted, rankOffers } = launching;
     const attempt = task.attempt!;
     const inputs = findProducers(this.deps.taskStore, task).length > 0;
-    // Use the resources exactly as offered, because some may be reserved.
-    for (const [rank, { offer, resources }] of rankOffers.entries())
-      accepted.get(offer)!.push({
+    try {
+      // Use the resources exactly as offered, because some may be reserved.
+      const infos = rankOffers.map(({ offer, resources }, rank) => ({
         ...toTaskInfo(task, attempt, offer, rank, inputs),
         resources,
         ...(attempt.series && { series: attempt.series }),
-      });
+      }));
+      for (const [rank, info] of infos.entries()) accepted.get(rankOffers[rank]!.offer)!.push(info);
+    } catch (error) {
+      // Recovery does not check what only a launch reads: that would slow down every failover.
+      this.invalid.push([
+        task,
+        `the record ${treePaths.task(task.id)} is not valid (${error}): submit the task again`,
+      ]);
+    }
   }
 
   killAttempt(task: Task): void {
@@ -170,18 +184,14 @@ export class AttemptController {
 
   /** Reconciles the attempts that a previous leader recorded with the master's launches. */
   reconcile(tasks: Iterable<Task>): void {
-    this.work.begin('reconcile', this.reconcileInBatches([...tasks]));
-  }
-
-  end(): void {
-    this.work.end();
+    this.deps.slicer.run(this, this.reconcileInBatches([...tasks]));
   }
 
   /**
    * Reads each task's state only when its batch is sent. The master already knows the attempts
    * launched in the meantime.
    */
-  private *reconcileInBatches(tasks: readonly Task[]): Steps<void> {
+  private *reconcileInBatches(tasks: readonly Task[]): WeightedSteps {
     for (let from = 0; from < tasks.length; from += RECONCILE_BATCH_SIZE) {
       const ids: { value: string }[] = [];
       for (const { chart, attempt } of tasks.slice(from, from + RECONCILE_BATCH_SIZE))
@@ -193,7 +203,7 @@ export class AttemptController {
       for (const task of tasks.slice(from, from + RECONCILE_BATCH_SIZE))
         if (task.chart.isActive && (task.changed ?? task.attempt?.suspendedMs) !== undefined)
           this.amend(task);
-      yield;
+      yield ids.length;
     }
   }
 
@@ -243,7 +253,9 @@ export class AttemptController {
       if (isBack && isLive(status))
         lifecycle.send(task, toTaskEvent(task, status), { atMs, reason });
       // The previous leader sent the kill but failed before the master persisted it.
-      if (state !== 'TASK_KILLING' && task.chart.state === 'TASK_KILLING') this.kill(task, attempt);
+      // Killing an ended attempt would be answered with this status again, without end.
+      const needsKill = isLive(status) && state !== 'TASK_KILLING';
+      if (needsKill && task.chart.state === 'TASK_KILLING') this.kill(task, attempt);
       return;
     }
     const hasStarted =

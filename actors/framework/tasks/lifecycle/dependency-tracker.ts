@@ -1,6 +1,7 @@
 /** Unblocks or fails tasks when their dependencies end, and pins dependencies against archival. */
 
 import { normalizeDependencies, SAME_ELEMENT } from '../../../../protocol/tasks/task-request.ts';
+import type { CommitSlicer, WeightedSteps } from '../../../core/commit-slicer.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import { type Condition, evaluateAll } from '../model/condition.ts';
 import { recordChanges } from '../model/request.ts';
@@ -10,6 +11,7 @@ import type { TaskStore } from '../store/task-store.ts';
 import type { TaskLifecycle } from './task-lifecycle.ts';
 
 export interface DependencyTrackerDeps {
+  readonly slicer: CommitSlicer;
   readonly clock: Clock;
   readonly taskStore: TaskStore;
   readonly lifecycle: TaskLifecycle;
@@ -20,8 +22,7 @@ export class DependencyTracker {
   /** The dependencies that each task keeps in the tree, so that a new leader finds them. */
   private readonly pinned = new Map<Task, readonly Condition[]>();
   /** Tasks whose dependents must be re-evaluated. A work list avoids recursion on long chains. */
-  private readonly worklist: Task[] = [];
-  private isPropagating = false;
+  private readonly worklist = new Set<Task>();
 
   constructor(deps: DependencyTrackerDeps) {
     this.deps = deps;
@@ -63,20 +64,27 @@ export class DependencyTracker {
 
   /** Schedules the dependents of a task that has started or ended, or of an array's elements, for the next `propagate`. */
   markEnded(task: Task): void {
-    if (task.dependents !== undefined) this.worklist.push(task);
+    if (task.dependents !== undefined) this.worklist.add(task);
   }
 
-  /** Re-evaluates the dependents of all marked tasks. */
+  /**
+   * Re-evaluates the dependents of all marked tasks, in slices. A new leader evaluates every blocked
+   * task, so it finishes an interrupted cascade.
+   */
   propagate(): void {
-    if (this.isPropagating) return;
-    this.isPropagating = true;
-    for (let ended = this.worklist.pop(); ended !== undefined; ended = this.worklist.pop()) {
+    if (this.worklist.size > 0) this.deps.slicer.runIfIdle(this, this.resolveMarked());
+  }
+
+  private *resolveMarked(): WeightedSteps {
+    for (const ended of this.worklist) {
+      this.worklist.delete(ended);
       const { dependents = new Map<Condition, Task>() } = ended;
-      for (const [condition, task] of dependents)
+      for (const [condition, task] of dependents) {
         if (this.resolve(task, condition)) dependents.delete(condition);
+        yield task.chart.value === 'blocked' ? 0 : 1;
+      }
       if (dependents.size === 0) ended.dependents = undefined;
     }
-    this.isPropagating = false;
   }
 
   /** Releases the pins of a task that is no longer blocked. Element-wise dependencies and artifact producers stay pinned until it ends. */

@@ -35,7 +35,7 @@ export class GangController {
       // here.
       if (rank.state === 'TASK_UNREACHABLE' && isLive(status)) rank.state = status.state;
       const mustKill = gang.firstFailure !== undefined || task.chart.state === 'TASK_KILLING';
-      if (mustKill && status.state !== 'TASK_KILLING') this.kill(task, rank);
+      if (mustKill && isLive(status) && status.state !== 'TASK_KILLING') this.kill(task, rank);
     } else {
       this.recordStatus(gang, rank, status);
       const endsAll =

@@ -5,8 +5,10 @@
 
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
 import type { CoordClient } from '../../../client/contract.ts';
+import type { CommitSlicer } from '../../../core/commit-slicer.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
@@ -18,6 +20,7 @@ const POLL_INTERVAL_MS = 1_000;
 type Leased = Pick<Task, 'request' | 'holderRestarts'>;
 
 export interface LeaseTrackerDeps {
+  readonly slicer: CommitSlicer;
   readonly clock: Clock;
   readonly client: Pick<CoordClient, 'request'>;
   readonly taskStore: TaskStore;
@@ -25,6 +28,8 @@ export interface LeaseTrackerDeps {
 }
 
 export class LeaseTracker {
+  /** True while a new leader has tasks to kill whose lease ended before it could start them. */
+  isCatchingUp = false;
   private readonly deps: LeaseTrackerDeps;
   private readonly sessions: SessionChecker;
   /** The live tasks, oldest first, by the id of the session or task that holds their lease. */
@@ -32,8 +37,7 @@ export class LeaseTracker {
   private readonly byTask = new Map<string, Set<Task>>();
   /** The tasks to kill. A work list avoids recursion on long chains. */
   private readonly worklist: { readonly task: Task; readonly cause: string }[] = [];
-  /** False until `start`, and while the work list is being processed. */
-  private mayKill = false;
+  private isStarted = false;
   private nextPollAtMs = 0;
 
   constructor(deps: LeaseTrackerDeps) {
@@ -105,8 +109,11 @@ export class LeaseTracker {
 
   /** Called once the framework has subscribed, because it cannot kill an attempt earlier. */
   start(): void {
-    this.mayKill = true;
+    this.isStarted = this.isCatchingUp = true;
     this.killMarked();
+    this.deps.slicer.after(this, () => {
+      this.isCatchingUp = false;
+    });
   }
 
   tick(): void {
@@ -147,14 +154,17 @@ export class LeaseTracker {
 
   /** Kills the newest first, so that none fails because its dependency had the same lease. */
   private killMarked(): void {
-    if (!this.mayKill) return;
-    this.mayKill = false;
+    if (this.isStarted && this.worklist.length > 0)
+      this.deps.slicer.runIfIdle(this, this.killEach());
+  }
+
+  private *killEach(): Steps<void> {
     for (let next = this.worklist.pop(); next !== undefined; next = this.worklist.pop()) {
       const { task, cause } = next;
       if (task.chart.isFinal || task.chart.context.killRequested) continue;
       task.leaseEnd = `its lease has ended: ${cause}`;
       this.deps.lifecycle.kill(task, undefined);
+      yield;
     }
-    this.mayKill = true;
   }
 }

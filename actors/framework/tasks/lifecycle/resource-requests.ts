@@ -3,24 +3,35 @@
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
+import type { Clock } from '../../../ports/actor.ts';
 import type { RequestInput, Scheduler } from '../../sdk/scheduler.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import { Prefetcher } from './prefetcher.ts';
 import { toResourceRequest } from './translation.ts';
 
+/** A new leader has a request for every queued task. Each `flush` sends at most this much. */
+const FLUSH_MAX = { requests: 5000, ms: 30 } as const;
+const REQUESTS_PER_CALL = 250;
+
 export class ResourceRequests {
   readonly prefetcher = new Prefetcher();
   private readonly scheduler: Scheduler;
+  private readonly clock: Clock;
   private readonly injectedBugs: BundledDeps['injectedBugs'];
   /** The tasks whose request the master has, or will have at the end of the turn. */
   private readonly queued = new Set<TaskId>();
-  private unsent = new Map<TaskId, RequestInput>();
-  private withdrawn: TaskId[] = [];
+  private readonly unsent = new Map<TaskId, RequestInput>();
+  private readonly withdrawn: TaskId[] = [];
   private isSuppressed = false;
 
-  constructor(scheduler: Scheduler, injectedBugs: BundledDeps['injectedBugs']) {
+  constructor(scheduler: Scheduler, clock: Clock, injectedBugs: BundledDeps['injectedBugs']) {
+    this.clock = clock;
     this.scheduler = scheduler;
     this.injectedBugs = injectedBugs;
+  }
+
+  get hasUnsent(): boolean {
+    return this.unsent.size > 0;
   }
 
   get taskIds(): ReadonlySet<TaskId> {
@@ -62,12 +73,16 @@ export class ResourceRequests {
     return this.queued.delete(id);
   }
 
-  /** Sends the turn's new and withdrawn requests in one REQUEST call. */
+  /** Sends the withdrawals, and as many new requests as a turn allows. */
   flush(): void {
-    if (this.withdrawn.length > 0 || this.unsent.size > 0) {
-      this.scheduler.request([...this.unsent.values()], this.withdrawn);
-      this.unsent = new Map();
-      this.withdrawn = [];
+    const { clock, unsent, withdrawn } = this;
+    const untilMs = clock.monotonicMs() + FLUSH_MAX.ms;
+    for (let sent = 0; withdrawn.length + unsent.size > 0; ) {
+      const requests = [...unsent.values().take(REQUESTS_PER_CALL)];
+      for (const { id } of requests) unsent.delete(id as TaskId);
+      this.scheduler.request(requests, withdrawn.splice(0));
+      sent += requests.length;
+      if (sent >= FLUSH_MAX.requests || clock.monotonicMs() > untilMs) break;
     }
     if (this.queued.size === 0 || !this.isSuppressed) return;
     this.isSuppressed = false;

@@ -8,6 +8,7 @@ import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
 import type { TaskState } from '../../../../protocol/tasks/task-states.ts';
 import { formatTaskNumber } from '../../../../protocol/tasks/text/task-label.ts';
 import type { CoordClient } from '../../../client/contract.ts';
+import type { CommitSlicer } from '../../../core/commit-slicer.ts';
 import { InspectedCollection } from '../../../core/inspected-collection.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { Inspection } from '../../../ports/inspection.ts';
@@ -29,6 +30,7 @@ import { TimerQueue } from './timer-queue.ts';
 const REJECTION_BACKOFF_MS = 500;
 
 export interface LifecycleDeps {
+  readonly slicer: CommitSlicer;
   readonly clock: Clock;
   readonly client: Pick<CoordClient, 'request'>;
   readonly taskStore: TaskStore;
@@ -90,7 +92,6 @@ export class TaskLifecycle {
 
   /** Called when leadership is lost. */
   end(): void {
-    this.attempts.end();
     this.leases.end();
     this.inspected?.unregister();
   }
@@ -240,17 +241,21 @@ export class TaskLifecycle {
 
   /** Fires the deadlines, begin times, retries and lease checks that are due. */
   tick(): void {
-    const { clock } = this.deps;
-    const atMs = clock.wallMs();
+    const { clock, slicer } = this.deps;
+    const fire = (timers: TimerQueue<Task>, nowMs: number, due: (task: Task) => void) =>
+      slicer.runIfIdle(timers, timers.fireDue(nowMs, due));
     this.leases.tick();
-    this.deadlines.fireDue(atMs, (task) => {
+    fire(this.deadlines, clock.wallMs(), (task) => {
       if (!task.chart.context.killRequested)
-        this.send(task, 'KILL_REQUESTED', { atMs, ...PAST_DEADLINE });
+        this.send(task, 'KILL_REQUESTED', { atMs: clock.wallMs(), ...PAST_DEADLINE });
     });
-    this.begins.fireDue(atMs, (task) => {
-      if (task.chart.value === 'scheduled') this.send(task, 'BEGIN_REACHED', { atMs });
+    fire(this.begins, clock.wallMs(), (task) => {
+      if (task.chart.value === 'scheduled')
+        this.send(task, 'BEGIN_REACHED', { atMs: clock.wallMs() });
     });
-    this.retries.fireDue(clock.monotonicMs(), (task) => this.send(task, 'RETRY_DUE', { atMs }));
+    fire(this.retries, clock.monotonicMs(), (task) =>
+      this.send(task, 'RETRY_DUE', { atMs: clock.wallMs() }),
+    );
   }
 
   private blockAgain(task: Task, details: TransitionDetails): void {
@@ -308,7 +313,7 @@ export class TaskLifecycle {
   /** Requests resources for a task. An array instead creates elements, which are enqueued in turn. */
   private enqueue(task: Task): void {
     if (task.array !== undefined) this.arrays.advance(task);
-    else if (task.element?.array.array?.parked.has(task)) this.arrays.advance(task.element.array);
+    else if (task.element?.array.array?.parked.has(task)) this.arrays.onParkedQueued(task);
     else this.deps.requests.enqueue(task);
   }
 

@@ -1,4 +1,5 @@
 /** A timer queue with at most one deadline per item. Polling it is O(1) while nothing is due. */
+import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 export class TimerQueue<Item> {
   private readonly times = new Map<Item, number>();
   /** A lower bound on the earliest deadline. */
@@ -14,9 +15,10 @@ export class TimerQueue<Item> {
   }
 
   /**
-   * Removes the due items and calls `due` for each. The callback may set or cancel other deadlines.
+   * Removes the due items and calls `due` for one per step. Deadlines may be set or cancelled
+   * meanwhile.
    */
-  fireDue(nowMs: number, due: (item: Item) => void): void {
+  *fireDue(nowMs: number, due: (item: Item) => void): Steps<void> {
     if (nowMs < this.nextMs) return;
     this.nextMs = Number.POSITIVE_INFINITY;
     for (const [item, atMs] of this.times)
@@ -24,6 +26,7 @@ export class TimerQueue<Item> {
       else {
         this.times.delete(item);
         due(item);
+        yield;
       }
   }
 }

@@ -42,6 +42,8 @@ export class ArrayProgress {
    * and those that wait for their turn after a hold or an early creation.
    */
   readonly parked = new Set<Task>();
+  /** Includes all parked elements that are queued, so that held ones need not be visited. */
+  readonly parkedInQueue = new Set<Task>();
   /** The number of live elements that have been launched at least once. */
   started = 0;
   /** The number of unsuccessful elements that failed by themselves, for `maxFails`. */

@@ -3,9 +3,20 @@ import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { taskRequests } from '../../../../protocol/tasks/task-api.ts';
 import { submitRequest } from '../../../../protocol/tasks/task-request.ts';
 import { localCaller } from '../../../master/testing/local-caller.ts';
+import { MemoryHistory } from '../history/memory-store.ts';
 import { createTaskChart } from '../model/chart.ts';
+import { ArchivedTasks } from '../store/archived-tasks.ts';
+import { toColumns } from '../store/filter.ts';
 import { TaskStore } from '../store/task-store.ts';
-import { listTasks } from './list.ts';
+import { listTasks as listInSteps } from './list.ts';
+
+function listTasks(...args: Parameters<typeof listInSteps>) {
+  const steps = listInSteps(...args);
+  for (;;) {
+    const step = steps.next();
+    if (step.done) return step.value;
+  }
+}
 
 /** The tasks are submitted in the order of the arguments. */
 function createStore(...ids: string[]): TaskStore {
@@ -75,4 +86,17 @@ test('a cursor for a deleted task works in id order, and is rejected in submissi
     );
   expect(list('id')).toEqual(['c']);
   expect(() => list('newest')).toThrow(/task b no longer exists/);
+});
+
+test('a step of a list examines a part of the tasks and of the history', () => {
+  const taskStore = createStore(...Array.from({ length: 3000 }, (_, index) => `t${index}`));
+  const history = new MemoryHistory(() => undefined);
+  const records = Array.from({ length: 5000 }, (_, number) => ({
+    ...toColumns(taskStore.get('t0' as TaskId)!),
+    ...{ id: `old${number}`, epoch: 1, serial: number, digest: '', keyUntilMs: 0, body: '' },
+  }));
+  history.write({ records, nowMs: 0, oldestMs: 0, bytesMax: 1e9 }, () => undefined);
+  taskStore.archived = new ArchivedTasks(history, () => undefined);
+  const steps = listInSteps(taskStore, taskRequests.list.parse({ name: 'none' }), localCaller);
+  expect([...steps]).toHaveLength(3 + 2);
 });

@@ -4,6 +4,7 @@ import type { z } from 'zod';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 import type { TaskReplies, taskRequests } from '../../../../protocol/tasks/task-api.ts';
 import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import { comparisons, type HistoryQuery, type ListPosition } from '../../../ports/history-store.ts';
@@ -17,44 +18,52 @@ type Comparison = (a: ListPosition, b: ListPosition) => number;
 
 /** A reply must fit into one NATS message, so a page of large tasks is cut short. */
 const PAGE_BYTES = limits.natsPayloadBytes / 2;
+/** The history is read on the main thread, so one query examines at most this many tasks. */
+const ARCHIVED_PER_STEP = 2000;
 
 /** Throws NO_HISTORY, or NO_TASK if the task that `after` refers to no longer exists. */
-export function listTasks(
+export function* listTasks(
   taskStore: TaskStore,
   filter: Filter,
   caller: Caller,
-): TaskReplies['list'] {
-  const page = selectPage(taskStore, { ...filter, after: resolveCursor(taskStore, filter) });
+): Steps<TaskReplies['list']> {
+  const query = { ...filter, after: resolveCursor(taskStore, filter) };
+  const page = yield* selectPage(taskStore, query);
+  const more = page.first.length < page.offered;
+  const matches = createMatcher(query);
   const tasks: TaskReplies['list']['tasks'] = [];
   let bytes = 0;
   for (const { id } of page.first) {
     const task = taskStore.find(id as TaskId);
     // The history has just pruned this task.
     if (task === undefined) continue;
+    // The task may have changed since its slice. The last one stays, as the cursor of the next page.
+    if (!matches(toColumns(task)) && !(more && id === page.first.at(-1)!.id)) continue;
     const view = toAuthorizedView(caller, task);
     bytes += JSON.stringify(view).length;
     if (tasks.length > 0 && bytes > PAGE_BYTES) return { tasks, more: true };
     tasks.push(view);
   }
-  return { tasks, more: tasks.length > 0 && page.first.length < page.offered };
+  return { tasks, more: tasks.length > 0 && more };
 }
 
 /**
  * Returns the first page of matches and the number of matches seen, which exceeds the page size if
  * there are more.
  */
-export function selectPage(
+export function* selectPage(
   taskStore: TaskStore,
   query: HistoryQuery,
-): Pick<Page, 'first' | 'offered'> {
+): Steps<Pick<Page, 'first' | 'offered'>> {
   const matches = createMatcher(query);
   const page = new Page(query.limit, comparisons[query.order]);
-  for (const task of taskStore.all()) {
+  yield* taskStore.scan((task) => {
     const columns = toColumns(task);
     if (matches(columns)) page.offer(columns);
-  }
+  });
+  // The history comes second, so that a task that is archived between two slices is not missed.
   if (query.states?.some(isFinal) !== false)
-    for (const position of listArchived(taskStore, query)) page.offer(position);
+    for (const position of yield* listArchived(taskStore, query)) page.offer(position);
   return page;
 }
 
@@ -62,14 +71,17 @@ export function selectPage(
  * Returns archived matches, more than one page if possible. Skips tasks that are being archived and
  * are still in memory.
  */
-function listArchived(taskStore: TaskStore, query: HistoryQuery): readonly ListPosition[] {
+function* listArchived(taskStore: TaskStore, query: HistoryQuery): Steps<readonly ListPosition[]> {
+  const history = taskStore.archived?.history;
+  if (history === undefined) return [];
   const limit = query.limit + 1;
   const found: ListPosition[] = [];
-  for (let { after } = query; ; ) {
-    const places = taskStore.archived?.history.list({ ...query, after, limit }) ?? [];
+  for (let { after } = query; ; yield) {
+    const until = history.seek({ ...query, after }, ARCHIVED_PER_STEP);
+    const places = history.list({ ...query, after, until, limit });
     found.push(...places.filter(({ id }) => taskStore.get(id as TaskId) === undefined));
-    if (places.length < limit || found.length >= limit) return found;
-    after = places.at(-1);
+    after = places.length < limit ? until : places.at(-1);
+    if (after === undefined || found.length >= limit) return found;
   }
 }
 
@@ -117,7 +129,9 @@ class Page {
       if (compare(first[middle]!, task) < 0) low = middle + 1;
       else high = middle;
     }
-    first.splice(low, 0, task);
+    // A task that was archived during the scan is found twice.
+    if (first[low]?.id === task.id) this.offered -= 1;
+    else first.splice(low, 0, task);
     if (first.length > size) first.pop();
   }
 }

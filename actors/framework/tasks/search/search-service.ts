@@ -9,7 +9,7 @@ import { limits } from '../../../../protocol/core/limits.ts';
 import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 import { listRolePath } from '../../../../protocol/resources/role-names.ts';
 import type { SearchReply, SearchRequest } from '../../../../protocol/tasks/task-search.ts';
-import { TimeSlicer } from '../../../core/time-slicer.ts';
+import { catchErrors, TimeSlicer } from '../../../core/time-slicer.ts';
 import type { Random, Timer } from '../../../ports/actor.ts';
 import type { Caller } from '../../../shared/auth/caller.ts';
 import { generateId } from '../model/identity.ts';
@@ -194,17 +194,4 @@ function sumByRole(counts: ReadonlyMap<string, number>): SearchReply['waitingByR
     for (const role of listRolePath(queue)) sums.set(role, (sums.get(role) ?? 0) + count);
   const most = [...sums].sort((a, b) => b[1] - a[1]).slice(0, limits.listPage);
   return most.map(([role, waiting]) => ({ role, waiting }));
-}
-
-function* catchErrors<Result>(
-  steps: Steps<Result>,
-  done: (result: Result) => void,
-  refuse: Refuse,
-): Steps<void> {
-  try {
-    done(yield* steps);
-  } catch (error) {
-    if (!(error instanceof MesozooError)) throw error;
-    refuse(error);
-  }
 }

@@ -28,7 +28,18 @@ export function toColumns({
 }
 
 export function createMatcher(query: HistoryQuery): (task: Columns) => boolean {
-  const { states, name, queue, owner, agentId, array = '', idPrefix, sinceMs, after } = query;
+  const {
+    states,
+    name,
+    queue,
+    owner,
+    agentId,
+    array = '',
+    idPrefix,
+    sinceMs,
+    after,
+    until,
+  } = query;
   const isNamed = name === undefined ? undefined : compileNamePattern(name);
   const numbers = query.numbers && new Set(query.numbers);
   const compare = comparisons[query.order];
@@ -42,5 +53,6 @@ export function createMatcher(query: HistoryQuery): (task: Columns) => boolean {
     (idPrefix === undefined || task.id.startsWith(idPrefix)) &&
     (sinceMs === undefined || task.endedAtMs >= sinceMs) &&
     (after === undefined || compare(task, after) > 0) &&
+    (until === undefined || compare(task, until) <= 0) &&
     (isNamed === undefined || isNamed(task.name));
 }

@@ -4,6 +4,7 @@
  */
 import { assert, MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 import { type TaskState, taskStates } from '../../../../protocol/tasks/task-states.ts';
 import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
 import type { WriteGroup } from '../../../client/system/bundled-framework.ts';
@@ -79,6 +80,11 @@ export class TaskStore {
 
   all(): Iterable<Task> {
     return this.tasks.values();
+  }
+
+  /** Visits the tasks in steps. Those that are submitted after this call are left out. */
+  scan(visit: (task: Task) => void): Steps<void> {
+    return visitUpTo(this.tasks.values(), this.lastNumber, visit);
   }
 
   ended(): Iterable<Task> {
@@ -202,6 +208,21 @@ export class TaskStore {
 
   private adjustCount(task: Task, state: TaskState, change: number): void {
     if (task.array === undefined) this.counts.set(state, (this.counts.get(state) ?? 0) + change);
+  }
+}
+
+/** Few enough for a name pattern that takes 10 µs per task. */
+const SCANNED_PER_STEP = 1000;
+
+function* visitUpTo(
+  tasks: Iterable<Task>,
+  lastNumber: number,
+  visit: (task: Task) => void,
+): Steps<void> {
+  let count = 0;
+  for (const task of tasks) {
+    if (task.order <= lastNumber) visit(task);
+    if (++count % SCANNED_PER_STEP === 0) yield;
   }
 }
 

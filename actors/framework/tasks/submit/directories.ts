@@ -7,10 +7,12 @@
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { AgentId } from '../../../../protocol/core/ids.ts';
 import type { DirectoryFound, DirectorySearch } from '../../../client/system/bundled-framework.ts';
+import type { CommitSlicer, WeightedSteps } from '../../../core/commit-slicer.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 
 export interface DirectoriesDeps {
+  readonly slicer: CommitSlicer;
   readonly clock: Clock;
   readonly search: DirectorySearch;
   /**
@@ -91,14 +93,26 @@ export class TaskDirectories {
     this.probedAtMs = nowMs;
     for (const [key, { usedMs }] of this.known)
       if (nowMs - usedMs > CACHE_TTL_MS) this.known.delete(key);
+    this.deps.slicer.runIfIdle(this, this.probeFor(queued));
+  }
+
+  private *probeFor(queued: Iterable<Task>): WeightedSteps {
     const directories = new Map<string, Task[]>();
+    // Tasks share their list of agents, which may be long, so each list is serialized once.
+    const [numbersByList, numbersByText] = [new Map<object, number>(), new Map<string, number>()];
     for (const task of queued) {
       const { directoryAgents } = getSubmittedTask(task);
       if (directoryAgents === undefined) continue;
-      const key = JSON.stringify([task.owner, task.request.cwd, directoryAgents]);
+      if (!numbersByList.has(directoryAgents)) {
+        const text = directoryAgents.join();
+        if (!numbersByText.has(text)) numbersByText.set(text, numbersByText.size);
+        numbersByList.set(directoryAgents, numbersByText.get(text)!);
+      }
+      const key = `${numbersByList.get(directoryAgents)} ${task.owner} ${task.request.cwd}`;
       const same = directories.get(key);
       if (same !== undefined) same.push(task);
       else if (directories.size < DIRECTORIES_PER_PROBE) directories.set(key, [task]);
+      yield 0;
     }
     for (const tasks of directories.values()) this.probeNewAgents(tasks);
   }
@@ -107,12 +121,16 @@ export class TaskDirectories {
     const { owner, request, directoryAgents: known = [] } = getSubmittedTask(tasks[0]!);
     const directory = { path: request.cwd!, account: this.deps.getAccount(owner) };
     this.deps.search.findMore(directory, known, (more) => {
-      if (more.length === 0) return;
-      for (const task of tasks) {
-        getSubmittedTask(task).directoryAgents = [...known, ...more];
-        this.deps.onMoreAgents(task);
-      }
+      if (more.length > 0) this.deps.slicer.run(tasks, this.setAgents(tasks, [...known, ...more]));
     });
+  }
+
+  private *setAgents(tasks: readonly Task[], agents: readonly AgentId[]): WeightedSteps {
+    for (const task of tasks) {
+      getSubmittedTask(task).directoryAgents = agents;
+      this.deps.onMoreAgents(task);
+      yield;
+    }
   }
 }
 

@@ -1,8 +1,10 @@
 /**
- * Queues requests while the leader recovers or has briefly lost contact with the quorum. Most
- * frameworks ignore the HTTP status of a call, so rejecting one during a subscription would lose
- * it.
+ * Queues requests while the leader recovers, has briefly lost contact with the quorum, or has used
+ * up the turn's time. Most frameworks ignore the HTTP status of a call, so rejecting one during a
+ * subscription would lose it.
  */
+
+import { TurnBudget } from '../../../core/time-slicer.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { RoutedRequest } from '../../../shared/http/routes.ts';
 
@@ -23,20 +25,21 @@ interface PendingRequest {
 export class PendingRequestQueue {
   private readonly clock: Clock;
   private readonly queue: PendingRequest[] = [];
+  private readonly budget: TurnBudget;
+  private readonly mustWait: () => boolean;
   private bytes = 0;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, mustWait: () => boolean) {
     this.clock = clock;
+    this.mustWait = mustWait;
+    this.budget = new TurnBudget(clock);
   }
 
-  get isEmpty(): boolean {
-    return this.queue.length === 0;
-  }
-
-  /** Calls `resume` immediately if the queue is full. */
+  /** Calls `resume` immediately if the request need not wait, or if the queue is full. */
   add({ body }: RoutedRequest, resume: () => void): void {
     const bytes = HEAD_BYTES + body.length;
-    if (this.bytes + bytes > BYTES_MAX) resume();
+    const mustWait = this.queue.length > 0 || this.budget.isSpent || this.mustWait();
+    if (!mustWait || this.bytes + bytes > BYTES_MAX) this.budget.spend(resume);
     else {
       this.bytes += bytes;
       this.queue.push({ untilMs: this.clock.monotonicMs() + WAIT_TIMEOUT_MS, bytes, resume });
@@ -47,11 +50,15 @@ export class PendingRequestQueue {
    * Releases requests in arrival order. While `mustWait` is true, releases only those that have
    * timed out.
    */
-  release(mustWait: () => boolean): void {
-    while (!this.isEmpty && (!mustWait() || this.queue[0]!.untilMs <= this.clock.monotonicMs())) {
-      const { bytes, resume } = this.queue.shift()!;
-      this.bytes -= bytes;
-      resume();
-    }
+  release(): void {
+    const { queue, budget, clock } = this;
+    budget.renew(() => {
+      while (queue.length > 0 && !budget.isSpent) {
+        if (this.mustWait() && queue[0]!.untilMs > clock.monotonicMs()) return;
+        const { bytes, resume } = queue.shift()!;
+        this.bytes -= bytes;
+        budget.spend(resume);
+      }
+    });
   }
 }

@@ -55,7 +55,7 @@ export class MasterHttpServer {
 
   constructor({ http, settings, metrics, hasQuorum, ...context }: MasterHttpServerDeps) {
     this.context = context;
-    this.pendingRequests = new PendingRequestQueue(context.ports.clock);
+    this.pendingRequests = new PendingRequestQueue(context.ports.clock, () => this.isAboutToServe);
     const routes: Route[] = [
       {
         path: '/redirect',
@@ -113,7 +113,7 @@ export class MasterHttpServer {
    * happening.
    */
   endTurn(): void {
-    this.pendingRequests.release(() => this.isAboutToServe);
+    this.pendingRequests.release();
   }
 
   endLeadership(): void {
@@ -172,10 +172,7 @@ export class MasterHttpServer {
   }
 
   private receive(group: LeaderRoutes, request: RoutedRequest, reply: HttpReply): void {
-    const resume = () => this.dispatchOrRedirect(group, request, reply);
-    if (this.isAboutToServe || !this.pendingRequests.isEmpty)
-      this.pendingRequests.add(request, resume);
-    else resume();
+    this.pendingRequests.add(request, () => this.dispatchOrRedirect(group, request, reply));
   }
 
   private dispatchOrRedirect(group: LeaderRoutes, request: RoutedRequest, reply: HttpReply): void {

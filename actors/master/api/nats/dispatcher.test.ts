@@ -22,6 +22,7 @@ function createDispatcher(maxPayloadBytes = 1000) {
   let mayServe = true;
   const timers = new Set<() => void>();
   const clock = {
+    monotonicMs: () => 0,
     after: (_: number, handler: () => void) => {
       timers.add(handler);
       return { cancel: () => timers.delete(handler) };

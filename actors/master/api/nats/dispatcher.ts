@@ -83,7 +83,7 @@ export class NatsDispatcher {
 
   constructor(deps: NatsDispatcherDeps) {
     this.deps = deps;
-    this.held = new HeldRequests(deps.clock);
+    this.held = new HeldRequests(deps.clock, () => !this.isEnded && deps.mayServe());
     this.routes = masterEndpointList.flatMap((endpoint) => {
       const handler = deps.handlers[endpoint.name] as Handler<unknown, object> | undefined;
       return handler === undefined ? [] : [{ ...endpoint, ...toDeferred(handler) }];
@@ -113,9 +113,9 @@ export class NatsDispatcher {
     this.endpoints = [];
   }
 
-  /** Serves the held requests if the lease has been renewed. Called in every turn. */
+  /** Serves held requests, if the lease allows it. Called in every turn. */
   serveHeld(): void {
-    if (!this.held.isEmpty && this.mayServe()) this.held.serveAll();
+    this.held.serveSome();
   }
 
   /**
@@ -167,22 +167,18 @@ export class NatsDispatcher {
     return transport.subscribe(createSubjects(cluster, '*').requests(), receive, { queue });
   }
 
-  private mayServe(): boolean {
-    return !this.isEnded && this.deps.mayServe();
-  }
-
   private receive(route: Route | undefined, owner: string, delivery: Delivery): void {
-    if (this.held.isEmpty && this.mayServe()) {
-      this.serve(route, owner, delivery);
-      return;
-    }
     const { reply, payload } = delivery;
+    const sendError = (error: ErrorBody) => {
+      if (reply !== undefined && isInbox(reply))
+        this.publishError({ reply, format: detectFormat(payload) }, error);
+    };
+    const refuse = () => sendError(new MesozooError('TOO_MANY_REQUESTS').toBody());
     this.held.add({
+      bytes: payload.length,
       serve: () => this.serve(route, owner, delivery),
-      fail: () => {
-        if (reply !== undefined && isInbox(reply))
-          this.publishError({ reply, format: detectFormat(payload) }, describeLostLeadership());
-      },
+      fail: () => sendError(describeLostLeadership()),
+      refuse: reply === undefined ? undefined : refuse,
     });
   }
 

@@ -21,9 +21,8 @@ function createApi() {
   const policy = { policy: 'fcfs', strict: false } as const;
   const operators = new Operators({
     roles,
-    maintenance: new MaintenanceStore(silentLog),
+    maintenance: new MaintenanceStore(),
     allocator,
-    log: silentLog,
     policy,
   });
   const tree = new FakeTree();
@@ -43,7 +42,7 @@ function createApi() {
   new NatsDispatcher({
     ...forLocalAlone,
     epoch: 1 as Epoch,
-    clock: {} as Clock,
+    clock: { monotonicMs: () => 0 } as Clock,
     transport,
     log: silentLog,
     afterCommit: (effect) => effects.push(effect),

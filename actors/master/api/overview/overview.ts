@@ -46,7 +46,7 @@ export function buildOverview(
       )
       .slice(0, ALERTS_MAX)
       .map((framework) => buildFrameworkRow(kernel, framework)),
-    warnings: tasks.warnings(),
+    warnings: [...kernel.skipped.warnings(), ...tasks.warnings()],
     minutes: kernel.clusterMetrics.minutes(tasks),
   };
 }

@@ -5,6 +5,8 @@
 
 import type { AgentId } from '../../../../protocol/core/ids.ts';
 import type { TaskStatus } from '../../../../protocol/frameworks/framework-events.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
+import type { CommitSlicer } from '../../../core/commit-slicer.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import { buildStatus } from '../../launches/status-sender.ts';
 import type { Cause } from '../../model/causes.ts';
@@ -19,6 +21,7 @@ type Named<Field extends string> = Record<Field, Id> & { readonly agent_id?: Id 
 export class Reconciler {
   private readonly deps: {
     readonly clock: Clock;
+    readonly slicer: CommitSlicer;
     readonly agents: AgentRegistry;
     readonly maintenance: MaintenanceStore;
   };
@@ -29,10 +32,24 @@ export class Reconciler {
 
   /** An empty list means all active tasks (implicit reconciliation). */
   reconcileTasks(framework: Framework, requested: readonly Named<'task_id'>[]): void {
-    for (const task of requested) this.reconcileTask(framework, task);
+    // A bundled framework sends its ids in slices already.
+    if (framework.isBundled) for (const task of requested) this.reconcileTask(framework, task);
+    else this.deps.slicer.run(framework, this.reconcileEach(framework, requested));
+  }
+
+  private *reconcileEach(
+    framework: Framework,
+    requested: readonly Named<'task_id'>[],
+  ): Steps<void> {
+    for (const task of requested) {
+      this.reconcileTask(framework, task);
+      yield;
+    }
     if (requested.length > 0) return;
-    for (const launch of framework.launches.values())
+    for (const launch of [...framework.launches.values()]) {
       if (launch.chart.outerState === 'active') this.reconcileTask(framework, launch.info);
+      yield;
+    }
   }
 
   reconcileTask(framework: Framework, { task_id, agent_id }: Named<'task_id'>): void {

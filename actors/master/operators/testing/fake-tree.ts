@@ -5,7 +5,7 @@
 
 import { parentPath } from '../../../../protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../../client/system/bundled-framework.ts';
-import type { TreeReader } from '../../../client/tree-reader.ts';
+import type { RecordReader } from '../../../client/tree-reader.ts';
 
 export class FakeTree {
   readonly nodes = new Map<string, string>([['/mesozoo', '']]);
@@ -35,11 +35,12 @@ export class FakeTree {
     );
   }
 
-  readonly reader: Pick<TreeReader, 'get' | 'children'> = {
+  readonly reader: RecordReader = {
     get: (path, handler) => {
       const data = this.nodes.get(path);
       handler(data === undefined ? undefined : new TextEncoder().encode(data));
     },
+    skip: () => undefined,
     children: (path, handler) => {
       for (const name of this.listChildren(path)) handler(name);
     },

@@ -42,12 +42,16 @@ import { isReservedFor, ReservedPoolIndex } from './reserved-resources.ts';
  * Limits one turn of the master's loop to about 10 ms, as measured by `npm run bench -- scheduler`.
  */
 export const PLACEMENTS_PER_TURN = 500;
+/** Limits a turn with few placements too: each distinct request may be tried on every agent. */
+export const ALLOCATION_MS_PER_TURN = 50;
 
 export interface AllocateOptions {
   /** Maximum number of placements. */
   readonly placedMax: number;
   /** Serve offer-based frameworks even if no request is pending. */
   readonly includeOfferQueues: boolean;
+  /** Asked after each request. True ends the call, with `more` set. */
+  readonly isOutOfTime?: () => boolean;
 }
 
 export interface AllocatorOptions {
@@ -265,7 +269,7 @@ export class Allocator implements LedgerListener {
   /**
    * Runs the allocator. `more` is true if another call could place more without any other change.
    */
-  allocate({ placedMax, includeOfferQueues }: AllocateOptions): {
+  allocate({ placedMax, includeOfferQueues, isOutOfTime = () => false }: AllocateOptions): {
     readonly placements: readonly Placement[];
     readonly more: boolean;
   } {
@@ -283,8 +287,9 @@ export class Allocator implements LedgerListener {
       if (this.isHeadBlocked()) return { placements, more: false };
       const most = Math.min(placedMax, placements.length + PLACEMENTS_PER_TURN);
       more =
-        this.runRound(placements, most, withOfferQueues) ||
+        this.runRound(placements, most, withOfferQueues, isOutOfTime) ||
         this.backfiller.fillGaps(placements, most);
+      if (isOutOfTime()) break;
     }
     return { placements, more };
   }
@@ -296,7 +301,12 @@ export class Allocator implements LedgerListener {
   }
 
   /** Returns whether more might be placed. */
-  private runRound(placements: Placement[], placedMax: number, withOfferQueues: boolean): boolean {
+  private runRound(
+    placements: Placement[],
+    placedMax: number,
+    withOfferQueues: boolean,
+    isOutOfTime: () => boolean,
+  ): boolean {
     const { root } = this.ledger.roles;
     const sorter = new QueueSorter<RequestQueue | OfferQueue>(this.policy, root);
     // A queue without a ready request is reactivated when it gets one.
@@ -319,6 +329,7 @@ export class Allocator implements LedgerListener {
         break;
       }
       sorter.add(queue);
+      if (isOutOfTime()) break;
     }
     this.isInRound = false;
     return queue !== undefined;
@@ -362,7 +373,8 @@ export class Allocator implements LedgerListener {
     const agents = requestClass.isExhausted ? undefined : requestClass.findPlacement();
     if (agents === undefined) {
       requestClass.isExhausted = true;
-      if (this.policy.isStrict && requestClass.lacksOnlyCapacity)
+      // Evaluated under every policy, or the backfiller would do it for all classes in one turn.
+      if (requestClass.isPossible && this.policy.isStrict && requestClass.lacksOnlyCapacity)
         this.backfiller.reserveForHead(entry);
       return this.reservations.all.length === 0;
     }

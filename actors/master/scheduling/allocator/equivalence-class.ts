@@ -82,6 +82,8 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
   private shareVersion = -1;
   private possible = false;
   private possibleVersion = -1;
+  /** No candidate before `index` could run the request. Valid until the list is compacted. */
+  private possibleFrom: { readonly all: Candidates['all']; index: number } | undefined;
   /** Cached result of `lacksOnlyCapacity`, with the versions that it was computed for. */
   private capacityCache:
     | { readonly near: object; readonly changes: number; readonly version: number; answer: boolean }
@@ -149,7 +151,10 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
   get isPossible(): boolean {
     if (this.possibleVersion !== this.candidates.version) {
       this.possibleVersion = this.candidates.version;
-      this.possible = this.placeIfEmpty(this.gang.ranks).length === this.gang.ranks;
+      this.possible =
+        this.gang === SINGLE_RANK
+          ? this.findPossibleAgent() !== undefined
+          : this.placeIfEmpty(this.gang.ranks).length === this.gang.ranks;
     }
     return this.possible;
   }
@@ -202,6 +207,17 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
   /** Returns how many ranks could run at once if all agents were empty. */
   countPossible(): number {
     return this.placeIfEmpty(Number.POSITIVE_INFINITY).length;
+  }
+
+  /** Continues the last scan, so that an agent that joins or leaves does not repeat it for every class. */
+  private findPossibleAgent(): ResourcePool | undefined {
+    const { all } = this.candidates;
+    if (this.possibleFrom?.all !== all) this.possibleFrom = { all, index: 0 };
+    for (const from = this.possibleFrom; from.index < all.length; from.index++) {
+      const pool = all[from.index];
+      if (pool !== undefined && this.fitsIfEmpty(pool)) return pool;
+    }
+    return undefined;
   }
 
   private placeIfEmpty(ranks: number): RankPlacement {

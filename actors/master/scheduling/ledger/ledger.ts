@@ -197,7 +197,7 @@ export class Ledger {
     return subtractOrNothing(total, this.sumAllocatedOn(agentId));
   }
 
-  private sumAllocatedOn(agentId: AgentId): Resources {
+  sumAllocatedOn(agentId: AgentId): Resources {
     return this.listPools(agentId).reduce(
       (sum, { allocated }) => addResources(sum, allocated),
       NOTHING,

@@ -23,8 +23,7 @@ import { DEFAULT_ROLE } from '../../../../protocol/resources/role-names.ts';
 import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../../client/system/bundled-framework.ts';
-import type { TreeReader } from '../../../client/tree-reader.ts';
-import type { Logger } from '../../../ports/actor.ts';
+import type { RecordReader } from '../../../client/tree-reader.ts';
 import { ZnodeRecords } from '../../persistence/znode-records.ts';
 
 const volume = z.object({
@@ -152,21 +151,13 @@ export class Reservations {
     this.persist(agentId);
   }
 
-  recover(reader: Pick<TreeReader, 'get' | 'children'>, log: Logger): void {
-    this.records.recover(
-      reader,
-      (agentId, data) => {
-        const { resources, volumes, destroyed } = record.parse(data);
-        this.byAgent.set(agentId, new Map(splitByReservation(resources).reserved));
-        this.setVolumes(agentId, volumes);
-        this.setDestroyed(agentId, destroyed);
-      },
-      (agentId, error) =>
-        log.error('skipping unreadable reservations of an agent', {
-          agentId,
-          error: String(error),
-        }),
-    );
+  recover(reader: RecordReader): void {
+    this.records.recover(reader, (agentId, data) => {
+      const { resources, volumes, destroyed } = record.parse(data);
+      this.byAgent.set(agentId, new Map(splitByReservation(resources).reserved));
+      this.setVolumes(agentId, volumes);
+      this.setDestroyed(agentId, destroyed);
+    });
   }
 
   takeChanges(acl: AclEntry[]): readonly WriteGroup[] {

@@ -1,0 +1,43 @@
+/** The rules that a recovered task must satisfy, because its lifecycle relies on them. */
+import { compileMatcher } from '../../../../protocol/resources/constraints.ts';
+import type { TaskPhase } from './chart.ts';
+import type { Task } from './task.ts';
+import type { TaskStateNode } from './task-codec.ts';
+
+/** An array has no attempts of its own, and its hold is not a state. */
+const NOT_FOR_ARRAYS: readonly TaskPhase[] = ['held', 'retrying', 'requeueing', 'unreachable'];
+
+/** Throws an error that names the contradiction. */
+export function requireConsistent(task: Task, stored: TaskStateNode): Task {
+  const { id, chart, array, element, attempt, request } = task;
+  const { value, context } = chart;
+  const check = (holds: boolean, contradiction: string) => {
+    if (!holds) throw new Error(`the task is ${value}, but ${contradiction}`);
+  };
+  check(stored.state === chart.state, 'its field state says otherwise');
+  if (element !== undefined) {
+    const index = element.array.array!.elements.at(element.position);
+    check(id === `${element.array.id}_${index}`, 'its position is that of another element');
+    check(task.order === element.array.order, 'its number is not that of its array');
+  }
+  if (array !== undefined) {
+    const { count } = array.elements;
+    check(!NOT_FOR_ARRAYS.includes(value) && attempt === undefined, 'it is an array');
+    check(stored.array !== undefined, 'the progress of its array is missing');
+    const isInside = array.next <= count && array.early.isBelow(count);
+    check(isInside && array.unsuccessful.isBelow(count), `it has only ${count} elements`);
+  }
+  if (chart.isFinal) {
+    check(task.endedAtMs !== undefined, 'it has no end time');
+    return task;
+  }
+  const isKilling = value === 'killing';
+  check(value === 'unreachable' || context.killRequested === isKilling, 'killRequested disagrees');
+  check(value !== (context.held ? 'queued' : 'held'), 'its field held disagrees');
+  if (chart.isActive && array === undefined) {
+    check(attempt?.attemptId.startsWith(`${id}.`) === true, 'it has no attempt of its own');
+    check(attempt!.ranks?.length !== 0, 'its gang has no ranks');
+  }
+  for (const { like } of request.constraints) if (like !== undefined) compileMatcher(like);
+  return task;
+}

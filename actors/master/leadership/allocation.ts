@@ -1,0 +1,32 @@
+/** The steps of the scheduling loop that allocate resources and check their accounting. */
+import { createTimeLimit } from '../../core/time-slicer.ts';
+import type { Kernel } from '../kernel/kernel.ts';
+import { ALLOCATION_MS_PER_TURN, PLACEMENTS_PER_TURN } from '../scheduling/allocator/allocator.ts';
+
+/**
+ * Returns whether another turn could make more offers. Offer-based frameworks are served only if
+ * `isTickDue`, so that resources freed at about the same time make one offer.
+ */
+export function makeOffers(kernel: Kernel, isTickDue: boolean): boolean {
+  const { clock } = kernel;
+  const beganMs = clock.monotonicMs();
+  const allocation = kernel.allocator.allocate({
+    placedMax: PLACEMENTS_PER_TURN,
+    includeOfferQueues: isTickDue,
+    isOutOfTime: createTimeLimit(clock, ALLOCATION_MS_PER_TURN),
+  });
+  kernel.eventBus.allocationTimes.add(clock.monotonicMs() - beganMs);
+  const made = kernel.offers.sendOffers(allocation.placements);
+  const more = kernel.offerTimeouts.releaseContendedOffers(made) || allocation.more;
+  if (isTickDue && !more) kernel.preemptor.preempt(kernel.catalog.listener);
+  return more;
+}
+
+/** An accounting bug on one agent must not stop the cluster: only that agent is taken out of scheduling. */
+export function closeUnbalancedAgents({ ledger, offers, log }: Kernel): void {
+  for (const agentId of ledger.takeUnbalanced()) {
+    log.error('resource accounting mismatch on agent; agent removed from scheduling', { agentId });
+    offers.rescindOfAgent(agentId);
+    ledger.close(agentId);
+  }
+}

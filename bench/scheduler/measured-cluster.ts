@@ -1,0 +1,122 @@
+/** The masters' test cluster, with a measurement of the leader's turns in cpu time. */
+import { Host } from '../../actors/core/host.ts';
+import { deriveTaskId } from '../../actors/framework/tasks/model/identity.ts';
+import type { FakeAgent } from '../../actors/master/testing/fake-agent.ts';
+import { type RunningMaster, SmallCluster } from '../../actors/master/testing/small-cluster.ts';
+import type { HistoryStore } from '../../actors/ports/history-store.ts';
+import { LOCAL_USER } from '../../protocol/auth/owners.ts';
+import { encode } from '../../protocol/core/codec.ts';
+import { threadCpuMs } from '../load/cpu-time.ts';
+
+/** The master is quiet once it has written nothing for this long, in virtual time. */
+const QUIET_MS = 600;
+/** One read from a socket returns a limited number of messages, and a turn follows. */
+const MESSAGES_PER_TURN = 1000;
+
+const turn = { ms: 0, longestMs: 0, inputs: 0, sinceMs: undefined as number | undefined };
+for (const method of ['drain', 'turn']) {
+  const prototype = Host.prototype as unknown as Record<string, (this: unknown) => void>;
+  const original = prototype[method]!;
+  prototype[method] = function measure() {
+    if (turn.sinceMs !== undefined) return original.call(this);
+    turn.sinceMs = threadCpuMs();
+    original.call(this);
+    turn.ms += threadCpuMs() - turn.sinceMs;
+    turn.sinceMs = undefined;
+    turn.longestMs = Math.max(turn.longestMs, turn.ms);
+    if (method === 'turn' || ++turn.inputs === MESSAGES_PER_TURN) turn.ms = turn.inputs = 0;
+  };
+}
+
+export class MeasuredCluster {
+  private readonly cluster = new SmallCluster();
+  readonly world = this.cluster.world;
+  private readonly agents: FakeAgent[] = [];
+  private leader: RunningMaster;
+  private writes = 0;
+
+  constructor(history?: HistoryStore) {
+    const { world, coord } = this.cluster;
+    const getPorts = world.ports.bind(world);
+    // Time passes within a turn, so that time slices end as they do in production.
+    const monotonicMs = () =>
+      world.clock.monotonicMs() +
+      (turn.sinceMs === undefined ? 0 : turn.ms + threadCpuMs() - turn.sinceMs);
+    const { wallMs, after } = world.clock;
+    world.ports = (name) => ({ ...getPorts(name), clock: { monotonicMs, wallMs, after } });
+    coord.refuse = (name) => {
+      if (name === 'multi') this.writes += 1;
+      return undefined;
+    };
+    this.leader = this.cluster.master('m', { history, retention: { count: Infinity } });
+    this.cluster.lead(this.leader);
+    this.run(5000);
+  }
+
+  /** Prints the longest turn from the start of the action until the master is quiet. */
+  measure(title: string, action: () => void): void {
+    turn.longestMs = 0;
+    action();
+    this.settle();
+    console.log(`  ${turn.longestMs.toFixed(0).padStart(6)} ms  ${title}`);
+  }
+
+  /** Sends `count` equal requests at once, and measures them. */
+  ask(title: string, endpoint: string, request: object, count = 1): void {
+    this.measure(title, () => {
+      const send = () => this.cluster.send(endpoint, encode(request, 'json'));
+      const replies = Array.from({ length: count }, send);
+      this.world.runUntil(() => replies.every(({ answer }) => answer !== undefined));
+      const { error } = replies[0]!.answer as { error?: { code: string } };
+      if (error !== undefined) console.log(`             ${error.code}:`);
+    });
+  }
+
+  submit(request: Parameters<SmallCluster['submit']>[0]): string {
+    return this.cluster.submit(request);
+  }
+
+  /** Returns the id of the last task. `before` is that of the previous one. */
+  submitMany(count: number, build: (index: number, before?: string) => object): string {
+    let last: string | undefined;
+    for (let index = 0; index < count; index++) {
+      const idempotencyKey = `key-${index}`;
+      const name = `task-${index}`;
+      const request = { name, command: 'true', idempotencyKey, ...build(index, last) };
+      this.cluster.publish('task.submit', request);
+      last = deriveTaskId(idempotencyKey, LOCAL_USER);
+      if (index % 500 === 499) this.run(5);
+    }
+    this.settle();
+    return last!;
+  }
+
+  addAgents(count: number, cpus: number): void {
+    for (let index = 0; index < count; index++) {
+      const agent = this.cluster.agent(`agent-${this.agents.length}`, this.leader, { cpus });
+      agent.onLaunch = ({ attemptId }) => agent.status(attemptId, 'TASK_RUNNING');
+      this.agents.push(agent);
+      if (index % 20 === 0) this.run(1);
+    }
+    this.settle();
+  }
+
+  silenceAgents(isSilent: boolean): void {
+    for (const agent of this.agents) agent.silent = isSilent;
+    this.run(isSilent ? 15_000 : 2000);
+  }
+
+  replaceLeader(): void {
+    this.leader = this.cluster.failOver(this.leader);
+  }
+
+  run(forMs: number): void {
+    this.cluster.run(forMs);
+    this.cluster.events.length = 0;
+    if (this.cluster.crashes.length > 0) throw this.cluster.crashes[0];
+  }
+
+  private settle(): void {
+    for (let before = -1; before !== this.writes; this.run(QUIET_MS)) before = this.writes;
+  }
+}
