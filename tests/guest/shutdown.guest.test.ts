@@ -1,8 +1,9 @@
 /**
- * Reboots, a power cut and a change of the clock. Root and anna each have a cluster, so that one
- * reboot tries two ways of starting it. The cases run in order, and continue with the same clusters.
+ * Reboots, a power cut, and changes of the clock and the host. Root and anna each have a cluster, so
+ * that one reboot tries two ways of starting it. The cases run in order, with the same clusters.
  */
 import { expect, test } from 'vitest';
+import type { AgentView } from '../../protocol/cluster/cluster-api.ts';
 import type { ScheduleView } from '../../protocol/tasks/cron-api.ts';
 import type { TaskView } from '../../protocol/tasks/task-views.ts';
 import { type Account, useGuest } from './harness/guest.ts';
@@ -63,7 +64,7 @@ test("anna cannot use root's new cluster without credentials", async () => {
 test('a reboot requeues tasks after up --detach, and after a takeover by the unit', async () => {
   await startTasks('root', { adopted: "'sleep 9999'" });
   await guest.run('root', `${upCommands.root} --at-boot`);
-  await guest.run('anna', `loginctl enable-linger; ${upCommands.anna} --detach`);
+  await guest.run('anna', `${upCommands.anna} --detach`);
   await startTasks('anna', {
     plain: "'sleep 9999'",
     traps0: `'trap "exit 0" TERM HUP; sleep 9999 & wait'`,
@@ -177,4 +178,20 @@ test('a schedule for every minute goes on after the clock is set forward, and th
   await guest.run('root', "date -s '-2 hours'");
   await expect.poll(readLastRunMs).toBeLessThan(Date.now() + HOUR_MS);
   await guest.run('root', 'mesozoo submit --cpus 0.1 -- true');
+});
+
+test('the agent keeps its id and tasks when the host gets another name and fewer cpus', async () => {
+  const listAgents = () => guest.readJson<AgentView[]>('root', 'mesozoo agent ls --json');
+  const [{ agentId }] = (await listAgents()) as [AgentView];
+  await startTasks('root', { renamed: "'until [ -e go ]; do sleep 1; done'" });
+  await guest.run(
+    'root',
+    `hostname other; sed -i '/^MESOZOO_CPUS=/s/4/2/' .mesozoo/at-boot.env
+    mv /opt/mesozoo/.mesozoo/bin/nats-server /usr/local/bin/
+    systemctl restart mesozoo`,
+  );
+  await guest.waitUntil('root', 'mesozoo submit --cpus 0.1 --on other -- touch go');
+  expect(await listAgents()).toMatchObject([{ agentId, hostname: 'other', total: { cpus: 2 } }]);
+  const { renamed } = await awaitTasks('root', 'renamed');
+  expect(renamed).toMatchObject({ state: 'TASK_FINISHED', attempts: 1 });
 });
