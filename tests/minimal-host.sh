@@ -15,8 +15,8 @@ trap 'rm -rf --one-file-system "$system"' EXIT
 chmod 755 "$system"
 echo "Building a minimal Debian in $system …"
 # The hook avoids the usrmerge package, which would pull in all of Perl.
-mmdebstrap --quiet --mode=root --variant=minbase --include=usr-is-merged \
-  --hook-dir=/usr/share/mmdebstrap/hooks/merged-usr bookworm "$system"
+log=$(mmdebstrap --mode=root --variant=minbase --include=usr-is-merged \
+  --hook-dir=/usr/share/mmdebstrap/hooks/merged-usr bookworm "$system" 2>&1) || { echo "$log" >&2; exit 1; }
 
 # npm puts the project's Node 24 first on the PATH, but a new user has only the host's.
 host_path=$(tr : '\n' <<<"$PATH" | grep -v '/node_modules/\.bin$' | paste -sd :)
