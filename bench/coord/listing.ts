@@ -17,7 +17,7 @@ import { type MeasureOptions, readCpuMs } from './round.ts';
 export const LISTING = 'listing';
 
 const CHILDREN = 300_000;
-const CHILDREN_PER_MULTI = 200;
+const CHILDREN_PER_MULTI = 2000;
 /** Length prefix, reply header and count, and then each name of 36 characters with its length. */
 const REPLY_BYTES = 4 + 16 + 4 + CHILDREN * (4 + 36);
 const NO_DATA = Buffer.alloc(0);
