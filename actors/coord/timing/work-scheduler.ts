@@ -81,11 +81,13 @@ export class WorkScheduler {
     if (this.advance(steps)) this.reader = undefined;
   }
 
-  /** Runs steps between which the tree may change. They start at the end of a turn. */
+  /**
+   * Runs steps between which the tree may change. Short work ends within this call if possible,
+   * because waiting work ends quiescence.
+   */
   runInBackground(steps: Steps): void {
-    this.whenAvailable(() => {
-      if (!this.advance(steps)) this.runInBackground(steps);
-    });
+    if (this.isAvailable && this.advance(steps)) return;
+    this.whenAvailable(() => this.runInBackground(steps));
   }
 
   /** Called once per turn, after the applier's slice. */
