@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { LATEST_CLUSTER_VERSION } from '../../../protocol/core/cluster-version.ts';
 import { version } from '../../../runtime/process/version.ts';
 import { DataDirectory } from '../../../supervisor/config/data-directory.ts';
 import { findLocalCluster } from '../../../supervisor/coords/local.ts';
@@ -149,7 +150,7 @@ test('four hosts serve with two versions, and resume after kill -9 of the comman
   ] as const;
   const [first, second, third, worker] = hosts;
   const invite = async (options: string) =>
-    JSON.parse(await first.run(`mesozoo invite --json --address 127.0.0.1 ${options}`));
+    JSON.parse(await first.run(`mesozoo invite --json --address 127.0.0.1 ${options} 2>/dev/null`));
   await buildNext(first);
   await first.run(`${UP} --coords 1 --masters 1; cp next.tgz ${second.directory}`);
   // All hosts share the loopback interface, so each proxy needs its own address.
@@ -203,7 +204,8 @@ test('four hosts serve with two versions, and resume after kill -9 of the comman
   const latest = expect.stringMatching(/^99\.1\.0/);
   expect(JSON.parse(await second.run('mesozoo upgrade status --json'))).toMatchObject({
     state: 'idle',
-    clusterVersion: latest,
+    // A renumbered copy of this checkout stores no later cluster version than the checkout does.
+    clusterVersion: `${LATEST_CLUSTER_VERSION}.0`,
     hosts: Array(5).fill({ version: latest }),
   });
 }, 1_800_000);
