@@ -23,7 +23,6 @@ jobs:
         with: { fetch-depth: 0 }
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: ./.github/actions/debian-host
-      # Unlike the test commands, the fuzzer and test:newest install neither Vitest nor these tools.
+      # The fuzzer runs system tests, but does not install their prerequisites.
       - run: apt-get install -y --no-install-recommends curl openssl procps python3
-      - run: npm ci --include=dev --no-audit --no-fund
       - run: ${{ inputs.command }}
