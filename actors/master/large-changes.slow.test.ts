@@ -1,9 +1,11 @@
 /** A change of thousands of tasks is spread over several commits, and survives a failover. */
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { LOCAL_USER } from '../../protocol/auth/owners.ts';
 import { SLICE_WORK_MAX } from '../core/commit-slicer.ts';
+import { Scheduler } from '../framework/sdk/scheduler.ts';
 import { deriveTaskId } from '../framework/tasks/model/identity.ts';
 import { TestFramework } from '../framework/testing/test-framework.ts';
+import { Allocator } from './scheduling/allocator/allocator.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 const COUNT = 1600;
@@ -139,4 +141,17 @@ test("a framework's tasks are reconciled and torn down", () => {
   expectSliced(() => framework.scheduler.reconcile([]), 500, /INBOX/);
   expectSliced(() => framework.scheduler.teardown(), 500, /agent/);
   expect(agents.flatMap(({ killed }) => killed)).toHaveLength(COUNT);
+});
+
+test('a new leader allocates nothing until it has sent the requests of all queued tasks', () => {
+  const { submitMany, crash } = createWorld();
+  submitMany(() => ({}), 5100);
+  const request = vi.spyOn(Scheduler.prototype, 'request');
+  const allocate = vi.spyOn(Allocator.prototype, 'allocate');
+  onTestFinished(() => void vi.restoreAllMocks());
+  crash();
+  expect(Math.max(...request.mock.calls.map(([some]) => some.length))).toBeLessThan(1000);
+  expect(allocate.mock.invocationCallOrder[0]).toBeGreaterThan(
+    request.mock.invocationCallOrder.at(-1)!,
+  );
 });
