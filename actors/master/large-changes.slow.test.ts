@@ -95,6 +95,20 @@ test('tasks with one begin time and one deadline start, end and are retried', ()
   expect(count()).toMatchObject({ TASK_KILLED: COUNT, TASK_QUEUED: COUNT });
 });
 
+test('a bulk kill of queued tasks spares one that starts between its slices', () => {
+  const { cluster, addAgents, submitMany, count } = createWorld();
+  const [agent] = addAgents();
+  const resources = { cpus: COUNT / AGENTS };
+  const request = { resources, constraints: [{ attribute: 'agentId', equals: 'a0' }] };
+  const first = cluster.submit({ name: 'first', ...request });
+  submitMany(() => request);
+  agent!.status(cluster.attempt(first, 1), 'TASK_FINISHED');
+  const reply = cluster.ask('task.bulk', { do: 'kill', states: ['TASK_QUEUED'] });
+  cluster.run(100);
+  expect(count()).toMatchObject({ TASK_RUNNING: 1, TASK_KILLED: COUNT - 1 });
+  expect(reply).toMatchObject({ count: COUNT - 1, skipped: { count: 1 } });
+});
+
 test('a bulk release counts the elements that its arrays create', () => {
   const { cluster, submitMany, expectSliced } = createWorld();
   submitMany(() => ({ held: true, array: { indices: '0-999999' } }), 20);

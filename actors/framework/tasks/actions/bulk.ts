@@ -25,6 +25,8 @@ export interface Target {
   readonly count: number;
   /** When killing an array: cancel only the elements that have not been created yet. */
   readonly onlyUncreated?: boolean;
+  /** The task was selected because it waits, so it is skipped if it starts before its slice. */
+  readonly onlyIfWaiting?: boolean;
 }
 
 export interface BulkDeps extends ChangeDeps {
@@ -45,8 +47,11 @@ export function* runBulkAction(
   const { taskStore, caller } = deps;
   const matches = createMatcher({ ...request, order: 'id', limit: 0 });
   const targets: Target[] = [];
+  const sparesRunning = request.do === 'kill' && request.states?.includes('TASK_RUNNING') === false;
   yield* taskStore.scan((task) => {
-    if (!task.chart.isFinal && matches(toColumns(task))) targets.push({ task, count: 1 });
+    const { isFinal, isActive } = task.chart;
+    if (!isFinal && matches(toColumns(task)))
+      targets.push({ task, count: 1, onlyIfWaiting: sparesRunning && !isActive });
   });
   // Kill the newest first, so that a dependent ends as killed instead of failing because of its
   // killed dependency.
@@ -78,9 +83,11 @@ export function applyToTargets(
   targets: Target[],
   respond: (reply: TaskReplies['bulk']) => void,
 ): void {
-  const act = ({ task, onlyUncreated }: Target) => {
+  const act = ({ task, onlyUncreated, onlyIfWaiting }: Target) => {
     requireControl(deps.caller, task);
     if (request.dryRun) return task.id;
+    if (onlyIfWaiting && task.chart.isActive)
+      throw new MesozooError('BAD_REQUEST', `task ${task.id} has started in the meantime`);
     // The task may have ended since it was selected in an earlier turn.
     if (onlyUncreated && !task.chart.isFinal) cancelUncreated(deps, task);
     else applyAction(deps, task, request);
