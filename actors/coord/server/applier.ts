@@ -107,6 +107,7 @@ export class Applier implements ApplyListener {
     for (let step = this.steps.next(); step.done !== true; step = this.steps.next()) {
       scheduler.spend(step.value ?? costsUs.operation);
       if (!scheduler.isSpent && !scheduler.isReading) continue;
+      // A step without a cost lies between two operations, where reads may see the tree.
       scheduler.isWriting = step.value !== undefined;
       return false;
     }

@@ -70,7 +70,9 @@ export class Housekeeper {
       }
     }
     if (components.log.identity.clusterId === '') requestClusterId();
-    components.log.raiseClusterVersion(readClusterVersion(this.deps.tree()));
+    // An unfinished multi may still be rolled back.
+    if (!components.scheduler.isWriting)
+      components.log.raiseClusterVersion(readClusterVersion(this.deps.tree()));
     const readiness = this.readiness(status, isCurrent);
     for (const api of components.clientApis) api.sweep(readiness);
     components.snapshots.snapshotIfDue(this.deps.tree());

@@ -96,7 +96,9 @@ export class LivenessMonitor {
       if (!isCutOff) this.checkAgent(agent, nowMs, timeoutMs);
     }
     if (isCutOff) return;
-    slicer.runIfIdle(this.removal, this.removeEach(this.removal.findDue(nowMs)));
+    // `findDue` uses up the removal rate, so it must not be called for a job that is not run.
+    if (!slicer.isRunning(this.removal))
+      slicer.run(this.removal, this.removeEach(this.removal.findDue(nowMs)));
     if (nowMs - this.resentAtMs < timing.resendMs / 2) return;
     this.resentAtMs = nowMs;
     slicer.runIfIdle(this, this.resendToAll());

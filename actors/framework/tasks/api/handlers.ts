@@ -236,7 +236,7 @@ export function createTaskHandlers(
           const act = (result: ScanResult, search: Query) =>
             isRetry
               ? retryMatches(createRetryDeps(caller, refuse), request, result, search, respond)
-              : applyToMatches(bulkDeps, request, result, respond);
+              : applyToMatches(bulkDeps, request, result, search, respond);
           framework.searches.act(request.search, caller.name, act, refuse);
         } else {
           const steps = isRetry

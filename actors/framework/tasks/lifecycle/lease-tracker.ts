@@ -117,6 +117,8 @@ export class LeaseTracker {
   }
 
   tick(): void {
+    // Tasks may have been marked just after the previous job had emptied the worklist.
+    this.killMarked();
     if (this.bySession.size > 0 && this.deps.clock.monotonicMs() >= this.nextPollAtMs) this.poll();
   }
 

@@ -28,11 +28,13 @@ export function* applyToMatches(
   deps: BulkDeps,
   request: BulkRequest,
   result: ScanResult,
+  { states }: Query,
   respond: Respond,
 ): Steps<void> {
   const { taskStore, caller } = deps;
   const targets: Target[] = [];
   const forbidden = new ForbiddenCounter(caller);
+  const sparesRunning = request.do === 'kill' && states?.has('TASK_RUNNING') === false;
   const findTargets = (task: Task) => {
     if (task.array !== undefined)
       return findArrayTargets(taskStore, task, result.elements.get(task.id)!, request.do, caller);
@@ -42,7 +44,8 @@ export function* applyToMatches(
     const task = isFinal(row.state) ? undefined : taskStore.get(row.id as TaskId);
     if (task !== undefined)
       for (const target of findTargets(task))
-        if (!forbidden.skips(row, target.count)) targets.push(target);
+        if (!forbidden.skips(row, target.count))
+          targets.push({ ...target, onlyIfWaiting: sparesRunning && !target.task.chart.isActive });
   });
   // Kill the newest first, so that a dependent ends as killed instead of failing because of its
   // killed dependency.
