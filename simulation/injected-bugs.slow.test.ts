@@ -85,7 +85,7 @@ const rows: readonly Row[] = [
     bug: 'stale-epoch-accepted',
     profile: 'late',
     seeds: 100,
-    knownSeed: 13,
+    knownSeed: 32,
     checker: 'epoch-fencing',
   },
   {
