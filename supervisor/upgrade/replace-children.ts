@@ -17,6 +17,7 @@ export interface ReplacementDeps {
   readonly data: DataDirectory;
   readonly reporter: Reporter;
   readonly cluster: Cluster;
+  readonly host: { isLocalAgent(agentId: string): boolean };
   /** Undefined on an agent-only host. */
   readonly observer: ClusterObserver | undefined;
   readonly stopping: AbortSignal;
@@ -33,9 +34,10 @@ export function prepareStartedFile(data: DataDirectory, name: string): string[] 
 
 /** Rejects with UPGRADE_FAILED as soon as a new process exits, or when the time is up. */
 export async function replaceChildren(
-  { data, reporter, cluster, observer, stopping, timeoutMs }: ReplacementDeps,
+  deps: ReplacementDeps,
   isOutdated: (child: Child) => boolean,
 ): Promise<void> {
+  const { data, reporter, cluster, observer, stopping, timeoutMs } = deps;
   const untilMs = performance.now() + timeoutMs;
   const started = new Map<Child, Child['identity']>();
   const fail = ({ name }: Child, problem: string) =>
@@ -45,6 +47,7 @@ export async function replaceChildren(
   for (const kind of serverKinds) {
     const state = await observer?.observe();
     const outdated = cluster.list(kind).filter((child) => !child.isAdopted || isOutdated(child));
+    if (kind === 'agent') await awaitRegistrations(deps, outdated);
     // A child that is starting or has failed is needed before any other stops.
     const ranks = new Map<Child, number>();
     for (const child of outdated) {
@@ -65,6 +68,26 @@ export async function replaceChildren(
       }
       reporter.success('restarted', child.name);
     }
+  }
+}
+
+/**
+ * The leading master may just have changed. An agent that stops before it has registered again
+ * cannot announce its restart, and would lose its tasks unless it returned within 20 s. The wait is
+ * bounded, because the agent may be the reason for a rollback.
+ */
+async function awaitRegistrations(
+  { host, observer, stopping, timeoutMs }: ReplacementDeps,
+  agents: readonly Child[],
+): Promise<void> {
+  const expected = agents.filter(({ isAdopted }) => isAdopted).length;
+  const untilMs = performance.now() + timeoutMs / 4;
+  while (observer !== undefined && performance.now() < untilMs) {
+    const active = (await observer.observe()).agents.filter(
+      ({ agentId, state }) => state === 'active' && host.isLocalAgent(agentId),
+    );
+    if (active.length >= expected) return;
+    await pause(POLL_MS, undefined, { signal: stopping });
   }
 }
 
