@@ -138,6 +138,17 @@ export function testCommands(at: ExecutorFixture): void {
     expect(at.agent.output(task)).toBe('ready\nsaved\n');
   });
 
+  it('has the kernel kill the task and its exec commands before the agent', async () => {
+    const look = 'cat /proc/self/oom_score_adj';
+    const running = await at.start(`${look} >&2; ${WAIT}`);
+    const seen = at.agent.exec(running, look);
+    await seen.ended;
+    at.release(running);
+    for (const text of [seen.output.stdout, at.agent.output(running.task, 'stderr')])
+      expect(Number(text)).toBeGreaterThanOrEqual(250);
+    await running.ended;
+  });
+
   it("runs exec commands, which share the task's view and can be killed separately", async () => {
     const look = `id -u; pwd; echo $A; cat "\${TMPDIR:?}/note"
       grep CapEff /proc/self/status; readlink /proc/self/ns/pid; grep -E "memory|^0:" /proc/self/cgroup`;
