@@ -163,7 +163,7 @@ const rows: readonly Row[] = [
     bug: 'capacity-not-notified',
     profile: 'day',
     seeds: 12,
-    knownSeed: 3,
+    knownSeed: 2,
     checker: 'work-conserving',
   },
   {
