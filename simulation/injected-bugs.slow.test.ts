@@ -42,7 +42,7 @@ const rows: readonly Row[] = [
     bug: 'ballots-not-compared',
     profile: 'duel',
     seeds: 250,
-    knownSeed: 44,
+    knownSeed: 88,
     checker: 'actor-crash',
   },
   {
