@@ -148,7 +148,7 @@ const rows: readonly Row[] = [
     bug: 'operators-not-recovered',
     profile: 'day',
     seeds: 12,
-    knownSeed: 8,
+    knownSeed: 3,
     checker: 'role-within-quota',
   },
   {
@@ -226,7 +226,7 @@ const rows: readonly Row[] = [
     bug: 'config-files-not-replaced',
     profile: 'services',
     seeds: 20,
-    knownSeed: 6,
+    knownSeed: 12,
     checker: 'service-convergence',
   },
 ];
