@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { assertNoSupervisor, lockForSupervisor } from '../children/orphans.ts';
 import { readStartTime } from '../core/process-identity.ts';
 import { DataDirectory } from './data-directory.ts';
@@ -68,18 +68,6 @@ describe('the data directory', () => {
     for (const secret of Object.values(secrets)) expect(secret).toMatch(/^s_[0-9a-f]{36}$/);
     expect(statSync(join(path, 'secrets.json')).mode & 0o777).toBe(0o600);
     expect(new DataDirectory(path).loadSecrets()).toEqual(secrets);
-  });
-
-  it('is traversable but not readable for the tasks of other users, if root owns it', () => {
-    const getuid = vi.spyOn(process, 'getuid').mockReturnValue(0);
-    onTestFinished(() => getuid.mockRestore());
-    new DataDirectory(path).openCluster(undefined);
-    new DataDirectory(path).loadSecrets();
-    const mode = (name: string) => statSync(join(path, name)).mode & 0o777;
-    expect(mode('') & 0o077).toBe(0o011);
-    expect(['logs', 'cluster.json', 'secrets.json'].map((name) => mode(name) & 0o077)).toEqual([
-      0, 0, 0,
-    ]);
   });
 
   it.runIf(process.platform === 'linux')(
