@@ -10,6 +10,7 @@ const LONG_FILES = [
   'simulation/injected-bugs.',
   'actors/coord/paxos/explore.',
   'tests/hosts/hosts.',
+  'tests/operations/upgrade/drill.',
   'tests/executors/conformance.',
   'tests/cluster/web-ui.',
   'web/page.',
