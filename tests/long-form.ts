@@ -1,2 +1,2 @@
-/** True under `npm run test:long`. `npm test` runs a short form of each campaign. */
+/** True under `npm run test:long`. The other commands run a short form of each campaign. */
 export const isLong = process.env.MESOZOO_TEST_LONG === '1';

@@ -208,7 +208,7 @@ export class ArrayController {
     if (array.chart.isFinal) return;
     const progress = array.array!;
     const visit = (element: Task) => element.chart.isActive || applyHold(element);
-    // Until all elements are released, so that they keep their turn ahead of new ones.
+    // The array stays held until all elements are released, so that they start before new ones.
     progress.held = true;
     yield* visitLive([...progress.live.values()], visit);
     // An element that was created or returned between two slices has inherited the hold.

@@ -16,7 +16,7 @@ export interface HeldRequest {
   serve(): void;
   /** The outcome is unknown. */
   fail(): void;
-  /** Refuses the request as one too many. Undefined if nobody could be told: it is then served. */
+  /** Refuses the request as one too many. Undefined without a reply subject: it is then served. */
   readonly refuse: (() => void) | undefined;
 }
 

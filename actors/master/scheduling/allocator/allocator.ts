@@ -373,7 +373,8 @@ export class Allocator implements LedgerListener {
     const agents = requestClass.isExhausted ? undefined : requestClass.findPlacement();
     if (agents === undefined) {
       requestClass.isExhausted = true;
-      // Evaluated under every policy, or the backfiller would do it for all classes in one turn.
+      // `isPossible` comes first, so that it fills its cache under every policy. Otherwise the
+      // backfiller would compute it for all classes in one turn.
       if (requestClass.isPossible && this.policy.isStrict && requestClass.lacksOnlyCapacity)
         this.backfiller.reserveForHead(entry);
       return this.reservations.all.length === 0;
