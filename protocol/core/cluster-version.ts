@@ -15,6 +15,7 @@ export const CLUSTER_VERSION_PATTERN = /^\d{1,4}\.\d{1,4}$/;
 /** What an earlier release would misread, with the cluster version from which it may be written. */
 const features = {
   largeRequests: { since: '1.1', name: 'a request above the default jute.maxbuffer' },
+  serviceFields: { since: '1.1', name: 'this field of a service' },
 } as const satisfies Record<string, { since: string; name: string }>;
 export type Feature = keyof typeof features;
 
@@ -22,12 +23,16 @@ export function isFeatureEnabled(feature: Feature, clusterVersion: string): bool
   return !isOlderMinorRelease(clusterVersion, features[feature].since);
 }
 
-/** Returns the refusal, NOT_FINALIZED, of a feature that is not enabled. */
-export function refuseFeature(feature: Feature, clusterVersion: string): MesozooError {
+/** Returns the refusal, NOT_FINALIZED, of a feature that is not enabled. `field` is what uses it. */
+export function refuseFeature(
+  feature: Feature,
+  clusterVersion: string,
+  field?: string,
+): MesozooError {
   const { name, since } = features[feature];
   return new MesozooError(
     'NOT_FINALIZED',
-    `${name} needs the cluster version ${since}, because release ${clusterVersion} could not read it after a rollback: upgrade every host, and run "mesozoo upgrade finalize"`,
+    `${field === undefined ? '' : `${field}: `}${name} needs the cluster version ${since}, because release ${clusterVersion} could not read it after a rollback: upgrade every host, and run "mesozoo upgrade finalize"`,
   );
 }
 

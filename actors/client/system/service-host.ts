@@ -52,6 +52,8 @@ export interface ServiceCatalog {
 
 export interface ServiceHost {
   readonly catalog: ServiceCatalog;
+  /** Returns the finalized release, such as `1.1` (protocol/core/cluster-version.ts). */
+  clusterVersion(): string;
   /** Whether the live agents have had time to register with this leader. */
   isSettled(): boolean;
   /** Returns the agents that accept tasks and satisfy the constraints. */

@@ -15,6 +15,7 @@ export function createServiceHost(
   const { catalog, ledger, agents, volumes, users, writes, messenger } = kernel;
   return {
     catalog,
+    clusterVersion: () => kernel.clusterVersion.current,
     isSettled: () => kernel.leader.isSettled(),
     listAgents(constraints) {
       const rules = new Constraints(constraints);

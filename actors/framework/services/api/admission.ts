@@ -1,6 +1,7 @@
 /** The checks that a request to change a service must pass before anything is changed. */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
+import { requireSupportedFields } from '../../../../protocol/services/new-fields.ts';
 import {
   type InstanceCount,
   PER_AGENT,
@@ -40,6 +41,7 @@ export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
       'NOT_ALLOWED',
       `the service ${spec.name} belongs to ${owner}: choose another name, or ask ${owner} or an operator`,
     );
+  requireSupportedFields(spec, deps.serviceHost.clusterVersion());
   const { task, settings } = splitSpec(spec);
   const current = service && getTargetVersion(service);
   const isNewPort = spec.listen !== undefined && spec.listen !== current?.settings.listen;
