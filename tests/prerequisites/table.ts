@@ -7,6 +7,7 @@ import { buildArchives, getArchivesDirectory } from '../../supervisor/install/ar
 import { ensurePythonTools } from '../cluster/slurm/python-tools.ts';
 import { ensureLatestNats } from '../hosts/latest-nats.ts';
 import { ensureMesosGo, ensureNpmClients, ensurePymesos } from '../mesos/clients/install.ts';
+import { findPostgresDirectory } from '../services/stack/programs.ts';
 import { findBrowser } from '../support/browser.ts';
 import { ensureCondaProgram, explainMissingProgram } from '../support/conda.ts';
 import { findGo } from '../support/go.ts';
@@ -185,6 +186,24 @@ const table = {
     suites: ['tests/services/discovery/'],
     explainMissing: () => explainMissingProgram('traefik'),
     download: ['Traefik from conda-forge', () => ensureCondaProgram('traefik')],
+  },
+  'example stack': {
+    suites: ['tests/services/stack/'],
+    packages: {
+      celery: '/usr/bin/celery',
+      gunicorn: '/usr/bin/gunicorn',
+      'python3-flask': pythonModule('flask'),
+      'python3-psycopg2': pythonModule('psycopg2'),
+      'python3-redis': pythonModule('redis'),
+      'redis-tools': 'redis-cli',
+      libxml2: library('libxml2'),
+    },
+    unpacked: {
+      'postgresql-15': () => findPostgresDirectory() !== undefined,
+      // Its program is a link to one of redis-tools.
+      'redis-server': 'redis-server',
+      'redis-tools': 'redis-server',
+    },
   },
   Spark: {
     suites: ['tests/workloads/spark/', 'tests/workloads/tools/hdfs.'],
