@@ -1,7 +1,7 @@
 /**
  * Services as the public API shows them. The states are those of the charts in machines/services/.
  * Times are milliseconds since 1970. Callers who may not manage a service get no `failure`, no
- * message of an instance, and no values of changes.
+ * message of an instance or of its end, and no values of changes.
  */
 import type { InstanceCount, ServiceSettings } from './service-spec.ts';
 
@@ -52,6 +52,44 @@ export interface InstanceFailure {
   /** The task whose output explains the failure, if one was launched. */
   readonly taskId?: string;
   readonly message: string;
+}
+
+export type EndCause =
+  /** The program exited with any code, or died of a signal that the cluster did not send. */
+  | 'exit'
+  /** The program could not be started. */
+  | 'launch'
+  | 'healthCheck'
+  /** The task exceeded its memory, its disk or volume, or another limit. */
+  | 'memory'
+  | 'disk'
+  | 'limit'
+  /** A user killed the task, or its agent was stopped. */
+  | 'kill'
+  | 'agentLost'
+  | 'preemption'
+  | 'drain'
+  | 'update'
+  | 'restart'
+  | 'rollback'
+  | 'scale'
+  /** The service or the cluster was stopped. */
+  | 'stop'
+  /** Another instance of the same version took the index. */
+  | 'replaced';
+
+/** The last task of an index that has ended. It outlasts the instance, until the service is removed. */
+export interface InstanceEnd {
+  readonly index: number;
+  readonly version: number;
+  readonly taskId: string;
+  readonly agentId?: string;
+  readonly atMs: number;
+  readonly cause: EndCause;
+  readonly exitCode?: number;
+  readonly signal?: string;
+  /** For example `the service was updated to version 2; SIGTERM`. */
+  readonly message?: string;
 }
 
 export interface DeploymentView {
@@ -109,6 +147,8 @@ export interface ServiceStatus extends ServiceSummary, Pick<ServiceSettings, 'up
   readonly deployment: DeploymentView;
   /** By index, then by age. */
   readonly instances: readonly InstanceView[];
+  /** By index. Absent in the reply of a 1.0 master. */
+  readonly lastEnds?: readonly InstanceEnd[];
   /** While canaries run: the requests (with `tcp`: connections) that the proxies have forwarded. */
   readonly canary?: { readonly requests: number; readonly totalRequests: number };
   /** For example, that an agent's proxy cannot bind the port. */

@@ -57,6 +57,7 @@ export const treePaths = {
   services: '/mesozoo/services',
   serviceVersions: '/mesozoo/service-versions',
   serviceInstances: '/mesozoo/service-instances',
+  serviceEnds: '/mesozoo/service-ends',
   configVersions: '/mesozoo/config-versions',
   /** The znode of role `a/b` is a child of that of `a`. */
   role: (name: string) => `/mesozoo/roles/${name}`,

@@ -70,7 +70,8 @@ export function toStatus(
   const instances = listInstances(service)
     .sort((a, b) => a.index - b.index)
     .slice(0, 3 * limits.instancesPerService);
-  let explanationsLeft = mayInspect(service, caller) ? EXPLAINED_MAX : 0;
+  const isInspected = mayInspect(service, caller);
+  let explanationsLeft = isInspected ? EXPLAINED_MAX : 0;
   const explain = (instance: Instance) => {
     if (explanationsLeft === 0) return undefined;
     const message = explainInstance(deps.tasks, instance) ?? instance.volatile.filesError;
@@ -82,6 +83,9 @@ export function toStatus(
     update: getTargetVersion(service).settings.update,
     deployment: toDeploymentView(service, deployment, caller),
     instances: instances.map((one) => ({ ...toInstanceView(one), message: explain(one) })),
+    lastEnds: [...service.volatile.lastEnds.values()]
+      .sort((a, b) => a.index - b.index)
+      .map((end) => (isInspected ? end : { ...end, message: undefined })),
     canary: hasCanaries(service) ? countRequests(deps, service) : undefined,
     warnings: [...new Set(listWarnings(deps, service))].slice(0, WARNINGS_MAX),
   };

@@ -5,6 +5,8 @@
 import type { InstanceCount, ServiceSettings } from '../../../../protocol/services/service-spec.ts';
 import type {
   DeploymentView,
+  EndCause,
+  InstanceEnd,
   InstanceFailure,
 } from '../../../../protocol/services/service-views.ts';
 import type { deploymentChart, instanceChart, serviceChart } from './charts.ts';
@@ -47,6 +49,12 @@ export interface Deployment extends Omit<DeploymentView, 'state' | 'endedAtMs'> 
   failure?: InstanceFailure;
 }
 
+/** Why the cluster stops an instance's task. `message` is a clause: `the agent a1 was drained`. */
+export interface StopReason {
+  readonly cause: EndCause;
+  readonly message: string;
+}
+
 export interface Instance {
   readonly id: string;
   readonly service: string;
@@ -60,6 +68,8 @@ export interface Instance {
   /** Set while the current task has an agent. */
   location?: { readonly agentId: string; readonly address: string; readonly ports: number[] };
   lastFailure?: InstanceFailure;
+  /** Set while the cluster stops the current task. It becomes part of the index's last end. */
+  stopReason?: StopReason;
   /** The revision of the configuration files that the current task has. */
   filesRevision?: number;
   readonly volatile: {
@@ -95,6 +105,8 @@ export interface Service {
     readonly versions: Map<number, Version>;
     /** Oldest first. */
     readonly instances: Set<Instance>;
+    /** By index. Like versions and instances, each is a record of its own. */
+    readonly lastEnds: Map<number, InstanceEnd>;
     /** The indexes that should have an instance. */
     indexes: readonly number[];
     /** The most updated instances that the deployment has had in its state, and since when. */

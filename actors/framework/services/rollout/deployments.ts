@@ -18,7 +18,8 @@ import {
   listInstances,
   type Service,
 } from '../model/records.ts';
-import { MESSAGE_MAX, type RolloutDeps } from './instances.ts';
+import { MESSAGE_MAX } from './ends.ts';
+import type { RolloutDeps } from './instances.ts';
 
 export interface DeploymentRequest extends Pick<Deployment, 'cause' | 'author' | 'idempotencyKey'> {
   /** Default: the current count. */

@@ -16,6 +16,7 @@ import {
   type Version,
 } from '../model/records.ts';
 import type { ServiceStore } from '../store/service-store.ts';
+import { describeEnd, MESSAGE_MAX } from './ends.ts';
 import { submitInstanceTask } from './launcher.ts';
 import type { ServiceTimers } from './timers.ts';
 
@@ -35,9 +36,8 @@ const PREFERENCE_MS = 500;
 /** A signal would kill a process that has not installed its handler yet. */
 const SIGNAL_STARTING_AFTER_MS = 30_000;
 const FILES_RESEND_MS = 2_000;
-/** These bound the size of catalog entries and of records. */
+/** Bounds the size of catalog entries and of records. */
 const PORTS_MAX = 8;
-export const MESSAGE_MAX = 400;
 
 export class InstanceController {
   private readonly deps: RolloutDeps;
@@ -157,9 +157,12 @@ export class InstanceController {
   }
 
   private onTaskEnded(service: Service, instance: Instance, task: InstanceTask | undefined): void {
-    instance.location = instance.volatile.preferredAgent = undefined;
+    const { store, ports } = this.deps;
+    if (task?.attempt !== undefined)
+      store.ends.put(service, describeEnd(instance, task, ports.clock.wallMs()));
+    instance.location = instance.stopReason = instance.volatile.preferredAgent = undefined;
     if (task === undefined || isRetired(instance) || !hasCrashed(task))
-      this.deps.store.sendToInstance(instance, 'TASK_ENDED');
+      store.sendToInstance(instance, 'TASK_ENDED');
     else {
       const cause = formatExit(task) ?? task.message ?? task.state;
       this.onCrash(service, instance, `its task ended: ${cause}`, instance.taskId);

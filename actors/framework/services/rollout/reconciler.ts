@@ -20,6 +20,7 @@ import {
   type Version,
 } from '../model/records.ts';
 import { DeploymentController } from './deployments.ts';
+import { explainRetirement } from './ends.ts';
 import { InstanceController, type RolloutDeps } from './instances.ts';
 import { assignAgentIndexes } from './placement.ts';
 import { countReachable, type PlannedInstance, planStep } from './planner.ts';
@@ -108,7 +109,8 @@ export class Reconciler {
       { ...update, indexes, usedSurge, isExclusive: volumes.length > 0 },
       instances.map((instance) => ({ instance, ...this.assess(service, instance, version) })),
     );
-    for (const { instance } of retire) store.sendToInstance(instance, 'RETIRED');
+    for (const { instance } of retire)
+      store.retireInstance(instance, explainRetirement(this.deps, service, instance));
     for (const index of start) store.addInstance(service, index, version);
     return isComplete;
   }

@@ -61,3 +61,11 @@ export const instanceRecord = z.object({
   version: z.int(),
   chart: createChartSchema(instanceChart, z.looseObject({ crashes: z.int().min(0) })),
 });
+
+export const endRecord = z.object({
+  service: z.string(),
+  index: z.int(),
+  taskId: z.string(),
+  atMs: z.number(),
+  cause: z.string(),
+});

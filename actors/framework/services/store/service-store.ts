@@ -27,15 +27,18 @@ import {
   type Instance,
   listInstances,
   type Service,
+  type StopReason,
   type Version,
 } from '../model/records.ts';
 import { ConfigStore } from './config-store.ts';
+import { EndStore } from './end-store.ts';
 import { inspectServices } from './inspection.ts';
 import { RecordDirectory } from './record-directory.ts';
 import { configRecord, instanceRecord, serviceRecord, versionRecord } from './record-schemas.ts';
 
 export class ServiceStore {
   readonly config = new ConfigStore();
+  readonly ends = new EndStore();
   readonly services = new Map<string, Service>();
   readonly instancesByTask = new Map<string, Instance>();
   /** The services that must be reconciled at the end of the turn. */
@@ -77,6 +80,7 @@ export class ServiceStore {
     const versions = this.versionRecords.read(reader, versionRecord, getRecordName);
     const services = this.serviceRecords.read(reader, serviceRecord, ({ name }) => name);
     const instances = this.instanceRecords.read(reader, instanceRecord, ({ id }) => id);
+    const ends = this.ends.read(reader);
     const restore = () => {
       const used = services
         .map((one) => one.configSequence)
@@ -86,6 +90,7 @@ export class ServiceStore {
         used.reduce((a, b) => Math.max(a, b), 0),
       );
       this.restore(services, versions, instances);
+      this.ends.restore(ends, this.services);
       done();
     };
     reader.start(treePaths.root, () => undefined, restore);
@@ -104,6 +109,7 @@ export class ServiceStore {
       this.config.records,
       this.versionRecords,
       this.serviceRecords,
+      this.ends.records,
       this.instanceRecords,
     ];
     return {
@@ -162,6 +168,7 @@ export class ServiceStore {
     this.inspected?.deployments.added(service);
     const used = [...service.deployments, ...listInstances(service)].map(({ version }) => version);
     this.retainVersions(service, [...used, service.stableVersion, service.previousVersion]);
+    if (typeof service.count === 'number') this.ends.deleteFrom(service, service.count);
     this.sendToService(service, 'DEPLOYMENT_STARTED');
   }
 
@@ -208,6 +215,7 @@ export class ServiceStore {
     this.changed.delete(service);
     this.serviceRecords.delete(service.name);
     this.retainVersions(service, []);
+    this.ends.deleteFrom(service, 0);
     this.inspected?.services.removed(service);
     this.inspected?.deployments.removed(service);
   }
@@ -222,6 +230,12 @@ export class ServiceStore {
     log.info('deployment changed', { service: service.name, number, version, state: chart.value });
     this.inspected?.deployments.changed(service, event);
     this.saveService(service);
+  }
+
+  /** Starts the instance's shutdown. `status` later shows the reason as the index's last end. */
+  retireInstance(instance: Instance, reason: StopReason): void {
+    instance.stopReason ??= reason;
+    this.sendToInstance(instance, 'RETIRED');
   }
 
   sendToInstance(instance: Instance, event: InstanceEvent): void {
@@ -283,7 +297,7 @@ export class ServiceStore {
   private insertService(stored: Omit<Service, 'volatile'>): Service {
     const service: Service = {
       ...stored,
-      volatile: { versions: new Map(), instances: new Set(), indexes: [] },
+      volatile: { versions: new Map(), instances: new Set(), lastEnds: new Map(), indexes: [] },
     };
     this.services.set(service.name, service);
     this.changed.add(service);
