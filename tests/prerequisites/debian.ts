@@ -1,8 +1,8 @@
 /** Installs and unpacks the Debian packages that only tests need. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync } from 'node:fs';
-import { delimiter, join, resolve } from 'node:path';
+import { globSync, mkdirSync } from 'node:fs';
+import { delimiter, dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 
 /** Holds the packages that are unpacked, because installing them would start a service. */
@@ -13,6 +13,13 @@ export function addUnpackedProgramsToPath(): void {
   const directories = ['usr/bin', 'usr/sbin'].map((name) => join(UNPACKED_ROOT, name));
   const path = [...(process.env.PATH ?? '').split(delimiter), ...directories];
   process.env.PATH = [...new Set(path)].join(delimiter);
+}
+
+/** Returns the directory of `postgres` and `initdb`, which Debian does not put on the PATH. */
+export function findPostgresDirectory(): string | undefined {
+  const roots = ['', UNPACKED_ROOT];
+  const [program] = roots.flatMap((root) => globSync(`${root}/usr/lib/postgresql/*/bin/postgres`));
+  return program && dirname(program);
 }
 
 /** Updates apt's package lists and installs the packages, through sudo unless this is root. */

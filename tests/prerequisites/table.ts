@@ -7,13 +7,12 @@ import { buildArchives, getArchivesDirectory } from '../../supervisor/install/ar
 import { ensurePythonTools } from '../cluster/slurm/python-tools.ts';
 import { ensureLatestNats } from '../hosts/latest-nats.ts';
 import { ensureMesosGo, ensureNpmClients, ensurePymesos } from '../mesos/clients/install.ts';
-import { findPostgresDirectory } from '../services/stack/programs.ts';
 import { findBrowser } from '../support/browser.ts';
 import { ensureCondaProgram, explainMissingProgram } from '../support/conda.ts';
 import { findGo } from '../support/go.ts';
 import { ensurePythonModule, findPython, findPython310 } from '../support/python.ts';
 import { ensureSpark } from '../workloads/spark/distribution.ts';
-import { UNPACKED_ROOT } from './debian.ts';
+import { findPostgresDirectory, UNPACKED_ROOT } from './debian.ts';
 import { hasStaticBusybox, prepareImages } from './docker.ts';
 
 /** Shows that a package is present: a program on the PATH, an absolute path pattern, or a check. */
