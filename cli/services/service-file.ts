@@ -28,7 +28,6 @@ const remedies = new Map(
   Object.entries({
     array: 'use count; each instance has its index in $MESOZOO_INSTANCE',
     artifacts: 'keep files in volumes',
-    dependsOn: 'use a readinessCheck that passes once the dependency answers',
     gang: 'use count',
     idempotencyKey: 'remove it, because the same file again changes nothing',
     ports: 'use resources.ports and listen',

@@ -247,6 +247,8 @@ export const limits = {
   configBytesPerService: 192 * 1024,
   /** All configuration files of an instance are replaced with one message. */
   configKeysPerService: 24,
+  /** Each is examined whenever an instance of the service is about to start. */
+  dependenciesPerService: 32,
   /** Tasks that one request retries; their payloads are read first, and held in memory. */
   retriesPerRequest: 5_000,
   /** Elements of one array. Each becomes a task when it runs. */

@@ -161,6 +161,11 @@ const fields = z.strictObject({
     .max(limits.configKeysPerService)
     .default([])
     .describe('Maps configuration keys to variables or files'),
+  dependsOn: z
+    .array(serviceName)
+    .max(limits.dependenciesPerService)
+    .optional()
+    .describe('An instance starts only while each of these services has a ready instance'),
   update: update.prefault({}).describe('How instances are replaced'),
   shutdown: shutdown.prefault({}).describe('What happens before an instance gets SIGTERM'),
 });
@@ -179,7 +184,7 @@ export const serviceSpec = fields
 
 /** The settings of a service that are not those of a task, with all defaults applied. */
 export interface ServiceSettings
-  extends Pick<ServiceSpec, 'name' | 'listen' | 'traefik' | 'config' | 'volumes'> {
+  extends Pick<ServiceSpec, 'name' | 'listen' | 'traefik' | 'config' | 'volumes' | 'dependsOn'> {
   readonly protocol: (typeof proxyProtocols)[number];
   readonly update: Required<ServiceSpec['update']>;
   readonly shutdown: Required<ServiceSpec['shutdown']>;
@@ -209,6 +214,7 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
       traefik,
       config,
       volumes,
+      dependsOn: spec.dependsOn,
       update: { ...update, maxSurge, maxUnavailable },
       shutdown: { ...shutdown, delaySeconds },
     },
