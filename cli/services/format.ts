@@ -1,8 +1,10 @@
 /** How services, deployments and plans appear in text output. */
+
 import { styleText } from 'node:util';
 import { getAgentName } from '../../protocol/agents/agent-ids.ts';
 import { LOCAL_USER } from '../../protocol/auth/owners.ts';
 import { formatDuration } from '../../protocol/core/format.ts';
+import { formatProxiedPorts, listProxiedPorts } from '../../protocol/services/ports.ts';
 import type {
   DeploymentState,
   DeploymentView,
@@ -93,7 +95,7 @@ export function formatServices(services: readonly ServiceSummary[], coloured: bo
       createStateColumn('STATE', ({ state }) => state, coloured),
       { title: 'READY', value: ({ ready, desired }) => `${ready}/${desired}` },
       { title: 'VERSION', value: ({ version }) => version },
-      { title: 'LISTEN', value: ({ listen, protocol }) => listen && `${listen}/${protocol}` },
+      { title: 'LISTEN', value: formatProxiedPorts },
       createStateColumn('DEPLOYMENT', ({ deploymentState }) => deploymentState, coloured),
     ],
     services,
@@ -101,7 +103,8 @@ export function formatServices(services: readonly ServiceSummary[], coloured: bo
 }
 
 export function formatStatus(status: ServiceStatus, nowMs: number, coloured: boolean): string {
-  const { name, version, stableVersion, listen, protocol, deployment, canary, instances } = status;
+  const { name, version, stableVersion, deployment, canary, instances } = status;
+  const listen = formatProxiedPorts(status);
   const { number, state, message, failure } = deployment;
   const perAgent = status.count === 'per-agent' ? ', one per agent' : '';
   const lastGood = stableVersion === version ? '' : ` (last good: ${stableVersion ?? 'none'})`;
@@ -110,14 +113,16 @@ export function formatStatus(status: ServiceStatus, nowMs: number, coloured: boo
     ['state', `${formatState(status.state)}; ${formatReadiness(status)}${perAgent}`],
     ['version', `${version}${lastGood}`],
   ];
-  if (listen !== undefined) rows.push(['listen', `${listen}/${protocol}`]);
+  if (listen !== undefined) rows.push(['listen', listen]);
   rows.push(['deployment', `${number} of version ${deployment.version}: ${formatState(state)}`]);
   if (message) rows.push(['reason', formatMessage(message)]);
   if (failure) rows.push(['failure', formatFailure(failure)]);
   if (canary && listen !== undefined) {
     const { requests, totalRequests } = canary;
     const share = totalRequests > 0 ? ` (${formatPercent(requests / totalRequests)})` : '';
-    const unit = protocol === 'http' ? 'requests' : 'connections';
+    const unit = listProxiedPorts(status).some(({ protocol }) => protocol === 'http')
+      ? 'requests'
+      : 'connections';
     rows.push(['canaries', `${requests} of ${totalRequests} ${unit}${share}`]);
   }
   const explained = Map.groupBy(

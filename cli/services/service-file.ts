@@ -30,7 +30,6 @@ const remedies = new Map(
     artifacts: 'keep files in volumes',
     gang: 'use count',
     idempotencyKey: 'remove it, because the same file again changes nothing',
-    ports: 'use resources.ports and listen',
     replicas: 'use count',
     requeue: 'remove it, because instances are always restarted',
     retry: 'remove it, because instances are always restarted',

@@ -1,5 +1,16 @@
 /** The service catalog: the ready instances of each service, as discovery and the proxies see them. */
-import { type Checked, flag, integer, list, oneOf, record, text } from '../core/checks.ts';
+import {
+  type Checked,
+  flag,
+  integer,
+  list,
+  oneOf,
+  optional,
+  record,
+  table,
+  text,
+} from '../core/checks.ts';
+import { proxyProtocols } from './ports.ts';
 
 export const SERVICE_DOMAIN = 'service.mesozoo';
 export const DEFAULT_DNS_PORT = 8600;
@@ -11,16 +22,29 @@ const endpoint = record({
   version: integer(1),
   /** The IP address of the instance's agent, or its hostname if it reports none. */
   address: text(256),
-  /** $PORT0, $PORT1, …, at most eight. The proxy forwards to the first. */
+  /** $PORT0, $PORT1, …, at most eight. */
   ports: list(integer(1)),
 });
 export type Endpoint = Checked<typeof endpoint>;
 
+const listener = record({
+  port: integer(1),
+  protocol: oneOf(proxyProtocols),
+  /**
+   * By version, the index of the port to forward to. A version that is missing lacks the port.
+   * Without this table, it is $PORT0 of every instance.
+   */
+  portIndexes: optional(table(integer())),
+});
+export type Listener = Checked<typeof listener>;
+
 export const catalogEntry = record({
   name: text(64),
-  /** The proxy's ports. There are two while a deployment changes `listen`. */
-  listeners: list(record({ port: integer(1), protocol: oneOf(['tcp', 'http'] as const) })),
+  /** The proxy's ports. While a deployment changes a `listen`, both the old and the new one. */
+  listeners: list(listener),
   endpoints: list(endpoint),
+  /** By version, the names of $PORT0, $PORT1, …, if that version has named ports. */
+  portNames: optional(table(list(text(64)))),
   /** While this is set, the proxies count the requests to each version, from zero. */
   countsRequests: flag,
 });
@@ -35,6 +59,16 @@ export const proxyReport = record({
   requests: list(record({ service: text(64), version: integer(1), count: integer() })),
 });
 export type ProxyReport = Checked<typeof proxyReport>;
+
+/** Returns the entry as one listener sees it: each endpoint has only the port to forward to. */
+export function selectListenerPort(entry: CatalogEntry, { portIndexes }: Listener): CatalogEntry {
+  if (portIndexes === undefined) return entry;
+  const endpoints = entry.endpoints.flatMap((endpoint) => {
+    const port = endpoint.ports[portIndexes[endpoint.version] ?? -1];
+    return port === undefined ? [] : { ...endpoint, ports: [port] };
+  });
+  return { ...entry, endpoints };
+}
 
 /** Returns `host:port`, with an IPv6 address in brackets. */
 export function formatHostPort(address: string, port: number): string {

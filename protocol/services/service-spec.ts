@@ -11,6 +11,14 @@ import { taskSignals } from '../tasks/spec/signals.ts';
 import { NOT_INHERITABLE, variableName } from '../tasks/spec/task-info.ts';
 import { sandboxPath, submitRequest, type TaskRequest } from '../tasks/task-request.ts';
 import { configKey } from './config-api.ts';
+import {
+  findPortConflicts,
+  findServedPort,
+  networkFields,
+  requestPorts,
+  toPortSettings,
+} from './network-spec.ts';
+import type { PortSettings } from './ports.ts';
 
 /** A DNS label that is short enough to prefix the names of tasks and volumes. */
 export const serviceNamePattern = /^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/;
@@ -26,8 +34,6 @@ const COUNT_EXPECTED = `expected a number from 0 to ${limits.instancesPerService
 const instances = z.int().min(0).max(limits.instancesPerService);
 export const instanceCount = z.union([instances, z.literal(PER_AGENT)], { error: COUNT_EXPECTED });
 export type InstanceCount = z.output<typeof instanceCount>;
-
-export const proxyProtocols = ['tcp', 'http'] as const;
 
 const seconds = z.number().min(0).max(86_400);
 
@@ -88,14 +94,6 @@ const configMapping = z
   });
 export type ConfigMapping = z.output<typeof configMapping>;
 
-const traefikNames = z.array(z.string().min(1).max(128)).max(16).optional();
-const traefik = z.strictObject({
-  rule: z.string().min(1).max(1024).optional().describe('Default: Host(`<name>.service.mesozoo`)'),
-  entryPoints: traefikNames,
-  middlewares: traefikNames,
-});
-export type TraefikRouter = z.output<typeof traefik>;
-
 const volume = z.strictObject({
   name: volumeName,
   path: volumePath.optional(),
@@ -134,7 +132,7 @@ const fields = z.strictObject({
   readinessCheck: serviceReadinessRequest
     .optional()
     .describe(
-      'Only instances that pass are in discovery. Default: the probe of `healthCheck`, or with `listen` or `traefik` a TCP connect to $PORT0',
+      'Only instances that pass are in discovery. Default: the probe of `healthCheck`, or with `listen` or `traefik` a TCP connect to the first port that they forward to',
     ),
   volumes: z
     .array(volume)
@@ -143,19 +141,7 @@ const fields = z.strictObject({
     .describe(
       'With `sizeMiB`, each instance gets its own volume `<service>-<name>-<index>`. Without it, all instances share the existing volume `name`',
     ),
-  listen: z
-    .int()
-    .min(1)
-    .max(65_535)
-    .optional()
-    .describe("The port on which every agent's proxy forwards to $PORT0 of the ready instances"),
-  protocol: z
-    .enum(proxyProtocols)
-    .optional()
-    .describe(
-      'Whether the proxy balances connections or requests; default: `http` if the readiness check is plain HTTP on $PORT0, otherwise `tcp`',
-    ),
-  traefik: traefik.optional().describe("Publishes a router for Traefik's ZooKeeper provider"),
+  ...networkFields,
   config: z
     .array(configMapping)
     .max(limits.configKeysPerService)
@@ -177,24 +163,25 @@ export const serviceSpec = fields
     if (context.issues.length > 0) return;
     const { task, settings } = splitSpec(spec);
     const taskIssues = submitRequest.safeParse({ ...task, volumes: listVolumes(spec, 0) }).error;
-    const [issue] = [...findConflicts(task, settings), ...(taskIssues?.issues ?? [])];
+    const conflicts = [...findPortConflicts(spec), ...findConflicts(task, settings)];
+    const [issue] = [...conflicts, ...(taskIssues?.issues ?? [])];
     if (issue) context.addIssue({ code: 'custom', path: issue.path, message: issue.message });
   })
   .meta(submitRequest.meta()!);
 
 /** The settings of a service that are not those of a task, with all defaults applied. */
 export interface ServiceSettings
-  extends Pick<ServiceSpec, 'name' | 'listen' | 'traefik' | 'config' | 'volumes' | 'dependsOn'> {
-  readonly protocol: (typeof proxyProtocols)[number];
+  extends PortSettings,
+    Pick<ServiceSpec, 'name' | 'traefik' | 'config' | 'volumes' | 'dependsOn'> {
   readonly update: Required<ServiceSpec['update']>;
   readonly shutdown: Required<ServiceSpec['shutdown']>;
 }
 
 /** Splits off the task that each instance runs, and applies the defaults that depend on other fields. */
 export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: ServiceSettings } {
-  const { count, listen, protocol, traefik, config, volumes, update, shutdown, ...task } = spec;
+  const { listen, protocol, ports, ...rest } = { ...spec, ...requestPorts(spec) };
+  const { count, traefik, config, volumes, update, shutdown, ...task } = rest;
   const readinessCheck = spec.readinessCheck ?? buildDefaultReadiness(spec);
-  const isHttp = readinessCheck?.http?.port === 'PORT0' && readinessCheck.http.scheme !== 'https';
   const { maxSurge = volumes?.length ? 0 : 1, maxUnavailable = maxSurge === 0 ? 1 : 0 } = update;
   // Traefik applies the changes of a provider at most every two seconds.
   const { delaySeconds = traefik ? 3 : Math.min(1, countPorts(task)) } = shutdown;
@@ -209,8 +196,7 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
     },
     settings: {
       name: spec.name,
-      listen,
-      protocol: protocol ?? (isHttp ? 'http' : 'tcp'),
+      ...toPortSettings(spec, readinessCheck),
       traefik,
       config,
       volumes,
@@ -237,7 +223,9 @@ function buildDefaultReadiness(spec: ServiceSpec): ServiceSpec['readinessCheck']
     const { command, argv, http, tcp, timeoutSeconds } = spec.healthCheck;
     return serviceReadinessRequest.parse({ command, argv, http, tcp, timeoutSeconds });
   }
-  return (spec.listen ?? spec.traefik) ? serviceReadinessRequest.parse({ tcp: {} }) : undefined;
+  const index = findServedPort(spec);
+  if (index === undefined) return undefined;
+  return serviceReadinessRequest.parse({ tcp: { port: `PORT${index}` } });
 }
 
 function* findConflicts(task: TaskRequest, settings: ServiceSettings) {

@@ -125,7 +125,8 @@ export interface InstanceView {
   readonly message?: string;
 }
 
-export interface ServiceSummary extends Pick<ServiceSettings, 'name' | 'listen' | 'protocol'> {
+export interface ServiceSummary
+  extends Pick<ServiceSettings, 'name' | 'listen' | 'protocol' | 'ports'> {
   readonly owner: string;
   readonly queue: string;
   readonly state: ServiceState;

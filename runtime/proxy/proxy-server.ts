@@ -1,6 +1,11 @@
 /** Keeps the listeners, balancers and DNS records of the proxy in line with a catalog. */
 import { type EventEmitter, once } from 'node:events';
-import type { CatalogEntry, ProxyReport } from '../../protocol/services/catalog.ts';
+import {
+  type CatalogEntry,
+  type Listener as CatalogListener,
+  type ProxyReport,
+  selectListenerPort,
+} from '../../protocol/services/catalog.ts';
 import { Balancer } from './balancer.ts';
 import type { ProxySettings } from './control.ts';
 import { bindTcpDns, bindUdpDns } from './dns-server.ts';
@@ -27,7 +32,10 @@ const bindFailures: Readonly<Record<string, string>> = {
 export class ProxyServer {
   private readonly onDrained: () => void;
   private readonly zone = new DnsZone();
+  /** One for each `listen` port of each service, by `getBalancerKey`. */
   private readonly balancers = new Map<string, Balancer>();
+  /** A listener that has left the catalog stays here, because its connections may still send requests. */
+  private readonly routes = new Map<Balancer, CatalogListener>();
   /** The keys of both maps contain everything that requires a new socket when it changes. */
   private readonly wanted = new Map<string, WantedListener>();
   private readonly bound = new Map<string, Listener>();
@@ -52,7 +60,11 @@ export class ProxyServer {
     for (const { name, listeners } of entries)
       for (const { port, protocol } of listeners)
         want(`${name} ${protocol}`, port, () =>
-          proxyFactories[protocol](this.balancers.get(name)!).listen(port, host, BACKLOG),
+          proxyFactories[protocol](this.balancers.get(getBalancerKey(name, port))!).listen(
+            port,
+            host,
+            BACKLOG,
+          ),
         );
     for (const [key, listener] of this.bound) {
       if (wanted.has(key)) continue;
@@ -93,12 +105,23 @@ export class ProxyServer {
   }
 
   private updateBalancers(entries: ReadonlyMap<string, CatalogEntry>): void {
-    const { balancers } = this;
-    for (const name of entries.keys())
-      if (!balancers.has(name)) balancers.set(name, new Balancer(name, this.onDrained));
-    for (const [name, balancer] of balancers) {
-      balancer.update(entries.get(name));
-      if (!entries.has(name) && balancer.listDraining().length === 0) balancers.delete(name);
+    const { balancers, routes } = this;
+    for (const { name, listeners } of entries.values())
+      for (const listener of listeners) {
+        const key = getBalancerKey(name, listener.port);
+        if (!balancers.has(key)) balancers.set(key, new Balancer(name, this.onDrained));
+        routes.set(balancers.get(key)!, listener);
+      }
+    for (const [key, balancer] of balancers) {
+      const entry = entries.get(balancer.service);
+      balancer.update(entry && selectListenerPort(entry, routes.get(balancer)!));
+      if (entry !== undefined || balancer.listDraining().length > 0) continue;
+      balancers.delete(key);
+      routes.delete(balancer);
     }
   }
+}
+
+function getBalancerKey(service: string, port: number): string {
+  return `${service} ${port}`;
 }

@@ -1,5 +1,6 @@
 /** The panels of a service's latest deployment, with its progress, and of its history. */
 import type { VNode } from 'preact';
+import { listProxiedPorts } from '../../../protocol/services/ports.ts';
 import type { ServiceReplies } from '../../../protocol/services/service-api.ts';
 import type {
   DeploymentView,
@@ -45,7 +46,7 @@ export function Rollout({ service }: { service: ServiceStatus }): VNode {
       ${message && html`<p>${toSentence(message)}</p>`}
       ${failure && html`<${Failure} ...${failure} />`}
       <${Versions} service=${service} />
-      ${canary && service.listen !== undefined && html`<p>${formatCanaryShare(service)}</p>`}
+      ${canary && listProxiedPorts(service).length > 0 && html`<p>${formatCanaryShare(service)}</p>`}
       ${
         isOnTrial &&
         html`<div class="buttons">
@@ -84,9 +85,11 @@ function formatCause({ cause, author }: DeploymentView): string {
   return `${causes[cause]} by ${author}`;
 }
 
-function formatCanaryShare({ canary, protocol, version }: ServiceStatus): string {
+function formatCanaryShare(service: ServiceStatus): string {
+  const { canary, version } = service;
   const { requests, totalRequests } = canary!;
-  const unit = protocol === 'http' ? 'request' : 'connection';
+  const isHttp = listProxiedPorts(service).some(({ protocol }) => protocol === 'http');
+  const unit = isHttp ? 'request' : 'connection';
   return totalRequests === 0
     ? `The proxies have forwarded no ${unit}s during this deployment.`
     : `Version ${version} has received ${formatNumber(requests)} of ${pluralize(totalRequests, unit)} (${formatPercent(requests / totalRequests)}).`;

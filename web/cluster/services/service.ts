@@ -1,5 +1,6 @@
 /** The detail view of one service: its deployment, instances, settings, history and actions. */
 import type { VNode } from 'preact';
+import { listProxiedPorts } from '../../../protocol/services/ports.ts';
 import type { ServiceStatus } from '../../../protocol/services/service-views.ts';
 import { html } from '../../ui/html.ts';
 import { useRequest } from '../api/use-request.ts';
@@ -59,15 +60,16 @@ function Warnings({ warnings }: Pick<ServiceStatus, 'warnings'>): VNode {
   <//>`;
 }
 
-function Settings({
-  service: { name, listen, protocol, update },
-}: {
-  service: ServiceStatus;
-}): VNode {
+function Settings({ service }: { service: ServiceStatus }): VNode {
+  const { name, update, ports } = service;
+  const proxied = listProxiedPorts(service).map(
+    (port) => `${port.listen} (${port.protocol})${port.name ? ` to ${port.name}` : ''}`,
+  );
   return html`<${Panel} title="Settings">
     <dl class="properties">
       <dt>DNS name</dt><dd>${name}.service.mesozoo</dd>
-      <dt>Proxy port</dt><dd>${listen === undefined ? 'none' : `${listen} (${protocol}), on every agent`}</dd>
+      ${ports && html`<dt>Ports</dt><dd>${ports.map((port) => port.name).join(', ')}</dd>`}
+      <dt>Proxy port</dt><dd>${proxied.length === 0 ? 'none' : `${proxied.join(', ')}, on every agent`}</dd>
       <dt>Updates</dt><dd>at most ${formatNumber(update.maxSurge)} extra and ${formatNumber(update.maxUnavailable)} unavailable${update.canary > 0 && `, after ${pluralize(update.canary, 'canary', 'canaries')}`}</dd>
       <dt>Available</dt><dd>once ready for ${formatNumber(update.minReadySeconds)} s</dd>
       <dt>Deadline</dt><dd>${formatNumber(update.deadlineSeconds)} s without progress</dd>

@@ -1,5 +1,6 @@
 /** The service list. */
 import type { VNode } from 'preact';
+import { listProxiedPorts } from '../../../protocol/services/ports.ts';
 import type { ServiceReplies } from '../../../protocol/services/service-api.ts';
 import type { ServiceSummary } from '../../../protocol/services/service-views.ts';
 import { html } from '../../ui/html.ts';
@@ -55,7 +56,10 @@ function ServiceList(): VNode {
 }
 
 function toRow(service: ServiceSummary): VirtualRow {
-  const { name, ready, desired, listen } = service;
+  const { name, ready, desired } = service;
+  const ports = listProxiedPorts(service).map(
+    ({ listen, protocol }, at) => html`${at > 0 && ', '}${listen} <small>${protocol}</small>`,
+  );
   return {
     key: name,
     renderCells: (tabIndex) => html`
@@ -64,7 +68,7 @@ function toRow(service: ServiceSummary): VirtualRow {
       <td>${formatNumber(ready)} <small>of ${formatNumber(desired)}</small></td>
       <td class="wide-only">${service.version}</td>
       <td class="wide-only"><${State} of=${deploymentStates[service.deploymentState]} /></td>
-      <td class="optional">${listen === undefined ? '–' : html`${listen} <small>${service.protocol}</small>`}</td>
+      <td class="optional">${ports.length === 0 ? '–' : ports}</td>
       <td class="optional">${service.owner}</td>
       <td class="optional">${service.queue}</td>`,
   };

@@ -1,7 +1,9 @@
 /** The checks that a request to change a service must pass before anything is changed. */
+
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { requireSupportedFields } from '../../../../protocol/services/new-fields.ts';
+import { listProxiedPorts, type ServicePort } from '../../../../protocol/services/ports.ts';
 import {
   type InstanceCount,
   PER_AGENT,
@@ -44,11 +46,13 @@ export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
   requireSupportedFields(spec, deps.serviceHost.clusterVersion());
   const { task, settings } = splitSpec(spec);
   const current = service && getTargetVersion(service);
-  const isNewPort = spec.listen !== undefined && spec.listen !== current?.settings.listen;
-  if (isNewPort && spec.listen! <= PRIVILEGED_PORT_MAX && !caller.may('operate'))
+  const privileged = listProxiedPorts(settings).find(
+    ({ listen }) => listen <= PRIVILEGED_PORT_MAX && !(current && hasListen(current, listen)),
+  );
+  if (privileged && !caller.may('operate'))
     throw new MesozooError(
       'NOT_ALLOWED',
-      `listen: only operators may use a port up to ${PRIVILEGED_PORT_MAX}: choose a higher one`,
+      `${formatListenField(privileged)}: only operators may use a port up to ${PRIVILEGED_PORT_MAX}: choose a higher one`,
     );
   deps.tasks.authorize(task, owner);
   const definition: Definition = {
@@ -84,7 +88,7 @@ export function listObstacles(
     () => checkName(deps, name),
     () => checkSize(definition),
     () => checkConfigSize(deps, definition),
-    () => checkPort(deps, definition),
+    ...listProxiedPorts(definition.settings).map((port) => () => checkPort(deps, name, port)),
     () => count === PER_AGENT && checkAgents(deps, definition),
     () => deps.checkVolumes(shared, owner),
     ...config.map((mapping) => () => deps.store.config.resolve(mapping.key, definition.pins)),
@@ -153,29 +157,36 @@ export function checkConfigSize(
     );
 }
 
-function checkPort({ store, serviceHost }: RolloutDeps, definition: Definition): void {
-  const { name, listen } = definition.settings;
-  if (listen === undefined) return;
+function hasListen({ settings }: Definition, port: number): boolean {
+  return listProxiedPorts(settings).some(({ listen }) => listen === port);
+}
+
+function formatListenField({ name, index }: ServicePort): string {
+  return name === undefined ? 'listen' : `ports.${index}.listen`;
+}
+
+function checkPort({ store, serviceHost }: RolloutDeps, name: string, port: ServicePort): void {
+  const [listen, field] = [port.listen!, formatListenField(port)];
   const holder = [...store.services.values()].find((service) =>
-    listLiveVersions(service).some(({ settings }) => settings.listen === listen),
+    listLiveVersions(service).some((version) => hasListen(version, listen)),
   );
   if (holder?.name === name) return;
   if (holder !== undefined)
     throw new MesozooError(
       'PORT_IN_USE',
-      `listen: port ${listen} belongs to the service ${holder.name}: choose another port, or remove that service`,
+      `${field}: port ${listen} belongs to the service ${holder.name}: choose another port, or remove that service`,
     );
   // A proxy would take the port while its server restarts.
   if (serviceHost.isClusterPort(listen))
     throw new MesozooError(
       'PORT_IN_USE',
-      `listen: port ${listen} belongs to one of the cluster's own servers: choose another port`,
+      `${field}: port ${listen} belongs to one of the cluster's own servers: choose another port`,
     );
   for (const { agentId, total } of serviceHost.listAgents([]))
     for (const [first, last] of total.ports)
       if (first <= listen && listen <= last)
         throw new MesozooError(
           'PORT_IN_USE',
-          `listen: the agent ${agentId} allocates the ports ${first} to ${last} to tasks: choose another port`,
+          `${field}: the agent ${agentId} allocates the ports ${first} to ${last} to tasks: choose another port`,
         );
 }

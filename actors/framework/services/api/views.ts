@@ -1,5 +1,7 @@
 /** Builds the public views of a service, as one caller may see them. */
+
 import { limits } from '../../../../protocol/core/limits.ts';
+import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
 import { PER_AGENT } from '../../../../protocol/services/service-spec.ts';
 import type {
   DeploymentView,
@@ -42,6 +44,7 @@ export function toSummary(service: Service): ServiceSummary {
     updated: countUpdated(service),
     listen: settings.listen,
     protocol: settings.protocol,
+    ports: settings.ports,
     deploymentState: getDeployment(service).chart.value,
   };
 }
@@ -112,11 +115,12 @@ function countRequests({ serviceHost }: RolloutDeps, service: Service): ServiceS
 }
 
 function* listWarnings({ serviceHost, registry }: RolloutDeps, service: Service) {
-  const { listen, volumes = [] } = getTargetVersion(service).settings;
+  const { settings } = getTargetVersion(service);
+  const { volumes = [] } = settings;
   yield* registry.listErrors(service.name);
   for (const { hostname, errors } of serviceHost.catalog.listReports())
     for (const { port, message } of errors)
-      if (port === listen)
+      if (listProxiedPorts(settings).some(({ listen }) => listen === port))
         yield `the proxy on ${hostname} cannot listen on port ${port}: ${message}`;
   if (
     service.count === PER_AGENT &&

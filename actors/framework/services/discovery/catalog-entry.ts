@@ -1,11 +1,14 @@
 /** Decides what discovery and the proxies know about a service. */
-import type { CatalogEntry } from '../../../../protocol/services/catalog.ts';
+import type { CatalogEntry, Listener } from '../../../../protocol/services/catalog.ts';
+import { findSamePort, listProxiedPorts } from '../../../../protocol/services/ports.ts';
 import {
+  getVersion,
   hasCanaries,
   isReady,
   listInstances,
   listLiveVersions,
   type Service,
+  type Version,
 } from '../model/records.ts';
 
 export function buildCatalogEntry(service: Service): CatalogEntry {
@@ -15,17 +18,35 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
   const listed = instances.some(isReady)
     ? instances.filter(isReady)
     : instances.filter(({ chart }) => chart.value === 'unreachable');
-  // Until a deployment succeeds, the last good version keeps its port and its protocol.
-  const listeners = listLiveVersions(service)
-    .flatMap(({ settings: { listen, protocol } }) => (listen ? { port: listen, protocol } : []))
-    .filter(({ port }, at, all) => at === 0 || port !== all[0]!.port);
+  const running = instances.map(({ version }) => getVersion(service, version));
+  const versions = [...new Set([...listLiveVersions(service), ...running])];
+  const portNames = versions.flatMap(({ number, settings: { ports } }) =>
+    ports ? [[number, ports.map(({ name }) => name!)] as const] : [],
+  );
   return {
     name: service.name,
-    listeners: service.chart.isActive ? listeners : [],
+    listeners: service.chart.isActive ? buildListeners(service, versions) : [],
     endpoints: listed.map(({ taskId, index, version, location }) => {
       const { address, ports } = location!;
       return { id: taskId!, index, version, address, ports };
     }),
+    ...(portNames.length > 0 && { portNames: Object.fromEntries(portNames) }),
     countsRequests: hasCanaries(service),
   };
+}
+
+/** Until a deployment succeeds, each `listen` of the last good version keeps its meaning. */
+function buildListeners(service: Service, versions: readonly Version[]): Listener[] {
+  const hasNames = versions.some(({ settings }) => settings.ports !== undefined);
+  return listLiveVersions(service)
+    .flatMap(({ settings }) => listProxiedPorts(settings))
+    .filter((port, at, all) => all.findIndex(({ listen }) => listen === port.listen) === at)
+    .map((port) => {
+      const indexes = versions.flatMap(({ number, settings }) => {
+        const same = findSamePort(port, settings);
+        return same ? [[number, same.index] as const] : [];
+      });
+      const listener = { port: port.listen, protocol: port.protocol };
+      return hasNames ? { ...listener, portIndexes: Object.fromEntries(indexes) } : listener;
+    });
 }

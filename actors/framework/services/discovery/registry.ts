@@ -9,7 +9,7 @@ import {
   encodeInstance,
   SERVICES_PATH,
 } from '../../../../protocol/services/instance-znode.ts';
-import type { TraefikRouter } from '../../../../protocol/services/service-spec.ts';
+import type { TraefikRouter } from '../../../../protocol/services/network-spec.ts';
 import { getServersPath, renderTraefik, traefikLayout } from './traefik.ts';
 import type { TreeLayout, Znodes } from './tree-diff.ts';
 import { type MirrorDeps, TreeMirror } from './tree-mirror.ts';

@@ -8,7 +8,7 @@ import {
   formatHostPort,
   SERVICE_DOMAIN,
 } from '../../../../protocol/services/catalog.ts';
-import type { TraefikRouter } from '../../../../protocol/services/service-spec.ts';
+import type { TraefikRouter } from '../../../../protocol/services/network-spec.ts';
 import type { TreeLayout, Znodes } from './tree-diff.ts';
 import type { KnownTree } from './tree-scan.ts';
 

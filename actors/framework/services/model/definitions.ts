@@ -30,7 +30,10 @@ export function digestPrivateFields(
 export function hashTask({ request, digests, pins, restartedBy, settings }: Definition): string {
   const values = pins.map(({ digest }) => digest);
   const { config, volumes } = settings;
-  return hashText(toCanonicalJson([request, digests, values, restartedBy, config, volumes]));
+  const parts: unknown[] = [request, digests, values, restartedBy, config, volumes];
+  // Optional parts come last, so that a definition without them has the hash that 1.0 stored.
+  if (settings.ports) parts.push(settings.ports.map(({ name }) => name));
+  return hashText(toCanonicalJson(parts));
 }
 
 export function isSameDefinition(a: Definition, b: Definition): boolean {

@@ -1,5 +1,7 @@
 /** Starts deployments, and decides when they have succeeded or failed (machines/services/deployment.ts). */
+
 import { CRASH_LOOP_THRESHOLD } from '../../../../machines/services/instance.ts';
+import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
 import type { InstanceCount } from '../../../../protocol/services/service-spec.ts';
 import { deploymentChart } from '../model/charts.ts';
 import type { InstanceTasks } from '../model/contract.ts';
@@ -191,13 +193,13 @@ export class DeploymentController {
 
   /** A port that only some proxies cannot bind is a warning in the service's status. */
   private findListenFailure(service: Service): string | undefined {
-    const { listen } = getTargetVersion(service).settings;
-    const errors = this.deps.serviceHost.catalog
-      .listReports()
-      .map((report) => report.errors.find(({ port }) => port === listen));
-    return errors.length > 0 && errors.every(Boolean)
-      ? `no proxy can listen on port ${listen}: ${errors[0]!.message}`
-      : undefined;
+    const reports = this.deps.serviceHost.catalog.listReports();
+    for (const { listen } of listProxiedPorts(getTargetVersion(service).settings)) {
+      const errors = reports.map((report) => report.errors.find(({ port }) => port === listen));
+      if (errors.length > 0 && errors.every(Boolean))
+        return `no proxy can listen on port ${listen}: ${errors[0]!.message}`;
+    }
+    return undefined;
   }
 }
 

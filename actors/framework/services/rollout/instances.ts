@@ -1,6 +1,7 @@
 /** Drives each instance's statechart (machines/services/instance.ts) from its task and from time. */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { AttemptId } from '../../../../protocol/core/ids.ts';
+import { SERVICE_PORTS_MAX } from '../../../../protocol/services/ports.ts';
 import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import { formatExit } from '../../../../protocol/tasks/text/format-result.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
@@ -36,8 +37,6 @@ const PREFERENCE_MS = 500;
 /** A signal would kill a process that has not installed its handler yet. */
 const SIGNAL_STARTING_AFTER_MS = 30_000;
 const FILES_RESEND_MS = 2_000;
-/** Bounds the size of catalog entries and of records. */
-const PORTS_MAX = 8;
 
 export class InstanceController {
   private readonly deps: RolloutDeps;
@@ -119,7 +118,7 @@ export class InstanceController {
     const address = this.deps.serviceHost.getAgent(agentId)?.address;
     const ports = resources.ports
       .flatMap(([first, last]) => Array.from({ length: last - first + 1 }, (_, at) => first + at))
-      .slice(0, PORTS_MAX);
+      .slice(0, SERVICE_PORTS_MAX);
     const known = instance.location;
     if (known?.agentId === agentId && `${known.ports}` === `${ports}`) {
       if (address === undefined || address === known.address) return;

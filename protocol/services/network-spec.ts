@@ -1,0 +1,116 @@
+/** The fields of a service that say how it is reached: its ports, and its router in Traefik. */
+import { z } from 'zod';
+import { portNumber } from '../tasks/spec/container-info.ts';
+import type { TaskRequest } from '../tasks/task-request.ts';
+import {
+  type PortSettings,
+  portNamePattern,
+  proxyProtocols,
+  SERVICE_PORTS_MAX,
+  type ServicePort,
+} from './ports.ts';
+
+const portName = z
+  .string()
+  .regex(
+    portNamePattern,
+    'a port name: at most 32 lower-case letters, digits and inner "-", starting with a letter',
+  );
+
+const namedPort = z.strictObject({
+  name: portName.describe('The SRV record of the port is `_<name>._tcp.<service>.service.mesozoo`'),
+  listen: portNumber.optional().describe("The port on which every agent's proxy forwards to it"),
+  protocol: z
+    .enum(proxyProtocols)
+    .optional()
+    .describe('Default: `http` if the readiness check is plain HTTP on this port, otherwise `tcp`'),
+  containerPort: portNumber
+    .optional()
+    .describe('With `image`: the fixed port inside the container, on a bridge network'),
+});
+
+const traefikNames = z.array(z.string().min(1).max(128)).max(16).optional();
+const traefik = z.strictObject({
+  rule: z.string().min(1).max(1024).optional().describe('Default: Host(`<name>.service.mesozoo`)'),
+  entryPoints: traefikNames,
+  middlewares: traefikNames,
+});
+export type TraefikRouter = z.output<typeof traefik>;
+
+export const networkFields = {
+  listen: portNumber
+    .optional()
+    .describe("The port on which every agent's proxy forwards to $PORT0 of the ready instances"),
+  protocol: z
+    .enum(proxyProtocols)
+    .optional()
+    .describe(
+      'Whether the proxy balances connections or requests; default: `http` if the readiness check is plain HTTP on $PORT0, otherwise `tcp`',
+    ),
+  ports: z
+    .array(namedPort)
+    .min(1)
+    .max(SERVICE_PORTS_MAX)
+    .optional()
+    .describe(
+      'Named ports, instead of `resources.ports`, `listen` and `protocol`. The first is $PORT0, the second $PORT1, …',
+    ),
+  traefik: traefik.optional().describe("Publishes a router for Traefik's ZooKeeper provider"),
+};
+type NetworkSpec = z.output<z.ZodObject<typeof networkFields>>;
+type PortRequest = Pick<TaskRequest, 'resources' | 'container'>;
+
+/** Returns the fields of the task that named ports change. */
+export function requestPorts(spec: NetworkSpec & PortRequest): Partial<PortRequest> {
+  const { ports, resources, container } = spec;
+  if (ports === undefined) return {};
+  const publish = ports.flatMap(({ containerPort: port }) => (port ? { port } : []));
+  return {
+    resources: { ...resources, ports: Math.max(resources.ports, ports.length) },
+    ...(publish.length > 0 && { container: { ...container, publish } }),
+  };
+}
+
+/** Applies the default of each port's protocol. */
+export function toPortSettings(
+  spec: NetworkSpec,
+  { http }: Partial<NonNullable<TaskRequest['readinessCheck']>> = {},
+): PortSettings {
+  const getDefault = (index: number) =>
+    http?.port === `PORT${index}` && http.scheme !== 'https' ? 'http' : 'tcp';
+  const ports = spec.ports?.map(({ name, listen, protocol }, index): ServicePort => {
+    return { name, index, listen, protocol: protocol ?? getDefault(index) };
+  });
+  const { listen, protocol = getDefault(0) } = ports?.[0] ?? spec;
+  return { listen, protocol, ports };
+}
+
+/** Returns the index of the first port that receives requests, if one does. */
+export function findServedPort({ listen, ports = [], traefik }: NetworkSpec): number | undefined {
+  if (listen !== undefined || traefik !== undefined) return 0;
+  const index = ports.findIndex((port) => port.listen !== undefined);
+  return index < 0 ? undefined : index;
+}
+
+export function* findPortConflicts(spec: NetworkSpec & Pick<TaskRequest, 'image' | 'container'>) {
+  const { ports = [], image, container } = spec;
+  const at = (message: string, ...path: (string | number)[]) => ({ path, message });
+  for (const field of ['listen', 'protocol'] as const)
+    if (ports.length > 0 && spec[field] !== undefined)
+      yield at('each of the named ports has its own: move it into an entry of ports', field);
+  const isMapped = ports.some(({ containerPort }) => containerPort !== undefined);
+  for (const [index, port] of ports.entries()) {
+    for (const field of ['name', 'listen'] as const)
+      if (port[field] && ports.slice(0, index).some((other) => other[field] === port[field]))
+        yield at(`two ports have the ${field} ${port[field]}: change one`, 'ports', index, field);
+    const path = ['ports', index, 'containerPort'];
+    if (port.containerPort === undefined) {
+      if (isMapped)
+        yield at('it would be unreachable: give every port a containerPort', 'ports', index);
+    } else if (image === undefined) yield at('only with an image', ...path);
+    else if (container?.publish?.length)
+      yield at('give it or container.publish, not both', ...path);
+    else if (container?.network === 'host' || container?.network === 'none')
+      yield at(`the network ${container.network} has no ports to map: use bridge`, ...path);
+  }
+}

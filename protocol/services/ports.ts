@@ -1,0 +1,58 @@
+/** The ports of a service in one form, whether its file has `ports` or only `listen` and `protocol`. */
+
+export const proxyProtocols = ['tcp', 'http'] as const;
+/** Bounds the size of catalog entries and of records. */
+export const SERVICE_PORTS_MAX = 8;
+/** A DNS label that leaves room for the `_` of an SRV name. It cannot be mistaken for `PORT0`. */
+export const portNamePattern = /^[a-z]([a-z0-9-]{0,30}[a-z0-9])?$/;
+
+export interface ServicePort {
+  /** Absent if the service has no `ports`. */
+  readonly name?: string;
+  /** The n of `$PORTn`. */
+  readonly index: number;
+  /** The port on which the proxies forward to it. */
+  readonly listen?: number;
+  readonly protocol: (typeof proxyProtocols)[number];
+}
+
+export interface PortSettings extends Pick<ServicePort, 'listen' | 'protocol'> {
+  /** The named ports. `listen` and `protocol` beside them are those of the first. */
+  readonly ports?: readonly ServicePort[];
+}
+
+/** Returns the named ports, or else `$PORT0` without a name, even if the instances have no port. */
+export function listServicePorts({
+  ports,
+  listen,
+  protocol,
+}: PortSettings): readonly ServicePort[] {
+  return ports ?? [{ index: 0, listen, protocol }];
+}
+
+/** Returns the ports that have a `listen`. */
+export function listProxiedPorts(settings: PortSettings): (ServicePort & { listen: number })[] {
+  return listServicePorts(settings).flatMap(({ listen, ...port }) =>
+    listen === undefined ? [] : { ...port, listen },
+  );
+}
+
+/**
+ * Returns the port of another version that stands for `port`: the one with its name, or else the
+ * one with its `listen`. Two versions without names both use `$PORT0`.
+ */
+export function findSamePort(port: ServicePort, other: PortSettings): ServicePort | undefined {
+  const ports = listServicePorts(other);
+  return (
+    ports.find(({ name }) => name === port.name) ??
+    ports.find(({ listen }) => listen !== undefined && listen === port.listen)
+  );
+}
+
+/** Returns a text such as `8080/http`, or with names `8080/http (api), 9090/tcp (admin)`. */
+export function formatProxiedPorts(settings: PortSettings): string | undefined {
+  const texts = listProxiedPorts(settings).map(
+    ({ name, listen, protocol }) => `${listen}/${protocol}${name ? ` (${name})` : ''}`,
+  );
+  return texts.join(', ') || undefined;
+}
