@@ -33,7 +33,6 @@ const remedies = new Map(
     replicas: 'use count',
     requeue: 'remove it, because instances are always restarted',
     retry: 'remove it, because instances are always restarted',
-    singleton: 'use count: 1 and update.maxSurge: 0',
     tasks: 'run a job file with "mesozoo submit -f"',
   }),
 );

@@ -40,7 +40,9 @@ const seconds = z.number().min(0).max(86_400);
 const update = z.strictObject({
   maxSurge: instances
     .optional()
-    .describe('How many instances may run beyond `count`; default: 1, or 0 with volumes'),
+    .describe(
+      'How many instances may run beyond `count`; default: 1, or 0 with volumes or `singleton`',
+    ),
   maxUnavailable: instances
     .optional()
     .describe('How many instances of `count` may be missing; default: 0, or 1 without surge'),
@@ -129,6 +131,12 @@ const fields = z.strictObject({
     .describe(
       'The number of instances, or one on every agent that satisfies the constraints; default: the current count, or 1',
     ),
+  singleton: z
+    .boolean()
+    .optional()
+    .describe(
+      'At most one process: none starts until the previous one is known to have ended, or its agent is marked as gone',
+    ),
   readinessCheck: serviceReadinessRequest
     .optional()
     .describe(
@@ -164,7 +172,11 @@ export const serviceSpec = fields
     const { task, settings } = splitSpec(spec);
     const taskIssues = submitRequest.safeParse({ ...task, volumes: listVolumes(spec, 0) }).error;
     const conflicts = [...findPortConflicts(spec), ...findConflicts(task, settings)];
-    const [issue] = [...conflicts, ...(taskIssues?.issues ?? [])];
+    const [issue] = [
+      ...conflicts,
+      ...findOverlaps(settings, spec.count),
+      ...(taskIssues?.issues ?? []),
+    ];
     if (issue) context.addIssue({ code: 'custom', path: issue.path, message: issue.message });
   })
   .meta(submitRequest.meta()!);
@@ -173,6 +185,7 @@ export const serviceSpec = fields
 export interface ServiceSettings
   extends PortSettings,
     Pick<ServiceSpec, 'name' | 'traefik' | 'config' | 'volumes' | 'dependsOn'> {
+  readonly singleton?: true;
   readonly update: Required<ServiceSpec['update']>;
   readonly shutdown: Required<ServiceSpec['shutdown']>;
 }
@@ -180,9 +193,12 @@ export interface ServiceSettings
 /** Splits off the task that each instance runs, and applies the defaults that depend on other fields. */
 export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: ServiceSettings } {
   const { listen, protocol, ports, ...rest } = { ...spec, ...requestPorts(spec) };
-  const { count, traefik, config, volumes, update, shutdown, ...task } = rest;
+  const { count, traefik, config, volumes, update, shutdown, singleton, ...task } = rest;
   const readinessCheck = spec.readinessCheck ?? buildDefaultReadiness(spec);
-  const { maxSurge = volumes?.length ? 0 : 1, maxUnavailable = maxSurge === 0 ? 1 : 0 } = update;
+  const {
+    maxSurge = volumes?.length || singleton ? 0 : 1,
+    maxUnavailable = maxSurge === 0 ? 1 : 0,
+  } = update;
   // Traefik applies the changes of a provider at most every two seconds.
   const { delaySeconds = traefik ? 3 : Math.min(1, countPorts(task)) } = shutdown;
   return {
@@ -201,6 +217,7 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
       config,
       volumes,
       dependsOn: spec.dependsOn,
+      singleton: singleton || undefined,
       update: { ...update, maxSurge, maxUnavailable },
       shutdown: { ...shutdown, delaySeconds },
     },
@@ -228,6 +245,27 @@ function buildDefaultReadiness(spec: ServiceSpec): ServiceSpec['readinessCheck']
   return serviceReadinessRequest.parse({ tcp: { port: `PORT${index}` } });
 }
 
+/** Whether an index must never have two instances at once. */
+export function isExclusive({ singleton, volumes = [], update }: ServiceSettings): boolean {
+  return singleton === true || (volumes.length > 0 && update.maxSurge === 0);
+}
+
+/** Yields the settings that would run two processes where only one may run. */
+export function* findOverlaps(
+  { singleton, volumes, update }: ServiceSettings,
+  count?: InstanceCount,
+) {
+  const hasOwnVolume = volumes?.some(({ sizeMiB }) => sizeMiB !== undefined);
+  const rule = singleton
+    ? 'a singleton has at most one process'
+    : 'two versions must not write to the volume of one instance at once';
+  for (const field of ['maxSurge', 'canary'] as const)
+    if ((singleton || hasOwnVolume) && update[field] > 0)
+      yield { path: ['update', field], message: `${rule}: use 0` };
+  if (singleton && (count === PER_AGENT || (count ?? 1) > 1))
+    yield { path: ['count'], message: `${rule}: use 1` };
+}
+
 function* findConflicts(task: TaskRequest, settings: ServiceSettings) {
   const { update, config, volumes = [] } = settings;
   const at = (message: string, ...path: (string | number)[]) => ({ path, message });
@@ -239,9 +277,6 @@ function* findConflicts(task: TaskRequest, settings: ServiceSettings) {
     if (needed > countPorts(task))
       yield at(`it checks $PORT${needed - 1}: set resources.ports to ${needed} or more`, field);
   }
-  for (const field of ['maxSurge', 'canary'] as const)
-    if (volumes.length > 0 && update[field] > 0)
-      yield at('two versions must not write to one volume at once: use 0', 'update', field);
   // The service may be scaled later, so the names must be valid for the highest index.
   for (const [index, { name }] of (
     listVolumes(settings, limits.instancesPerService - 1) ?? []

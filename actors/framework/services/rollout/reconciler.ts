@@ -3,7 +3,7 @@
  * next step. It acts only on stored state, so a new leader continues wherever the old one stopped.
  */
 import { CRASH_LOOP_THRESHOLD } from '../../../../machines/services/instance.ts';
-import { PER_AGENT } from '../../../../protocol/services/service-spec.ts';
+import { isExclusive, PER_AGENT } from '../../../../protocol/services/service-spec.ts';
 import { buildCatalogEntry } from '../discovery/catalog-entry.ts';
 import { type ServiceEvent, serviceChart } from '../model/charts.ts';
 import {
@@ -103,10 +103,10 @@ export class Reconciler {
     usedSurge = 0,
   ): boolean {
     const { store } = this.deps;
-    const { update, volumes = [] } = version.settings;
+    const { settings } = version;
     for (const instance of instances) this.adopt(service, instance, version);
     const { start, retire, isComplete } = planStep(
-      { ...update, indexes, usedSurge, isExclusive: volumes.length > 0 },
+      { ...settings.update, indexes, usedSurge, isExclusive: isExclusive(settings) },
       instances.map((instance) => ({ instance, ...this.assess(service, instance, version) })),
     );
     for (const { instance } of retire)
