@@ -321,6 +321,7 @@ export class Host<P extends HostedPorts> {
       find: (sandbox) => processes.find(sandbox),
       signal: (identity, signal, to) => processes.signal(identity, signal, to),
       replaceFiles: (sandbox, files) => processes.replaceFiles?.(sandbox, files),
+      terminate: processes.terminate?.bind(processes),
       usage: (identity) => processes.usage(identity),
       readOutput: (sandbox, stream, offset, length) =>
         processes.readOutput(sandbox, stream, offset, length),

@@ -188,6 +188,11 @@ export interface Processes {
    */
   signal(identity: ProcessIdentity, signal: TaskSignal, to?: SignalTarget): void;
   /**
+   * Starts a grace period, and sends the signal to the topmost processes that handle it. The others
+   * get it when those have exited. The default is the image's STOPSIGNAL, or SIGTERM.
+   */
+  terminate?(identity: ProcessIdentity, signal: TaskSignal | undefined): void;
+  /**
    * Atomically replaces each file whose content differs, and then sends the signals of those files
    * to the running command, once each. Returns the reason of a failure.
    */

@@ -154,6 +154,7 @@ export async function followShutdown(
       if (context.json) context.printJson({ name, state: status.state });
       return exitCodes.failed;
     }
+    if (state === 'removing') await progress.reportRemoved(name);
     return printResult(context, { name, state: goal }, `${name} is ${goal}\n`);
   });
 }

@@ -5,6 +5,7 @@ import type {
   InstanceView,
   ServiceStatus,
 } from '../../protocol/services/service-views.ts';
+import { formatForcedKill, parseForcedKill } from '../../protocol/services/stop-policy.ts';
 import type { Context } from '../core/context.ts';
 import {
   formatIndexes,
@@ -13,6 +14,7 @@ import {
   formatState,
   paintState,
 } from './format.ts';
+import { send } from './requests.ts';
 
 /** Every instance is queued and fails its check for a moment, which needs no explanation. */
 const EXPLAIN_AFTER_MS = 2_000;
@@ -29,6 +31,7 @@ export class ProgressReporter {
   private readonly startedAtMs: number;
   private readonly warnings = new Set<string>();
   private observations: ReadonlyMap<string, Observation> | undefined;
+  private endedTasks: ReadonlySet<string> | undefined;
   private deploymentState: DeploymentState | undefined;
 
   constructor(context: Context) {
@@ -53,6 +56,7 @@ export class ProgressReporter {
       const indexes = formatIndexes(group.map(({ instance }) => instance.index));
       report(`${elapsed}  ${counts}${name}[${indexes}] ${change}`);
     }
+    this.reportForcedKills(status);
     if (deployment.state === 'awaitingPromotion' && this.deploymentState !== deployment.state)
       report(formatPromotionHint(status));
     this.deploymentState = deployment.state;
@@ -60,6 +64,31 @@ export class ProgressReporter {
       if (!this.warnings.has(warning)) report(`${name}: warning: ${formatMessage(warning)}`);
       this.warnings.add(warning);
     }
+  }
+
+  /** After a removal, which also removes the last ends, asks for the tasks that were still there. */
+  async reportRemoved(name: string): Promise<void> {
+    for (const { instance } of this.observations?.values() ?? []) {
+      const { index, taskId } = instance;
+      if (taskId === undefined) continue;
+      // The task may be unreadable for this user, and the removal has succeeded anyway.
+      const task = await send(this.context, 'task.get', { taskId }).catch(() => undefined);
+      this.reportForcedKill(name, index, parseForcedKill(task?.message));
+    }
+  }
+
+  private reportForcedKills({ name, lastEnds = [] }: ServiceStatus): void {
+    for (const { index, taskId, killedAfterSeconds } of lastEnds)
+      if (this.endedTasks?.has(taskId) === false)
+        this.reportForcedKill(name, index, killedAfterSeconds);
+    this.endedTasks = new Set(lastEnds.map(({ taskId }) => taskId));
+  }
+
+  private reportForcedKill(name: string, index: number, graceSeconds: number | undefined): void {
+    if (graceSeconds === undefined) return;
+    this.context.report(
+      `${name}: warning: ${name}[${index}] was ${formatForcedKill(graceSeconds)}: raise killGraceSeconds, or set the killSignal that its program expects`,
+    );
   }
 
   /** Records the instances, and returns those that have changed. */

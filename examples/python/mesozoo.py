@@ -79,6 +79,7 @@ class Request(TypedDict, total=False):
     keepsReport: bool
     failsOnOom: bool
     terminatesCommandOnly: bool
+    killSignal: str
     dependsOnAny: bool
     files: Sequence[Mapping[str, str | bool]]
     output: Output

@@ -19,6 +19,7 @@ import {
   toPortSettings,
 } from './network-spec.ts';
 import type { PortSettings } from './ports.ts';
+import { markGrace, SERVICE_GRACE_SECONDS } from './stop-policy.ts';
 
 /** A DNS label that is short enough to prefix the names of tasks and volumes. */
 export const serviceNamePattern = /^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/;
@@ -65,7 +66,7 @@ const shutdown = z.strictObject({
   delaySeconds: seconds
     .optional()
     .describe(
-      'The least time between leaving discovery and SIGTERM, for clients that bypass the proxy; default: 1, or 3 with `traefik`, or 0 without ports',
+      'The least time between leaving discovery and the stop signal, for clients that bypass the proxy; default: 1, or 3 with `traefik`, or 0 without ports',
     ),
   timeoutSeconds: seconds
     .default(30)
@@ -137,6 +138,10 @@ const fields = z.strictObject({
     .describe(
       'At most one process: none starts until the previous one is known to have ended, or its agent is marked as gone',
     ),
+  killGraceSeconds: taskFields.killGraceSeconds
+    .unwrap()
+    .default(SERVICE_GRACE_SECONDS)
+    .describe('The grace period between the stop signal and SIGKILL'),
   readinessCheck: serviceReadinessRequest
     .optional()
     .describe(
@@ -161,7 +166,7 @@ const fields = z.strictObject({
     .optional()
     .describe('An instance starts only while each of these services has a ready instance'),
   update: update.prefault({}).describe('How instances are replaced'),
-  shutdown: shutdown.prefault({}).describe('What happens before an instance gets SIGTERM'),
+  shutdown: shutdown.prefault({}).describe('What happens before an instance gets its stop signal'),
 });
 export type ServiceSpec = z.output<typeof fields>;
 export type ServiceInput = z.input<typeof fields>;
@@ -188,6 +193,8 @@ export interface ServiceSettings
   readonly singleton?: true;
   readonly update: Required<ServiceSpec['update']>;
   readonly shutdown: Required<ServiceSpec['shutdown']>;
+  /** See `markGrace`. */
+  readonly killGraceSeconds?: number;
 }
 
 /** Splits off the task that each instance runs, and applies the defaults that depend on other fields. */
@@ -220,6 +227,7 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
       singleton: singleton || undefined,
       update: { ...update, maxSurge, maxUnavailable },
       shutdown: { ...shutdown, delaySeconds },
+      ...markGrace(task),
     },
   };
 }

@@ -88,6 +88,8 @@ export interface InstanceEnd {
   readonly cause: EndCause;
   readonly exitCode?: number;
   readonly signal?: string;
+  /** Set if the task needed SIGKILL: the grace period that it had. */
+  readonly killedAfterSeconds?: number;
   /** For example `the service was updated to version 2; SIGTERM`. */
   readonly message?: string;
 }

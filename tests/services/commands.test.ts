@@ -160,3 +160,16 @@ test('the shell completes services and keys', async () => {
   expect((await run('__complete -- mesozoo service logs w')).stdout).toContain('web\thealthy');
   expect((await run('__complete -- mesozoo config get w')).stdout).toContain('web/colour');
 });
+
+test.each(['restart', 'stop', 'rm'])('%s names an instance that needed SIGKILL', async (verb) => {
+  const stubborn = {
+    name: 'db',
+    count: 1,
+    command: "trap '' TERM; sleep 100000",
+    killGraceSeconds: 9,
+  };
+  await run('service apply -', stubborn);
+  const result = await run(`service ${verb} db`);
+  expect(result.exitCode).toBe(0);
+  expect(result.stderr.match(/db\[0\] was killed after its grace period of 9 s/g)).toHaveLength(1);
+});

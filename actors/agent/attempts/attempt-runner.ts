@@ -29,9 +29,11 @@ import { getTimeoutMs } from '../launch/launch-spec.ts';
 import {
   type Amendment,
   type Attempt,
+  getInstance,
   getKillGraceMs,
   isLive,
   toTerminalStatus,
+  withForcedKill,
 } from '../model/attempt.ts';
 import type { AttemptControl } from '../model/attempt-control.ts';
 import { getNeverStartedStatus, toLaunchStatus } from '../model/launch-rejections.ts';
@@ -248,7 +250,11 @@ export class AttemptRunner implements AttemptControl {
     const written = this.deps.files?.rotation.ended(attempt.attemptId);
     const { failsOnOom } = attempt.task!.info.command!;
     const statusNow = () =>
-      reported ?? toTerminalStatus(end, attempt.stopping, attempt.memMiBMax, failsOnOom);
+      reported ??
+      withForcedKill(
+        toTerminalStatus(end, attempt.stopping, attempt.memMiBMax, failsOnOom),
+        attempt,
+      );
     storeResults(this.deps.files, attempt, statusNow, (status) => {
       const counted = status.used ? { ...status, used: { ...status.used, ...written } } : status;
       attempt.end = withTimes(counted, end, attempt.started!, this.now(), this.deps.lastSeen);
@@ -291,12 +297,17 @@ export class AttemptRunner implements AttemptControl {
   signal(attempt: Attempt, signal: 'SIGTERM' | 'SIGKILL'): void {
     if (attempt.started === undefined || attempt.stopping?.saved !== true) return;
     if (signal === 'SIGTERM' && this.hooks.custom.shutDown(attempt)) return;
-    const isCommandOnly = signal === 'SIGTERM' && attempt.task?.info.command?.terminatesCommandOnly;
-    this.getProcessExecutor(attempt).signal(
-      attempt.started.handle,
-      signal,
-      isCommandOnly ? 'command' : undefined,
-    );
+    const { handle } = attempt.started;
+    const executor = this.getProcessExecutor(attempt);
+    const { terminatesCommandOnly, killSignal } = attempt.task?.info.command ?? {};
+    const isInstance = getInstance(attempt) !== undefined;
+    if (signal === 'SIGKILL') {
+      if (isInstance) attempt.killedAfterMs ??= attempt.lifecycle.snapshot().context.graceMs;
+      executor.signal(handle, signal);
+    } else if (terminatesCommandOnly) executor.signal(handle, killSignal ?? signal, 'command');
+    else if ((isInstance || killSignal) && executor.terminate)
+      executor.terminate(handle, killSignal);
+    else executor.signal(handle, signal);
     // A stopped process does not handle SIGTERM.
     if (attempt.amendment?.isSuspended) this.forwardSignal(attempt, 'SIGCONT', 'all');
   }

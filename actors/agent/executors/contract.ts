@@ -43,6 +43,8 @@ export interface ProcessBackedExecutor<Own extends Handle = Handle> {
   watch(attemptId: AttemptId, handle: Own, ended: (end: ProcessEnd, status?: Status) => void): void;
   /** Signals all processes of the attempt. Does nothing if they are gone. */
   signal(handle: Own, signal: TaskSignal, to?: SignalTarget): void;
+  /** As `Processes.terminate`. */
+  terminate?(handle: Own, signal: TaskSignal | undefined): void;
   /** As `Processes.isPeerOf`. */
   isPeerOf?(handle: Own, connection: TcpEnds): boolean;
   /** Changes `CgroupLimits.cpus` of a running attempt. */

@@ -4,6 +4,7 @@ import type { attemptMachine } from '../../../machines/agent/attempt.ts';
 import type { MasterMessages } from '../../../protocol/agents/messages.ts';
 import type { AttemptId } from '../../../protocol/core/ids.ts';
 import { NOTHING, type Resources } from '../../../protocol/resources/resources.ts';
+import { formatForcedKill } from '../../../protocol/services/stop-policy.ts';
 import { getTaskGraceMs } from '../../../protocol/tasks/spec/task-info.ts';
 import { formatExitCode, withMemoryKill } from '../../../protocol/tasks/text/format-result.ts';
 import type { Lifecycle } from '../../core/lifecycle.ts';
@@ -59,6 +60,8 @@ export interface Attempt {
   killCause?: MasterMessages['kill']['cause'];
   /** `saved` is true once the stop reason is checkpointed. */
   stopping?: Stopping & { readonly saved: boolean };
+  /** Set once an instance has needed SIGKILL: the grace period that it had. Not checkpointed. */
+  killedAfterMs?: number;
   /** The terminal status. Set before the statechart receives the event that ends the attempt. */
   end?: Status;
   /** A file transfer in progress, before the start or after the exit. */
@@ -84,6 +87,25 @@ export function getAllocation(attempt: Attempt): Resources {
  */
 export function getKillGraceMs({ task }: Pick<Attempt, 'task'>): number {
   return task === undefined ? 0 : getTaskGraceMs(task.info);
+}
+
+/** Returns undefined unless the attempt is an instance of a service. */
+export function getInstance({ task }: Attempt): { service: string; index: string } | undefined {
+  const variables = task?.info.command?.environment?.variables;
+  const read = (wanted: string) => variables?.find(({ name }) => name === wanted)?.value;
+  const [service, index] = [read('MESOZOO_SERVICE'), read('MESOZOO_INSTANCE')];
+  return service === undefined || index === undefined ? undefined : { service, index };
+}
+
+/** Makes the terminal status of an instance say that it needed SIGKILL. */
+export function withForcedKill(status: Status, { killedAfterMs, stopping }: Attempt): Status {
+  if (killedAfterMs === undefined) return status;
+  const forced = formatForcedKill(killedAfterMs / 1000);
+  const message =
+    stopping?.cause === 'requested'
+      ? withMemoryKill(forced, status.message)
+      : `${status.message}; ${forced}`;
+  return { ...status, message };
 }
 
 /** Maps a process exit to a Mesos task status. */

@@ -5,6 +5,7 @@
  */
 
 import { z } from 'zod';
+import { taskSignals } from './signals.ts';
 
 export const processSettingFields = {
   umask: z
@@ -23,6 +24,13 @@ export const processSettingFields = {
     .optional()
     .describe(
       'A kill sends SIGTERM only to the main process, so that its children can work during the grace period. SIGKILL still goes to all',
+    ),
+  killSignal: z
+    .enum(taskSignals)
+    .exclude(['SIGKILL', 'SIGSTOP', 'SIGCONT', 'SIGTSTP', 'SIGTTIN', 'SIGTTOU'])
+    .optional()
+    .describe(
+      "The signal that begins the grace period, sent to the topmost process that handles it. Default: for a service its image's STOPSIGNAL or SIGTERM; for a task SIGTERM to all processes",
     ),
   keepsReport: z
     .boolean()

@@ -23,8 +23,9 @@ import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { SignalTarget, TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
 import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
 import type { User, UserLookupResult } from '../host/users.ts';
-import { findReloadTargets } from '../linux/reload-targets.ts';
+import { findReloadTargets } from '../linux/signal-targets.ts';
 import { sendSignal } from '../linux/signals.ts';
+import { Termination } from '../linux/termination.ts';
 import { LinuxProcesses } from '../processes/processes.ts';
 import { replaceFile } from '../sandbox/replace-file.ts';
 import { findStarted, getWorkDirectory } from '../sandbox/runs.ts';
@@ -61,6 +62,7 @@ export class ContainerProcesses extends LinuxProcesses {
   /** Both maps are keyed by sandbox. */
   private readonly preparing = new Map<string, AbortController>();
   private readonly containers = new Map<string, Container>();
+  private readonly terminating = new WeakSet<ProcessIdentity>();
   private hasEngine = false;
 
   constructor(
@@ -144,6 +146,19 @@ export class ContainerProcesses extends LinuxProcesses {
     else if (kind === undefined || to !== 'command') super.signal(identity, signal, to);
     else if (super.usage(identity) !== undefined)
       sendSignal(findSandboxCommand(identity.pid) ?? 0, signal);
+  }
+
+  /** See `Processes.terminate`. A repeated call sends nothing: many servers would take it as an order to hurry. */
+  terminate(identity: ProcessIdentity, signal: TaskSignal | undefined): void {
+    if (this.terminating.has(identity)) return;
+    this.terminating.add(identity);
+    if (identity.container?.kind === 'image') {
+      void this.findContainer(identity)?.terminate(signal);
+      return;
+    }
+    this.startGrace(identity);
+    const deps = { listMembers: () => this.listMembers(identity), closed: this.closing.signal };
+    void new Termination(deps, signal ?? 'SIGTERM').run();
   }
 
   /** See `Processes.replaceFiles`. */

@@ -46,6 +46,7 @@ import {
   parseStarted,
   readStarted,
   type StartRecord,
+  setGrace,
 } from '../sandbox/runs.ts';
 import { TemporaryDirectories } from '../sandbox/temporary.ts';
 import { Trash } from '../sandbox/trash.ts';
@@ -193,6 +194,11 @@ export class LinuxProcesses implements Processes {
       this.listMembers(identity).map(({ pid }) => pid),
       connection,
     );
+  }
+
+  protected startGrace(identity: ProcessIdentity): void {
+    const tree = this.trees.get(getIdentityKey(identity));
+    if (tree !== undefined) setGrace(tree.started.runDirectory, true);
   }
 
   /** The main process comes first. */

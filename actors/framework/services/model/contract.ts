@@ -36,8 +36,8 @@ export interface InstanceTasks {
   /** Restricts a queued task to one agent, or lifts that restriction. It is not persisted. */
   restrictTo(taskId: string, agentId: string | undefined): void;
   get(taskId: string): InstanceTask | undefined;
-  /** Idempotent. */
-  kill(taskId: string): void;
+  /** Idempotent. The grace period defaults to that of the task. */
+  kill(taskId: string, graceSeconds?: number): void;
   /** Returns why a queued task waits. */
   explain(taskId: string): string | undefined;
   /** Returns why a quota would keep such a task waiting, if one would. */

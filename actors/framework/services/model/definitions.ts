@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { InstanceCount } from '../../../../protocol/services/service-spec.ts';
 import type { FieldChange } from '../../../../protocol/services/service-views.ts';
+import { getGraceSeconds, withOldDefaultGrace } from '../../../../protocol/services/stop-policy.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
 import type { Seal } from '../../../shared/auth/seal.ts';
 import { toCanonicalJson } from '../../../shared/canonical-json.ts';
@@ -30,7 +31,8 @@ export function digestPrivateFields(
 export function hashTask({ request, digests, pins, restartedBy, settings }: Definition): string {
   const values = pins.map(({ digest }) => digest);
   const { config, volumes } = settings;
-  const parts: unknown[] = [request, digests, values, restartedBy, config, volumes];
+  const task = withOldDefaultGrace(request);
+  const parts: unknown[] = [task, digests, values, restartedBy, config, volumes];
   // Optional parts come last, so that a definition without them has the hash that 1.0 stored.
   if (settings.ports) parts.push(settings.ports.map(({ name }) => name));
   return hashText(toCanonicalJson(parts));
@@ -44,7 +46,12 @@ type Counted = Definition & { readonly count: InstanceCount };
 
 /** Lists the fields that differ. Encrypted fields are listed without values. */
 export function listChanges(from: Counted, to: Counted): FieldChange[] {
-  const select = ({ count, request, settings }: Counted) => ({ count, ...request, ...settings });
+  const select = ({ count, request, settings }: Counted) => ({
+    count,
+    ...request,
+    ...settings,
+    killGraceSeconds: getGraceSeconds({ request, settings }),
+  });
   const hidden = [...compareFields(from.digests, to.digests)].map(({ field }) => ({ field }));
   const values = to.pins.flatMap(({ key, version, digest }) => {
     const before = from.pins.find((pin) => pin.key === key);

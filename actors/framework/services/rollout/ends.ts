@@ -1,5 +1,6 @@
 /** Says why an instance is retired, and why its task has ended. */
 import type { EndCause, InstanceEnd } from '../../../../protocol/services/service-views.ts';
+import { parseForcedKill } from '../../../../protocol/services/stop-policy.ts';
 import type { TaskReason } from '../../../../protocol/tasks/task-states.ts';
 import { formatExit } from '../../../../protocol/tasks/text/format-result.ts';
 import type { InstanceTask, ServiceDeps } from '../model/contract.ts';
@@ -66,6 +67,7 @@ export function describeEnd(instance: Instance, task: InstanceTask, nowMs: numbe
     cause: stopReason?.cause ?? toCause(task),
     exitCode,
     signal,
+    killedAfterSeconds: parseForcedKill(task.message),
     message: [stopReason?.message, formatOutcome(task)]
       .filter(Boolean)
       .join('; ')

@@ -2,6 +2,7 @@
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { AttemptId } from '../../../../protocol/core/ids.ts';
 import { SERVICE_PORTS_MAX } from '../../../../protocol/services/ports.ts';
+import { getGraceSeconds } from '../../../../protocol/services/stop-policy.ts';
 import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import { formatExit } from '../../../../protocol/tasks/text/format-result.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
@@ -52,7 +53,8 @@ export class InstanceController {
       // A task is missing if the previous leader committed only its instance.
       const task = tasks.get(instance.taskId!);
       if (task === undefined || isFinal(task.state)) this.onTaskEnded(service, instance, task);
-      else if (instance.chart.value === 'stopping') tasks.kill(instance.taskId!);
+      else if (instance.chart.value === 'stopping')
+        tasks.kill(instance.taskId!, getGraceSeconds(getVersion(service, instance.version)));
       else if (instance.chart.isActive) this.observeLiveTask(service, instance, task);
     }
     const { event, afterMs } = getTimeout(service, instance) ?? {};

@@ -1,6 +1,7 @@
 /** Submits the task of an instance, with its index, volumes and configuration. */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { listVolumes } from '../../../../protocol/services/service-spec.ts';
+import { getGraceSeconds } from '../../../../protocol/services/stop-policy.ts';
 import type { ServiceDeps, TaskTemplate } from '../model/contract.ts';
 import { getVersion, type Instance, type Service, type Version } from '../model/records.ts';
 import type { ConfigStore } from '../store/config-store.ts';
@@ -23,6 +24,7 @@ export function submitInstanceTask(
   const because = 'this instance belongs to another agent';
   const request = {
     ...base,
+    killGraceSeconds: getGraceSeconds(version),
     env: { ...base.env, MESOZOO_SERVICE: name, MESOZOO_INSTANCE: String(index) },
     labels: { ...base.labels, service: name, instance: String(index) },
     volumes: listVolumes(settings, index),

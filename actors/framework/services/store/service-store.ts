@@ -279,7 +279,9 @@ export class ServiceStore {
         this.versionRecords.skipped.add(getRecordName(version));
       else if (service === undefined || version.number > service.lastVersion)
         this.versionRecords.delete(getRecordName(version));
-      else service.volatile.versions.set(version.number, version);
+      // Release 1.0 hashed a grace period of 30 s differently (`withOldDefaultGrace`).
+      else
+        service.volatile.versions.set(version.number, { ...version, taskHash: hashTask(version) });
     }
     const getNumber = ({ id, service }: Instance) => Number(id.slice(service.length + 1));
     for (const stored of instances.sort((a, b) => getNumber(a) - getNumber(b))) {

@@ -42,7 +42,7 @@ export function createInstanceTasks(
       const { chart, attempt, reason, message, exitCode, signal } = task;
       return { state: chart.state, attempt, reason, message, exitCode, signal };
     },
-    kill: (taskId) => lifecycle.kill(find(taskId)!, undefined),
+    kill: (taskId, graceSeconds) => lifecycle.kill(find(taskId)!, graceSeconds),
     explain: (requestId) => explainNow(scheduler, { requestId, skipQueuePosition: true }).summary,
     explainQuota(request, owner) {
       const found = explainNow(scheduler, { request: toResourceRequest({ request, owner }) });

@@ -47,6 +47,7 @@ const checks: Record<keyof Contents, Check<unknown>> = {
     }),
     stagedMounts: optional(anyText),
     memBytes: optional(anyNumber),
+    stopSignal: optional(anyText),
   }),
   started: record({ pid: integer(), address: anyText }),
   end: union('kind', {

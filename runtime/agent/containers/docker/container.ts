@@ -13,10 +13,12 @@ import {
   isInStep,
   type SignalTarget,
   type TaskSignal,
+  taskSignals,
 } from '../../../../protocol/tasks/spec/signals.ts';
 import { toCpuShares } from '../../cgroups/settings.ts';
 import { type ProcessStat, readEnvironment, readKernelUnits, sumUsage } from '../../linux/proc.ts';
 import { getSignalName, sendSignal } from '../../linux/signals.ts';
+import { Termination } from '../../linux/termination.ts';
 import { formatMemoryLimit } from '../../sandbox/limitation.ts';
 import type { CreatedContainer } from '../launch/prepared.ts';
 import type { ContainerCheckpoint } from './checkpoint.ts';
@@ -31,6 +33,7 @@ const ENGINE_POLL_MS = 250;
 /** The engine may emit the OOM event after the exit event. */
 const LATE_EVENT_MS = 1000;
 const KILLED = 137;
+const FIRST_REAL_TIME_SIGNAL = 32;
 /** The exit code that the engine reports when it did not observe the container's exit. */
 const UNKNOWN_EXIT_CODE = 255;
 const engineInfo = record({ LiveRestoreEnabled: optional(flag) });
@@ -97,6 +100,26 @@ export class Container {
     while (!this.hasEnded && !(await this.deliver(signal, to))) await this.wait(GRACE_POLL_MS);
   }
 
+  /** See `Processes.terminate`. */
+  async terminate(chosen: TaskSignal | undefined): Promise<void> {
+    const name = chosen ?? normalizeSignal(this.created?.stopSignal ?? 'SIGTERM');
+    const signal = taskSignals.find((known) => known === name);
+    this.endingSignal = signal ?? 'SIGTERM';
+    if (!this.checkpoint.has('started')) this.relay.kill();
+    await this.started;
+    while (!this.hasEnded) {
+      const members = this.members();
+      if (signal === undefined || this.procsFile === undefined || !members.every(maySignal)) {
+        if (await this.signalByEngine(name)) return;
+      } else if (this.excludeInit(members).length > 0) {
+        if (this.created?.hasInit) void this.pauseInit();
+        const deps = { listMembers: () => this.members(), closed: this.deps.closed };
+        return new Termination(deps, signal).run();
+      } else if (await this.deliver('SIGCONT', 'all')) return;
+      await this.wait(GRACE_POLL_MS);
+    }
+  }
+
   setCpuWeight(cpus: number): void {
     const body = { CpuShares: toCpuShares(cpus) };
     const update = () => this.deps.engine.request(`POST /containers/${this.id}/update`, { body });
@@ -154,10 +177,7 @@ export class Container {
   private async deliver(signal: TaskSignal, to: SignalTarget | undefined): Promise<boolean> {
     const members = readMembers(this.procsFile);
     if (this.procsFile === undefined || !members.every(maySignal))
-      return this.deps.engine.request(`POST /containers/${this.id}/kill?signal=${signal}`).then(
-        () => true,
-        ({ status }) => status !== undefined,
-      );
+      return this.signalByEngine(signal);
     const processes = this.excludeInit(members);
     if (processes.length === 0) {
       // The command is not forked yet, or an earlier agent process stopped init for a grace period.
@@ -169,6 +189,15 @@ export class Container {
     const isKill = signal === 'SIGKILL' && (to ?? 'all') === 'all';
     for (const { pid } of isKill ? members : selectTargets(processes, to)) sendSignal(pid, signal);
     return true;
+  }
+
+  /** Returns false if the engine is unavailable. */
+  private signalByEngine(signal: string): Promise<boolean> {
+    const route = `POST /containers/${this.id}/kill?signal=${encodeURIComponent(signal)}` as const;
+    return this.deps.engine.request(route).then(
+      () => true,
+      ({ status }) => status !== undefined,
+    );
   }
 
   /**
@@ -301,6 +330,13 @@ export class Container {
       this.deps.closed.aborted ? new Promise(() => undefined) : undefined,
     );
   }
+}
+
+/** STOPSIGNAL may be `SIGQUIT`, `quit`, `3`, or a real-time signal, which only the engine can send. */
+function normalizeSignal(text: string): string {
+  if (/^\d+$/.test(text))
+    return Number(text) < FIRST_REAL_TIME_SIGNAL ? (getSignalName(Number(text)) ?? text) : text;
+  return text.toUpperCase().replace(/^(SIG)?/, 'SIG');
 }
 
 function lost(reason: string): ProcessEnd {

@@ -22,7 +22,13 @@ const HUB = 'https://index.docker.io/v1/';
 const words = nullish(list(anyText));
 const inspectedImage = record({
   Config: nullish(
-    record({ Cmd: words, Entrypoint: words, WorkingDir: optional(anyText), Env: words }),
+    record({
+      Cmd: words,
+      Entrypoint: words,
+      WorkingDir: optional(anyText),
+      Env: words,
+      StopSignal: optional(anyText),
+    }),
   ),
 });
 export type Image = Checked<typeof inspectedImage>;

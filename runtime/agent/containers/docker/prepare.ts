@@ -66,6 +66,7 @@ export async function prepareContainer(
     created: {
       identity: { kind: 'image', sandbox: spec.sandbox, id, network, published },
       hasInit: body.HostConfig.Init,
+      stopSignal: image.Config?.StopSignal || undefined,
       memBytes: body.HostConfig.Memory,
       stagedMounts: stagedMounts?.directory,
     },

@@ -29,6 +29,8 @@ export interface CreatedContainer {
   /** The directory of the container's staged mounts (staged-mounts.ts). */
   readonly stagedMounts?: string | undefined;
   readonly memBytes?: number | undefined;
+  /** The image's STOPSIGNAL, as it was written. */
+  readonly stopSignal?: string | undefined;
 }
 
 export interface PreparedLaunch {
