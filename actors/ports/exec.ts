@@ -80,7 +80,11 @@ export function wrapExecHandlers(
 export interface ProbeTarget {
   readonly host: string;
   readonly port: number;
-  readonly http?: { readonly path: string; readonly isSecure: boolean };
+  readonly http?: {
+    readonly path: string;
+    readonly isSecure: boolean;
+    readonly headers?: Readonly<Record<string, string>> | undefined;
+  };
 }
 
 /**

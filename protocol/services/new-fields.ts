@@ -10,9 +10,12 @@ const NEW_FIELDS = [
   'beforeDeploy',
   'dependsOn',
   'files.template',
+  'healthCheck.http.headers',
   'interpolate',
   'killSignal',
   'ports',
+  'readinessCheck.consecutiveFailures',
+  'readinessCheck.http.headers',
   'singleton',
 ];
 

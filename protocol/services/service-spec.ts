@@ -6,11 +6,16 @@ import { z } from 'zod';
 import { limits } from '../core/limits.ts';
 import { arePathsDisjoint, volumeName, volumePath } from '../resources/volumes.ts';
 import { countPorts } from '../tasks/spec/container-request.ts';
-import { countCheckPorts, serviceReadinessRequest } from '../tasks/spec/health.ts';
+import {
+  countCheckPorts,
+  serviceHealthRequest,
+  serviceReadinessRequest,
+} from '../tasks/spec/health.ts';
 import { taskSignals } from '../tasks/spec/signals.ts';
 import { NOT_INHERITABLE, variableName } from '../tasks/spec/task-info.ts';
 import { sandboxPath, submitRequest, type TaskRequest } from '../tasks/task-request.ts';
 import { configKey } from './config-api.ts';
+import { type HealthSettings, listExplicit, STORED_DEFAULTS } from './health-defaults.ts';
 import {
   findPortConflicts,
   findServedPort,
@@ -51,8 +56,10 @@ const update = z.strictObject({
     .default(0)
     .describe('Starts this many additional instances of a new version, and waits for `promote`'),
   minReadySeconds: seconds
-    .default(1)
-    .describe('How long a new instance must stay ready before it replaces an old one'),
+    .optional()
+    .describe(
+      'How long a new instance must stay ready before it replaces an old one. Default: 10 without a check; otherwise 1, and the last old instance stays until a new one has lasted for 5',
+    ),
   deadlineSeconds: seconds
     .default(300)
     .describe('A deployment fails when no further instance becomes available for this long'),
@@ -142,6 +149,11 @@ const fields = z.strictObject({
     .unwrap()
     .default(SERVICE_GRACE_SECONDS)
     .describe('The grace period between the stop signal and SIGKILL'),
+  healthCheck: serviceHealthRequest
+    .optional()
+    .describe(
+      'An instance that fails it too often is restarted. `gracePeriodSeconds` defaults to `update.deadlineSeconds`',
+    ),
   readinessCheck: serviceReadinessRequest
     .optional()
     .describe(
@@ -189,6 +201,7 @@ export const serviceSpec = fields
 /** The settings of a service that are not those of a task, with all defaults applied. */
 export interface ServiceSettings
   extends PortSettings,
+    Pick<HealthSettings, 'explicit'>,
     Pick<ServiceSpec, 'name' | 'traefik' | 'config' | 'volumes' | 'dependsOn'> {
   readonly singleton?: true;
   readonly update: Required<ServiceSpec['update']>;
@@ -206,12 +219,15 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
     maxSurge = volumes?.length || singleton ? 0 : 1,
     maxUnavailable = maxSurge === 0 ? 1 : 0,
   } = update;
+  const { minReadySeconds = STORED_DEFAULTS.minReadySeconds } = update;
+  const { gracePeriodSeconds = STORED_DEFAULTS.gracePeriodSeconds } = spec.healthCheck ?? {};
   // Traefik applies the changes of a provider at most every two seconds.
   const { delaySeconds = traefik ? 3 : Math.min(1, countPorts(task)) } = shutdown;
   return {
     // The service restarts an instance itself, as a new task.
     task: {
       ...task,
+      healthCheck: spec.healthCheck && { ...spec.healthCheck, gracePeriodSeconds },
       readinessCheck,
       dependsOn: [],
       requeue: false,
@@ -225,7 +241,8 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
       volumes,
       dependsOn: spec.dependsOn,
       singleton: singleton || undefined,
-      update: { ...update, maxSurge, maxUnavailable },
+      explicit: listExplicit({ ...update, ...spec.healthCheck }),
+      update: { ...update, maxSurge, maxUnavailable, minReadySeconds },
       shutdown: { ...shutdown, delaySeconds },
       ...markGrace(task),
     },

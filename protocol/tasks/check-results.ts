@@ -41,6 +41,16 @@ export function hasPassed({ command, http, tcp }: CheckStatus): boolean {
   return command?.exit_code === 0 || tcp?.succeeded === true || (code >= 200 && code < 400);
 }
 
+/** Describes a check's timeout. `isCheckTimeout` depends on the wording, which 1.0 has too. */
+export function formatCheckTimeout(seconds: number): string {
+  return `timed out after ${seconds} s`;
+}
+
+/** Whether the message of a failed check says that it timed out. Mesos' results cannot tell. */
+export function isCheckTimeout(message: string | undefined): boolean {
+  return /timed out after \S+ s$/.test(message ?? '');
+}
+
 /** Returns for example `healthy, not ready`. Empty if there are no results. */
 export function formatHealth({ healthy, ready }: HealthView = {}): string {
   return [

@@ -127,6 +127,7 @@ test('under the unit, a reboot requeues tasks and brings a service back', async 
     argv: ['perl', '-MIO::Socket::INET', '-e', server],
     resources: { cpus: 0.1, ports: 1 },
     listen: 8700,
+    update: { minReadySeconds: 1 },
   };
   await guest.run('root', 'mesozoo service apply -', JSON.stringify(service));
   for (const account of ['root', 'anna'] as const)

@@ -106,6 +106,7 @@ test('tasks, their limits and the proxy stay through restart, stop and daemon-re
     argv: ['perl', '-MIO::Socket::INET', '-e', server],
     resources: { cpus: 0.1, mem: 32, ports: 1 },
     listen: 8700,
+    update: { minReadySeconds: 1 },
   };
   await guest.run('root', 'mesozoo service apply -', JSON.stringify(service));
   const ask = 'head -1 </dev/tcp/127.0.0.1/8700 | grep hi';

@@ -181,7 +181,8 @@ describe.each(servers)(
       const file = join(network.directory, 'web.json');
       const command = `node -e 'http.createServer((_, r) => r.end(os.hostname())).listen(process.env.PORT0)'`;
       const resources = { cpus: 0.1, mem: 128, ports: 1 };
-      const service = { name: 'web', command, resources, count: 'per-agent', listen: 8080 };
+      const update = { minReadySeconds: 1 };
+      const service = { name: 'web', command, resources, update, count: 'per-agent', listen: 8080 };
       writeFileSync(file, JSON.stringify(service));
       await operator(`service apply ${file}`);
       await expectProxyToReach(first, first);

@@ -125,12 +125,13 @@ export function createServiceOfAda(users: MultiUserCluster, more: object = {}) {
     env: { [SECRET]: SECRET },
     labels: { note: SECRET },
     config: [{ key: 'colour', env: 'COLOUR' }],
+    update: { minReadySeconds: 1 },
     ...more,
   });
   users.do('ada', 'config.set', { key: 'colour', value: 'blue' });
   for (const version of [spec, { ...spec, command: 'false', env: {} }]) {
     users.do('ada', 'service.apply', version);
-    users.cluster.run(5_000);
+    users.cluster.run(version === spec ? 5_000 : 12_000);
   }
   return spec;
 }

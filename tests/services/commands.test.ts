@@ -7,8 +7,14 @@ import type { ServiceStatus } from '../../protocol/services/service-views.ts';
 import { CLUSTER } from '../../simulation/nodes/node.ts';
 import { VirtualCluster } from '../mesos/virtual-cluster.ts';
 
-const web = { name: 'web', count: 2, command: 'sleep 100000', resources: { cpus: 0.1, mem: 16 } };
-const withCanary = { env: { A: '1' }, update: { canary: 1 } };
+const web = {
+  name: 'web',
+  count: 2,
+  command: 'sleep 100000',
+  resources: { cpus: 0.1, mem: 16 },
+  update: { minReadySeconds: 1 },
+};
+const withCanary = { env: { A: '1' }, update: { ...web.update, canary: 1 } };
 let cluster: VirtualCluster;
 let client: FakeCluster;
 /** Called with each status that a command is about to receive. */

@@ -66,6 +66,7 @@ test('apply and logs --follow continue after the master is killed', async () => 
     command: 'seq 30000; exec sleep 1000',
     resources: { cpus: 0.1 },
     readinessCheck: { command: `test -e ${gate}`, startIntervalSeconds: 0.5 },
+    update: { minReadySeconds: 1 },
   };
   const apply = mesozoo('pipe', 'service', 'apply', '-');
   apply.child.stdin!.end(JSON.stringify(spec));

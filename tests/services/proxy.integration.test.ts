@@ -42,6 +42,7 @@ async function deploy(version: number): Promise<void> {
     listen,
     protocol: 'http',
     config: [{ key: 'greeting', file: 'etc/greeting', onChange: 'signal' }],
+    update: { minReadySeconds: 1 },
     shutdown: { delaySeconds: 0 },
   });
   expect(reply).toMatchObject({ changed: true });

@@ -9,6 +9,7 @@ import {
   type CheckResults,
   HEALTH_REASON,
   hasPassed,
+  isCheckTimeout,
   READINESS_REASON,
 } from '../../../protocol/tasks/check-results.ts';
 import type { HealthCheckInfo } from '../../../protocol/tasks/spec/health.ts';
@@ -61,6 +62,7 @@ export class AttemptChecks {
   private readonly probers: Prober[] = [];
   private readonly health: Lifecycle<typeof healthMachine> | undefined;
   private readiness: CheckResults['readiness'];
+  private readinessFailures = 0;
   private readonly messages: { health?: string; readiness?: string } = {};
   /** The rate limiter's state: the monotonic time at which the updates so far are paid off. */
   private paidAtMs = Number.NEGATIVE_INFINITY;
@@ -153,6 +155,11 @@ export class AttemptChecks {
   }
 
   private onReadinessResult({ status, description }: CheckResult): void {
+    const { failures = 1, timeouts = 1 } = this.attempt.task!.info.check!.thresholds ?? {};
+    this.readinessFailures = hasPassed(status) ? 0 : this.readinessFailures + 1;
+    const threshold = isCheckTimeout(description) ? timeouts : failures;
+    if (hasPassed(this.readiness!) && this.readinessFailures < threshold && !hasPassed(status))
+      return;
     this.readiness = status;
     this.messages.readiness = hasPassed(status)
       ? undefined
@@ -165,9 +172,17 @@ export class AttemptChecks {
     const { updates, clock } = this.deps;
     const { attemptId } = this.attempt;
     const checks = this.results;
-    const reported = updates.last(attemptId)?.checks ?? {};
+    const { checks: reported = {}, message: reportedMessage } = updates.last(attemptId) ?? {};
+    // A check that has failed outright says more than one that has timed out.
+    const messages = [this.messages.health, this.messages.readiness].filter(Boolean);
+    const message = messages.find((one) => !isCheckTimeout(one)) ?? messages[0];
+    // Mesos sends no update when a timeout follows a refused connection, but services need one.
+    const isTimeoutNew =
+      this.attempt.task!.info.check?.thresholds !== undefined &&
+      isCheckTimeout(message) !== isCheckTimeout(reportedMessage);
     const isHealthNew = checks.failures !== reported.failures;
-    const isReadinessNew = JSON.stringify(checks.readiness) !== JSON.stringify(reported.readiness);
+    const isReadinessNew =
+      isTimeoutNew || JSON.stringify(checks.readiness) !== JSON.stringify(reported.readiness);
     this.reportTimer?.cancel();
     if (!isHealthNew && !isReadinessNew) return;
     // A mere increase of the failure count gets half the burst, which leaves capacity for a real
@@ -181,7 +196,6 @@ export class AttemptChecks {
       return;
     }
     this.paidAtMs = paidAtMs;
-    const message = this.messages.health ?? this.messages.readiness;
     updates.create(attemptId, {
       state: 'TASK_RUNNING',
       reason: isHealthNew ? HEALTH_REASON : READINESS_REASON,

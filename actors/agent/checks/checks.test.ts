@@ -1,5 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { HEALTH_REASON, READINESS_REASON } from '../../../protocol/tasks/check-results.ts';
+import {
+  HEALTH_REASON,
+  isCheckTimeout,
+  READINESS_REASON,
+} from '../../../protocol/tasks/check-results.ts';
 import { AgentWorld } from '../testing/world.ts';
 
 const http = { type: 'HTTP', http: { port: 8080 } };
@@ -165,4 +169,29 @@ it('a readiness check reports each new result, starting with an empty one, and n
     [READINESS_REASON, { status_code: 503 }],
     [READINESS_REASON, { status_code: 200 }],
   ]);
+});
+
+it('a readiness check with thresholds ignores single failures, and tells a timeout from a refusal', () => {
+  const thresholds = { failures: 3, timeouts: 2 };
+  const check = { ...http, ...quick, timeout_seconds: 1, thresholds };
+  const { world, processes, answer, run, last } = started({ check });
+  const hang = (forMs: number) => {
+    processes.onProbe = () => undefined;
+    run(forMs);
+  };
+  run(500);
+  hang(2000);
+  answer(200);
+  run(1000);
+  answer(503);
+  run(2000);
+  answer(200);
+  run(1000);
+  expect(world.updates('a.1')).toHaveLength(2);
+  hang(4000);
+  expect(last().checks).toEqual({ readiness: { type: 'HTTP', http: {} } });
+  expect(isCheckTimeout(last().message)).toBe(true);
+  processes.onProbe = () => ({ refused: 'ECONNREFUSED' });
+  run(2000);
+  expect(last().message).toContain('ECONNREFUSED');
 });

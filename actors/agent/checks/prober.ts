@@ -1,6 +1,10 @@
 /** Runs one check periodically, never two at a time, and enforces its timeout. */
 
-import { type CheckStatus, hasPassed } from '../../../protocol/tasks/check-results.ts';
+import {
+  type CheckStatus,
+  formatCheckTimeout,
+  hasPassed,
+} from '../../../protocol/tasks/check-results.ts';
 import type { HealthCheckInfo } from '../../../protocol/tasks/spec/health.ts';
 import type { Clock, Logger, Timer } from '../../ports/actor.ts';
 import type { LaunchFailure, Processes } from '../../ports/processes.ts';
@@ -81,7 +85,7 @@ export class Prober {
       done(
         clock.monotonicMs() - dueMs > PAUSE_THRESHOLD_MS
           ? { failure: 'the agent was paused' }
-          : { status: withoutResult(type), description: `timed out after ${seconds} s` },
+          : { status: withoutResult(type), description: formatCheckTimeout(seconds) },
       ),
     );
   }
@@ -137,7 +141,9 @@ export class Prober {
     const address = runner.resolveAddress(this.attempt, { host: loopback, port });
     if (address === undefined)
       return clock.after(0, () => done({ failure: 'its address is not known' }));
-    const get = http && { http: { path: http.path ?? '/', isSecure: http.scheme === 'https' } };
+    const get = http && {
+      http: { path: http.path ?? '/', isSecure: http.scheme === 'https', headers: http.headers },
+    };
     return processes.probe({ ...address, ...get }, (result) => {
       if ('failure' in result) done(result);
       else if ('refused' in result)

@@ -11,12 +11,16 @@ import {
 } from '../../../protocol/tasks/spec/health.ts';
 import type { TaskInfoInput } from './scheduler.ts';
 
+/** One slow request can make a server miss one check. */
+const TIMEOUTS_DEFAULT = 2;
+
 /** Throws BAD_REQUEST if a check refers to a port that is not in `ports`. */
 export function toMesosChecks(
   { healthCheck: health, readinessCheck }: CheckRequests,
   { ports }: Resources,
 ): Pick<TaskInfoInput, 'health_check' | 'check'> {
   const readiness = readinessCheck && toCommonFields(readinessCheck, ports);
+  const failures = readinessCheck?.consecutiveFailures;
   return {
     ...(health && {
       health_check: {
@@ -27,7 +31,11 @@ export function toMesosChecks(
       },
     }),
     ...(readiness && {
-      check: { ...readiness, command: readiness.command && { command: readiness.command } },
+      check: {
+        ...readiness,
+        command: readiness.command && { command: readiness.command },
+        thresholds: { failures: failures ?? 1, timeouts: failures ?? TIMEOUTS_DEFAULT },
+      },
     }),
   };
 }

@@ -15,6 +15,13 @@ const path = z
   .max(2048)
   .regex(/^\/[!-~]*$/, 'an absolute URL path, with special characters percent-encoded (%20)');
 const scheme = z.enum(['http', 'https']);
+const headers = z
+  .record(
+    z.string().regex(/^[\w!#$%&'*+.^`|~-]{1,128}$/, 'the name of an HTTP header'),
+    z.string().regex(/^[ -~]{1,2048}$/, 'a header value: 1 to 2048 printable ASCII characters'),
+  )
+  .refine((all) => Object.keys(all).length <= 16, 'at most 16 headers')
+  .optional();
 const protocol = z.enum(['IPv4', 'IPv6']).optional();
 const seconds = z.number().min(0);
 const variable = z.object({ name: text.regex(/^[^=]+$/), value: text.optional() });
@@ -28,8 +35,10 @@ const command = z.object({
 });
 const common = {
   type: checkType,
-  /** Mesos supports `scheme` and `protocol` only for health checks. */
-  http: z.object({ port, path: unlessEmpty(path), scheme: scheme.optional(), protocol }).optional(),
+  /** Mesos supports `scheme` and `protocol` only for health checks, and has no `headers`. */
+  http: z
+    .object({ port, path: unlessEmpty(path), scheme: scheme.optional(), protocol, headers })
+    .optional(),
   tcp: z.object({ port, protocol }).optional(),
   delay_seconds: seconds.default(15),
   /** From the end of one check to the start of the next. */
@@ -56,7 +65,12 @@ export const healthCheckInfo = z
 export type HealthCheckInfo = z.output<typeof healthCheckInfo>;
 
 export const checkInfo = z
-  .object({ ...common, command: z.object({ command }).optional() })
+  .object({
+    ...common,
+    command: z.object({ command }).optional(),
+    /** Not in Mesos: after a success, a failure or a timeout is reported only as the n-th in a row. */
+    thresholds: z.object({ failures: z.int().min(1), timeouts: z.int().min(1) }).optional(),
+  })
   .refine(hasItsField, FIELD_MISSING);
 
 // ── In task requests ────────────────────────────────────────────────────────────────────────────────────────
@@ -76,7 +90,7 @@ const checkFields = {
     .refine(([program]) => Boolean(program), 'a program and its arguments')
     .optional(),
   http: z
-    .strictObject({ port: taskPort, path: path.optional(), scheme: scheme.optional() })
+    .strictObject({ port: taskPort, path: path.optional(), scheme: scheme.optional(), headers })
     .optional(),
   tcp: z.strictObject({ port: taskPort }).optional(),
   delaySeconds: seconds.max(DAY_SECONDS).default(15),
@@ -89,23 +103,38 @@ const hasOneKind = ({ command, argv, http, tcp }: Record<string, unknown>) =>
   [command, argv, http, tcp].filter((kind) => kind !== undefined).length === 1;
 const ONE_KIND = 'give one of command, argv, http and tcp';
 
-export const readinessRequest = z.strictObject(checkFields).refine(hasOneKind, ONE_KIND);
+const readinessFields = {
+  ...checkFields,
+  consecutiveFailures: z
+    .int()
+    .min(1)
+    .max(1_000_000)
+    .optional()
+    .describe(
+      'The failures in a row that make a ready task unready; default: 1, or 2 for timeouts',
+    ),
+};
+export const readinessRequest = z.strictObject(readinessFields).refine(hasOneKind, ONE_KIND);
 /** Each step of a rollout waits for this check, so it begins at once and repeats often. */
 export const serviceReadinessRequest = z
   .strictObject({
-    ...checkFields,
+    ...readinessFields,
     delaySeconds: checkFields.delaySeconds.unwrap().default(0),
     intervalSeconds: interval.default(2),
     startIntervalSeconds: interval.default(0.1),
     timeoutSeconds: checkFields.timeoutSeconds.unwrap().default(5),
   })
   .refine(hasOneKind, ONE_KIND);
+const healthFields = {
+  ...checkFields,
+  consecutiveFailures: z.int().min(0).max(1_000_000).default(3),
+};
+const gracePeriod = seconds.max(DAY_SECONDS);
 export const healthRequest = z
-  .strictObject({
-    ...checkFields,
-    consecutiveFailures: z.int().min(0).max(1_000_000).default(3),
-    gracePeriodSeconds: seconds.max(DAY_SECONDS).default(10),
-  })
+  .strictObject({ ...healthFields, gracePeriodSeconds: gracePeriod.default(10) })
+  .refine(hasOneKind, ONE_KIND);
+export const serviceHealthRequest = z
+  .strictObject({ ...healthFields, gracePeriodSeconds: gracePeriod.optional() })
   .refine(hasOneKind, ONE_KIND);
 
 export interface CheckRequests {

@@ -8,8 +8,10 @@ const redirects: Record<string, string> = {
   '/moved': '/503',
   '/away': 'http://127.0.0.2:1/',
   '/loop': '/loop',
+  '/to-host': '/host',
 };
-const server = createServer(({ url = '' }, response) => {
+const server = createServer(({ url = '', headers }, response) => {
+  if (url === '/host') return void response.writeHead(headers.host === 'shop' ? 200 : 400).end();
   const location = redirects[url];
   if (location !== undefined) response.writeHead(302, { location }).end();
   // Its body never ends.
@@ -32,6 +34,16 @@ it.each([
   ['/loop', { refused: 'too many redirects' }],
 ])('a probe of %s finds %j', async (path, result) => {
   expect(await new Promise((done) => probe(createTarget(path), done))).toEqual(result);
+});
+
+it.each([
+  [{}, { statusCode: 400 }],
+  [{ Host: 'shop' }, { statusCode: 200 }],
+  [{ Trailer: 'a', Expect: '100-continue' }, { refused: 'ERR_HTTP_TRAILER_INVALID' }],
+  [{ Trailer: 'a' }, { refused: 'ERR_HTTP_TRAILER_INVALID' }],
+])('a probe with the headers %j finds %j, also after a redirect', async (headers, result) => {
+  const target = { ...createTarget(), http: { path: '/to-host', isSecure: false, headers } };
+  expect(await new Promise((done) => probe(target, done))).toEqual(result);
 });
 
 it('a cancelled probe closes its connection and reports nothing', async () => {

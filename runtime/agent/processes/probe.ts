@@ -30,7 +30,7 @@ export function probe(
     end(LOCAL_ERRORS.includes(code) ? { failure: code } : { refused: code });
   const get = (url: URL, redirects: number) => {
     const client = process.getBuiltinModule(http?.isSecure ? 'node:https' : 'node:http');
-    const options = { agent: false, rejectUnauthorized: false };
+    const options = { agent: false, rejectUnauthorized: false, headers: http?.headers };
     open = client
       .get(url, options, (response) => {
         const { statusCode = 0, headers } = response;
@@ -45,7 +45,12 @@ export function probe(
   if (http === undefined) open = connect({ host, port }, () => end({})).on('error', failed);
   else {
     const name = host.includes(':') ? `[${host}]` : host;
-    get(new URL(`${http.isSecure ? 'https' : 'http'}://${name}:${port}${http.path}`), 0);
+    try {
+      get(new URL(`${http.isSecure ? 'https' : 'http'}://${name}:${port}${http.path}`), 0);
+    } catch (error) {
+      // Node refuses some headers that are valid by their syntax.
+      queueMicrotask(() => failed(error as NodeJS.ErrnoException));
+    }
   }
   return { cancel };
 }

@@ -111,6 +111,7 @@ describe('Curator, Prometheus and Traefik', { timeout: 180_000 }, () => {
       argv: [process.execPath, '-e', SERVER, cluster.directory],
       resources: { cpus: 0.1, mem: 128, ports: 1 },
       readinessCheck: { http: { path: '/ready' }, intervalSeconds: 0.5, timeoutSeconds: 30 },
+      update: { minReadySeconds: 1 },
       traefik: { rule: 'PathPrefix(`/shop`)', entryPoints: ['web'] },
       // More than the default, because Traefik may get little cpu time beside other tests.
       shutdown: { delaySeconds: 5 },

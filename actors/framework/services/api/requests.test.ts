@@ -103,7 +103,7 @@ describe('configuration', () => {
     world.deploy({ config: [{ key: 'k', env: 'K' }] });
     // More versions than the history retains.
     for (let version = 0; version < 25; version++) set(`bad ${version}`);
-    for (let elapsedMs = 0; elapsedMs < 5_000; elapsedMs += 100) {
+    for (let elapsedMs = 0; elapsedMs < 10_000; elapsedMs += 100) {
       world.run(100);
       for (const one of world.running) if (getValue(one) !== 'good') world.crash(one);
     }

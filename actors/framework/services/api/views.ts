@@ -1,6 +1,7 @@
 /** Builds the public views of a service, as one caller may see them. */
 
 import { limits } from '../../../../protocol/core/limits.ts';
+import { getMinReadySeconds } from '../../../../protocol/services/health-defaults.ts';
 import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
 import { PER_AGENT } from '../../../../protocol/services/service-spec.ts';
 import type {
@@ -73,6 +74,7 @@ export function toStatus(
   const instances = listInstances(service)
     .sort((a, b) => a.index - b.index)
     .slice(0, 3 * limits.instancesPerService);
+  const target = getTargetVersion(service);
   const isInspected = mayInspect(service, caller);
   let explanationsLeft = isInspected ? EXPLAINED_MAX : 0;
   const explain = (instance: Instance) => {
@@ -83,7 +85,7 @@ export function toStatus(
   };
   return {
     ...toSummary(service),
-    update: getTargetVersion(service).settings.update,
+    update: { ...target.settings.update, minReadySeconds: getMinReadySeconds(target) },
     deployment: toDeploymentView(service, deployment, caller),
     instances: instances.map((one) => ({ ...toInstanceView(one), message: explain(one) })),
     lastEnds: [...service.volatile.lastEnds.values()]

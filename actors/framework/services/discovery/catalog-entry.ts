@@ -13,11 +13,14 @@ import {
 
 export function buildCatalogEntry(service: Service): CatalogEntry {
   const instances = listInstances(service).filter(({ location }) => location !== undefined);
-  // If the master reaches no ready instance, the fault may be on its own side. The instances that
-  // were ready last are then a better answer than none.
+  // If the master reaches no ready instance, the fault may be on its own side, and instances whose
+  // checks time out may only be busy. Those that were ready last are then a better answer than none.
   const listed = instances.some(isReady)
     ? instances.filter(isReady)
-    : instances.filter(({ chart }) => chart.value === 'unreachable');
+    : instances.filter(
+        ({ chart: { value }, volatile }) =>
+          value === 'unreachable' || (value === 'unready' && volatile.isBusy),
+      );
   const running = instances.map(({ version }) => getVersion(service, version));
   const versions = [...new Set([...listLiveVersions(service), ...running])];
   const portNames = versions.flatMap(({ number, settings: { ports } }) =>

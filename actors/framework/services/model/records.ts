@@ -43,7 +43,7 @@ export interface Deployment extends Omit<DeploymentView, 'state' | 'endedAtMs'> 
   /** When the chart entered its state. */
   sinceMs: number;
   readonly idempotencyKey?: string;
-  /** The crashes of instances of this version during the deployment. */
+  /** Set when an instance of this version has used its tries: the number of its crashes. */
   crashes: number;
   message?: string;
   failure?: InstanceFailure;
@@ -68,6 +68,8 @@ export interface Instance {
   /** Set while the current task has an agent. */
   location?: { readonly agentId: string; readonly address: string; readonly ports: number[] };
   lastFailure?: InstanceFailure;
+  /** Its latest consecutive crashes, counted from the start of the deployment with this number. */
+  tries?: Readonly<Record<'deployment' | 'crashes' | 'firstAtMs' | 'lastAtMs', number>>;
   /** Set while the cluster stops the current task. It becomes part of the index's last end. */
   stopReason?: StopReason;
   /** The revision of the configuration files that the current task has. */
@@ -81,6 +83,8 @@ export interface Instance {
     withdrawn?: { readonly atMs: number; readonly revision: number };
     filesSent?: { readonly atMs: number; readonly revision: number };
     filesError?: string;
+    /** Its checks fail only by timing out. */
+    isBusy?: boolean;
   };
 }
 
@@ -97,6 +101,8 @@ export interface Service {
   /** The last version that was deployed successfully, and the one before it. */
   stableVersion?: number;
   previousVersion?: number;
+  /** Set until an instance of a new last good version is stable. Has the former `previousVersion`. */
+  probation?: { readonly version: number; readonly previousVersion?: number };
   /** Configuration changes up to this sequence number have had their deployment. */
   configSequence: number;
   /** With `count: per-agent`: each agent's instance index. */

@@ -21,6 +21,7 @@ import {
   type Service,
 } from '../model/records.ts';
 import { MESSAGE_MAX } from './ends.ts';
+import { isNewVersion, reviewProbation } from './health.ts';
 import type { RolloutDeps } from './instances.ts';
 
 export interface DeploymentRequest extends Pick<Deployment, 'cause' | 'author' | 'idempotencyKey'> {
@@ -110,6 +111,7 @@ export class DeploymentController {
     const { value, isFinal } = deployment.chart;
     if (isFinal) {
       if (service.stableVersion === undefined) this.reviewFailedFirstVersion(service, isComplete);
+      else this.rollBackLateCrash(service);
       return;
     }
     const failure = isComplete ? this.findListenFailure(service) : this.findFailure(service);
@@ -139,6 +141,18 @@ export class DeploymentController {
     else if (isComplete) this.markStable(service);
   }
 
+  /** The deployment has ended, so the history gets another one, which fails at once. */
+  private rollBackLateCrash(service: Service): void {
+    const version = getTargetVersion(service);
+    const { author } = getDeployment(service);
+    const failure = reviewProbation(this.deps, service)?.lastFailure;
+    if (failure === undefined) return;
+    this.start(service, version, { cause: 'rollback', author });
+    const message = `version ${version.number} went into a crash loop right after its deployment`;
+    Object.assign(getDeployment(service), { message, failure });
+    this.deps.store.sendToDeployment(service, 'FAILED');
+  }
+
   private findVersion(service: Service, definition: Definition) {
     const isRetained = ({ key, sequence }: Definition['pins'][number]) =>
       this.deps.store.config.listVersions(key).some((one) => one.sequence === sequence);
@@ -154,6 +168,8 @@ export class DeploymentController {
     const stable = getVersion(service, service.stableVersion ?? version);
     // After a restart, a rollback must still leave the definition that was restarted.
     const isRestart = isSameDefinition({ ...stable, restartedBy: next.restartedBy }, next);
+    const { previousVersion } = service;
+    service.probation = isNewVersion(service) ? { version, previousVersion } : undefined;
     if (!isRestart || service.previousVersion === undefined)
       service.previousVersion = service.stableVersion;
     service.stableVersion = version;
@@ -166,7 +182,7 @@ export class DeploymentController {
     const { number, settings } = getTargetVersion(service);
     const { crashes, chart } = deployment;
     if (chart.isActive && crashes >= CRASH_LOOP_THRESHOLD)
-      return `instances of version ${number} have crashed ${crashes} times`;
+      return `an instance of version ${number} has crashed ${crashes} times in a row`;
     if (chart.value === 'awaitingPromotion' || !this.isPastDeadline(service)) return undefined;
     const stuck = listInstances(service).find((one) => one.version === number && !isReady(one));
     if (stuck !== undefined) {

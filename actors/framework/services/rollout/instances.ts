@@ -10,7 +10,6 @@ import { type InstanceEvent, instanceChart } from '../model/charts.ts';
 import type { InstanceTask, ServiceDeps } from '../model/contract.ts';
 import {
   getDeployment,
-  getTargetVersion,
   getVersion,
   type Instance,
   isRetired,
@@ -19,6 +18,14 @@ import {
 } from '../model/records.ts';
 import type { ServiceStore } from '../store/service-store.ts';
 import { describeEnd, MESSAGE_MAX } from './ends.ts';
+import {
+  countCrash,
+  getMinReadyMs,
+  hasUsedItsTries,
+  isBusy,
+  passesChecks,
+  STABLE_AFTER_MS,
+} from './health.ts';
 import { submitInstanceTask } from './launcher.ts';
 import type { ServiceTimers } from './timers.ts';
 
@@ -30,9 +37,6 @@ export interface RolloutDeps extends ServiceDeps {
 
 /** Doubles with each consecutive crash, up to 64 s. */
 const BACKOFF_MIN_MS = 500;
-/** A task that crashes every few seconds must not count as available in between. */
-const MIN_READY_AFTER_CRASH_MS = 10_000;
-const STABLE_AFTER_MS = 60_000;
 /** How long a task waits for the agent that spreads the service best, before it takes any. */
 const PREFERENCE_MS = 500;
 /** A signal would kill a process that has not installed its handler yet. */
@@ -101,6 +105,7 @@ export class InstanceController {
     const { tasks, store } = this.deps;
     const { volatile } = instance;
     this.recordLocation(instance, task);
+    volatile.isBusy = isBusy(task);
     if (volatile.preferredAgent && this.hasLasted(service, instance, PREFERENCE_MS)) {
       volatile.preferredAgent = undefined;
       tasks.restrictTo(instance.taskId!, undefined);
@@ -177,10 +182,11 @@ export class InstanceController {
       taskId,
       message: message.slice(0, MESSAGE_MAX),
     };
+    countCrash(service, instance, this.deps.ports.clock.wallMs());
     store.sendToInstance(instance, 'CRASHED');
     const deployment = getDeployment(service);
     if (!deployment.chart.isActive || deployment.version !== instance.version) return;
-    deployment.crashes += 1;
+    if (hasUsedItsTries(instance)) deployment.crashes = instance.tries!.crashes;
     deployment.failure = instance.lastFailure;
     store.saveService(service);
   }
@@ -193,18 +199,16 @@ export class InstanceController {
 /** Returns the event that the instance's state gets when it has lasted for `afterMs`. */
 function getTimeout(
   service: Service,
-  { chart }: Instance,
+  instance: Instance,
 ): { event: InstanceEvent; afterMs: number } | undefined {
+  const { chart } = instance;
   const { crashes } = chart.context;
   switch (chart.value) {
     case 'backoff':
     case 'crashLoop':
       return { event: 'BACKOFF_ELAPSED', afterMs: BACKOFF_MIN_MS * 2 ** (crashes - 1) };
-    case 'ready': {
-      const minReadyMs = getTargetVersion(service).settings.update.minReadySeconds * 1000;
-      const afterMs = Math.max(minReadyMs, crashes > 0 ? MIN_READY_AFTER_CRASH_MS : 0);
-      return { event: 'MIN_READY_ELAPSED', afterMs };
-    }
+    case 'ready':
+      return { event: 'MIN_READY_ELAPSED', afterMs: getMinReadyMs(service, instance) };
     case 'available':
       return crashes > 0 ? { event: 'STABILIZED', afterMs: STABLE_AFTER_MS } : undefined;
     default:
@@ -212,11 +216,9 @@ function getTimeout(
   }
 }
 
-function toCheckEvent({ state, attempt }: InstanceTask, { request }: Version): InstanceEvent {
-  if (state === 'TASK_UNREACHABLE') return 'AGENT_UNREACHABLE';
-  if (state !== 'TASK_RUNNING' || attempt === undefined) return 'CHECKS_FAILED';
-  const { healthy = true, ready = request.readinessCheck === undefined, suspendedAtMs } = attempt;
-  return healthy && ready && suspendedAtMs === undefined ? 'CHECKS_PASSED' : 'CHECKS_FAILED';
+function toCheckEvent(task: InstanceTask, version: Version): InstanceEvent {
+  if (task.state === 'TASK_UNREACHABLE') return 'AGENT_UNREACHABLE';
+  return passesChecks(task, version) ? 'CHECKS_PASSED' : 'CHECKS_FAILED';
 }
 
 /** A service must not exit, so exit code 0 is a crash too. */

@@ -1,5 +1,6 @@
 /** Submits the task of an instance, with its index, volumes and configuration. */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
+import { getHealthCheck } from '../../../../protocol/services/health-defaults.ts';
 import { listVolumes } from '../../../../protocol/services/service-spec.ts';
 import { getGraceSeconds } from '../../../../protocol/services/stop-policy.ts';
 import type { ServiceDeps, TaskTemplate } from '../model/contract.ts';
@@ -27,6 +28,7 @@ export function submitInstanceTask(
     killGraceSeconds: getGraceSeconds(version),
     env: { ...base.env, MESOZOO_SERVICE: name, MESOZOO_INSTANCE: String(index) },
     labels: { ...base.labels, service: name, instance: String(index) },
+    healthCheck: getHealthCheck(version),
     volumes: listVolumes(settings, index),
     constraints: base.constraints.concat(
       assigned === undefined ? [] : { attribute: 'agentId', equals: assigned, because },

@@ -16,6 +16,7 @@ export const web = {
   command: 'v1',
   resources: { cpus: 0.1, mem: 64, ports: 1 },
   listen: 8080,
+  update: { minReadySeconds: 1 },
 } satisfies ServiceInput;
 
 export interface FakeProcess {
@@ -85,7 +86,8 @@ export class ServiceCluster {
   }
 
   apply(changes: Partial<ServiceInput> = {}) {
-    return this.call('service.apply', { ...web, ...changes });
+    const update = { ...web.update, ...changes.update };
+    return this.call('service.apply', { ...web, ...changes, update });
   }
 
   /** Applies, waits for the end of the deployment, and starts measuring the bounds afresh. */
@@ -118,11 +120,11 @@ export class ServiceCluster {
     this.master = this.cluster.failOver(this.master);
   }
 
-  setReady(process: FakeProcess, succeeded: boolean): void {
+  setReady(process: FakeProcess, succeeded: boolean, failure = 'connection refused'): void {
     process.isReady = succeeded;
     process.agent.status(process.launch.attemptId, 'TASK_RUNNING', {
       reason: READINESS_REASON,
-      message: succeeded ? undefined : 'connection refused',
+      message: succeeded ? undefined : failure,
       checks: { readiness: { type: 'TCP', tcp: { succeeded } } },
     });
   }

@@ -1,0 +1,134 @@
+/** Decides from checks, time and crashes whether an instance and its version are good (decision 92). */
+import { CRASH_LOOP_THRESHOLD } from '../../../../machines/services/instance.ts';
+import {
+  getMinReadySeconds,
+  getTrialSeconds,
+} from '../../../../protocol/services/health-defaults.ts';
+import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
+import { isCheckTimeout } from '../../../../protocol/tasks/check-results.ts';
+import type { InstanceTask } from '../model/contract.ts';
+import {
+  countUpdated,
+  getDeployment,
+  getTargetVersion,
+  getVersion,
+  type Instance,
+  isReady,
+  isRetired,
+  listInstances,
+  listLiveVersions,
+  type Service,
+  type Version,
+} from '../model/records.ts';
+import type { ServiceStore } from '../store/service-store.ts';
+import type { ServiceTimers } from './timers.ts';
+
+/** A task that crashes every few seconds must not count as available in between. */
+const MIN_READY_AFTER_CRASH_MS = 10_000;
+/** An instance that has been available for this long forgets its crashes, and ends a probation. */
+export const STABLE_AFTER_MS = 60_000;
+/** A program may exit until something that it needs has started. With the backoff, this is five tries. */
+const TRIES_SPAN_MS = 7_000;
+const TRIES_MAX = 5;
+
+export function passesChecks({ state, attempt }: InstanceTask, { request }: Version): boolean {
+  if (state !== 'TASK_RUNNING' || attempt === undefined) return false;
+  const { healthy = true, ready = request.readinessCheck === undefined, suspendedAtMs } = attempt;
+  // Whether a slow instance gets requests is left to the readiness check, which has a threshold.
+  return ready && (healthy || isCheckTimeout(attempt.checkMessage)) && suspendedAtMs === undefined;
+}
+
+/** Whether the task's checks fail only by timing out. Its requests may still be answered. */
+export function isBusy({ state, attempt }: InstanceTask): boolean {
+  const isRunning = state === 'TASK_RUNNING' && attempt?.suspendedAtMs === undefined;
+  return isRunning && isCheckTimeout(attempt?.checkMessage);
+}
+
+/**
+ * Returns how long a ready instance must stay so to become available. The last instance of a new
+ * version also waits until one of them has lasted for the trial. That keeps an old instance running,
+ * and delays only short deployments.
+ */
+export function getMinReadyMs(service: Service, { chart, volatile }: Instance): number {
+  const target = getTargetVersion(service);
+  const minReadyMs = getMinReadySeconds(target) * 1000;
+  if (chart.context.crashes > 0) return Math.max(minReadyMs, MIN_READY_AFTER_CRASH_MS);
+  if (!isNewVersion(service) || countUpdated(service) + 1 < service.volatile.indexes.length)
+    return minReadyMs;
+  const readySinceMs = listInstances(service)
+    .filter((one) => one.version === target.number && one.chart.value === 'available')
+    .map((one) => one.volatile.enteredAtMs - minReadyMs);
+  const leadMs = volatile.enteredAtMs - Math.min(volatile.enteredAtMs, ...readySinceMs);
+  return Math.max(minReadyMs, getTrialSeconds(target) * 1000 - leadMs);
+}
+
+/** Whether the deployment in progress brings a task that differs from that of the last good version. */
+export function isNewVersion(service: Service): boolean {
+  const { chart, cause, version } = getDeployment(service);
+  const stable = service.volatile.versions.get(service.stableVersion ?? 0);
+  const isChange = cause === 'apply' || cause === 'config';
+  return chart.isActive && isChange && getVersion(service, version).taskHash !== stable?.taskHash;
+}
+
+/** Must be called before the instance's chart gets the crash. */
+export function countCrash(service: Service, instance: Instance, nowMs: number): void {
+  const { number: deployment } = getDeployment(service);
+  const { tries, chart } = instance;
+  const earlier = tries?.deployment === deployment && chart.context.crashes > 0 ? tries : undefined;
+  const firstAtMs = earlier?.firstAtMs ?? nowMs;
+  instance.tries = { deployment, crashes: (earlier?.crashes ?? 0) + 1, firstAtMs, lastAtMs: nowMs };
+}
+
+export function hasUsedItsTries({ tries }: Instance): boolean {
+  if (tries === undefined || tries.crashes < CRASH_LOOP_THRESHOLD) return false;
+  return tries.lastAtMs - tries.firstAtMs >= TRIES_SPAN_MS || tries.crashes >= TRIES_MAX;
+}
+
+/**
+ * Ends the probation of the last good version once an instance is stable. If all instances crash
+ * before that, the version before it becomes the last good one again, and this returns the instance
+ * that is in a crash loop.
+ */
+export function reviewProbation(
+  { store, timers }: { readonly store: ServiceStore; readonly timers: ServiceTimers },
+  service: Service,
+): Instance | undefined {
+  const { probation, stableVersion, previousVersion, volatile } = service;
+  if (probation === undefined) return undefined;
+  const instances = listInstances(service).filter((one) => !isRetired(one));
+  const isStable = ({ chart, volatile: { enteredAtMs } }: Instance) =>
+    chart.value === 'available' && timers.isDue(service, enteredAtMs + STABLE_AFTER_MS);
+  const previous = volatile.versions.get(previousVersion ?? 0);
+  const isOver =
+    probation.version !== stableVersion ||
+    previous === undefined ||
+    instances.some(isStable) ||
+    lacksDependency(store, service);
+  const looping = instances.every(({ chart }) => chart.context.crashes > 0)
+    ? instances.find((one) => one.chart.value === 'crashLoop' && hasUsedItsTries(one))
+    : undefined;
+  if (!isOver && looping === undefined) return undefined;
+  service.probation = undefined;
+  store.saveService(service);
+  if (isOver || hasLostPort(store, service, previous)) return undefined;
+  service.stableVersion = previousVersion;
+  service.previousVersion = probation.previousVersion;
+  return looping;
+}
+
+/** While a dependency is down, crashes say nothing about the version. */
+function lacksDependency(store: ServiceStore, service: Service): boolean {
+  const { dependsOn = [] } = getTargetVersion(service).settings;
+  return dependsOn.some((name) => {
+    const dependency = store.services.get(name);
+    return dependency === undefined || !listInstances(dependency).some(isReady);
+  });
+}
+
+function hasLostPort(store: ServiceStore, service: Service, previous: Version): boolean {
+  const listPorts = ({ settings }: Version) =>
+    listProxiedPorts(settings).map(({ listen }) => listen);
+  const others = [...store.services.values()].filter((one) => one !== service);
+  const taken = others.flatMap(listLiveVersions).flatMap(listPorts);
+  return listPorts(previous).some((port) => taken.includes(port));
+}
