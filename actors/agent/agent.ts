@@ -104,7 +104,7 @@ export class AgentActor implements Actor {
     });
     const seal = new Seal(options.digest);
     const executors: Executors = {
-      process: processExecutor(processes, options.hostname, seal, options.account?.name),
+      process: processExecutor(processes, options, seal, options.account?.name),
       noop: noopExecutor,
     };
     this.sandboxes = new SandboxGarbageCollector(processes, clock, {

@@ -6,6 +6,7 @@
 import { join, resolve } from 'node:path';
 import { toSystemDigest } from '../../protocol/auth/keyring.ts';
 import { createSubjects } from '../../protocol/nats/subjects.ts';
+import { PROXY_ATTRIBUTE } from '../../protocol/services/catalog.ts';
 import { DAY_MS } from '../../protocol/tasks/history-api.ts';
 import { CgroupManager } from '../../runtime/agent/cgroups/cgroup-manager.ts';
 import { writeMissingLimits } from '../../runtime/agent/cgroups/missing-limits.ts';
@@ -46,6 +47,7 @@ import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
 import { openFileStorage } from '../../runtime/storage/files.ts';
 import { makeTraversable } from '../../runtime/storage/traversable.ts';
 import { Seal } from '../shared/auth/seal.ts';
+import { isLoopback } from '../shared/http/server.ts';
 import { AgentActor } from './agent.ts';
 import { relayThroughLeader } from './master/presence/joined-host-presence.ts';
 import {
@@ -158,6 +160,7 @@ void runProcess({
           cluster: config.cluster,
           hostname: config.hostname,
           ip,
+          proxyHost: config.proxyHost,
           ...(config.name !== undefined && { name: config.name }),
           ...(joinedHost !== undefined && { joinedHost }),
           account: { name: getCurrentAccount(), uid: process.getuid!() },
@@ -170,6 +173,7 @@ void runProcess({
           attributes: {
             ...toAttributes(capabilities),
             ...(nodeName && { nodeName }),
+            ...(!isLoopback(config.proxyHost) && { [PROXY_ATTRIBUTE]: 'yes' }),
             ...config.attributes,
           },
           version,

@@ -15,6 +15,8 @@ export interface ExecSpec {
   readonly terminal?: TerminalSize | undefined;
   /** The command needs no input or output streams. */
   readonly isSilent?: boolean;
+  /** The command is part of the task's definition, and so may contain references `${{ … }}`. */
+  readonly isCheck?: boolean;
 }
 
 /**

@@ -26,7 +26,7 @@ const node = await ensureInstalled({ dev });
 const command = join(root, 'cli/launcher/run-cli.cjs');
 
 if (argv[0] === 'run') runFile(argv[1], argv.slice(2));
-else if (!runsOnRequiredNode()) runNode([command, ...argv]);
+else if (!runsOnRequiredNode()) runNode(['--', command, ...argv]);
 else await import(pathToFileURL(command).href);
 
 function runFile(file, args) {

@@ -74,8 +74,9 @@ export function formatReadiness({ ready, desired }: ServiceSummary): string {
   return `${ready} of ${desired} instances ready`;
 }
 
-export function formatFailure({ index, taskId, message }: InstanceFailure): string {
-  return `instance ${index}${taskId ? ` (task ${taskId})` : ''}: ${formatMessage(message)}`;
+export function formatFailure({ index, isBeforeDeploy, taskId, message }: InstanceFailure): string {
+  const subject = isBeforeDeploy ? 'beforeDeploy' : `instance ${index}`;
+  return `${subject}${taskId ? ` (task ${taskId})` : ''}: ${formatMessage(message)}`;
 }
 
 export function formatPromotionHint({ name, deployment }: ServiceStatus): string {
@@ -115,6 +116,8 @@ export function formatStatus(status: ServiceStatus, nowMs: number, coloured: boo
   ];
   if (listen !== undefined) rows.push(['listen', listen]);
   rows.push(['deployment', `${number} of version ${deployment.version}: ${formatState(state)}`]);
+  if (status.dependsOn?.length) rows.push(['depends on', status.dependsOn.join(', ')]);
+  if (status.waitingFor) rows.push(['waiting', formatMessage(status.waitingFor)]);
   if (message) rows.push(['reason', formatMessage(message)]);
   if (failure) rows.push(['failure', formatFailure(failure)]);
   if (canary && listen !== undefined) {

@@ -32,6 +32,7 @@ export class ProgressReporter {
   private readonly warnings = new Set<string>();
   private observations: ReadonlyMap<string, Observation> | undefined;
   private endedTasks: ReadonlySet<string> | undefined;
+  private waitingFor: string | undefined;
   private deploymentState: DeploymentState | undefined;
 
   constructor(context: Context) {
@@ -52,6 +53,10 @@ export class ProgressReporter {
     });
     if (deployment.state === 'rollingBack' && this.deploymentState !== deployment.state)
       report(`${name}: ${formatMessage(deployment.message!)}; rolling back`);
+    const { waitingFor } = status;
+    if (waitingFor && omitNumbers(waitingFor) !== omitNumbers(this.waitingFor))
+      report(`${elapsed}  ${name}: ${formatMessage(waitingFor)}`);
+    this.waitingFor = waitingFor;
     for (const [change, group] of groups) {
       const indexes = formatIndexes(group.map(({ instance }) => instance.index));
       report(`${elapsed}  ${counts}${name}[${indexes}] ${change}`);

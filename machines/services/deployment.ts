@@ -14,6 +14,8 @@ export const deploymentMachine = setup({
     context: {} as DeploymentContext,
     input: {} as DeploymentContext,
     events: {} as
+      | { type: 'DEPENDENCIES_DEPLOYED' }
+      | { type: 'PREPARED' }
       | { type: 'CANARIES_SKIPPED' }
       | { type: 'CANARIES_AVAILABLE' }
       | { type: 'CANARY_UNAVAILABLE' }
@@ -30,13 +32,17 @@ export const deploymentMachine = setup({
   initial: 'active',
   states: {
     active: {
-      initial: 'canary',
+      initial: 'waiting',
       on: {
         FAILED: [{ guard: 'mayRollBack', target: 'rollingBack' }, { target: 'failed' }],
         SUPERSEDED: 'superseded',
         CANCELLED: 'cancelled',
       },
       states: {
+        /** The deployments of its dependencies from the same file go first. */
+        waiting: { on: { DEPENDENCIES_DEPLOYED: 'preparing' } },
+        /** `beforeDeploy` runs, while the last good version keeps serving. */
+        preparing: { on: { PREPARED: 'canary' } },
         /** The canaries start beside the instances of the last good version. */
         canary: { on: { CANARIES_SKIPPED: 'rolling', CANARIES_AVAILABLE: 'awaitingPromotion' } },
         /** The progress deadline does not apply here. */

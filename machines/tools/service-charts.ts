@@ -27,14 +27,18 @@ export const serviceCharts: readonly Chart[] = [
     directory: 'services',
     machine: deploymentMachine,
     purpose:
-      'A deployment of one version of a service: optional canaries, a rolling update, and a rollback if the version fails.',
+      'A deployment of one version of a service: a wait for its dependencies, an optional command, optional canaries, a rolling update, and a rollback if the version fails.',
     events: {
+      DEPENDENCIES_DEPLOYED:
+        'the deployments of its dependencies from the same file have succeeded',
+      PREPARED: '`beforeDeploy` has succeeded, or need not run',
       CANARIES_SKIPPED: 'the deployment needs no canaries',
       CANARIES_AVAILABLE: 'all canaries are available',
       CANARY_UNAVAILABLE: 'a canary is no longer available',
       PROMOTED: 'a user has promoted the canaries',
       CONVERGED: 'all desired instances are available, no other is left, and discovery shows that',
-      FAILED: 'instances keep crashing, the progress deadline has passed, or no proxy can listen',
+      FAILED:
+        'a dependency’s deployment or `beforeDeploy` has failed, instances keep crashing, the progress deadline has passed, or no proxy can listen',
       SUPERSEDED: 'a newer deployment has started',
       CANCELLED: 'the service was stopped or removed',
     },

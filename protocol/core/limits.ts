@@ -249,6 +249,10 @@ export const limits = {
   configKeysPerService: 24,
   /** Each is examined whenever an instance of the service is about to start. */
   dependenciesPerService: 32,
+  /** The services of a file are checked and stored in one turn. */
+  servicesPerFile: 50,
+  /** Each `${{ config.… }}` or `${{ secret.… }}` can expand to 64 KiB on the agent. */
+  valueReferencesPerService: 100,
   /** Tasks that one request retries; their payloads are read first, and held in memory. */
   retriesPerRequest: 5_000,
   /** Elements of one array. Each becomes a task when it runs. */

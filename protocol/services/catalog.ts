@@ -14,6 +14,8 @@ import { proxyProtocols } from './ports.ts';
 
 export const SERVICE_DOMAIN = 'service.mesozoo';
 export const DEFAULT_DNS_PORT = 8600;
+/** An agent has this attribute if its proxy listens on more than loopback. */
+export const PROXY_ATTRIBUTE = 'proxyReachable';
 
 const endpoint = record({
   /** The id of the instance's task, so a restarted instance is a new endpoint. */

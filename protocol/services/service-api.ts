@@ -18,6 +18,18 @@ import type {
 
 const name = serviceName.describe("The service's name");
 
+const application = z.strictObject({
+  services: z
+    .array(serviceSpec)
+    .min(1)
+    .max(limits.servicesPerFile)
+    .refine(
+      (services) => new Set(services.map((one) => one.name)).size === services.length,
+      'two services have the same name',
+    )
+    .describe('Each as for `service.apply`'),
+});
+
 const read = { permission: 'user', audit: 'none', webUi: true } as const;
 const change = {
   reply: replyType<ServiceChangeReply>(),
@@ -40,6 +52,25 @@ export const serviceEndpoints = {
     description: 'Reports what `service.apply` would do, and changes nothing.',
     request: serviceSpec,
     reply: replyType<ServicePlan>(),
+    permission: 'object',
+    audit: 'none',
+    webUi: false,
+    maxBytes: limits.submissionBytes,
+  }),
+  'service.applyAll': defineEndpoint({
+    description:
+      'Applies several services, or none if one is refused. Each deployment waits for those of its dependencies.',
+    request: application,
+    reply: replyType<{ services: ServiceChangeReply[] }>(),
+    permission: 'object',
+    audit: (request) => ({ target: request.services.map((one) => one.name).join(',') }),
+    webUi: false,
+    maxBytes: limits.submissionBytes,
+  }),
+  'service.planAll': defineEndpoint({
+    description: 'Reports what `service.applyAll` would do, and changes nothing.',
+    request: application,
+    reply: replyType<{ services: ServicePlan[] }>(),
     permission: 'object',
     audit: 'none',
     webUi: false,

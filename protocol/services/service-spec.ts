@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
+import { resourceRequest } from '../resources/resources.ts';
 import { arePathsDisjoint, volumeName, volumePath } from '../resources/volumes.ts';
 import { countPorts } from '../tasks/spec/container-request.ts';
 import {
@@ -24,6 +25,7 @@ import {
   toPortSettings,
 } from './network-spec.ts';
 import type { PortSettings } from './ports.ts';
+import { describeInterpolation, findReferenceErrors, type Interpolation } from './references.ts';
 import { markGrace, SERVICE_GRACE_SECONDS } from './stop-policy.ts';
 
 /** A DNS label that is short enough to prefix the names of tasks and volumes. */
@@ -110,6 +112,29 @@ const volume = z.strictObject({
   sizeMiB: z.int().min(1).max(limits.memMiBMax).optional(),
 });
 
+const beforeDeploy = z
+  .strictObject({
+    command: submitRequest.shape.command,
+    argv: submitRequest.shape.argv,
+    timeoutSeconds: seconds.gt(0).default(600).describe('The time limit, from its start'),
+    resources: z
+      .strictObject({
+        cpus: resourceRequest.shape.cpus.unwrap(),
+        mem: resourceRequest.shape.mem.unwrap(),
+      })
+      .partial()
+      .optional()
+      .describe('Default: those of an instance'),
+  })
+  .refine(
+    ({ command, argv }) => (command === undefined) !== (argv === undefined),
+    'give either command or argv',
+  );
+
+const file = submitRequest.shape.files.unwrap().element.extend({
+  template: z.boolean().optional().describe('References `${{ … }}` in the text are filled in'),
+});
+
 /** Every setting of a task, except those of a task that ends or has a client. */
 const taskFields = z.object(submitRequest.shape).omit({
   array: true,
@@ -177,6 +202,22 @@ const fields = z.strictObject({
     .max(limits.dependenciesPerService)
     .optional()
     .describe('An instance starts only while each of these services has a ready instance'),
+  beforeDeploy: beforeDeploy
+    .optional()
+    .describe(
+      "A command that runs once for each new version, with that version's settings, before any instance is replaced",
+    ),
+  interpolate: z
+    .boolean()
+    .optional()
+    .describe(
+      'Fills in references `${{ … }}` in command, argv, env, checks, beforeDeploy and templates. In a file with `services` or `variables`, the default is true',
+    ),
+  files: z
+    .array(file)
+    .max(limits.filesPerTask)
+    .optional()
+    .describe(submitRequest.shape.files.description!),
   update: update.prefault({}).describe('How instances are replaced'),
   shutdown: shutdown.prefault({}).describe('What happens before an instance gets its stop signal'),
 });
@@ -193,6 +234,7 @@ export const serviceSpec = fields
       ...conflicts,
       ...findOverlaps(settings, spec.count),
       ...(taskIssues?.issues ?? []),
+      ...findReferenceErrors(spec),
     ];
     if (issue) context.addIssue({ code: 'custom', path: issue.path, message: issue.message });
   })
@@ -204,6 +246,8 @@ export interface ServiceSettings
     Pick<HealthSettings, 'explicit'>,
     Pick<ServiceSpec, 'name' | 'traefik' | 'config' | 'volumes' | 'dependsOn'> {
   readonly singleton?: true;
+  readonly beforeDeploy?: ServiceSpec['beforeDeploy'];
+  readonly interpolation?: Interpolation;
   readonly update: Required<ServiceSpec['update']>;
   readonly shutdown: Required<ServiceSpec['shutdown']>;
   /** See `markGrace`. */
@@ -212,7 +256,8 @@ export interface ServiceSettings
 
 /** Splits off the task that each instance runs, and applies the defaults that depend on other fields. */
 export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: ServiceSettings } {
-  const { listen, protocol, ports, ...rest } = { ...spec, ...requestPorts(spec) };
+  const { beforeDeploy, interpolate, files, ...own } = spec;
+  const { listen, protocol, ports, ...rest } = { ...own, ...requestPorts(spec) };
   const { count, traefik, config, volumes, update, shutdown, singleton, ...task } = rest;
   const readinessCheck = spec.readinessCheck ?? buildDefaultReadiness(spec);
   const {
@@ -223,11 +268,17 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
   const { gracePeriodSeconds = STORED_DEFAULTS.gracePeriodSeconds } = spec.healthCheck ?? {};
   // Traefik applies the changes of a provider at most every two seconds.
   const { delaySeconds = traefik ? 3 : Math.min(1, countPorts(task)) } = shutdown;
+  const interpolation = describeInterpolation(spec);
+  // A key that a reference names is pinned and rolled out like one that is mapped.
+  const referenced = (interpolation?.configKeys ?? [])
+    .filter((key) => !config.some((one) => one.key === key && one.onChange === 'rollout'))
+    .map((key): ConfigMapping => ({ key, onChange: 'rollout' }));
   return {
     // The service restarts an instance itself, as a new task.
     task: {
       ...task,
       healthCheck: spec.healthCheck && { ...spec.healthCheck, gracePeriodSeconds },
+      files: files?.map(({ template, ...content }) => content),
       readinessCheck,
       dependsOn: [],
       requeue: false,
@@ -237,8 +288,10 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
       name: spec.name,
       ...toPortSettings(spec, readinessCheck),
       traefik,
-      config,
+      config: [...config, ...referenced],
       volumes,
+      beforeDeploy,
+      interpolation,
       dependsOn: spec.dependsOn,
       singleton: singleton || undefined,
       explicit: listExplicit({ ...update, ...spec.healthCheck }),

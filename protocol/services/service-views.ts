@@ -16,6 +16,8 @@ export type ServiceState =
   | 'removed';
 
 export type DeploymentState =
+  | 'waiting'
+  | 'preparing'
   | 'canary'
   | 'awaitingPromotion'
   | 'rolling'
@@ -49,6 +51,8 @@ export interface FieldChange {
 
 export interface InstanceFailure {
   readonly index: number;
+  /** The failure is that of `beforeDeploy`, and `index` is 0. */
+  readonly isBeforeDeploy?: true;
   /** The task whose output explains the failure, if one was launched. */
   readonly taskId?: string;
   readonly message: string;
@@ -105,6 +109,8 @@ export interface DeploymentView {
   readonly startedAtMs: number;
   /** Set once the state is final. */
   readonly endedAtMs?: number;
+  /** The task that runs `beforeDeploy`, once it is submitted. */
+  readonly beforeDeployTaskId?: string;
   /** Why the deployment did not succeed. */
   readonly message?: string;
   readonly failure?: InstanceFailure;
@@ -131,6 +137,7 @@ export interface ServiceSummary
   extends Pick<ServiceSettings, 'name' | 'listen' | 'protocol' | 'ports'> {
   readonly owner: string;
   readonly queue: string;
+  readonly dependsOn?: readonly string[];
   readonly state: ServiceState;
   /** The version that is being deployed, or else the one that new instances get. */
   readonly version: number;
@@ -148,6 +155,8 @@ export interface ServiceSummary
 
 export interface ServiceStatus extends ServiceSummary, Pick<ServiceSettings, 'update'> {
   readonly deployment: DeploymentView;
+  /** What the service waits for before it starts, replaces or stops instances. */
+  readonly waitingFor?: string;
   /** By index, then by age. */
   readonly instances: readonly InstanceView[];
   /** By index. Absent in the reply of a 1.0 master. */

@@ -113,7 +113,6 @@ describe('the rules reject', () => {
     ['cli/x.ts', 'start({ injectedBugs: bugs });', 'passes injected bugs'],
     ['actors/coord/main.ts', 'start({ injectedBugs: bugs });', 'passes injected bugs'],
     ['runtime/x.ts', "publish('mz.task.submit', bytes);", 'subject of its own'],
-    // biome-ignore lint/suspicious/noTemplateCurlyInString: the text of a program
     ['actors/x.ts', 'publish(`${cluster}.task.submit`, bytes);', 'subject of its own'],
   ])('%s: %s', (path, text, expected) => {
     expect(findViolations([{ path, text }]).join()).toContain(expected);

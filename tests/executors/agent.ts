@@ -60,7 +60,7 @@ export class TestAgent {
       new CgroupManager(settings),
       settings,
     );
-    this.executor = processExecutor(this.processes, 'host-1', seal);
+    this.executor = processExecutor(this.processes, { hostname: 'host-1' }, seal);
   }
 
   close(): void {

@@ -13,7 +13,7 @@ import { Calendar } from '../../actors/framework/tasks/cron/calendar.ts';
 import { parseQuery } from '../../actors/framework/tasks/search/query.ts';
 import { parseConfig } from '../../cli/core/config/config-schema.ts';
 import type { Platform } from '../../cli/core/context.ts';
-import { readServiceFile } from '../../cli/services/service-file.ts';
+import { ServiceFile } from '../../cli/services/file/service-file.ts';
 import type { SlurmContext } from '../../cli/slurm/command.ts';
 import { sbatch } from '../../cli/slurm/commands/sbatch.ts';
 import { Options } from '../../cli/slurm/getopt.ts';
@@ -154,7 +154,8 @@ fuzz({
       const text = String(readExample(`services/${name}.yaml`));
       return [text, parseYaml(text)];
     }),
-    parse: (bytes) => readServiceFile(write('service', bytes), { env: {} } as Platform),
+    parse: async (bytes) =>
+      (await ServiceFile.open(write('service', bytes), {} as Platform, {})).readServices({}),
     errors,
     runs: 60,
   },

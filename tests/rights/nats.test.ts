@@ -105,6 +105,10 @@ const rows: readonly Row[] = [
   ['service.history', 'everybody', { name: 'web' }],
   ['service.plan', 'ownerOrOperator', service],
   ['service.apply', 'ownerOrOperator', service],
+  ...['planAll', 'applyAll'].flatMap((name): Row[] => [
+    [`service.${name}`, 'submitters', { services: [request({ name: 'new', count: 0 })] }],
+    [`service.${name}`, 'ownerOrOperator', { services: [service] }],
+  ]),
   ['service.scale', 'owner', { name: 'web', count: 2 }],
   ...['logs', 'promote', 'restart', 'rollback', 'stop', 'remove'].map(
     (name): Row => [`service.${name}`, 'owner', { name: 'web' }],

@@ -114,6 +114,7 @@ export class Prober {
       argv: shell ? ['/bin/sh', '-c', value] : [value, ...description.slice(1)],
       env: Object.fromEntries(variables.map(({ name, value = '' }) => [name, value])),
       isSilent: true,
+      isCheck: true,
     };
     const command = this.deps.runner.execInTask(this.attempt, spec, {
       output: () => undefined,

@@ -10,7 +10,7 @@ import {
 } from '../../ports/processes.ts';
 import type { Seal } from '../../shared/auth/seal.ts';
 import { getContainerStatus, resolveAddress, withAgentMounts } from '../launch/container.ts';
-import { buildLaunchSpec } from '../launch/launch-spec.ts';
+import { buildInterpolatedSpec, type HostAddresses } from '../launch/interpolation.ts';
 import {
   buildInputLines,
   buildRedirectionLines,
@@ -21,7 +21,7 @@ import type { ProcessBackedExecutor } from './contract.ts';
 
 export function processExecutor(
   processes: Processes,
-  hostname: string,
+  host: HostAddresses,
   seal: Seal,
   ownAccount = 'nobody',
 ): ProcessBackedExecutor<ProcessIdentity> {
@@ -29,7 +29,8 @@ export function processExecutor(
     instant: false,
     launch: (task, started, inputs) => {
       const { output = {}, user = ownAccount } = task.info.command!;
-      const spec = withAgentMounts(buildLaunchSpec(task, hostname, seal), inputs, task.volumes);
+      const own = buildInterpolatedSpec(task, host, seal).spec;
+      const spec = withAgentMounts(own, inputs, task.volumes);
       const lines = buildRedirectionLines(output, user);
       if (task.volumes !== undefined && spec.container === undefined)
         lines.unshift(...buildVolumeLinkLines(task.volumes));
@@ -37,8 +38,10 @@ export function processExecutor(
       if (inputs !== undefined) lines.unshift(...buildInputLines(inputs, spec));
       processes.launch(withPrelude(spec, lines), started);
     },
-    execInTask: (task, _, exec, handlers) =>
-      processes.execInTask(toExecLaunchSpec(buildLaunchSpec(task, hostname, seal), exec), handlers),
+    execInTask: (task, _, exec, handlers) => {
+      const filled = buildInterpolatedSpec(task, host, seal, exec);
+      return processes.execInTask(toExecLaunchSpec(filled.spec, filled.exec!), handlers);
+    },
     abandon: (attemptId) => processes.abandon?.(attemptId),
     resolveAddress,
     getPid: ({ pid }) => pid,

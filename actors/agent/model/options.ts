@@ -20,6 +20,8 @@ export interface AgentOptions {
   readonly hostname: string;
   /** The address at which other hosts reach the agent and its tasks. */
   readonly ip?: string;
+  /** The address on which the host's service proxy listens. Defaults to 127.0.0.1. */
+  readonly proxyHost?: string;
   /** The readable prefix of a new agent's id. */
   readonly name?: string;
   /** The account that the agent runs as. */

@@ -60,6 +60,8 @@ export interface ServiceHost {
   listAgents(constraints: readonly Constraint[]): readonly CandidateAgent[];
   /** Returns undefined for an agent that has left or was removed. */
   getAgent(agentId: string): AgentCondition | undefined;
+  /** Whether the agent is connected, and has had time to report the tasks that ended in its absence. */
+  isAgentReconciled(agentId: string): boolean;
   /** Whether one of the cluster's own servers is known to listen on the port. */
   isClusterPort(port: number): boolean;
   /** Whether the user may submit tasks in at least one role. */

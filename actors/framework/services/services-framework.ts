@@ -31,6 +31,8 @@ export class ServicesFramework implements ServiceListener {
   private readonly reconciler: Reconciler;
   /** The services that wait for the proxies or the registry to confirm a change. */
   private readonly inTransition = new Set<Service>();
+  /** The services that run `beforeDeploy`, by its task. */
+  private readonly commandOwners = new Map<string, Service>();
   private isStarted = false;
 
   constructor(deps: ServiceDeps) {
@@ -58,7 +60,9 @@ export class ServicesFramework implements ServiceListener {
     for (let pass = 0; pass < PASSES_PER_TURN && changed.size > 0; pass++)
       for (const service of [...changed]) {
         changed.delete(service);
+        if (service.beforeDeploy) this.commandOwners.delete(service.beforeDeploy.taskId);
         if (!service.chart.isFinal) this.reconciler.reconcile(service);
+        if (service.beforeDeploy) this.commandOwners.set(service.beforeDeploy.taskId, service);
         this.scheduleNextPass(service);
         // A pass that changes nothing counts only by its time.
         yield 0;
@@ -75,6 +79,8 @@ export class ServicesFramework implements ServiceListener {
   onTaskChanged(taskId: string): void {
     const instance = this.store.instancesByTask.get(taskId);
     if (instance !== undefined) this.store.changed.add(this.store.get(instance.service));
+    const preparing = this.commandOwners.get(taskId);
+    if (preparing !== undefined) this.store.changed.add(preparing);
   }
 
   isInstance(attemptId: string): boolean {

@@ -7,6 +7,9 @@ import type { Agent } from '../model/agent.ts';
 import { Constraints, getAttribute } from '../scheduling/placement/constraints.ts';
 import type { VolumeController } from '../volumes/volume-controller.ts';
 
+/** A restarted agent may register before it has noticed which of its processes are gone. */
+const RECONCILED_AFTER_MS = 2_000;
+
 export function createServiceHost(
   kernel: Kernel,
   volumeController: VolumeController,
@@ -29,6 +32,13 @@ export function createServiceHost(
       const agent = agents.get(agentId as AgentId);
       const address = agent?.info?.ip ?? agent?.info?.hostname;
       return agent && { address, state: getAgentState(kernel, agent) };
+    },
+    isAgentReconciled(agentId) {
+      const agent = agents.get(agentId as AgentId);
+      if (agent === undefined || getAgentState(kernel, agent) === 'away') return false;
+      // The clock may have been set back since.
+      const registeredForMs = Math.abs(kernel.clock.wallMs() - agent.registeredAtMs!);
+      return agent.missing.size === 0 && registeredForMs >= RECONCILED_AFTER_MS;
     },
     isClusterPort: (port) =>
       port === ownPort ||

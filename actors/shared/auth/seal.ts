@@ -23,6 +23,18 @@ import type { Random } from '../../ports/actor.ts';
 export interface TaskPayload {
   readonly variables: Readonly<Record<string, string>>;
   readonly files: readonly PayloadFile[];
+  /** Set if the agent is to fill in the references `${{ … }}` of a service's task. */
+  readonly references?: {
+    readonly index: number;
+    /** The paths of the files that contain references. */
+    readonly templates: readonly string[];
+    /** The names of $PORT0, $PORT1, … */
+    readonly portNames: readonly string[];
+    /** The values of configuration keys. */
+    readonly config: Readonly<Record<string, string>>;
+    /** The `listen` ports of services, by `db` or `db.sql`. */
+    readonly links: Readonly<Record<string, number>>;
+  };
 }
 export interface PayloadFile {
   /** Relative to the sandbox. */

@@ -3,25 +3,20 @@ import { randomUUID } from 'node:crypto';
 import { type Command, InvalidArgumentError } from 'commander';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import type { InstanceCount, ServiceInput } from '../../../protocol/services/service-spec.ts';
+import type { InstanceCount } from '../../../protocol/services/service-spec.ts';
 import { parseCount } from '../../core/arguments.ts';
-import type { Context } from '../../core/context.ts';
-import { exitCodes } from '../../core/exit-codes.ts';
+import type { Context, Platform } from '../../core/context.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { applyFile, planFile, requestStop, stopServices } from '../../services/application.ts';
+import type { VariableOptions } from '../../services/file/variables.ts';
 import {
   type FollowOptions,
   followChange,
   followShutdown,
   printResult,
 } from '../../services/follow.ts';
-import {
-  formatHistory,
-  formatMessage,
-  formatPlan,
-  formatServices,
-  formatStatus,
-} from '../../services/format.ts';
+import { formatHistory, formatServices, formatStatus } from '../../services/format.ts';
 import { printLogs } from '../../services/logs.ts';
 import { send } from '../../services/requests.ts';
 import { addSubcommand, detachOption, parseNonNegative, setAction } from './subcommand.ts';
@@ -57,26 +52,23 @@ Examples:
 }
 
 function addFileCommands(service: Command, deps: CommandDeps): void {
-  const setFileAction = (
-    command: Command,
-    run: (context: Context, spec: ServiceInput, options: FollowOptions) => Promise<number>,
-  ) =>
-    addClusterOptions(command)
-      .argument('<file>', 'service file in YAML or JSON; - reads stdin')
-      .action(async (file: string, options: FollowOptions) => {
-        // Loaded lazily: this module needs the request schemas, which the other subcommands do not.
-        const { readServiceFile } = await import('../../services/service-file.ts');
-        const spec = await readServiceFile(file, deps.platform);
-        await runWithCluster(deps, command, (context) => run(context, spec, options));
+  const setFileAction = (command: Command, run: typeof applyFile) =>
+    addClusterOptions(addVariableOptions(command))
+      .argument('<file>', 'file with one or several services, in YAML or JSON; - reads stdin')
+      .action(async (path: string, options: FollowOptions & VariableOptions) => {
+        const file = await openFile(path, deps.platform, options);
+        const services = file.readServices(deps.platform.env);
+        for (const warning of file.warnings)
+          deps.platform.stderr.write(`mesozoo: warning: ${warning}\n`);
+        await runWithCluster(deps, command, (context) => run(context, file, services, options));
       });
 
-  const apply = addSubcommand(service, 'apply', 'create or update a service from a file', [
+  const apply = addSubcommand(service, 'apply', 'create or update the services of a file', [
     'web.yaml',
+    'app.yaml --var TAG=v2 --env-file .env',
     '--detach - < web.json',
   ]).option(...detachOption);
-  setFileAction(apply, async (context, spec, options) =>
-    followChange(context, await send(context, 'service.apply', spec), options),
-  );
+  setFileAction(apply, applyFile);
 
   const plan = addSubcommand(
     service,
@@ -84,14 +76,20 @@ function addFileCommands(service: Command, deps: CommandDeps): void {
     'show what apply would do; fail if it would be refused or does not fit',
     ['web.yaml'],
   );
-  setFileAction(plan, async (context, spec) => {
-    const reply = await send(context, 'service.plan', spec);
-    printResult(context, reply, formatPlan(reply));
-    for (const error of reply.errors)
-      context.report(`mesozoo: apply would be refused: ${formatMessage(error)}`);
-    if (!reply.fits) context.report(`mesozoo: ${reply.name} does not fit into the free resources`);
-    return reply.fits && reply.errors.length === 0 ? exitCodes.ok : exitCodes.failed;
-  });
+  setFileAction(plan, planFile);
+}
+
+function addVariableOptions(command: Command): Command {
+  const append = (value: string, earlier: string[] = []) => [...earlier, value];
+  return command
+    .option('--var <NAME=VALUE>', 'set a variable of the file; repeatable', append)
+    .option('--env-file <file>', 'read variables and secrets from this file; repeatable', append);
+}
+
+/** Loads its module lazily, which needs the request schemas that the other subcommands do not. */
+async function openFile(path: string, platform: Platform, options: VariableOptions) {
+  const { ServiceFile } = await import('../../services/file/service-file.ts');
+  return ServiceFile.open(path, platform, options);
 }
 
 function addQueries(service: Command, deps: CommandDeps): void {
@@ -184,21 +182,31 @@ function addDeployments(service: Command, deps: CommandDeps): void {
 }
 
 function addShutdowns(service: Command, deps: CommandDeps): void {
-  const stop = addChange(service, 'stop', 'stop all instances; keep the history and the port');
-  setAction(deps, stop, async (context, name: string, options: FollowOptions) => {
-    await send(context, 'service.stop', { name });
-    return followShutdown(context, name, 'stopping', options);
-  });
-
-  const remove = addChange(service, 'rm', 'stop and remove a service; keep its volumes');
-  setAction(deps, remove, async (context, name: string, options: FollowOptions) => {
-    // A removal that is repeated after a lost reply finds no service, so check the name first.
-    await send(context, 'service.status', { name });
-    await send(context, 'service.remove', { name }).catch((error) => {
-      if (!(error instanceof MesozooError && error.code === 'NO_SERVICE')) throw error;
-    });
-    return followShutdown(context, name, 'removing', options);
-  });
+  const commands = [
+    ['stop', 'stopping', 'stop services, dependents first; keep their history and ports'],
+    ['rm', 'removing', 'stop and remove services, dependents first; keep their volumes'],
+  ] as const;
+  for (const [name, state, description] of commands) {
+    const command = addSubcommand(service, name, description, ['web', '--file app.yaml'])
+      .argument('[service...]', 'service names')
+      .option('-f, --file <file>', 'all services of this file')
+      .option(...detachOption);
+    addClusterOptions(addVariableOptions(command)).action(
+      async (given: string[], options: FollowOptions & VariableOptions & { file?: string }) => {
+        const { file } = options;
+        if ((file === undefined) === (given.length === 0))
+          throw new MesozooError('BAD_ARGUMENT', 'give either the names of services or --file');
+        const names = file ? (await openFile(file, deps.platform, options)).listNames() : given;
+        await runWithCluster(deps, command, async (context) => {
+          if (given.length !== 1)
+            return stopServices(context, names, state, { ...options, mayBeMissing: Boolean(file) });
+          if (state === 'removing') await send(context, 'service.status', { name: given[0]! });
+          await requestStop(context, given[0]!, state);
+          return followShutdown(context, given[0]!, state, options);
+        });
+      },
+    );
+  }
 }
 
 function addChange(service: Command, name: string, description: string, examples = ['web']) {

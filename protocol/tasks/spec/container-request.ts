@@ -77,6 +77,11 @@ export function countPorts(request: ContainerRequest & { resources?: { ports?: n
   return Math.max(request.resources?.ports ?? 0, request.container?.publish?.length ?? 0);
 }
 
+/** Returns `host` for a plain process. */
+export function getNetwork({ container }: ContainerRequest): string {
+  return container?.network ?? (container?.publish?.length ? 'bridge' : 'host');
+}
+
 /** Publishes the first of `ports`. Returns undefined for a plain process. */
 export function toContainerInfo(
   { image, sandbox, container = {} }: ContainerRequest,
@@ -84,7 +89,7 @@ export function toContainerInfo(
 ): ContainerInfo | undefined {
   if (image === undefined && !sandbox) return undefined;
   const { publish = [], mounts = [], parameters = [], entrypoint } = container;
-  const { network = publish.length > 0 ? 'bridge' : 'host' } = container;
+  const network = getNetwork({ container });
   const volumes = mounts.map(toVolume);
   if (image === undefined)
     return { type: 'MESOS', sandbox: { network: network === 'none' ? 'NONE' : 'HOST' }, volumes };

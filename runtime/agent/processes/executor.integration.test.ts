@@ -35,7 +35,7 @@ function run(command: string, rlimit: object): Promise<ProcessEnd> {
   };
   const order = { type: 'launch', masterId: 'm', epoch: 1, attemptId, info, executor: 'process' };
   const task = readMasterMessage(pack(order)) as AssignedTask & { type: 'launch' };
-  const executor = processExecutor(processes, 'host-1', new Seal('system:secret'));
+  const executor = processExecutor(processes, { hostname: 'host-1' }, new Seal('system:secret'));
   return new Promise((done) =>
     executor.launch(task, (started) =>
       executor.watch(task.attemptId, started as ProcessIdentity, done),

@@ -69,6 +69,8 @@ function summarize({ deployment, stableVersion, updated, desired, update }: Serv
   const formatProgress = (total: number) =>
     `${formatNumber(Math.min(updated, total))} of ${formatNumber(total)} available`;
   return {
+    waiting: `Version ${version} waits for the deployments of its dependencies.`,
+    preparing: `Running beforeDeploy for version ${version}.`,
     canary: `Starting the canaries of version ${version}: ${formatProgress(Math.min(update.canary, desired))}.`,
     awaitingPromotion: `Version ${version} is awaiting promotion.`,
     rolling: `Rolling out version ${version}: ${formatProgress(desired)}.`,
@@ -95,8 +97,9 @@ function formatCanaryShare(service: ServiceStatus): string {
     : `Version ${version} has received ${formatNumber(requests)} of ${pluralize(totalRequests, unit)} (${formatPercent(requests / totalRequests)}).`;
 }
 
-function Failure({ index, message, taskId }: InstanceFailure): VNode {
-  return html`<p>${toSentence(`instance ${index}: ${message}`)} ${taskId && html`<a href=${buildHref('task', taskId)}>View its output</a>`}</p>`;
+function Failure({ index, isBeforeDeploy, message, taskId }: InstanceFailure): VNode {
+  const subject = isBeforeDeploy ? 'the task of beforeDeploy' : `instance ${index}`;
+  return html`<p>${toSentence(`${subject}: ${message}`)} ${taskId && html`<a href=${buildHref('task', taskId)}>View its output</a>`}</p>`;
 }
 
 /** One bar for each version that has instances or should have them, divided by instance state. */

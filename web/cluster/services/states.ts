@@ -22,6 +22,8 @@ export const serviceStates: Readonly<Record<ServiceState, Appearance>> = {
 };
 
 export const deploymentStates: Readonly<Record<DeploymentState, Appearance>> = {
+  waiting: ['wait', 'Waiting for dependencies'],
+  preparing: ['wait', 'Preparing'],
   canary: ['wait', 'Starting canaries'],
   awaitingPromotion: ['warn', 'Awaiting promotion'],
   rolling: ['wait', 'Rolling out'],

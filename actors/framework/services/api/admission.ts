@@ -11,6 +11,8 @@ import {
   splitSpec,
 } from '../../../../protocol/services/service-spec.ts';
 import { type Caller, requireManagePermission } from '../../../shared/auth/caller.ts';
+import { checkRelations } from '../application/admission.ts';
+import { lookUpIn } from '../application/links.ts';
 import { digestPrivateFields } from '../model/definitions.ts';
 import {
   type Definition,
@@ -75,18 +77,20 @@ export function requireDeployable(
   if (error !== undefined) throw error;
 }
 
-/** Returns all reasons why the definition cannot be deployed now. */
+/** Returns all reasons why the definition cannot be deployed now. `lookUp` finds other services. */
 export function listObstacles(
   deps: RolloutDeps,
   definition: Definition,
   owner: string,
   count: InstanceCount,
+  lookUp = lookUpIn(deps.store),
 ): MesozooError[] {
   const { name, config, volumes = [] } = definition.settings;
   const shared = volumes.filter(({ sizeMiB }) => sizeMiB === undefined);
   const checks = [
     () => checkName(deps, name),
     () => checkSize(definition),
+    () => checkRelations(deps, definition, lookUp),
     () => checkConfigSize(deps, definition),
     ...listProxiedPorts(definition.settings).map((port) => () => checkPort(deps, name, port)),
     () => count === PER_AGENT && checkAgents(deps, definition),
@@ -161,7 +165,7 @@ function hasListen({ settings }: Definition, port: number): boolean {
   return listProxiedPorts(settings).some(({ listen }) => listen === port);
 }
 
-function formatListenField({ name, index }: ServicePort): string {
+export function formatListenField({ name, index }: ServicePort): string {
   return name === undefined ? 'listen' : `ports.${index}.listen`;
 }
 

@@ -23,8 +23,13 @@ import type { RolloutDeps } from '../rollout/instances.ts';
 import { assignAgentIndexes } from '../rollout/placement.ts';
 import { listObstacles, readSpec } from './admission.ts';
 
-/** Throws NOT_ALLOWED. */
-export function planService(deps: RolloutDeps, spec: ServiceSpec, caller: Caller): ServicePlan {
+/** `obstacles` replace those of the service alone. Throws NOT_ALLOWED. */
+export function planService(
+  deps: RolloutDeps,
+  spec: ServiceSpec,
+  caller: Caller,
+  obstacles?: readonly Error[],
+): ServicePlan {
   const { service, owner, definition, count } = readSpec(deps, spec, caller);
   const indexes =
     count === PER_AGENT
@@ -54,7 +59,9 @@ export function planService(deps: RolloutDeps, spec: ServiceSpec, caller: Caller
     changes,
     instances,
     ...checkCapacity(deps, { definition, owner, live, isPerAgent: count === PER_AGENT }, instances),
-    errors: listObstacles(deps, definition, owner, count).map(({ message }) => message),
+    errors: (obstacles ?? listObstacles(deps, definition, owner, count)).map(
+      ({ message }) => message,
+    ),
   };
 }
 

@@ -26,6 +26,7 @@ import {
 import type { DeploymentController, DeploymentRequest } from '../rollout/deployments.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
 import { checkName, getManaged, readSpec, requireDeployable } from './admission.ts';
+import { Application, forService, type Payloads } from './application.ts';
 import { planService } from './plan.ts';
 import { toDeploymentView, toStatus, toSummary } from './views.ts';
 
@@ -48,6 +49,23 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
       },
     },
     'service.plan': (spec, caller) => planService(deps, spec, caller),
+    'service.applyAll': {
+      handle({ services }, { caller, respond, refuse }) {
+        const application = new Application(deps, services, caller);
+        application.requireDeployable();
+        const next = (payloads: Payloads) =>
+          respond({ services: applyAll(deps, application, payloads, caller) });
+        application.seal(next, refuse);
+      },
+    },
+    'service.planAll': ({ services }, caller) => {
+      const application = new Application(deps, services, caller);
+      const plan = (spec: ServiceSpec) =>
+        forService(spec.name, () =>
+          planService(deps, spec, caller, application.listObstacles(spec)),
+        );
+      return { services: application.specs.map(plan) };
+    },
     'service.list': () => ({
       services: [...store.services.keys()].sort().map((name) => toSummary(store.get(name))),
     }),
@@ -82,12 +100,42 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
 
 /** Repeats all checks, because other requests may have run while the secrets were being stored. */
 function apply(deps: HandlerDeps, spec: ServiceSpec, { payload }: TaskTemplate, caller: Caller) {
+  const { owner, count, definition } = readSpec(deps, spec, caller);
+  requireDeployable(deps, { ...definition, payload }, owner, count);
+  return deploy(deps, spec, payload, caller);
+}
+
+/** Like `apply`, repeats all checks. The replies are in the order of the deployments. */
+function applyAll(deps: HandlerDeps, application: Application, payloads: Payloads, caller: Caller) {
+  application.requireDeployable(payloads);
+  const replies = application.specs.map((spec) => {
+    const after = application.listPredecessors(spec.name);
+    return deploy(deps, spec, payloads.get(spec.name), caller, after);
+  });
+  return replies.map(({ name, changed, deployment }) => {
+    const service = deps.store.get(name);
+    deps.deployments.deployLinkChange(service);
+    return toReply(service, changed || getDeployment(service).number > deployment.number, caller);
+  });
+}
+
+function deploy(
+  deps: HandlerDeps,
+  spec: ServiceSpec,
+  payload: TaskTemplate['payload'],
+  caller: Caller,
+  after: readonly string[] = [],
+): ServiceChangeReply {
   const { service: existing, owner, count, definition: unsealed } = readSpec(deps, spec, caller);
   const definition = { ...unsealed, payload };
-  requireDeployable(deps, definition, owner, count);
   if (existing && isApplied(existing, definition)) return scale(deps, existing, count, caller);
   const service = existing ?? deps.store.addService({ name: spec.name, owner, count });
-  deps.deployments.start(service, definition, { cause: 'apply', author: caller.name, count });
+  deps.deployments.start(service, definition, {
+    cause: 'apply',
+    author: caller.name,
+    count,
+    after,
+  });
   return toReply(service, true, caller);
 }
 

@@ -11,6 +11,8 @@ import type {
   ServiceSummary,
 } from '../../../../protocol/services/service-views.ts';
 import { type Caller, mayManage } from '../../../shared/auth/caller.ts';
+import { explainBrokenLink } from '../application/links.ts';
+import { explainPreparation } from '../application/preparation.ts';
 import {
   countUpdated,
   type Deployment,
@@ -36,6 +38,7 @@ export function toSummary(service: Service): ServiceSummary {
     name,
     owner,
     queue: request.queue,
+    dependsOn: settings.dependsOn,
     state: chart.value,
     version: number,
     stableVersion,
@@ -52,7 +55,7 @@ export function toSummary(service: Service): ServiceSummary {
 
 export function toDeploymentView(
   service: Service,
-  { chart, sinceMs, idempotencyKey, crashes, failure, changes, ...view }: Deployment,
+  { chart, sinceMs, idempotencyKey, preparation, crashes, failure, changes, ...view }: Deployment,
   caller: Caller,
 ): DeploymentView {
   return {
@@ -87,6 +90,7 @@ export function toStatus(
     ...toSummary(service),
     update: { ...target.settings.update, minReadySeconds: getMinReadySeconds(target) },
     deployment: toDeploymentView(service, deployment, caller),
+    waitingFor: isInspected ? explainServiceWait(deps, service) : undefined,
     instances: instances.map((one) => ({ ...toInstanceView(one), message: explain(one) })),
     lastEnds: [...service.volatile.lastEnds.values()]
       .sort((a, b) => a.index - b.index)
@@ -94,6 +98,12 @@ export function toStatus(
     canary: hasCanaries(service) ? countRequests(deps, service) : undefined,
     warnings: [...new Set(listWarnings(deps, service))].slice(0, WARNINGS_MAX),
   };
+}
+
+function explainServiceWait(deps: RolloutDeps, service: Service): string | undefined {
+  const { stopsAfter = [] } = service.volatile;
+  if (stopsAfter.length === 0) return explainPreparation(deps, service);
+  return `it stops after the services that depend on it: ${stopsAfter.slice(0, WARNINGS_MAX).join(', ')}`;
 }
 
 function mayInspect(service: Service, caller: Caller): boolean {
@@ -116,10 +126,12 @@ function countRequests({ serviceHost }: RolloutDeps, service: Service): ServiceS
   return sums;
 }
 
-function* listWarnings({ serviceHost, registry }: RolloutDeps, service: Service) {
+function* listWarnings({ serviceHost, registry, store }: RolloutDeps, service: Service) {
   const { settings } = getTargetVersion(service);
   const { volumes = [] } = settings;
   yield* registry.listErrors(service.name);
+  const brokenLink = explainBrokenLink(store, getTargetVersion(service));
+  if (brokenLink !== undefined) yield brokenLink;
   for (const { hostname, errors } of serviceHost.catalog.listReports())
     for (const { port, message } of errors)
       if (listProxiedPorts(settings).some(({ listen }) => listen === port))

@@ -5,6 +5,7 @@ import {
   getVersion,
   hasCanaries,
   isReady,
+  isServing,
   listInstances,
   listLiveVersions,
   type Service,
@@ -28,7 +29,7 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
   );
   return {
     name: service.name,
-    listeners: service.chart.isActive ? buildListeners(service, versions) : [],
+    listeners: isServing(service) ? buildListeners(service, versions) : [],
     endpoints: listed.map(({ taskId, index, version, location }) => {
       const { address, ports } = location!;
       return { id: taskId!, index, version, address, ports };

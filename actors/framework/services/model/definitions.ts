@@ -35,6 +35,7 @@ export function hashTask({ request, digests, pins, restartedBy, settings }: Defi
   const parts: unknown[] = [task, digests, values, restartedBy, config, volumes];
   // Optional parts come last, so that a definition without them has the hash that 1.0 stored.
   if (settings.ports) parts.push(settings.ports.map(({ name }) => name));
+  if (settings.interpolation) parts.push({ interpolation: settings.interpolation });
   return hashText(toCanonicalJson(parts));
 }
 
@@ -51,6 +52,9 @@ export function listChanges(from: Counted, to: Counted): FieldChange[] {
     ...request,
     ...settings,
     killGraceSeconds: getGraceSeconds({ request, settings }),
+    interpolation: undefined,
+    interpolate: settings.interpolation && true,
+    templates: settings.interpolation?.templates.join() || undefined,
   });
   const hidden = [...compareFields(from.digests, to.digests)].map(({ field }) => ({ field }));
   const values = to.pins.flatMap(({ key, version, digest }) => {

@@ -43,6 +43,16 @@ export interface Deployment extends Omit<DeploymentView, 'state' | 'endedAtMs'> 
   /** When the chart entered its state. */
   sinceMs: number;
   readonly idempotencyKey?: string;
+  /** Set if the deployment begins in `waiting`. Others begin in `canary`, as in release 1.0. */
+  readonly preparation?: {
+    /** The services whose deployments must succeed first. */
+    readonly after: readonly string[];
+    readonly runsBeforeDeploy: boolean;
+    readonly usesCanaries: boolean;
+    /** The last good version keeps the indexes below this one meanwhile, and gets no others. */
+    readonly keptCount: number;
+  };
+  beforeDeployTaskId?: string;
   /** Set when an instance of this version has used its tries: the number of its crashes. */
   crashes: number;
   message?: string;
@@ -72,6 +82,8 @@ export interface Instance {
   tries?: Readonly<Record<'deployment' | 'crashes' | 'firstAtMs' | 'lastAtMs', number>>;
   /** Set while the cluster stops the current task. It becomes part of the index's last end. */
   stopReason?: StopReason;
+  /** The ports of other services that the current task was given (application/links.ts). */
+  links?: Readonly<Record<string, number>>;
   /** The revision of the configuration files that the current task has. */
   filesRevision?: number;
   readonly volatile: {
@@ -85,6 +97,10 @@ export interface Instance {
     filesError?: string;
     /** Its checks fail only by timing out. */
     isBusy?: boolean;
+    /** Why the pending instance is not submitted. */
+    waitingFor?: string;
+    /** A task that was killed in the queue, and whose successor is therefore no restart. */
+    withdrawnTaskId?: string;
   };
 }
 
@@ -105,6 +121,10 @@ export interface Service {
   probation?: { readonly version: number; readonly previousVersion?: number };
   /** Configuration changes up to this sequence number have had their deployment. */
   configSequence: number;
+  /** The task of `beforeDeploy` until it has ended, even if its deployment was superseded. */
+  beforeDeploy?: { readonly taskId: string; readonly deployment: number; isWithdrawn?: true };
+  /** The versions whose `beforeDeploy` has succeeded. */
+  preparedVersions?: number[];
   /** With `count: per-agent`: each agent's instance index. */
   agentIndexes: [agentId: string, index: number][];
   readonly volatile: {
@@ -115,6 +135,10 @@ export interface Service {
     readonly lastEnds: Map<number, InstanceEnd>;
     /** The indexes that should have an instance. */
     indexes: readonly number[];
+    /** What the deployment waits for in its first two states. */
+    waitingFor?: string;
+    /** The dependents that are still stopping. Until they have, the service keeps serving. */
+    stopsAfter?: readonly string[];
     /** The most updated instances that the deployment has had in its state, and since when. */
     progress?: { readonly updated: number; readonly atMs: number };
   };
@@ -147,6 +171,17 @@ export function listInstances(service: Service): Instance[] {
 export function hasCanaries(service: Service): boolean {
   const { value } = getDeployment(service).chart;
   return value === 'canary' || value === 'awaitingPromotion';
+}
+
+/** Whether the deployment may not replace any instance yet. */
+export function isPreparing(service: Service): boolean {
+  const { value } = getDeployment(service).chart;
+  return value === 'waiting' || value === 'preparing';
+}
+
+/** Whether the service belongs in discovery. */
+export function isServing({ chart, volatile }: Service): boolean {
+  return chart.isActive || Boolean(volatile.stopsAfter?.length);
 }
 
 export function isReady({ chart }: Instance): boolean {

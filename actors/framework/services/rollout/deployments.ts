@@ -3,6 +3,8 @@
 import { CRASH_LOOP_THRESHOLD } from '../../../../machines/services/instance.ts';
 import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
 import type { InstanceCount } from '../../../../protocol/services/service-spec.ts';
+import { hasStaleLinks } from '../application/links.ts';
+import { explainPreparation, needsBeforeDeploy } from '../application/preparation.ts';
 import { deploymentChart } from '../model/charts.ts';
 import type { InstanceTasks } from '../model/contract.ts';
 import { isSameDefinition, listChanges } from '../model/definitions.ts';
@@ -15,6 +17,7 @@ import {
   getVersion,
   hasCanaries,
   type Instance,
+  isPreparing,
   isReady,
   isRetired,
   listInstances,
@@ -27,6 +30,8 @@ import type { RolloutDeps } from './instances.ts';
 export interface DeploymentRequest extends Pick<Deployment, 'cause' | 'author' | 'idempotencyKey'> {
   /** Default: the current count. */
   readonly count?: InstanceCount;
+  /** The services whose deployments must succeed first. */
+  readonly after?: readonly string[];
 }
 
 export class DeploymentController {
@@ -39,8 +44,13 @@ export class DeploymentController {
   /** Supersedes the current deployment. A definition that equals a retained version keeps its number. */
   start(service: Service, definition: Definition, request: DeploymentRequest): void {
     const { store, ports } = this.deps;
-    const { count = service.count, ...origin } = request;
     const previous = service.deployments.at(-1);
+    // These causes deploy the same definition, so they must not overtake what it waits for.
+    const isContinued = request.cause === 'restart' || request.cause === 'config';
+    const pending =
+      previous && isContinued && isPreparing(service) ? previous.preparation : undefined;
+    const inherited = previous?.chart.value === 'waiting' ? pending?.after : undefined;
+    const { count = service.count, after = inherited ?? [], ...origin } = request;
     const number = (previous?.number ?? 0) + 1;
     const before = previous && { ...getTargetVersion(service), count: service.count };
     const version = this.findVersion(service, definition) ?? store.addVersion(service, definition);
@@ -49,13 +59,20 @@ export class DeploymentController {
     // A restart must not promote a version whose canaries are on trial.
     const isUntried =
       origin.cause === 'restart'
-        ? hasCanaries(service)
+        ? hasCanaries(service) || pending?.usesCanaries === true
         : origin.cause === 'apply' || origin.cause === 'config';
     const usesCanaries =
       canary > 0 &&
       isUntried &&
       version.taskHash !== stable.taskHash &&
       listInstances(service).some(isReady);
+    const runsBeforeDeploy = needsBeforeDeploy(service, version, origin.cause);
+    const live = listInstances(service).filter((one) => !isRetired(one));
+    const keptCount = Math.max(0, ...live.map(({ index }) => index + 1));
+    const preparation =
+      runsBeforeDeploy || after.length > 0
+        ? { after, runsBeforeDeploy, usesCanaries, keptCount }
+        : undefined;
     if (previous) this.end(service, 'SUPERSEDED', `deployment ${number} superseded it`);
     service.count = count;
     service.configSequence = store.config.sequence;
@@ -65,12 +82,13 @@ export class DeploymentController {
       number,
       version: version.number,
       changes: before ? listChanges(before, { ...definition, count }) : [],
-      chart: deploymentChart.restore({ value: 'canary', context }),
+      chart: deploymentChart.restore({ value: preparation ? 'waiting' : 'canary', context }),
+      preparation,
       startedAtMs: ports.clock.wallMs(),
       sinceMs: ports.clock.wallMs(),
       crashes: 0,
     });
-    if (!usesCanaries) store.sendToDeployment(service, 'CANARIES_SKIPPED');
+    if (!usesCanaries && !preparation) store.sendToDeployment(service, 'CANARIES_SKIPPED');
     // A user who tries again should not wait for the backoff that earlier crashes have built up.
     for (const instance of listInstances(service))
       if (instance.chart.value === 'crashLoop' || instance.chart.value === 'backoff')
@@ -102,6 +120,13 @@ export class DeploymentController {
   deployConfigChange(service: Service): void {
     const change = service.chart.isActive ? this.findConfigChange(service) : undefined;
     if (change) this.start(service, change.definition, { cause: 'config', author: change.author });
+  }
+
+  /** Gives the replacement of instances whose links have changed a deployment that users can follow. */
+  deployLinkChange(service: Service): void {
+    if (!service.chart.isActive || getDeployment(service).chart.value !== 'succeeded') return;
+    if (listInstances(service).some((one) => hasStaleLinks(this.deps.store, one)))
+      this.start(service, getTargetVersion(service), { cause: 'config', author: service.owner });
   }
 
   /** `isComplete`: the instances are as the deployment's state wants them, and discovery shows that. */
@@ -184,6 +209,11 @@ export class DeploymentController {
     if (chart.isActive && crashes >= CRASH_LOOP_THRESHOLD)
       return `an instance of version ${number} has crashed ${crashes} times in a row`;
     if (chart.value === 'awaitingPromotion' || !this.isPastDeadline(service)) return undefined;
+    if (isPreparing(service)) {
+      const message = explainPreparation(this.deps, service);
+      if (message) deployment.failure = { index: 0, isBeforeDeploy: true, message };
+      return `beforeDeploy could not run for ${settings.update.deadlineSeconds} s`;
+    }
     const stuck = listInstances(service).find((one) => one.version === number && !isReady(one));
     if (stuck !== undefined) {
       const message = explainInstance(this.deps.tasks, stuck) ?? `it is ${stuck.chart.value}`;
@@ -222,7 +252,8 @@ export class DeploymentController {
 /** Returns why an instance is not ready, if that is known. */
 export function explainInstance(tasks: InstanceTasks, instance: Instance): string | undefined {
   if (isReady(instance) || isRetired(instance)) return undefined;
-  const { chart, taskId, lastFailure } = instance;
+  const { chart, taskId, lastFailure, volatile } = instance;
+  if (volatile.waitingFor !== undefined) return volatile.waitingFor;
   const task = chart.isActive ? tasks.get(taskId!) : undefined;
   const current =
     task?.state === 'TASK_QUEUED' ? tasks.explain(taskId!) : task?.attempt?.checkMessage;

@@ -70,8 +70,8 @@ export class InstanceController {
   submit(service: Service, instance: Instance): void {
     const { store } = this.deps;
     try {
-      const taskId = submitInstanceTask(this.deps, store.config, service, instance);
-      if (instance.taskId !== undefined) instance.restarts += 1;
+      const taskId = submitInstanceTask(this.deps, service, instance);
+      if (instance.taskId !== instance.volatile.withdrawnTaskId) instance.restarts += 1;
       store.setTask(instance, taskId);
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;

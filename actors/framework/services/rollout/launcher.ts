@@ -3,15 +3,16 @@ import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { getHealthCheck } from '../../../../protocol/services/health-defaults.ts';
 import { listVolumes } from '../../../../protocol/services/service-spec.ts';
 import { getGraceSeconds } from '../../../../protocol/services/stop-policy.ts';
-import type { ServiceDeps, TaskTemplate } from '../model/contract.ts';
+import type { ApplicationDeps } from '../application/dependencies.ts';
+import { listLinkConstraints, resolveLinks } from '../application/links.ts';
+import { buildPayload } from '../application/payload.ts';
+import type { ServiceDeps } from '../model/contract.ts';
 import { getVersion, type Instance, type Service, type Version } from '../model/records.ts';
-import type { ConfigStore } from '../store/config-store.ts';
 import { chooseSpreadAgent } from './placement.ts';
 
 /** Returns the task's id. Throws MesozooError if a volume cannot be created or the task is rejected. */
 export function submitInstanceTask(
-  deps: ServiceDeps,
-  config: ConfigStore,
+  deps: ApplicationDeps,
   service: Service,
   instance: Instance,
 ): string {
@@ -31,10 +32,12 @@ export function submitInstanceTask(
     healthCheck: getHealthCheck(version),
     volumes: listVolumes(settings, index),
     constraints: base.constraints.concat(
+      listLinkConstraints(version),
       assigned === undefined ? [] : { attribute: 'agentId', equals: assigned, because },
     ),
   };
-  const taskId = deps.tasks.submit({ request, payload: addConfig(deps, config, version) }, owner);
+  const taskId = deps.tasks.submit({ request, payload: buildPayload(deps, version, index) }, owner);
+  instance.links = resolveLinks(deps.store, version);
   instance.volatile.preferredAgent = volumeAgent ?? (base.placement ? undefined : chosen);
   deps.tasks.restrictTo(taskId, instance.volatile.preferredAgent);
   return taskId;
@@ -63,28 +66,4 @@ function createVolumes(
     serviceHost.createVolume({ name, sizeMiB, agentId }, owner);
   }
   return volumes.length > 0 ? agentId : undefined;
-}
-
-/** Returns the version's payload with the configuration values added as variables and files. */
-function addConfig(
-  { seal, ports }: ServiceDeps,
-  config: ConfigStore,
-  { payload, settings, pins }: Version,
-): TaskTemplate['payload'] {
-  if (settings.config.length === 0) return payload;
-  const own = payload?.sealed === undefined ? undefined : seal.unseal(payload.sealed);
-  const variables = Object.entries(own?.variables ?? {});
-  const files = [...(own?.files ?? [])];
-  for (const { key, env, file } of settings.config) {
-    const value = config.resolve(key, pins);
-    if (file === undefined) variables.push([env!, value]);
-    else
-      files.push({
-        path: file,
-        dataBase64: Buffer.from(value).toString('base64'),
-        executable: false,
-      });
-  }
-  const sealed = seal.seal({ variables: Object.fromEntries(variables), files }, ports.random);
-  return { files: [], ...payload, variables: variables.map(([name]) => name), sealed };
 }

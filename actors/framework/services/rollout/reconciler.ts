@@ -4,6 +4,13 @@
  */
 import { CRASH_LOOP_THRESHOLD } from '../../../../machines/services/instance.ts';
 import { isExclusive, PER_AGENT } from '../../../../protocol/services/service-spec.ts';
+import {
+  awaitsDeployment,
+  listStoppingDependents,
+  selectStartable,
+} from '../application/dependencies.ts';
+import { hasStaleLinks } from '../application/links.ts';
+import { advancePreparation, isPrepared } from '../application/preparation.ts';
 import { buildCatalogEntry } from '../discovery/catalog-entry.ts';
 import { type ServiceEvent, serviceChart } from '../model/charts.ts';
 import {
@@ -12,8 +19,10 @@ import {
   getVersion,
   hasCanaries,
   type Instance,
+  isPreparing,
   isReady,
   isRetired,
+  isServing,
   listInstances,
   listLiveVersions,
   type Service,
@@ -44,10 +53,18 @@ export class Reconciler {
     const { registry, serviceHost, store } = this.deps;
     this.deployments.deployConfigChange(service);
     for (const instance of listInstances(service)) this.instances.observe(service, instance);
+    this.deployments.deployLinkChange(service);
+    const isPreparationTimed = advancePreparation(this.deps, service);
+    service.volatile.stopsAfter = listStoppingDependents(this.deps, service);
     this.updateIndexes(service);
     const isComplete = this.stepAll(service);
+    const startable = selectStartable(this.deps, service);
+    const isWaiting = listInstances(service).some(({ volatile }) => volatile.waitingFor);
+    // The deadline is paused during a wait that has a time limit of its own.
+    if (isPreparationTimed || (isWaiting && awaitsDeployment(this.deps, service)))
+      service.volatile.progress = undefined;
     // Otherwise all instances would start on the first agent that registers.
-    const pending = serviceHost.isSettled() ? listInState(service, 'pending') : [];
+    const pending = serviceHost.isSettled() ? startable : [];
     for (const instance of pending.slice(0, SUBMISSIONS_PER_PASS))
       this.instances.submit(service, instance);
     const revision = this.publish(service);
@@ -56,7 +73,8 @@ export class Reconciler {
     const isPublished = () =>
       registry.isWritten(service.name) && serviceHost.catalog.isApplied(service.name);
     if (service.chart.isActive) this.deployments.advance(service, isComplete && isPublished());
-    if (!service.chart.isActive && (service.volatile.instances.size > 0 || !isPublished())) return;
+    const hasTasks = service.volatile.instances.size > 0 || service.beforeDeploy !== undefined;
+    if (!service.chart.isActive && (hasTasks || !isPublished())) return;
     const event = toServiceEvent(service);
     if (event && serviceChart.canHandle(service.chart, event)) store.sendToService(service, event);
     if (service.chart.isFinal) serviceHost.catalog.withdraw(service.name);
@@ -65,7 +83,9 @@ export class Reconciler {
   private updateIndexes(service: Service): void {
     const { count, chart } = service;
     // A canary's constraints must not remove stable instances.
-    const version = listLiveVersions(service).at(hasCanaries(service) ? 0 : -1)!;
+    const version = listLiveVersions(service).at(
+      hasCanaries(service) || isPreparing(service) ? 0 : -1,
+    )!;
     const { assigned, indexes } =
       count === PER_AGENT
         ? assignAgentIndexes(this.deps, version, service)
@@ -81,6 +101,11 @@ export class Reconciler {
     const target = getTargetVersion(service);
     const { indexes } = service.volatile;
     const all = listInstances(service);
+    if (service.volatile.stopsAfter?.length) return false;
+    if (service.chart.isActive && (isPreparing(service) || !isPrepared(service, target))) {
+      this.keepStable(service);
+      return false;
+    }
     if (!hasCanaries(service)) return this.step(service, target, indexes, all);
     const canaryIndexes = indexes.slice(0, target.settings.update.canary);
     const isCanary = ({ version, index }: Instance) =>
@@ -93,6 +118,15 @@ export class Reconciler {
     this.step(service, stable, indexes, listOthers(), countSurge(canaries, canaryIndexes.length));
     const usedSurge = countSurge(listOthers(), indexes.length);
     return this.step(service, target, canaryIndexes, canaries, usedSurge);
+  }
+
+  /** Maintains the last good version, if there is one, while no instance of the target may start. */
+  private keepStable(service: Service): void {
+    const { stableVersion, volatile } = service;
+    if (stableVersion === undefined) return;
+    const { keptCount = 0 } = getDeployment(service).preparation ?? {};
+    const indexes = volatile.indexes.filter((index) => index < keptCount);
+    this.step(service, getVersion(service, stableVersion), indexes, listInstances(service));
   }
 
   private step(
@@ -137,7 +171,9 @@ export class Reconciler {
       health = 'unreachable';
 
     const isMovable = service.count !== PER_AGENT && !version.settings.volumes?.length;
-    const isOutdated = instance.version !== version.number && !mayStayOutdated(service, instance);
+    const isOutdated =
+      (instance.version !== version.number && !mayStayOutdated(service, instance)) ||
+      hasStaleLinks(this.deps.store, instance);
     // An instance from before a change to `per-agent` may have the index of another agent.
     const isMisplaced =
       location && service.agentIndexes.some(([id, at]) => at === index && id !== location.agentId);
@@ -154,7 +190,7 @@ export class Reconciler {
     const { registry, serviceHost } = this.deps;
     const entry = buildCatalogEntry(service);
     const router = listLiveVersions(service).find(({ settings }) => settings.traefik);
-    if (service.chart.value === 'removing') registry.withdraw(service.name);
+    if (service.chart.value === 'removing' && !isServing(service)) registry.withdraw(service.name);
     else registry.publish(entry, router?.settings.traefik);
     return serviceHost.catalog.publish(entry);
   }
@@ -167,7 +203,9 @@ function listInState(service: Service, state: Instance['chart']['value']): Insta
 /** A deployment that fails without a rollback leaves its ready instances, and scaling keeps them. */
 function mayStayOutdated(service: Service, instance: Instance): boolean {
   const { chart, cause } = getDeployment(service);
-  return isReady(instance) && (chart.value === 'failed' || cause === 'scale');
+  return (
+    isReady(instance) && (chart.value === 'failed' || cause === 'scale' || isPreparing(service))
+  );
 }
 
 function toServiceEvent(service: Service): ServiceEvent | undefined {

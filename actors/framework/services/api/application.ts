@@ -1,0 +1,109 @@
+/** Admits several services as a whole: either all of them are accepted, or nothing changes. */
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import {
+  collectDependencies,
+  sortByDependencies,
+} from '../../../../protocol/services/dependency-order.ts';
+import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
+import { type ServiceSpec, splitSpec } from '../../../../protocol/services/service-spec.ts';
+import type { Caller } from '../../../shared/auth/caller.ts';
+import { lookUpIn, type SettingsLookup } from '../application/links.ts';
+import type { TaskTemplate } from '../model/contract.ts';
+import type { RolloutDeps } from '../rollout/instances.ts';
+import { formatListenField, listObstacles, readSpec } from './admission.ts';
+
+export type Payloads = ReadonlyMap<string, TaskTemplate['payload']>;
+
+export class Application {
+  /** Each service comes after its dependencies. */
+  readonly specs: readonly ServiceSpec[];
+  private readonly deps: RolloutDeps;
+  private readonly caller: Caller;
+  /** Finds the settings that a service would have after the request. */
+  private readonly lookUp: SettingsLookup;
+
+  constructor(deps: RolloutDeps, specs: readonly ServiceSpec[], caller: Caller) {
+    const settings = new Map(specs.map((spec) => [spec.name, splitSpec(spec).settings]));
+    this.deps = deps;
+    this.caller = caller;
+    this.lookUp = (name) => settings.get(name) ?? lookUpIn(deps.store)(name);
+    this.specs = sortByDependencies([...settings.keys()], this.getDependencies).map(
+      (name) => specs.find((spec) => spec.name === name)!,
+    );
+  }
+
+  /** Returns the services of the request on which this one depends, also indirectly. */
+  listPredecessors(name: string): string[] {
+    const dependencies = collectDependencies(name, this.getDependencies);
+    return this.specs.map((spec) => spec.name).filter((one) => dependencies.has(one));
+  }
+
+  /** Throws the first obstacle, with a message that begins with `services.<name>`. */
+  requireDeployable(payloads?: Payloads): void {
+    for (const spec of this.specs)
+      forService(spec.name, () => {
+        const [error] = this.listObstacles(spec, payloads?.get(spec.name));
+        if (error !== undefined) throw error;
+      });
+  }
+
+  /** Throws NOT_ALLOWED or NOT_FINALIZED. */
+  listObstacles(spec: ServiceSpec, payload?: TaskTemplate['payload']): MesozooError[] {
+    const { definition, owner, count } = readSpec(this.deps, spec, this.caller);
+    return [
+      ...this.findConflicts(spec),
+      ...listObstacles(this.deps, { ...definition, payload }, owner, count, this.lookUp),
+    ];
+  }
+
+  /** Encrypts the services one after another, and calls `next`, now or later. */
+  seal(next: (payloads: Payloads) => void, refuse: (error: MesozooError) => void): void {
+    const payloads = new Map<string, TaskTemplate['payload']>();
+    const sealNext = () => {
+      const spec = this.specs[payloads.size];
+      if (spec === undefined) return next(payloads);
+      const { task, owner } = forService(spec.name, () => readSpec(this.deps, spec, this.caller));
+      const onSealed = ({ payload }: TaskTemplate) => {
+        payloads.set(spec.name, payload);
+        sealNext();
+      };
+      this.deps.tasks.seal({ request: task, owner }, onSealed, refuse);
+    };
+    sealNext();
+  }
+
+  private readonly getDependencies = (name: string) => this.lookUp(name)?.dependsOn ?? [];
+
+  /** Yields what only the services together violate. */
+  private *findConflicts(spec: ServiceSpec): Generator<MesozooError> {
+    const { services } = this.deps.store;
+    const earlier = this.specs.slice(0, this.specs.indexOf(spec));
+    for (const port of listProxiedPorts(this.lookUp(spec.name)!)) {
+      const holder = earlier.find(({ name }) =>
+        listProxiedPorts(this.lookUp(name)!).some(({ listen }) => listen === port.listen),
+      );
+      if (holder !== undefined)
+        yield new MesozooError(
+          'PORT_IN_USE',
+          `${formatListenField(port)}: the service ${holder.name} has port ${port.listen} too: choose another port`,
+        );
+    }
+    const added = earlier.filter(({ name }) => !services.has(name)).length;
+    if (added > 0 && !services.has(spec.name) && services.size + added >= limits.services)
+      yield new MesozooError(
+        'TOO_MANY_REQUESTS',
+        `there would be more than ${limits.services} services: remove some first`,
+      );
+  }
+}
+
+/** Runs `action`, and puts the name of the service before the message of its error. */
+export function forService<Result>(name: string, action: () => Result): Result {
+  try {
+    return action();
+  } catch (error) {
+    if (!(error instanceof MesozooError)) throw error;
+    throw new MesozooError(error.code, `services.${name}: ${error.message}`, { cause: error });
+  }
+}

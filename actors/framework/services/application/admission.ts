@@ -1,0 +1,39 @@
+/** Checks what a service needs of other services. */
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import { findCycle } from '../../../../protocol/services/dependency-order.ts';
+import type { Definition } from '../model/records.ts';
+import type { ApplicationDeps } from './dependencies.ts';
+import { listLinkConstraints, resolveLink, type SettingsLookup } from './links.ts';
+
+/** `lookUpOther` finds the other services. Throws NO_SERVICE, DEPENDENCY_CYCLE or BAD_REQUEST. */
+export function checkRelations(
+  { serviceHost }: ApplicationDeps,
+  definition: Definition,
+  lookUpOther: SettingsLookup,
+): void {
+  const { name, dependsOn = [], interpolation } = definition.settings;
+  const lookUp: SettingsLookup = (one) => (one === name ? definition.settings : lookUpOther(one));
+  for (const [index, dependency] of dependsOn.entries())
+    if (lookUp(dependency) === undefined)
+      throw new MesozooError(
+        'NO_SERVICE',
+        `dependsOn.${index}: there is no service ${dependency}: apply it, or correct the name`,
+      );
+  const cycle = findCycle(name, (one) => lookUp(one)?.dependsOn ?? []);
+  if (cycle !== undefined)
+    throw new MesozooError(
+      'DEPENDENCY_CYCLE',
+      `dependsOn: no service of the cycle ${cycle.join(' → ')} could start: remove one dependency`,
+    );
+  for (const link of interpolation?.links ?? []) {
+    const port = resolveLink(lookUp, link);
+    if (typeof port === 'string') throw new MesozooError('BAD_REQUEST', `service.${link}: ${port}`);
+  }
+  const constraints = listLinkConstraints(definition);
+  const countAgents = (rules: typeof constraints) => serviceHost.listAgents(rules).length;
+  if (constraints.length > 0 && countAgents(constraints) === 0 && countAgents([]) > 0)
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `service.${interpolation!.links[0]}: a container with a network of its own cannot reach a proxy on loopback: use the network host, without containerPort and publish, or start the cluster with --proxy-host 0.0.0.0`,
+    );
+}

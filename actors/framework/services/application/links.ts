@@ -1,0 +1,69 @@
+/**
+ * A link is a reference to the `listen` port of a service, written `db` or `db.sql`. It is resolved
+ * whenever a task is submitted, and an instance whose links have changed since is replaced.
+ */
+
+import type { Constraint } from '../../../../protocol/resources/constraints.ts';
+import { PROXY_ATTRIBUTE } from '../../../../protocol/services/catalog.ts';
+import { listProxiedPorts, type PortSettings } from '../../../../protocol/services/ports.ts';
+import { getNetwork } from '../../../../protocol/tasks/spec/container-request.ts';
+import { type Definition, getTargetVersion, type Instance } from '../model/records.ts';
+import type { ServiceStore } from '../store/service-store.ts';
+
+/** Returns the settings of a service, or undefined if it does not exist. */
+export type SettingsLookup = (name: string) => Definition['settings'] | undefined;
+
+export function lookUpIn({ services }: ServiceStore): SettingsLookup {
+  return (name) => {
+    const service = services.get(name);
+    return service && getTargetVersion(service).settings;
+  };
+}
+
+/** Returns the port, or why there is none. */
+export function resolveLink(
+  lookUp: (name: string) => PortSettings | undefined,
+  link: string,
+): number | string {
+  const [name, portName] = link.split('.') as [string, string?];
+  const settings = lookUp(name);
+  if (settings === undefined) return `there is no service ${name}: apply it, or correct the name`;
+  const port = listProxiedPorts(settings).find((one) => one.name === (portName ?? one.name));
+  const missing = portName === undefined ? 'no port' : `no port ${portName}`;
+  return port?.listen ?? `the service ${name} has ${missing} with listen: give it one`;
+}
+
+/** Omits the links that are broken. Returns undefined for a version without links. */
+export function resolveLinks(store: ServiceStore, { settings }: Definition): Instance['links'] {
+  if (!settings.interpolation?.links.length) return undefined;
+  const ports = settings.interpolation.links.flatMap((link) => {
+    const port = resolveLink(lookUpIn(store), link);
+    return typeof port === 'number' ? [[link, port] as const] : [];
+  });
+  return Object.fromEntries(ports);
+}
+
+export function explainBrokenLink(
+  store: ServiceStore,
+  { settings }: Definition,
+): string | undefined {
+  for (const link of settings.interpolation?.links ?? []) {
+    const port = resolveLink(lookUpIn(store), link);
+    if (typeof port === 'string') return `it refers to service.${link}, but ${port}`;
+  }
+  return undefined;
+}
+
+/** An instance with a broken link stays, because no replacement could start. */
+export function hasStaleLinks(store: ServiceStore, { links, chart }: Instance): boolean {
+  if (links === undefined || !chart.isActive) return false;
+  const ports = Object.keys(links).map((link) => resolveLink(lookUpIn(store), link));
+  return ports.every(Number.isInteger) && `${ports}` !== `${Object.values(links)}`;
+}
+
+/** A container with a network of its own cannot reach a proxy that listens only on loopback. */
+export function listLinkConstraints({ request, settings }: Definition): Constraint[] {
+  if (!settings.interpolation?.links.length || getNetwork(request) === 'host') return [];
+  const because = 'its proxy listens only on loopback, which the container cannot reach';
+  return [{ attribute: PROXY_ATTRIBUTE, equals: 'yes', because }];
+}

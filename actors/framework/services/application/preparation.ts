@@ -1,0 +1,219 @@
+/**
+ * The first two states of a deployment, in which it replaces no instance. In `waiting`, the
+ * deployments of its dependencies from the same file finish. In `preparing`, `beforeDeploy` runs.
+ */
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import { isFinal } from '../../../../protocol/tasks/task-states.ts';
+import { formatExit } from '../../../../protocol/tasks/text/format-result.ts';
+import type { InstanceTask } from '../model/contract.ts';
+import { isSameDefinition } from '../model/definitions.ts';
+import {
+  type Deployment,
+  getDeployment,
+  getTargetVersion,
+  isPreparing,
+  type Service,
+  type Version,
+} from '../model/records.ts';
+import {
+  type ApplicationDeps,
+  areDependenciesPublished,
+  awaitsDeployment,
+  explainWait,
+} from './dependencies.ts';
+import { listLinkConstraints } from './links.ts';
+import { buildPayload } from './payload.ts';
+
+const MESSAGE_MAX = 400;
+
+/** Whether instances of the version may start: its `beforeDeploy` has succeeded, or it has none. */
+export function isPrepared(service: Service, version: Version): boolean {
+  if (version.settings.beforeDeploy === undefined) return true;
+  return (service.preparedVersions ?? []).includes(version.number);
+}
+
+/** Decides whether a new deployment runs `beforeDeploy`. */
+export function needsBeforeDeploy(
+  service: Service,
+  version: Version,
+  cause: Deployment['cause'],
+): boolean {
+  if (version.settings.beforeDeploy === undefined) return false;
+  // A restart makes a new version from the same definition.
+  const isKnown = (service.preparedVersions ?? []).some((number) => {
+    const prepared = service.volatile.versions.get(number);
+    return prepared && isSameDefinition({ ...prepared, restartedBy: version.restartedBy }, version);
+  });
+  if (!isKnown) return true;
+  markPrepared(service, version);
+  return (cause === 'apply' || cause === 'config') && version.number !== service.stableVersion;
+}
+
+/**
+ * Takes the next step. Returns whether the deployment's deadline is paused, because it waits for
+ * something that has a deadline of its own.
+ */
+export function advancePreparation(deps: ApplicationDeps, service: Service): boolean {
+  service.volatile.waitingFor = undefined;
+  observeCommand(deps, service);
+  if (!isPreparing(service)) return false;
+  const { chart, preparation } = getDeployment(service);
+  if (chart.value === 'waiting') return awaitDeployments(deps, service, preparation!.after);
+  if (!preparation!.runsBeforeDeploy) {
+    finish(deps, service);
+    return false;
+  }
+  const version = getTargetVersion(service);
+  if (service.beforeDeploy !== undefined) return explainCommand(deps, service);
+  const reason = explainWait(deps, version);
+  service.volatile.waitingFor = reason && `beforeDeploy cannot start: ${reason}`;
+  if (!reason && deps.serviceHost.isSettled() && areDependenciesPublished(deps, version))
+    startCommand(deps, service, version);
+  return awaitsDeployment(deps, service);
+}
+
+/** Submits a task with the version's settings, but without its checks and the instances' volumes. */
+export function submitCommand(
+  deps: ApplicationDeps,
+  { name, owner }: Service,
+  version: Version,
+  purpose: 'before-deploy' | 'run',
+  { command, argv, resources, timeoutSeconds }: Partial<Version['settings']['beforeDeploy'] & {}>,
+): string {
+  const { healthCheck, readinessCheck, timeoutWarning, ...base } = version.request;
+  const shared = version.settings.volumes?.filter(({ sizeMiB }) => sizeMiB === undefined) ?? [];
+  const request = {
+    ...base,
+    name: `${name}.${purpose}`,
+    command,
+    argv,
+    timeoutSeconds,
+    resources: { ...base.resources, ...resources },
+    env: { ...base.env, MESOZOO_SERVICE: name },
+    labels: { ...base.labels, service: name },
+    volumes:
+      shared.length > 0 ? shared.map(({ name, path = name }) => ({ name, path })) : undefined,
+    constraints: [...base.constraints, ...listLinkConstraints(version)],
+  };
+  return deps.tasks.submit({ request, payload: buildPayload(deps, version, 0) }, owner);
+}
+
+function awaitDeployments(deps: ApplicationDeps, service: Service, names: readonly string[]) {
+  for (const name of names) {
+    const dependency = deps.store.services.get(name);
+    const chart = dependency && getDeployment(dependency).chart;
+    if (chart?.value === 'succeeded') continue;
+    if (chart?.isActive) service.volatile.waitingFor ??= `it waits for the deployment of ${name}`;
+    else {
+      service.volatile.waitingFor = undefined;
+      fail(deps, service, `the deployment of its dependency ${name} did not succeed`);
+      return false;
+    }
+  }
+  if (service.volatile.waitingFor !== undefined) return true;
+  deps.store.sendToDeployment(service, 'DEPENDENCIES_DEPLOYED');
+  return false;
+}
+
+function startCommand(deps: ApplicationDeps, service: Service, version: Version): void {
+  const deployment = getDeployment(service);
+  try {
+    const { beforeDeploy } = version.settings;
+    const taskId = submitCommand(deps, service, version, 'before-deploy', beforeDeploy!);
+    service.beforeDeploy = { taskId, deployment: deployment.number };
+    deployment.beforeDeployTaskId = taskId;
+    service.volatile.progress = undefined;
+    deps.store.saveService(service);
+  } catch (error) {
+    if (!(error instanceof MesozooError)) throw error;
+    failCommand(deps, service, 'could not be started', error.message);
+  }
+}
+
+/** A command that has started is killed only by a stop: half a migration is worse than a late one. */
+function observeCommand(deps: ApplicationDeps, service: Service): void {
+  const { tasks, store } = deps;
+  const run = service.beforeDeploy;
+  if (run === undefined) return;
+  const task = tasks.get(run.taskId);
+  const isWanted = isPreparing(service) && getDeployment(service).number === run.deployment;
+  if (task !== undefined && !isFinal(task.state)) {
+    const isQueued = task.state === 'TASK_QUEUED';
+    if (isQueued && (!isWanted || explainWait(deps, getTargetVersion(service)))) {
+      run.isWithdrawn = true;
+      store.saveService(service);
+    }
+    if (run.isWithdrawn || !service.chart.isActive) tasks.kill(run.taskId);
+    return;
+  }
+  service.beforeDeploy = undefined;
+  store.saveService(service);
+  // A task is missing if the previous leader committed only this record, so it never ran.
+  if (!isWanted || task === undefined || (run.isWithdrawn && task.attempt === undefined)) return;
+  if (task.state === 'TASK_FINISHED') {
+    markPrepared(service, getTargetVersion(service));
+    finish(deps, service);
+  } else failCommand(deps, service, describeFailure(service, task), task.message, run.taskId);
+}
+
+/** Returns whether the command runs. Its agent then enforces `timeoutSeconds`. */
+function explainCommand({ tasks }: ApplicationDeps, service: Service): boolean {
+  const { taskId, deployment } = service.beforeDeploy!;
+  const { state } = tasks.get(taskId)!;
+  const isOwn = deployment === getDeployment(service).number;
+  const subject = `beforeDeploy${isOwn ? '' : ` of deployment ${deployment}`} (task ${taskId})`;
+  const isRunning = state !== 'TASK_QUEUED' && state !== 'TASK_UNREACHABLE';
+  const condition = state === 'TASK_QUEUED' ? 'is queued' : 'is on an unreachable agent';
+  service.volatile.waitingFor = `${subject} ${isRunning ? 'is running' : condition}`;
+  return isRunning;
+}
+
+/** Returns what the deployment waits for in its first two states. */
+export function explainPreparation({ tasks }: ApplicationDeps, service: Service) {
+  const { waitingFor } = service.volatile;
+  if (waitingFor === undefined || !isPreparing(service)) return undefined;
+  const taskId = service.beforeDeploy?.taskId;
+  const isQueued = taskId && tasks.get(taskId)?.state === 'TASK_QUEUED';
+  const detail = isQueued ? tasks.explain(taskId) : undefined;
+  return (detail ? `${waitingFor}: ${detail}` : waitingFor).slice(0, MESSAGE_MAX);
+}
+
+function describeFailure(service: Service, task: InstanceTask): string {
+  const { timeoutSeconds } = getTargetVersion(service).settings.beforeDeploy!;
+  if (task.reason === 'REASON_MAX_COMPLETION_TIME_REACHED')
+    return `did not finish in ${timeoutSeconds} s`;
+  if (task.state === 'TASK_KILLED') return 'was killed';
+  if (task.state === 'TASK_LOST') return 'was lost, and may have run in part';
+  return `failed: ${formatExit(task) ?? task.state}`;
+}
+
+function markPrepared(service: Service, { number }: Version): void {
+  const others = (service.preparedVersions ?? []).filter(
+    (one) => one !== number && service.volatile.versions.has(one),
+  );
+  service.preparedVersions = [...others, number];
+}
+
+function finish({ store }: ApplicationDeps, service: Service): void {
+  store.sendToDeployment(service, 'PREPARED');
+  if (!getDeployment(service).preparation!.usesCanaries)
+    store.sendToDeployment(service, 'CANARIES_SKIPPED');
+}
+
+/** Every user can read `outcome`, but only the service's managers `detail`. */
+function failCommand(
+  deps: ApplicationDeps,
+  service: Service,
+  outcome: string,
+  detail = outcome,
+  taskId?: string,
+): void {
+  const message = detail.slice(0, MESSAGE_MAX);
+  getDeployment(service).failure = { index: 0, isBeforeDeploy: true, taskId, message };
+  fail(deps, service, `beforeDeploy ${outcome}`);
+}
+
+function fail({ store }: ApplicationDeps, service: Service, message: string): void {
+  getDeployment(service).message = message;
+  store.sendToDeployment(service, 'FAILED');
+}

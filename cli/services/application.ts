@@ -1,0 +1,108 @@
+/** The commands that act on all services of a file. */
+import { MesozooError } from '../../protocol/core/errors.ts';
+import { sortByDependencies } from '../../protocol/services/dependency-order.ts';
+import type { ServiceInput } from '../../protocol/services/service-spec.ts';
+import type { Context } from '../core/context.ts';
+import { exitCodes } from '../core/exit-codes.ts';
+import type { ServiceFile } from './file/service-file.ts';
+import { type FollowOptions, followChange, followShutdown, printResult } from './follow.ts';
+import { formatMessage, formatPlan } from './format.ts';
+import { send } from './requests.ts';
+
+/** Like the other functions here, returns the exit code. */
+export async function applyFile(
+  context: Context,
+  file: ServiceFile,
+  services: ServiceInput[],
+  options: FollowOptions,
+): Promise<number> {
+  if (!file.isApplication) {
+    const reply = await locateError(file, send(context, 'service.apply', services[0]!));
+    return followChange(context, reply, options);
+  }
+  const reply = await locateError(file, send(context, 'service.applyAll', { services }));
+  return followAll(context, reply.services, (own, change) => followChange(own, change, options));
+}
+
+export async function planFile(
+  context: Context,
+  file: ServiceFile,
+  services: ServiceInput[],
+): Promise<number> {
+  const reply = file.isApplication
+    ? await locateError(file, send(context, 'service.planAll', { services }))
+    : await locateError(file, send(context, 'service.plan', services[0]!));
+  const plans = 'services' in reply ? reply.services : [reply];
+  printResult(context, reply, plans.map(formatPlan).join('\n'));
+  for (const { name, errors, fits } of plans) {
+    for (const error of errors)
+      context.report(`mesozoo: apply would be refused: ${formatMessage(file.locate(error, name))}`);
+    if (!fits) context.report(`mesozoo: ${name} does not fit into the free resources`);
+  }
+  const isDeployable = plans.every(({ fits, errors }) => fits && errors.length === 0);
+  return isDeployable ? exitCodes.ok : exitCodes.failed;
+}
+
+/**
+ * Asks the dependents to stop first, which makes the master keep their dependencies running until
+ * they have stopped. With `mayBeMissing`, a name without a service is no error.
+ */
+export async function stopServices(
+  context: Context,
+  names: readonly string[],
+  state: 'stopping' | 'removing',
+  options: FollowOptions & { readonly mayBeMissing: boolean },
+): Promise<number> {
+  const { services } = await send(context, 'service.list', {});
+  const byName = new Map(services.map((service) => [service.name, service]));
+  for (const name of names.filter((one) => !byName.has(one))) {
+    if (!options.mayBeMissing) throw new MesozooError('NO_SERVICE', `there is no service ${name}`);
+    context.report(`mesozoo: there is no service ${name}`);
+  }
+  const existing = names.filter((name) => byName.has(name));
+  const ordered = sortByDependencies(
+    existing,
+    (name) => byName.get(name)?.dependsOn ?? [],
+  ).reverse();
+  for (const name of ordered) await requestStop(context, name, state);
+  return followAll(context, ordered, (own, name) => followShutdown(own, name, state, options));
+}
+
+/** A removal that is repeated after a lost reply finds no service, so check the name first. */
+export async function requestStop(context: Context, name: string, state: 'stopping' | 'removing') {
+  if (state === 'stopping') await send(context, 'service.stop', { name });
+  else
+    await send(context, 'service.remove', { name }).catch((error) => {
+      if (!(error instanceof MesozooError && error.code === 'NO_SERVICE')) throw error;
+    });
+}
+
+/** Follows all items at once. With `--json`, prints their results as `{services: […]}`. */
+async function followAll<Item>(
+  context: Context,
+  items: readonly Item[],
+  follow: (context: Context, item: Item) => Promise<number>,
+): Promise<number> {
+  const results: unknown[] = [];
+  const outcomes = await Promise.allSettled(
+    items.map((item, at) =>
+      follow({ ...context, printJson: (value) => (results[at] = value) }, item),
+    ),
+  );
+  const codes = outcomes.map((outcome) => {
+    if (outcome.status === 'rejected') throw outcome.reason;
+    return outcome.value;
+  });
+  if (context.json) context.printJson({ services: results.filter(Boolean) });
+  return Math.max(exitCodes.ok, ...codes);
+}
+
+async function locateError<Reply>(file: ServiceFile, request: Promise<Reply>): Promise<Reply> {
+  try {
+    return await request;
+  } catch (cause) {
+    if (!(cause instanceof MesozooError) || !cause.definite) throw cause;
+    const message = file.locate(cause.message);
+    throw message === cause.message ? cause : new MesozooError(cause.code, message, { cause });
+  }
+}

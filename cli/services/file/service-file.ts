@@ -1,0 +1,173 @@
+/**
+ * Turns a service file into requests. Nothing of the caller's environment or directory is added
+ * unless the file names it, so one file gives one version from any shell.
+ */
+import { dirname, resolve } from 'node:path';
+import { isScalar, parseDocument } from 'yaml';
+import { z } from 'zod';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { type FieldPath, getField } from '../../../protocol/services/interpolation/fields.ts';
+import { buildApplicationSchema, fileHeader } from '../../../protocol/services/service-file.ts';
+import type { ServiceInput } from '../../../protocol/services/service-spec.ts';
+import type { Platform } from '../../core/context.ts';
+import {
+  decodeText,
+  type FieldIssue,
+  findLine,
+  formatIssue,
+  parseFields,
+  readText,
+} from '../../tasks/jobs/document.ts';
+import { findLiteralReferences, locateRefusal } from './issues.ts';
+import { readService } from './service-reader.ts';
+import { type VariableOptions, Variables } from './variables.ts';
+
+const ISSUES_MAX = 10;
+/** In `[a, ${{ b }}]`, YAML takes the braces for a map. */
+const UNQUOTED_REFERENCE = /^[^#"'\n]*[[,{][^#"'\n]*\$\{\{/m;
+
+export class ServiceFile {
+  /** The file has `services`. */
+  readonly isApplication: boolean;
+  /** Filled by `readServices`. Each begins with the file and the line. */
+  readonly warnings: string[] = [];
+  private readonly path: string;
+  private readonly text: string;
+  private readonly variables: Variables;
+  /** The services as they are written. `prefix` is the path of each in the file. */
+  private readonly entries: { prefix: FieldPath; fields: unknown; isInterpolated: boolean }[];
+  private services: ServiceInput[] = [];
+
+  /** `-` is stdin. Throws BAD_ARGUMENT, naming the file, and the line and field of each error. */
+  static async open(path: string, platform: Platform, options: VariableOptions) {
+    const text = path === '-' ? decodeText(await platform.readStdin()) : readText(path);
+    return new ServiceFile(path, text, options);
+  }
+
+  private constructor(path: string, text: string, options: VariableOptions) {
+    this.path = path;
+    this.text = text;
+    const document = this.parse();
+    const isMap = typeof document === 'object' && document !== null && !Array.isArray(document);
+    const { $schema, variables, ...rest } = (isMap ? document : {}) as Record<string, unknown>;
+    this.isApplication = Object.hasOwn(rest, 'services');
+    const schema = this.isApplication ? buildApplicationSchema(z.unknown()) : fileHeader;
+    const { error } = schema.safeParse(isMap ? document : {});
+    if (error) throw this.createError(error.issues.flatMap(explainHeaderIssue));
+    this.variables = new Variables(this.readDefaults(variables ?? {}), options);
+    const toEntry = (prefix: FieldPath, fields: unknown, byDefault: boolean) => {
+      const isInterpolated = (getField(fields, ['interpolate']) ?? byDefault) === true;
+      return { prefix, fields, isInterpolated };
+    };
+    this.entries = this.isApplication
+      ? Object.entries(rest.services!).map(([name, fields]) =>
+          toEntry(['services', name], this.addName(name, fields), true),
+        )
+      : [toEntry([], isMap ? rest : document, variables !== undefined)];
+  }
+
+  /** Needs neither the secrets nor the local files, and only the variables in a name. */
+  listNames(): string[] {
+    return this.entries.map(({ fields, isInterpolated }) => {
+      const name = getField(fields, ['name']);
+      if (typeof name !== 'string')
+        throw this.createError([{ path: ['name'], message: 'expected the name of a service' }]);
+      const filled = isInterpolated ? this.variables.fill(name, undefined, ['name']) : name;
+      if (this.variables.issues.length > 0) throw this.createError(this.variables.issues);
+      return filled;
+    });
+  }
+
+  /** Secrets come from the environment files, or else from `env`. */
+  readServices(env: Platform['env']): ServiceInput[] {
+    const { variables } = this;
+    this.services = this.entries.map(({ prefix, fields, isInterpolated }) => {
+      const addPrefix = ({ path, message }: FieldIssue) => ({
+        path: [...prefix, ...path],
+        message,
+      });
+      const service = readService(fields, {
+        variables: isInterpolated ? variables : undefined,
+        env: { ...env, ...variables.fromFiles },
+        resolveLocal: (file) => resolve(dirname(this.path), file),
+        createError: (issues) => this.createError(issues.map(addPrefix)),
+      });
+      for (const issue of findLiteralReferences(service, isInterpolated).take(ISSUES_MAX))
+        this.warnings.push(this.format(addPrefix(issue)));
+      return service;
+    });
+    const [unused] = variables.listUnused();
+    if (unused !== undefined)
+      throw new MesozooError(
+        'BAD_ARGUMENT',
+        `--var ${unused}: ${this.label} has no such variable: add it to variables, or correct the name`,
+      );
+    return this.services;
+  }
+
+  /** Puts the line and the field before a master's message. `name` is the service, if it is known. */
+  locate(message: string, name?: string): string {
+    const [, named = name, rest = message] = /^services\.([\w-]+): (.*)$/s.exec(message) ?? [];
+    const at = this.isApplication ? this.services.findIndex((one) => one.name === named) : 0;
+    if (at < 0) return message;
+    const issue = locateRefusal(this.services[at]!, rest);
+    const path = [...this.entries[at]!.prefix, ...issue.path];
+    return path.length === 0 ? message : this.format({ path, message: issue.message });
+  }
+
+  private get label(): string {
+    return this.path === '-' ? 'stdin' : this.path;
+  }
+
+  private parse(): unknown {
+    try {
+      const remedy = 'list them under services, or put each service in a file of its own';
+      return parseFields(this.text, this.label, remedy);
+    } catch (cause) {
+      if (!UNQUOTED_REFERENCE.test(this.text)) throw cause;
+      const advice = 'inside [ ] or { }, put a text with ${{ … }} in quotes';
+      throw new MesozooError('BAD_ARGUMENT', `${(cause as Error).message}\nmesozoo: ${advice}`);
+    }
+  }
+
+  /** A number keeps its spelling, so that the tag 1.10 does not become 1.1. */
+  private readDefaults(declared: object): Map<string, string | null> {
+    const document = Object.keys(declared).length > 0 ? parseDocument(this.text) : undefined;
+    const toText = (name: string, value: unknown) => {
+      const node = document!.getIn(['variables', name], true);
+      return typeof value === 'number' && isScalar(node) ? node.source! : String(value);
+    };
+    return new Map(
+      Object.entries(declared).map(([name, value]) => [
+        name,
+        value === null ? null : toText(name, value),
+      ]),
+    );
+  }
+
+  private addName(name: string, fields: unknown): object {
+    const path = ['services', name];
+    if (typeof fields !== 'object' || fields === null || Array.isArray(fields))
+      throw this.createError([{ path, message: 'expected the fields of a service' }]);
+    if ((getField(fields, ['name']) ?? name) !== name)
+      throw this.createError([
+        { path: [...path, 'name'], message: 'the key is the name: remove it' },
+      ]);
+    return { ...fields, name };
+  }
+
+  private createError(issues: readonly FieldIssue[]): MesozooError {
+    const lines = issues.slice(0, ISSUES_MAX).map((issue) => this.format(issue));
+    return new MesozooError('BAD_ARGUMENT', lines.join('\nmesozoo: '));
+  }
+
+  private format(issue: FieldIssue): string {
+    return `${this.label}:${findLine(this.text, issue.path)}: ${formatIssue(issue)}`;
+  }
+}
+
+function explainHeaderIssue(issue: z.core.$ZodIssue): FieldIssue[] {
+  if (issue.code !== 'unrecognized_keys') return [issue];
+  const message = 'unknown field: beside services, a file has only variables and x-… keys';
+  return issue.keys.map((key) => ({ path: [key], message }));
+}

@@ -1,0 +1,131 @@
+/** Turns one service of a file into the request of `service.apply`. */
+import type { z } from 'zod';
+import {
+  type FieldPath,
+  getField,
+  getTextKind,
+  listStrings,
+} from '../../../protocol/services/interpolation/fields.ts';
+import { OPENING, parseText } from '../../../protocol/services/interpolation/syntax.ts';
+import { findPortIndex } from '../../../protocol/services/references.ts';
+import { serviceFields } from '../../../protocol/services/service-file.ts';
+import { type ServiceInput, serviceSpec } from '../../../protocol/services/service-spec.ts';
+import type { Platform } from '../../core/context.ts';
+import type { FieldIssue } from '../../tasks/jobs/document.ts';
+import { readSecrets } from '../../tasks/options/secrets.ts';
+import { readFileContent } from '../../tasks/options/submit-environment.ts';
+import { explainIssue } from './issues.ts';
+import type { Variables } from './variables.ts';
+
+export interface ReaderOptions {
+  /** Undefined if the service's texts are to stay as they are. */
+  readonly variables: Variables | undefined;
+  /** The source of secrets. */
+  readonly env: Platform['env'];
+  resolveLocal(path: string): string;
+  /** The paths are relative to the service. */
+  createError(issues: readonly FieldIssue[]): Error;
+}
+
+const CHECK_PORT = /^(healthCheck|readinessCheck),(http|tcp),port$/;
+const SCALAR = /^(-?(0|[1-9]\d*)(\.\d+)?|true|false)$/;
+
+/** Throws the result of `createError`. */
+export function readService(written: unknown, options: ReaderOptions): ServiceInput {
+  const { variables, env, resolveLocal, createError } = options;
+  const validate = (schema: z.ZodType, value: unknown) => {
+    if (variables?.issues.length) throw createError(variables.issues);
+    const { error } = schema.safeParse(value);
+    if (error) throw createError(error.issues.flatMap(explainIssue));
+  };
+  const readField = <Value>(field: FieldIssue['path'], read: () => Value): Value => {
+    try {
+      return read();
+    } catch (error) {
+      const message = (error as Error).message.replace(/^--secret /, '');
+      throw createError([{ path: field, message }]);
+    }
+  };
+
+  variables?.uses.clear();
+  const fields = variables ? fillFields(written, variables) : written;
+  validate(serviceFields, fields);
+  const { secrets, files, ...rest } = fields as z.input<typeof serviceFields>;
+  const request: ServiceInput = rest;
+  if (secrets !== undefined)
+    request.secrets = readField(['secrets'], () => readSecrets(secrets, env, resolveLocal));
+  if (files !== undefined)
+    request.files = files.map(({ source, ...own }, index) => {
+      const local = resolveLocal(source ?? own.path);
+      const isInline = (own.data ?? own.dataBase64) !== undefined;
+      const file = isInline
+        ? own
+        : { ...readField(['files', index], () => readFileContent(local, local)), ...own };
+      if (!variables || !file.template || file.data === undefined) return file;
+      return { ...file, data: variables.fill(file.data, 'text', ['files', index, 'data']) };
+    });
+  // Without a reference, the service is the same version as in a file of its own.
+  if (variables && needsAgent(request)) request.interpolate = true;
+  validate(serviceSpec, request);
+  for (const [name, path] of variables?.uses ?? [])
+    if (Object.hasOwn(request.secrets ?? {}, name)) {
+      const message = `a variable is stored unencrypted, but ${name} is a secret: write \${{ secret.${name} }}`;
+      throw createError([{ path, message }]);
+    }
+  return request;
+}
+
+/** Returns a copy with the variables filled in, except in the content of files. */
+function fillFields(service: unknown, variables: Variables): unknown {
+  const wholeValues: FieldPath[] = [];
+  const fill = (value: unknown, path: FieldPath): unknown => {
+    if (Array.isArray(value)) return value.map((item, index) => fill(item, [...path, index]));
+    if (typeof value === 'object' && value !== null)
+      return Object.fromEntries(
+        Object.entries(value).map(([key, inner]) => [
+          variables.fill(key, undefined, [...path, key]),
+          fill(inner, [...path, key]),
+        ]),
+      );
+    if (typeof value !== 'string' || (path[0] === 'files' && path[2] === 'data')) return value;
+    const [before, whole, after, ...more] = parseText(value);
+    if (typeof whole === 'object' && before === '' && after === '' && more.length === 0) {
+      if (whole.kind === 'port' && CHECK_PORT.test(`${path}`)) {
+        const index = findPortIndex(listPortNames(service), whole.name);
+        return index < 0 ? whole.name : `PORT${index}`;
+      }
+      wholeValues.push(path);
+    }
+    return variables.fill(value, getTextKind(service, path), path);
+  };
+  const filled = fill(service, []);
+  convertScalars(filled, wholeValues);
+  return filled;
+}
+
+/** A variable is text. Where the schema refuses that, it stands for a number or a boolean. */
+function convertScalars(service: unknown, paths: readonly FieldPath[]): void {
+  const { issues = [] } = serviceFields.safeParse(service).error ?? {};
+  for (const path of paths) {
+    const text = getField(service, path);
+    const isRefused = issues.some(
+      (issue) =>
+        (issue.code === 'invalid_union' || issue.path.length === path.length) &&
+        issue.path.every((key, at) => key === path[at]),
+    );
+    if (!isRefused || typeof text !== 'string' || !SCALAR.test(text)) continue;
+    Reflect.set(getField(service, path.slice(0, -1)) as object, path.at(-1)!, JSON.parse(text));
+  }
+}
+
+function listPortNames(service: unknown): (string | undefined)[] {
+  const ports = getField(service, ['ports']);
+  return Array.isArray(ports) ? ports.map((port) => port?.name) : [];
+}
+
+function needsAgent(request: ServiceInput): boolean {
+  if (request.files?.some(({ template }) => template)) return true;
+  return listStrings(request).some(
+    ({ path, text }) => text.includes(OPENING) && getTextKind(request, path),
+  );
+}

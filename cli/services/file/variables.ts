@@ -1,0 +1,89 @@
+/** Fills in `${{ var.NAME }}`, and leaves the other references to the agent. */
+import { parseEnv } from 'node:util';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { FieldPath, TextKind } from '../../../protocol/services/interpolation/fields.ts';
+import { isPlainWord } from '../../../protocol/services/interpolation/shell.ts';
+import {
+  formatParts,
+  type Part,
+  type Placeholder,
+  parseText,
+  quoteText,
+} from '../../../protocol/services/interpolation/syntax.ts';
+import { UNKNOWN_REFERENCE } from '../../../protocol/services/references.ts';
+import { type FieldIssue, readText } from '../../tasks/jobs/document.ts';
+
+export interface VariableOptions {
+  /** Each is `NAME=VALUE`. */
+  readonly var?: readonly string[];
+  readonly envFile?: readonly string[];
+}
+
+export class Variables {
+  /** The entries of the environment files, of which a later one overrides an earlier one. */
+  readonly fromFiles: Readonly<Record<string, string | undefined>>;
+  readonly issues: FieldIssue[] = [];
+  /** A field that has used each variable, since this was last cleared. */
+  readonly uses = new Map<string, FieldPath>();
+  private readonly usedNames = new Set<string>();
+  private readonly defaults: ReadonlyMap<string, string | null>;
+  private readonly fromOptions: ReadonlyMap<string, string>;
+
+  /** Throws BAD_ARGUMENT for an invalid option, or a file that cannot be read. */
+  constructor(defaults: Variables['defaults'], options: VariableOptions) {
+    const files = (options.envFile ?? []).map((path) => parseEnv(readText(path)));
+    this.defaults = defaults;
+    this.fromFiles = Object.assign(Object.create(null), ...files);
+    this.fromOptions = new Map((options.var ?? []).map(parseAssignment));
+  }
+
+  /** Returns the names of `--var` that the file neither declares nor uses. */
+  listUnused(): string[] {
+    return [...this.fromOptions.keys()].filter(
+      (name) => !this.defaults.has(name) && !this.usedNames.has(name),
+    );
+  }
+
+  /**
+   * With `kind`, the agent reads the result again, so escapes remain, and values get escaped.
+   * Without it, the result is final. Records errors in `issues`.
+   */
+  fill(text: string, kind: TextKind | undefined, path: FieldPath): string {
+    const parts = parseText(text).map((part, at, all): Part => {
+      if (typeof part === 'string') return part;
+      const value = this.getValue(part, kind, path);
+      if (value === undefined) return kind ? part : part.source;
+      const isPlain = kind !== 'script' || isPlainWord(value, `${all[at - 1]}`, `${all[at + 1]}`);
+      return isPlain ? value : quoteText(value);
+    });
+    return kind ? formatParts(parts) : parts.join('');
+  }
+
+  private getValue(placeholder: Placeholder, kind: TextKind | undefined, path: FieldPath) {
+    const refuse = (reason: string) =>
+      void this.issues.push({ path, message: `${placeholder.source.slice(0, 100)}: ${reason}` });
+    if (placeholder.kind === 'text') return placeholder.text;
+    if (placeholder.kind === 'unknown') return refuse(UNKNOWN_REFERENCE);
+    if (placeholder.kind !== 'var')
+      return kind
+        ? undefined
+        : refuse('only var.NAME works outside command, argv, env, and files with template: true');
+    const { name } = placeholder;
+    const value = this.fromOptions.get(name) ?? this.fromFiles[name] ?? this.defaults.get(name);
+    this.uses.set(name, path);
+    this.usedNames.add(name);
+    if (typeof value === 'string') return value;
+    const remedy = `pass --var ${name}=VALUE, or set it in an --env-file`;
+    return refuse(
+      value === null
+        ? `the variable is required: ${remedy}`
+        : `there is no such variable: add it to variables, ${remedy}`,
+    );
+  }
+}
+
+function parseAssignment(word: string): [name: string, value: string] {
+  const [, name, value] = /^([A-Za-z_]\w*)=(.*)$/s.exec(word) ?? [];
+  if (name !== undefined) return [name, value!];
+  throw new MesozooError('BAD_ARGUMENT', '--var takes NAME=VALUE, for example TAG=v2');
+}
