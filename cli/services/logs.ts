@@ -1,7 +1,13 @@
 /** Reads and follows the output of a service's instances, line by line. */
 import { setMaxListeners } from 'node:events';
 import { MesozooError } from '../../protocol/core/errors.ts';
-import type { InstanceView, ServiceStatus } from '../../protocol/services/service-views.ts';
+import { formatDuration } from '../../protocol/core/format.ts';
+import { formatEnd } from '../../protocol/services/service-alerts.ts';
+import type {
+  InstanceEnd,
+  InstanceView,
+  ServiceStatus,
+} from '../../protocol/services/service-views.ts';
 import type { Context } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
 import { LineSplitter } from '../format/line-splitter.ts';
@@ -13,6 +19,7 @@ import { pollStatus, runUntilInterrupt, send } from './requests.ts';
 export interface LogsOptions {
   readonly follow?: boolean;
   readonly instance?: number;
+  readonly previous?: boolean;
   readonly tail: number;
 }
 
@@ -28,6 +35,7 @@ export const streamMarks = { stdout: '│', stderr: '┆' } as const;
 const streams = ['stdout', 'stderr'] as const;
 /** Each followed instance costs the master three requests per second. */
 const INSTANCES_MAX = 32;
+const TOO_MANY = `mesozoo: showing ${INSTANCES_MAX} instances; select another with --instance`;
 const BLOCK_BYTES = 16 * 1024;
 /** Bounds the tail of output that has few line breaks. */
 const TAIL_BYTES_PER_LINE = 4096;
@@ -39,24 +47,35 @@ export async function printLogs(
   name: string,
   options: LogsOptions,
 ): Promise<number> {
-  const { instance: wanted, tail, follow } = options;
+  const { instance: wanted, tail, follow, previous } = options;
   const select = (status: ServiceStatus) => {
     const shown = wanted === undefined ? listIndexes(status).slice(0, INSTANCES_MAX) : [wanted];
     return status.instances.filter(({ index, taskId }) => taskId && shown.includes(index));
   };
-  const print = ({ index, version, taskId }: InstanceView, how: ReadOptions) =>
+  const print = ({ index, version, taskId }: InstanceView | InstanceEnd, how: ReadOptions) =>
     readLines(context, taskId!, how, (stream, line) => {
       if (context.json) context.printJson({ index, version, taskId, stream, line }, 'line');
       else context.print(`${name}[${index}] v${version} ${streamMarks[stream]} ${line}\n`);
     });
 
   const first = await send(context, 'service.status', { name });
+  if (previous) {
+    const ends = selectPrevious(context, first, wanted);
+    let isComplete = ends.length > 0;
+    for (const end of ends) {
+      isComplete = (await print(end, { tail })) && isComplete;
+      const ago = formatDuration(Math.max(0, context.connection.ports.clock.wallMs() - end.atMs));
+      context.report(
+        `${name}[${end.index}] v${end.version} ended ${ago} ago: ${formatMessage(formatEnd(end))}`,
+      );
+    }
+    return isComplete ? exitCodes.ok : exitCodes.failed;
+  }
   const existing = select(first);
-  if (wanted === undefined && listIndexes(first).length > INSTANCES_MAX)
-    context.report(`mesozoo: showing ${INSTANCES_MAX} instances; select another with --instance`);
+  if (wanted === undefined && listIndexes(first).length > INSTANCES_MAX) context.report(TOO_MANY);
   if (existing.length === 0) {
     const missing = wanted === undefined ? 'instances' : `instance ${wanted}`;
-    const remedy = follow ? 'waiting' : 'mesozoo ps --all lists the tasks of earlier instances';
+    const remedy = follow ? 'waiting' : '--previous shows the output of earlier ones';
     context.report(`mesozoo: ${name} has no ${missing}; ${remedy}`);
   }
   if (!follow) {
@@ -82,6 +101,22 @@ export async function printLogs(
     context.report(`mesozoo: ${name} was removed`);
     return exitCodes.ok;
   });
+}
+
+/** Returns the most recent ends, by index. Reports if there are none, or too many. */
+function selectPrevious(
+  context: Context,
+  { name, lastEnds = [] }: ServiceStatus,
+  wanted?: number,
+): InstanceEnd[] {
+  const ends = lastEnds.filter(({ index }) => index === (wanted ?? index));
+  if (ends.length === 0)
+    context.report(
+      `mesozoo: no task of ${name}${wanted === undefined ? '' : `[${wanted}]`} has ended yet`,
+    );
+  if (ends.length > INSTANCES_MAX) context.report(TOO_MANY);
+  const recent = ends.sort((a, b) => b.atMs - a.atMs).slice(0, INSTANCES_MAX);
+  return recent.sort((a, b) => a.index - b.index);
 }
 
 /** Returns false, after reporting why, if the output cannot be read. Throws NOT_ALLOWED. */

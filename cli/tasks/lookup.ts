@@ -1,9 +1,10 @@
 /**
- * Resolves a command-line argument to a task: by number or id, by name, or by id prefix (with or
- * without `key-`).
+ * Resolves a command-line argument to a task: by number or id, by name, by id prefix (with or
+ * without `key-`), or as an instance of a service (`web[0]`).
  */
 
 import { MesozooError } from '../../protocol/core/errors.ts';
+import type { ServiceStatus } from '../../protocol/services/service-views.ts';
 import { getArrayIndices, type Indices } from '../../protocol/tasks/arrays/index-ranges.ts';
 import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
 import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
@@ -150,7 +151,36 @@ function readTaskPage(connection: Connection, request: object): Promise<TaskRepl
   return connection.request(connection.subjects.task('list'), request, { idempotent: true });
 }
 
+/**
+ * Of two instances with the index, prefers the one that is ready, and then the newer. Without an
+ * instance, returns the index's last task. Throws NO_SERVICE or NO_TASK.
+ */
+async function findInstanceTaskId(
+  connection: Connection,
+  name: string,
+  index: number,
+): Promise<string> {
+  const { instances, lastEnds = [] } = await connection.request<ServiceStatus>(
+    connection.subjects.endpoint('service.status'),
+    { name },
+    { idempotent: true },
+  );
+  const own = instances.filter((one) => one.index === index && one.taskId !== undefined);
+  const found =
+    own.findLast(({ state }) => state === 'ready' || state === 'available') ??
+    own.at(-1) ??
+    lastEnds.find((end) => end.index === index);
+  if (found !== undefined) return found.taskId!;
+  throw new MesozooError(
+    'NO_TASK',
+    `The service ${name} has no task with the index ${index}; see: mesozoo service status ${name}`,
+  );
+}
+
 async function getTask(connection: Connection, taskId: string): Promise<TaskView | undefined> {
+  const [, service, index] = /^([a-z][a-z0-9-]*)\[(\d+)\]$/.exec(taskId) ?? [];
+  if (service !== undefined)
+    return getTask(connection, await findInstanceTaskId(connection, service, Number(index)));
   // An id is never all digits, so digits are a task number. `12_3` is element 3 of array 12.
   const [, number, element] = /^([1-9]\d{0,14})(_\d+)?$/.exec(taskId) ?? [];
   if (number !== undefined) {

@@ -116,6 +116,58 @@ tests:
       - expr: count by (job, alertstate) (ALERTS{alertname="MesozooQueueStalled"})
         eval_time: 155m
         exp_samples: [{ labels: '{job="mesozoo",alertstate="firing"}', value: 1 }]
+  - name: MesozooServiceDown
+    interval: 1m
+    input_series:
+      - { series: 'mesozoo_service_desired_instances{job="mesozoo",instance="a",service="web"}', values: 3x180 }
+      - { series: 'mesozoo_service_ready_instances{job="mesozoo",instance="a",service="web"}', values: 1x119 0x60 }
+      - { series: 'mesozoo_service_desired_instances{job="mesozoo",instance="a",service="stopped"}', values: 0x180 }
+      - { series: 'mesozoo_service_ready_instances{job="mesozoo",instance="a",service="stopped"}', values: 0x180 }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertname="MesozooServiceDown"}', eval_time: 119m, exp_samples: [] }
+      - expr: count by (service, alertstate) (ALERTS{alertname="MesozooServiceDown"})
+        eval_time: 155m
+        exp_samples:
+          - { labels: '{service="web",alertstate="firing"}', value: 1 }
+  - name: MesozooServiceDegraded
+    interval: 1m
+    input_series:
+      - { series: 'mesozoo_service_desired_instances{job="mesozoo",instance="a",service="web"}', values: 3x180 }
+      - { series: 'mesozoo_service_ready_instances{job="mesozoo",instance="a",service="web"}', values: 3x119 2x60 }
+      - { series: 'mesozoo_service_desired_instances{job="mesozoo",instance="a",service="down"}', values: 3x180 }
+      - { series: 'mesozoo_service_ready_instances{job="mesozoo",instance="a",service="down"}', values: 0x180 }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertname="MesozooServiceDegraded"}', eval_time: 119m, exp_samples: [] }
+      - expr: count by (service, alertstate) (ALERTS{alertname="MesozooServiceDegraded"})
+        eval_time: 155m
+        exp_samples:
+          - { labels: '{service="web",alertstate="firing"}', value: 1 }
+  - name: MesozooServiceCrashLoop
+    interval: 1m
+    input_series:
+      - { series: 'mesozoo_service_crash_looping_instances{job="mesozoo",instance="a",service="web"}', values: 0x119 1x60 }
+      - { series: 'mesozoo_service_desired_instances{job="mesozoo",instance="a",service="slow"}', values: 1x180 }
+      - { series: 'mesozoo_service_restarts_total{job="mesozoo",instance="a",service="slow"}', values: 0x119 0+0.3x60 }
+      - { series: 'mesozoo_service_desired_instances{job="mesozoo",instance="a",service="large"}', values: 50x180 }
+      - { series: 'mesozoo_service_restarts_total{job="mesozoo",instance="a",service="large"}', values: 0x139 10x40 }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertname="MesozooServiceCrashLoop"}', eval_time: 119m, exp_samples: [] }
+      - expr: count by (service, alertstate) (ALERTS{alertname="MesozooServiceCrashLoop"})
+        eval_time: 155m
+        exp_samples:
+          - { labels: '{service="slow",alertstate="firing"}', value: 1 }
+          - { labels: '{service="web",alertstate="firing"}', value: 1 }
+  - name: MesozooDeploymentFailed
+    interval: 1m
+    input_series:
+      - { series: 'mesozoo_service_last_failed_deployment_timestamp_seconds{job="mesozoo",instance="a",service="web"}', values: 0x119 7200x60 }
+      - { series: 'mesozoo_service_last_failed_deployment_timestamp_seconds{job="mesozoo",instance="a",service="earlier"}', values: 60x180 }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertname="MesozooDeploymentFailed"}', eval_time: 119m, exp_samples: [] }
+      - expr: count by (service, alertstate) (ALERTS{alertname="MesozooDeploymentFailed"})
+        eval_time: 155m
+        exp_samples:
+          - { labels: '{service="web",alertstate="firing"}', value: 1 }
   - name: MesozooDiskFilling
     interval: 1m
     input_series:

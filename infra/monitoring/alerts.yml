@@ -83,6 +83,36 @@ groups:
         annotations:
           summary: A task has been queued for more than an hour.
           runbook: docs/guides/monitoring.md#mesozooqueuestalled
+      - alert: MesozooServiceDown
+        expr: max by (job, service) (mesozoo_service_ready_instances == 0 and mesozoo_service_desired_instances > 0)
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: A service has no ready instance.
+          runbook: docs/guides/monitoring.md#mesozooservicedown
+      - alert: MesozooServiceDegraded
+        expr: max by (job, service) (mesozoo_service_ready_instances > 0 < mesozoo_service_desired_instances)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: A service has fewer ready instances than it should.
+          runbook: docs/guides/monitoring.md#mesozooservicedegraded
+      - alert: MesozooServiceCrashLoop
+        expr: >-
+          max by (job, service) (max_over_time(mesozoo_service_crash_looping_instances[3m])) > 0
+          or sum by (job, service) (increase(mesozoo_service_restarts_total[30m]))
+          > 3 * max by (job, service) (mesozoo_service_desired_instances > 0)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Instances of a service keep crashing.
+          runbook: docs/guides/monitoring.md#mesozooservicecrashloop
+      - alert: MesozooDeploymentFailed
+        expr: time() - max by (job, service) (mesozoo_service_last_failed_deployment_timestamp_seconds > 0) < 3600
+        labels: { severity: warning }
+        annotations:
+          summary: A service's latest deployment has failed in the last hour.
+          runbook: docs/guides/monitoring.md#mesozoodeploymentfailed
       - alert: MesozooDiskFilling
         expr: mesozoo_disk_available_bytes / mesozoo_disk_size_bytes < 0.1
         for: 5m

@@ -146,11 +146,13 @@ export interface ServiceSummary
   readonly count: InstanceCount;
   /** `count` as a number; 0 while the service is stopped. */
   readonly desired: number;
-  /** The instances in discovery. */
+  /** The instances that pass their checks. */
   readonly ready: number;
   /** The available instances of `version`. */
   readonly updated: number;
   readonly deploymentState: DeploymentState;
+  /** Set once the latest deployment has ended. */
+  readonly deploymentEndedAtMs?: number;
 }
 
 export interface ServiceStatus extends ServiceSummary, Pick<ServiceSettings, 'update'> {

@@ -79,6 +79,8 @@ test('every metric in the alert rules and the dashboard is served', async () => 
   const queries = [...alerts.map(({ expr }) => expr), ...panelQueries];
   const names = [...new Set(queries.flatMap(listMetricNames))];
   const ports = [getCoordPort('coord-1'), ...cluster.httpPorts.masters];
+  const unused = { name: 'unused', count: 0, command: 'true' };
+  await requestJson(await cluster.client(), 'mz.service.apply', unused);
   const listMissing = async () => {
     const pages = await Promise.all(ports.map((port) => probe(port, '/metrics')));
     return names.filter((name) => !new RegExp(`^${name}[ {]`, 'm').test(pages.join('\n')));

@@ -63,6 +63,23 @@ test('a first version that crashes fails, and status shows the crash loop', asyn
   );
 });
 
+test('status and logs --previous show why an instance ended, and ps and kill know its index', async () => {
+  expect(await run('service logs --previous web')).toMatchObject({ exitCode: 1, stdout: '' });
+  await run('service apply -', { command: 'echo last words; sleep 100000' });
+  const { taskId } = ask('service.status', { name: 'web' }).instances[1];
+  expect((await run('ps web[1]')).stdout).toMatch(/^\d+ +web\[1\] +running/m);
+  expect(await run('kill web[1]')).toMatchObject({ exitCode: 0 });
+  expect((await run('service status web')).stdout).toMatch(
+    new RegExp(`^0 +1 .* updated to version 2.*\\n1 +2 .* ago .* ${taskId} .*SIGTERM`, 'm'),
+  );
+  expect(await run('service logs --previous -i 1 web')).toMatchObject({
+    exitCode: 0,
+    stdout: 'web[1] v2 │ last words\n',
+    stderr: expect.stringMatching(/web\[1\] v2 ended .* ago: /),
+  });
+  expect((await run('logs web[2]')).stderr).toContain('no task with the index 2');
+});
+
 test('a version that does not fit fails its plan, and its deployment says why', async () => {
   const large = { resources: { cpus: 1000 }, update: { deadlineSeconds: 3 } };
   expect(await run('service plan -', large)).toMatchObject({

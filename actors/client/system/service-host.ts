@@ -3,6 +3,7 @@ import type { MasterMessages } from '../../../protocol/agents/messages.ts';
 import type { Constraint } from '../../../protocol/resources/constraints.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import type { CatalogEntry, ProxyReport } from '../../../protocol/services/catalog.ts';
+import type { MetricFamily } from '../../shared/prometheus.ts';
 
 /** An agent that accepts tasks. */
 export interface CandidateAgent {
@@ -30,6 +31,7 @@ export type FileReplacement = Pick<
 export interface ServiceListener {
   /** A drain leaves such an attempt to its service, which first starts a replacement. */
   isInstance(attemptId: string): boolean;
+  listMetrics(): MetricFamily[];
   onProxyReport(): void;
   onFilesReplaced(attemptId: string, revision: number, error: string | undefined): void;
 }

@@ -7,8 +7,10 @@
  */
 import type { ServiceListener } from '../../client/system/service-host.ts';
 import type { WeightedSteps } from '../../core/commit-slicer.ts';
+import type { MetricFamily } from '../../shared/prometheus.ts';
 import type { EndpointHandlers, EndpointsIn } from '../../shared/scheduler/handlers.ts';
 import { createConfigHandlers } from './api/config-handlers.ts';
+import { buildServiceMetrics } from './api/metrics.ts';
 import { createServiceHandlers } from './api/service-handlers.ts';
 import { ServiceRegistry } from './discovery/registry.ts';
 import type { ServiceDeps } from './model/contract.ts';
@@ -85,6 +87,11 @@ export class ServicesFramework implements ServiceListener {
 
   isInstance(attemptId: string): boolean {
     return this.findInstance(attemptId) !== undefined;
+  }
+
+  listMetrics(): MetricFamily[] {
+    // The desired counts are not known before the first pass.
+    return this.isStarted ? buildServiceMetrics([...this.store.services.values()]) : [];
   }
 
   onProxyReport(): void {

@@ -257,6 +257,7 @@ export class Leadership implements ServingLeadership {
       epoch: this.kernel.epoch,
       queueAgeMs: this.taskFramework().queueAgeMs(this.deps.ports.clock.wallMs()),
       warnings: this.warnings().length,
+      services: this.kernel.catalog.listener?.listMetrics() ?? [],
       agents: countByState(this.kernel.agents.all(), ({ chart }) => chart.state),
       frameworks: countByState(this.kernel.frameworks.all(), ({ lifecycle }) => lifecycle.state()),
       tasks: this.taskFramework().countByState(),

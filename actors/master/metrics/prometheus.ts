@@ -29,6 +29,7 @@ export interface LeaderMetricsInput extends Report {
   readonly epoch: number;
   readonly queueAgeMs: number;
   readonly warnings: number;
+  readonly services: readonly MetricFamily[];
 }
 /** Counts by state. */
 export type Counts = Readonly<Record<string, number>>;
@@ -58,7 +59,7 @@ export function masterFamilies({
       'Tasks and launches preloaded by this warm standby; 0 on the leader',
     ),
     ...series.map((single) => toMetricFamily(single)),
-    ...(leading === undefined ? [] : clusterFamilies(leading)),
+    ...(leading === undefined ? [] : [...clusterFamilies(leading), ...leading.services]),
   ];
 }
 

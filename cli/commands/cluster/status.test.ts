@@ -71,6 +71,22 @@ describe('status', () => {
       expect(stdout).toMatch(line);
   });
 
+  test('names a service that lacks instances, without calling the cluster degraded', async () => {
+    const cluster = new FakeCluster();
+    const web = { name: 'web', state: 'deploying', ready: 0, desired: 2 };
+    const db = { name: 'db', state: 'healthy', ready: 1, desired: 1 };
+    cluster.replies['cluster.state'] = () => state;
+    cluster.replies['znode.children'] = () => ({ children: [] });
+    cluster.replies['service.list'] = () => ({ services: [db, web] });
+    expect(await cluster.run('status')).toMatchObject({
+      exitCode: 0,
+      stdout: expect.stringContaining('Services: 1 healthy, 1 deploying\n'),
+      stderr: expect.stringMatching(
+        /^mesozoo: the service web is waiting for instances \(0 of 2 ready\).*\n$/,
+      ),
+    });
+  });
+
   test('lists the masters and exits with 1 if none leads', async () => {
     const cluster = new FakeCluster();
     cluster.coords = [coord];

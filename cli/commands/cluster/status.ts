@@ -6,6 +6,7 @@ import { deriveAgentState } from '../../../protocol/cluster/agent-api.ts';
 import type { ClusterState, Metrics } from '../../../protocol/cluster/cluster-api.ts';
 import { type CoordReport, listSilentCoords } from '../../../protocol/cluster/health.ts';
 import { formatDuration, formatMebibytes } from '../../../protocol/core/format.ts';
+import type { ServiceSummary } from '../../../protocol/services/service-views.ts';
 import { taskStates } from '../../../protocol/tasks/task-states.ts';
 import {
   type AssessedStatus,
@@ -20,6 +21,9 @@ import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { createAgentFormatter, formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatNumber, formatPairs, formatPercent, formatTable } from '../../format/table.ts';
+import { formatState as formatServiceState } from '../../services/format.ts';
+import { listServiceAlerts } from '../../services/health.ts';
+import { send } from '../../services/requests.ts';
 import { formatLogFailure, queryProcesses } from './process-query.ts';
 
 /** Long enough for a leader election. */
@@ -42,6 +46,7 @@ RAR is allocated ÷ total resources, and RU is used ÷ total. TSD is run time ÷
 the delay from submission to start. TSR is finished ÷ ended tasks.
 
 Exits with 0 if the cluster is healthy, 4 if it is degraded, 1 if it is unavailable, and 3 without a connection.
+Services that lack instances are named, but do not change the exit code.
 
 Examples:
   mesozoo status
@@ -56,12 +61,13 @@ Examples:
         context.connection.owner !== LOCAL_USER
           ? []
           : orUndefined(queryProcesses(context.connection, { onlyFailing: true }, reading));
-      const status = await reading;
+      const listing = orUndefined(
+        send(context, 'service.list', {}, { retryTimeoutMs: 0, deadlineMs: TIMEOUT_MS }),
+      );
+      const status = { ...(await reading), services: (await listing)?.services };
+      const nowMs = context.connection.ports.clock.wallMs();
       if (context.json) context.printJson(status);
-      else
-        context.print(
-          formatStatus(status, context.connection.ports.clock.wallMs(), context.coloured),
-        );
+      else context.print(formatStatus(status, nowMs, context.coloured));
       const { state, coords, coordsRespond, health } = status;
       if (state === undefined && coords.length === 0 && !coordsRespond)
         context.report(
@@ -69,6 +75,9 @@ Examples:
         );
       else
         for (const { message } of health.problems) context.report(`mesozoo: ${sanitize(message)}`);
+      // A service's state is its owner's concern, and does not change the cluster's health.
+      for (const line of listServiceAlerts(status.services ?? [], nowMs))
+        context.report(`mesozoo: ${line}`);
       const pending = describePendingFinalization(status);
       if (pending !== undefined) context.report(`mesozoo: ${sanitize(pending)}`);
       for (const reply of (await failingLogs) ?? [])
@@ -78,8 +87,12 @@ Examples:
   );
 }
 
-export function formatStatus(status: AssessedStatus, nowMs: number, coloured: boolean): string {
-  const { state, metrics, masters, coords, health } = status;
+export function formatStatus(
+  status: AssessedStatus & { readonly services?: readonly ServiceSummary[] },
+  nowMs: number,
+  coloured: boolean,
+): string {
+  const { state, metrics, masters, coords, health, services = [] } = status;
   return [
     state === undefined ? undefined : formatHeadline(state, nowMs),
     masters.length === 0 ? undefined : formatMasters(masters, state),
@@ -87,6 +100,7 @@ export function formatStatus(status: AssessedStatus, nowMs: number, coloured: bo
     state === undefined ? undefined : formatAgents(state),
     state === undefined ? undefined : formatFrameworks(state),
     state === undefined ? undefined : formatTaskCounts(state, coloured),
+    services.length === 0 ? undefined : formatServiceCounts(services),
     metrics === undefined ? undefined : formatMetrics(metrics),
     `Health: ${health.status}\n`,
   ]
@@ -183,6 +197,12 @@ function formatTaskCounts(state: ClusterState, coloured: boolean): string {
     .filter((each) => (state.tasks[each] ?? 0) > 0)
     .map((each) => `${state.tasks[each]} ${formatState(each, coloured)}`);
   return `Tasks: ${counts.length === 0 ? 'none' : counts.join(', ')}\n`;
+}
+
+function formatServiceCounts(services: readonly ServiceSummary[]): string {
+  const groups = Map.groupBy(services, ({ state }) => formatServiceState(state));
+  const counts = Array.from(groups, ([state, { length }]) => `${length} ${state}`);
+  return `Services: ${counts.join(', ')}\n`;
 }
 
 function formatMetrics(metrics: Metrics): string {

@@ -1,6 +1,6 @@
 /** `mesozoo service …`: deploys and manages long-running services. */
 import { randomUUID } from 'node:crypto';
-import { type Command, InvalidArgumentError } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import type { InstanceCount } from '../../../protocol/services/service-spec.ts';
@@ -123,9 +123,16 @@ function addQueries(service: Command, deps: CommandDeps): void {
   const logs = addSubcommand(service, 'logs', "print the instances' stdout (│) and stderr (┆)", [
     'web',
     '-f --instance 0 web',
+    '--previous web',
   ])
     .argument(...serviceArgument)
     .option('-f, --follow', 'follow the output, across restarts and deployments')
+    .addOption(
+      new Option(
+        '-p, --previous',
+        'the last task of each instance that has ended, and why',
+      ).conflicts('follow'),
+    )
     .option('-i, --instance <index>', 'only the instance with this index', parseNonNegative)
     .option(
       '-n, --tail <count>',

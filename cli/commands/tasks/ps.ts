@@ -10,7 +10,7 @@ import { isFinal, type TaskState, taskStates } from '../../../protocol/tasks/tas
 import type { TaskView, Used } from '../../../protocol/tasks/task-views.ts';
 import { formatExpectedStart } from '../../../protocol/tasks/text/format-explanation.ts';
 import { formatFailure } from '../../../protocol/tasks/text/format-result.ts';
-import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
+import { formatTaskName, formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import { findAgent, listAgents, matchAgents } from '../../core/agent-lookup.ts';
 import { collectStates, parseCount } from '../../core/arguments.ts';
@@ -167,7 +167,7 @@ function formatTaskTable(
   return formatTable<TaskView>(
     [
       { title: 'TASK', value: formatTaskNumber },
-      { title: 'NAME', minWidth: 8, value: (task) => task.name },
+      { title: 'NAME', minWidth: 8, value: formatTaskName },
       ...when(hasUsers || isWide, { title: 'USER', minWidth: 8, value: (task) => task.owner }),
       {
         title: 'STATE',

@@ -1,4 +1,5 @@
 /** The short forms in which text output shows a task and its state. JSON keeps full ids and `TASK_…` states. */
+import type { TaskRequest } from '../task-request.ts';
 import type { TaskState } from '../task-states.ts';
 
 export interface TaskRef {
@@ -9,6 +10,28 @@ export interface TaskRef {
 /** `12`, or `12_3` for element 3 of array 12. Falls back to the id if the number is unknown. */
 export function formatTaskNumber({ taskId, number }: TaskRef): string {
   return number === undefined ? taskId : `${number}${/_\d+$/.exec(taskId)?.[0] ?? ''}`;
+}
+
+type Named = Pick<TaskRequest, 'name' | 'labels'>;
+
+/** Returns the index of the service's instance that runs the task, from the labels that it sets. */
+export function getInstanceIndex({
+  name,
+  labels: { service, instance = '' } = {},
+}: Named): string | undefined {
+  return service === name && /^\d{1,4}$/.test(instance) ? instance : undefined;
+}
+
+/** The task's name, or `web[0]` for an instance of a service. */
+export function formatTaskName({
+  name,
+  request,
+}: {
+  readonly name: string;
+  readonly request: Named;
+}): string {
+  const index = getInstanceIndex(request);
+  return index === undefined ? name : `${name}[${index}]`;
 }
 
 /** `12 (report)`, for use in a sentence. */

@@ -145,6 +145,7 @@ export function serviceCases(fixture: () => Fixture): void {
     await opened.see('Service crashes is in a crash loop', '.alerts');
     await opened.page.locator('.alerts [href="#/services/crashes"]').click();
     await opened.see('code 3', '.instances .message');
+    await opened.see('Instance 0: exit code 3', '.last-ends');
     await expectAccessible(opened);
   });
 
@@ -153,7 +154,9 @@ export function serviceCases(fixture: () => Fixture): void {
     const constraints = [{ attribute: 'rack', equals: 'none' }];
     await call('service.apply', { name: 'many', count: 1000, command: 'true', constraints });
     onTestFinished(async () => void (await call('service.remove', { name: 'many' })));
-    const { page, see, press, fill } = await open('#/services/many');
+    const { page, see, press, fill } = await open('');
+    await see('Service many is waiting for instances', '.alerts');
+    await page.locator('.alerts [href="#/services/many"]').click();
     await see('1,000 starting');
     await page.evaluate(`document.querySelector('.virtual-table').scrollTo(0, 1e6)`);
     await see('999 1 Starting');

@@ -5,6 +5,11 @@
 
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import type { Overview } from '../../../protocol/cluster/overview-api.ts';
+import {
+  formatCondition,
+  groupByCondition,
+  serviceConditions,
+} from '../../../protocol/services/service-alerts.ts';
 import type { ServiceSummary } from '../../../protocol/services/service-views.ts';
 import type { SearchReply, TaskRow } from '../../../protocol/tasks/task-search.ts';
 import { formatTaskLabel } from '../../../protocol/tasks/text/task-label.ts';
@@ -53,7 +58,7 @@ export function deriveAlerts({
   const all = [
     ...(members ? getCoordAlerts(members) : []),
     ...(overview ? getAgentAlerts(overview, nowMs) : []),
-    ...(services ? getServiceAlerts(services) : []),
+    ...(services ? getServiceAlerts(services, nowMs) : []),
     ...(failed ? getFailureAlerts(failed, mentionedTasks) : []),
     ...(roles ? getRoleAlerts(roles) : []),
     ...(overview ? getSchedulingAlerts(overview, mentionedTasks) : []),
@@ -131,24 +136,19 @@ function getAgentAlerts(
   return alerts;
 }
 
-function getServiceAlerts(services: readonly ServiceSummary[]): readonly Alert[] {
-  const kinds = [
-    ['crashLoop', 'fail', 'in a crash loop', 'crash loop'],
-    ['degraded', 'warn', 'degraded', 'degraded'],
-    ['awaitingPromotion', 'warn', 'awaiting promotion', 'awaiting promotion'],
-  ] as const;
-  return kinds.flatMap(([state, severity, condition, search]): Alert | Alert[] => {
-    const found = services.filter((one) => one.state === state || one.deploymentState === state);
+function getServiceAlerts(services: readonly ServiceSummary[], nowMs: number): readonly Alert[] {
+  return groupByCondition(services, nowMs).flatMap(([condition, found]): Alert | Alert[] => {
+    const { severity, text } = serviceConditions[condition];
     if (found.length > ALERTS_PER_KIND_MAX)
       return {
         severity,
-        title: `${formatNumber(found.length)} services are ${condition}`,
+        title: `${formatNumber(found.length)} services ${formatCondition(condition, found.length)}`,
         text: '',
-        action: ['View services', buildHref('services', '', { q: search })],
+        action: ['View services', buildHref('services', '', { q: text })],
       };
     return found.map(({ name, owner, ready, desired }) => ({
       severity,
-      title: `Service ${name} is ${condition}`,
+      title: `Service ${name} ${formatCondition(condition)}`,
       text: `Owner ${owner}: ${pluralize(ready, 'instance')} ready, ${formatNumber(desired)} desired.`,
       action: ['View service', buildHref('services', name)],
     }));

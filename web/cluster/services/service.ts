@@ -13,6 +13,7 @@ import { toSentence } from '../tasks/explanation.ts';
 import { ServiceActions } from './actions.ts';
 import { History, Rollout } from './deployments.ts';
 import { Instances } from './instances.ts';
+import { LastEnds } from './last-ends.ts';
 import { serviceStates } from './states.ts';
 
 export function Service({ name }: { name: string }): VNode {
@@ -30,6 +31,7 @@ export function Service({ name }: { name: string }): VNode {
         ${service.warnings.length > 0 && html`<${Warnings} warnings=${service.warnings} />`}
         <${Rollout} service=${service} />
         <${Instances} service=${service} />
+        ${service.lastEnds?.[0] && html`<${LastEnds} ends=${service.lastEnds} />`}
       </div>
       <div class="column"><${Settings} service=${service} /><${History} service=${service} /></div>
     </div>`;

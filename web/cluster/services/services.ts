@@ -1,9 +1,11 @@
 /** The service list. */
 import type { VNode } from 'preact';
 import { listProxiedPorts } from '../../../protocol/services/ports.ts';
+import { assessService, serviceConditions } from '../../../protocol/services/service-alerts.ts';
 import type { ServiceReplies } from '../../../protocol/services/service-api.ts';
 import type { ServiceSummary } from '../../../protocol/services/service-views.ts';
 import { html } from '../../ui/html.ts';
+import { clusterNowMs } from '../api/connection.ts';
 import { useRequest } from '../api/use-request.ts';
 import { Command } from '../components/command.ts';
 import { formatNumber } from '../components/format.ts';
@@ -33,15 +35,19 @@ function ServiceList(): VNode {
   const { services = [] } = result.value ?? {};
   if (services.length === 0)
     return html`<${Panel} title="Services" result=${result}>${result.value && html`<${EmptyList} />`}<//>`;
-  const found = services.filter(({ name, owner, queue, state, deploymentState }) =>
-    matchesSearch(search, [
+  const found = services.filter((service) => {
+    const { name, owner, queue, state, deploymentState } = service;
+    // The overview's alerts link here with the text of a condition.
+    const condition = assessService(service, clusterNowMs());
+    return matchesSearch(search, [
+      condition && serviceConditions[condition].text,
       name,
       owner,
       queue,
       serviceStates[state][1],
       deploymentStates[deploymentState][1],
-    ]),
-  );
+    ]);
+  });
   const headers = html`<th>Name</th><th class="of-state">State</th><th class="of-ready">Ready</th>
     <th class="of-number wide-only">Version</th><th class="of-deployment wide-only">Last deployment</th>
     <th class="optional">Port</th><th class="optional">Owner</th><th class="optional">Role</th>`;

@@ -34,6 +34,7 @@ const EXPLAINED_MAX = 20;
 export function toSummary(service: Service): ServiceSummary {
   const { name, owner, count, stableVersion, chart, volatile } = service;
   const { number, request, settings } = getTargetVersion(service);
+  const deployment = getDeployment(service);
   return {
     name,
     owner,
@@ -49,7 +50,8 @@ export function toSummary(service: Service): ServiceSummary {
     listen: settings.listen,
     protocol: settings.protocol,
     ports: settings.ports,
-    deploymentState: getDeployment(service).chart.value,
+    deploymentState: deployment.chart.value,
+    deploymentEndedAtMs: deployment.chart.isFinal ? deployment.sinceMs : undefined,
   };
 }
 

@@ -2,8 +2,10 @@
  * The records of the services framework. Each is stored as JSON, except for its `volatile` part,
  * which a new leader starts afresh. Times there are monotonic; all others are wall times.
  */
+import { CRASH_LOOP_THRESHOLD } from '../../../../machines/services/instance.ts';
 import type { InstanceCount, ServiceSettings } from '../../../../protocol/services/service-spec.ts';
 import type {
+  DeploymentState,
   DeploymentView,
   EndCause,
   InstanceEnd,
@@ -133,6 +135,8 @@ export interface Service {
     readonly instances: Set<Instance>;
     /** By index. Like versions and instances, each is a record of its own. */
     readonly lastEnds: Map<number, InstanceEnd>;
+    /** For the metrics: the restarts of instances, and the deployments that have reached each state. */
+    readonly counts: Partial<Record<'restarts' | DeploymentState, number>>;
     /** The indexes that should have an instance. */
     indexes: readonly number[];
     /** What the deployment waits for in its first two states. */
@@ -190,6 +194,15 @@ export function isReady({ chart }: Instance): boolean {
 
 export function isRetired({ chart }: Instance): boolean {
   return chart.value === 'draining' || chart.value === 'stopping';
+}
+
+/** Also true while the instance is tried again. */
+export function isInCrashLoop({ chart }: Instance): boolean {
+  return chart.context.crashes >= CRASH_LOOP_THRESHOLD && chart.value !== 'available';
+}
+
+export function countEvent({ volatile }: Service, event: 'restarts' | DeploymentState): void {
+  volatile.counts[event] = (volatile.counts[event] ?? 0) + 1;
 }
 
 /** Counts the available instances of the target version. */

@@ -9,6 +9,7 @@ import type { ServiceRegistry } from '../discovery/registry.ts';
 import { type InstanceEvent, instanceChart } from '../model/charts.ts';
 import type { InstanceTask, ServiceDeps } from '../model/contract.ts';
 import {
+  countEvent,
   getDeployment,
   getVersion,
   type Instance,
@@ -71,7 +72,10 @@ export class InstanceController {
     const { store } = this.deps;
     try {
       const taskId = submitInstanceTask(this.deps, service, instance);
-      if (instance.taskId !== instance.volatile.withdrawnTaskId) instance.restarts += 1;
+      if (instance.taskId !== instance.volatile.withdrawnTaskId) {
+        instance.restarts += 1;
+        countEvent(service, 'restarts');
+      }
       store.setTask(instance, taskId);
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;

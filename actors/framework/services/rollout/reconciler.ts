@@ -2,7 +2,6 @@
  * The control loop of a service: compares its instances with what its deployment wants, and takes the
  * next step. It acts only on stored state, so a new leader continues wherever the old one stopped.
  */
-import { CRASH_LOOP_THRESHOLD } from '../../../../machines/services/instance.ts';
 import { isExclusive, PER_AGENT } from '../../../../protocol/services/service-spec.ts';
 import {
   awaitsDeployment,
@@ -19,6 +18,7 @@ import {
   getVersion,
   hasCanaries,
   type Instance,
+  isInCrashLoop,
   isPreparing,
   isReady,
   isRetired,
@@ -212,9 +212,7 @@ function toServiceEvent(service: Service): ServiceEvent | undefined {
   if (!service.chart.isActive) return 'ALL_STOPPED';
   if (!getDeployment(service).chart.isFinal) return undefined;
   const instances = listInstances(service).filter((one) => !isRetired(one));
-  const keepsCrashing = ({ chart }: Instance) =>
-    chart.context.crashes >= CRASH_LOOP_THRESHOLD && chart.value !== 'available';
-  if (instances.some(keepsCrashing)) return 'CRASH_LOOP_DETECTED';
+  if (instances.some(isInCrashLoop)) return 'CRASH_LOOP_DETECTED';
   const isComplete = instances.filter(isReady).length >= service.volatile.indexes.length;
   return isComplete ? 'ALL_READY' : 'INSTANCE_MISSING';
 }

@@ -21,6 +21,7 @@ import {
 import type { ServiceDeps } from '../model/contract.ts';
 import { hashTask } from '../model/definitions.ts';
 import {
+  countEvent,
   type Definition,
   type Deployment,
   getDeployment,
@@ -227,6 +228,7 @@ export class ServiceStore {
     deployment.sinceMs = clock.wallMs();
     service.volatile.progress = undefined;
     const { number, version, chart } = deployment;
+    countEvent(service, chart.value);
     log.info('deployment changed', { service: service.name, number, version, state: chart.value });
     this.inspected?.deployments.changed(service, event);
     this.saveService(service);
@@ -299,7 +301,13 @@ export class ServiceStore {
   private insertService(stored: Omit<Service, 'volatile'>): Service {
     const service: Service = {
       ...stored,
-      volatile: { versions: new Map(), instances: new Set(), lastEnds: new Map(), indexes: [] },
+      volatile: {
+        versions: new Map(),
+        instances: new Set(),
+        lastEnds: new Map(),
+        counts: {},
+        indexes: [],
+      },
     };
     this.services.set(service.name, service);
     this.changed.add(service);

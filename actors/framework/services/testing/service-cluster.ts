@@ -34,7 +34,7 @@ export class ServiceCluster {
   readonly started: FakeProcess[] = [];
   /** The extremes since the last `deploy`, measured on the agents at every message. */
   bounds = { readyMin: Number.POSITIVE_INFINITY, runningMax: 0 };
-  private master = this.cluster.master('m1', { reservedPorts: [4222] });
+  master = this.cluster.master('m1', { reservedPorts: [4222] });
 
   constructor() {
     const { cluster } = this;

@@ -13,6 +13,7 @@ import {
   type TaskRequest,
 } from '../../../../protocol/tasks/task-request.ts';
 import type { AttemptView, TaskView } from '../../../../protocol/tasks/task-views.ts';
+import { getInstanceIndex } from '../../../../protocol/tasks/text/task-label.ts';
 import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
 import {
   type Caller,
@@ -129,6 +130,8 @@ export function redactRequest(request: TaskRequest): TaskRequest {
   const { name, queue, priority, resources, constraints, placement, exclusive, gang } = request;
   const { dependsOn, beginAtMs, deadlineAtMs, held, singleton, retry, requeue } = request;
   const { timeoutSeconds, killGraceSeconds, volumes, array } = request;
+  // Everybody can see the tasks of a service's instances in its status.
+  const instance = getInstanceIndex(request);
   return {
     name,
     queue,
@@ -155,6 +158,7 @@ export function redactRequest(request: TaskRequest): TaskRequest {
       numbered: array.numbered,
       maxFails: array.maxFails,
     },
+    ...(instance !== undefined && { labels: { service: name, instance } }),
     env: {},
   };
 }

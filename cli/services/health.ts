@@ -1,0 +1,50 @@
+/** How the ends of instances, and the services that need attention, appear in text output. */
+import { getAgentName } from '../../protocol/agents/agent-ids.ts';
+import { formatDuration } from '../../protocol/core/format.ts';
+import {
+  formatCondition,
+  formatEnd,
+  groupByCondition,
+  selectEnds,
+} from '../../protocol/services/service-alerts.ts';
+import type {
+  InstanceEnd,
+  ServiceStatus,
+  ServiceSummary,
+} from '../../protocol/services/service-views.ts';
+import { replaceIds } from '../../protocol/tasks/text/abbreviate.ts';
+import { formatTable } from '../format/table.ts';
+
+const ALERTS_MAX = 10;
+
+/** Returns a table with its heading, or an empty text if no task has ended. */
+export function formatLastEnds({ name, lastEnds = [] }: ServiceStatus, nowMs: number): string {
+  if (lastEnds.length === 0) return '';
+  const shown = selectEnds(lastEnds);
+  const table = formatTable<InstanceEnd>(
+    [
+      { title: 'INDEX', value: ({ index }) => index },
+      { title: 'VERSION', value: ({ version }) => version },
+      { title: 'ENDED', value: ({ atMs }) => `${formatDuration(Math.max(0, nowMs - atMs))} ago` },
+      { title: 'AGENT', value: ({ agentId }) => agentId && getAgentName(agentId) },
+      { title: 'TASK', value: ({ taskId }) => taskId },
+      { title: 'CAUSE', value: (end) => replaceIds(formatEnd(end), []) },
+    ],
+    shown,
+  );
+  const part = shown.length < lastEnds.length ? `, ${shown.length} of ${lastEnds.length}` : '';
+  return `\nLast ends${part} (their output: mesozoo service logs --previous ${name})\n${table}`;
+}
+
+/** Returns one line for each service that needs attention, the most severe first. */
+export function listServiceAlerts(services: readonly ServiceSummary[], nowMs: number): string[] {
+  const lines = groupByCondition(services, nowMs).flatMap(([condition, found]) =>
+    found.map(
+      ({ name, ready, desired }) =>
+        `the service ${name} ${formatCondition(condition)} (${ready} of ${desired} ready); see: mesozoo service status ${name}`,
+    ),
+  );
+  if (lines.length <= ALERTS_MAX) return lines;
+  const rest = `${lines.length - ALERTS_MAX} more services need attention; see: mesozoo service ls`;
+  return [...lines.slice(0, ALERTS_MAX), rest];
+}
