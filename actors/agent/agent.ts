@@ -48,6 +48,7 @@ import { DeviceAllocator } from './resources/device-allocator.ts';
 import { buildAgentMetrics } from './resources/metrics.ts';
 import { SandboxGarbageCollector } from './resources/sandbox-gc.ts';
 import { CatalogReplica } from './services/catalog-replica.ts';
+import { buildProxyMetrics } from './services/proxy-metrics.ts';
 import { StatusUpdateManager } from './status-updates/status-update-manager.ts';
 
 export class AgentActor implements Actor {
@@ -301,7 +302,7 @@ export class AgentActor implements Actor {
       unacknowledged: this.updates.openCount,
       messagesRejected: this.dispatcher.rejected,
       launchesRejected: attempts.launchesRejected,
-    });
+    }).concat(buildProxyMetrics(options.proxyMetrics?.() ?? []));
   }
 
   get agentId(): Registration['agentId'] {

@@ -188,6 +188,7 @@ void runProcess({
               // A connection outlasts the certificate that it began with, which the server's host renews.
               nats: joinedHost === undefined ? connected.certificateExpiryMs() : undefined,
             }),
+          proxyMetrics: () => proxy?.metrics ?? [],
           ...(settings && { http: settings }),
           digest,
           executorSecret: loadLocalSecret(join(config.data, 'executor-secret')),

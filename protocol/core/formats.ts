@@ -29,7 +29,7 @@ export const formatVersions = {
   /** Messages between masters and agents. An agent with another version gets no tasks. */
   agentProtocol: 8,
   /** Messages between an agent and its service proxy, which can outlive several upgrades. */
-  proxyProtocol: 1,
+  proxyProtocol: 2,
 } as const;
 export type FormatName = keyof typeof formatVersions;
 
@@ -43,6 +43,8 @@ export const previousFormatVersions = {
   agentFiles: 1,
   /** The messages are the same, but their entries may have operations that release 1.0 lacks. */
   coordProtocol: 1,
+  /** Written until a service has named ports, which the proxy of release 1.0 would ignore. */
+  proxyProtocol: 1,
 } as const satisfies Partial<Record<FormatName, number>>;
 
 function isSupported(name: FormatName, found: unknown): boolean {

@@ -235,6 +235,14 @@ export const limits = {
   services: 1000,
   /** The largest `count` of a service. Its instances are examined together after each change. */
   instancesPerService: 1000,
+  /** How long a proxy holds a client while the service's only instance restarts. */
+  proxyHoldMs: 30_000,
+  /** The connections and requests of one service that a proxy holds. Further ones are rejected. */
+  proxyHeldClients: 1024,
+  /** The HTTP requests of one service that await their response in a proxy. Further ones get 503. */
+  proxyWaitingRequests: 8192,
+  /** The client connections to one port of a proxy. Further ones are closed. */
+  proxyConnections: 20_000,
   /** The deployments of a service, and the versions of a configuration key, that are retained. */
   revisionsKept: 20,
   /** The leader holds all configuration keys in memory, and one reply lists them. */

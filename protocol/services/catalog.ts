@@ -40,11 +40,19 @@ const listener = record({
 });
 export type Listener = Checked<typeof listener>;
 
+/** An instance that gets no new clients. The connections to an `unready` one are left alone. */
+const unlistedEndpoint = record({ id: text(128), state: oneOf(['unready', 'draining'] as const) });
+export type UnlistedEndpoint = Checked<typeof unlistedEndpoint>;
+
 export const catalogEntry = record({
   name: text(64),
   /** The proxy's ports. While a deployment changes a `listen`, both the old and the new one. */
   listeners: list(listener),
   endpoints: list(endpoint),
+  /** The former endpoints that run and have not been signalled. `endpoints` takes precedence. */
+  unlisted: optional(list(unlistedEndpoint)),
+  /** Whether the proxies hold the clients for which they find no instance. */
+  expectsInstance: optional(flag),
   /** By version, the names of $PORT0, $PORT1, …, if that version has named ports. */
   portNames: optional(table(list(text(64)))),
   /** While this is set, the proxies count the requests to each version, from zero. */
@@ -54,13 +62,29 @@ export type CatalogEntry = Checked<typeof catalogEntry>;
 
 /** The state of an agent's proxy. */
 export const proxyReport = record({
-  /** The ids of the endpoints that have left the catalog, and still have requests or connections. */
+  /** The ids of the endpoints that have left the catalog, and whose work postpones their signal. */
   draining: list(text(128)),
+  /** The number of such requests and connections. The proxy of release 1.0 does not count them. */
+  awaited: optional(list(record({ id: text(128), count: integer() }))),
   /** The ports that the proxy cannot bind. */
   errors: list(record({ port: integer(1), message: text(512) })),
   requests: list(record({ service: text(64), version: integer(1), count: integer() })),
 });
 export type ProxyReport = Checked<typeof proxyReport>;
+
+/** One service's traffic through one proxy. The totals begin when the proxy learns of the service. */
+export const proxyMetrics = record({
+  service: text(64),
+  /** HTTP responses by the class of their status, such as `2xx`. */
+  responses: table(integer()),
+  /** Clients that got no instance, by reason. */
+  rejected: table(integer()),
+  connectionsTotal: integer(),
+  errorsTotal: integer(),
+  connections: integer(),
+  held: integer(),
+});
+export type ProxyMetrics = Checked<typeof proxyMetrics>;
 
 /** Returns the entry as one listener sees it: each endpoint has only the port to forward to. */
 export function selectListenerPort(entry: CatalogEntry, { portIndexes }: Listener): CatalogEntry {

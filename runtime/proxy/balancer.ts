@@ -1,7 +1,11 @@
-/** Chooses among the instances of one service, and counts their requests and connections. */
+/** Chooses among the instances behind one port, and knows their requests and connections. */
 import { Agent } from 'node:http';
 import type { Socket } from 'node:net';
 import type { CatalogEntry, Endpoint } from '../../protocol/services/catalog.ts';
+import { Drain, type Flow } from './forwarding/drain.ts';
+import { HoldQueue } from './forwarding/hold-queue.ts';
+import { connectUpstream, SOCKET_OPTIONS } from './forwarding/sockets.ts';
+import type { Traffic } from './forwarding/traffic.ts';
 
 /** Allows for one retransmitted SYN. */
 const CONNECT_TIMEOUT_MS = 2000;
@@ -13,9 +17,8 @@ const AVOID_MS = 5000;
  * be retried.
  */
 const POOL_IDLE_MS = 1000;
-
-/** Keep-alive probes end the connections of a host that has vanished. */
-export const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 15_000 };
+/** How often the connections of an instance that has left the catalog are examined. */
+const DRAIN_INTERVAL_MS = 50;
 
 export class Backend {
   readonly endpoint: Endpoint;
@@ -25,13 +28,16 @@ export class Backend {
     timeout: POOL_IDLE_MS,
   });
   /** Requests and connections in progress. */
-  activeCount = 0;
-  isListed = true;
+  readonly flows = new Set<Flow>();
+  /** Set while the catalog does not list the instance. */
+  drain: Drain | undefined;
   /** Monotonic time. */
   avoidUntilMs = 0;
 
   constructor(endpoint: Endpoint) {
     this.endpoint = endpoint;
+    this.pool.createConnection = () =>
+      connectUpstream(endpoint.address, endpoint.ports[0]!, false).setTimeout(POOL_IDLE_MS);
   }
 
   avoid(): void {
@@ -44,60 +50,88 @@ export class Backend {
 }
 
 export class Balancer {
-  readonly service: string;
+  readonly traffic: Traffic;
+  readonly held: HoldQueue;
   /** Requests by version, while the catalog asks for them. */
   requestCounts: Map<number, number> | undefined;
-  private readonly onDrained: () => void;
+  private readonly onDrainChanged: () => void;
   /** The listed and the draining backends, by `getKey`. */
   private readonly backends = new Map<string, Backend>();
   private listed: readonly Backend[] = [];
   private nextIndex = 0;
+  private drainTimer: NodeJS.Timeout | undefined;
+  /** The version of the instance that was listed last. */
+  private newestVersion = 0;
+  /** The connections that retired instances have lost, and that have not been opened again. */
+  private displacedCount = 0;
 
-  constructor(service: string, onDrained: () => void) {
-    this.service = service;
-    this.onDrained = onDrained;
+  /** `onDrainChanged` is called when an unlisted instance begins or ceases to be awaited. */
+  constructor(traffic: Traffic, onDrainChanged: () => void) {
+    this.traffic = traffic;
+    this.held = new HoldQueue(traffic);
+    this.onDrainChanged = onDrainChanged;
+  }
+
+  /** Whether no instance is listed, and none has a connection. */
+  get isEmpty(): boolean {
+    return this.backends.size === 0;
   }
 
   /** Without an entry, all backends drain. */
   update(entry: CatalogEntry | undefined): void {
     this.requestCounts = entry?.countsRequests ? (this.requestCounts ?? new Map()) : undefined;
-    for (const backend of this.listed) backend.isListed = false;
     this.listed = (entry?.endpoints ?? [])
       .filter(({ ports }) => ports.length > 0)
-      .map((endpoint) => {
-        const backend = this.backends.get(getKey(endpoint)) ?? new Backend(endpoint);
-        this.backends.set(getKey(endpoint), backend);
-        backend.isListed = true;
-        return backend;
-      });
-    for (const backend of this.backends.values()) this.removeIfDrained(backend);
+      .map((endpoint) => this.backends.get(getKey(endpoint)) ?? this.addBackend(endpoint));
+    const listed = new Set(this.listed);
+    const listedIds = this.listed.map(({ endpoint }) => endpoint.id);
+    const states = new Map(entry?.unlisted?.map(({ id, state }) => [id, state]));
+    // An instance whose address has changed keeps its connections.
+    for (const id of listedIds) states.set(id, 'unready');
+    for (const backend of this.backends.values()) {
+      backend.drain = listed.has(backend) ? undefined : (backend.drain ?? new Drain(backend.flows));
+      if (backend.drain === undefined) continue;
+      backend.drain.state = states.get(backend.endpoint.id) ?? 'stopping';
+      backend.drain.hasAlternative = listed.size > 0;
+      this.removeIfDrained(backend);
+    }
+    if (!this.listed.some((backend) => this.isOutdated(backend))) this.displacedCount = 0;
+    this.held.update(entry?.expectsInstance === true, listedIds);
+    this.advanceDrains();
   }
 
   /**
-   * Returns the backend with the fewest connections; ties go round-robin. One that failed recently
-   * is the last resort. The caller must `release` the result.
+   * Returns the backend with the fewest flows; ties go round-robin. One that failed recently is the
+   * last resort. The caller must `release` the result. A `lasting` flow that takes the place of one
+   * to a retired instance prefers the newest version, so that it is not closed a second time.
    */
-  acquire(excluded: readonly Backend[]): Backend | undefined {
+  acquire(flow: Flow, excluded: readonly Backend[], isLasting = false): Backend | undefined {
     const { listed, nextIndex } = this;
     const nowMs = performance.now();
+    const isDisplaced = isLasting && this.displacedCount > 0;
     let best: Backend | undefined;
     let bestLoad = Infinity;
     for (let step = 0; step < listed.length && bestLoad > 0; step++) {
       const index = (nextIndex + step) % listed.length;
       const backend = listed[index]!;
-      const load = backend.activeCount + (backend.avoidUntilMs > nowMs ? 2 ** 29 : 0);
+      let load = backend.flows.size;
+      if (backend.avoidUntilMs > nowMs) load += 2 ** 29;
+      if (isDisplaced && this.isOutdated(backend)) load += 2 ** 28;
       if (load >= bestLoad || excluded.includes(backend)) continue;
       best = backend;
       bestLoad = load;
       this.nextIndex = index + 1;
     }
-    if (best !== undefined) best.activeCount += 1;
+    if (isDisplaced) this.displacedCount -= 1;
+    best?.flows.add(flow);
     return best;
   }
 
-  release(backend: Backend): void {
-    backend.activeCount -= 1;
-    if (this.removeIfDrained(backend)) this.onDrained();
+  release(backend: Backend, flow: Flow, isLasting = false): void {
+    backend.flows.delete(flow);
+    if (backend.drain === undefined) return;
+    if (isLasting && backend.drain.state !== 'unready') this.displacedCount += 1;
+    if (this.removeIfDrained(backend)) this.onDrainChanged();
   }
 
   countRequest({ endpoint: { version } }: Backend): void {
@@ -114,13 +148,38 @@ export class Balancer {
     socket.once('connect', cancel).once('close', cancel);
   }
 
-  /** Returns endpoint ids. */
-  listDraining(): string[] {
-    return [...this.backends.values()].flatMap((each) => (each.isListed ? [] : each.endpoint.id));
+  /** Returns the unlisted endpoints that have busy flows, with the number of those. */
+  listAwaited(): { id: string; count: number }[] {
+    return [...this.backends.values()].flatMap(({ endpoint: { id }, drain }) =>
+      drain?.awaitedCount ? { id, count: drain.awaitedCount } : [],
+    );
+  }
+
+  private addBackend(endpoint: Endpoint): Backend {
+    const backend = new Backend(endpoint);
+    this.backends.set(getKey(endpoint), backend);
+    this.newestVersion = endpoint.version;
+    return backend;
+  }
+
+  private isOutdated({ endpoint }: Backend): boolean {
+    return endpoint.version !== this.newestVersion;
+  }
+
+  private advanceDrains(): void {
+    clearTimeout(this.drainTimer);
+    const drains = [...this.backends.values()].flatMap(({ drain }) => drain ?? []);
+    for (const drain of drains) {
+      const wasAwaited = drain.awaitedCount > 0;
+      drain.advance();
+      if (wasAwaited !== drain.awaitedCount > 0) this.onDrainChanged();
+    }
+    if (drains.length > 0)
+      this.drainTimer = setTimeout(() => this.advanceDrains(), DRAIN_INTERVAL_MS).unref();
   }
 
   private removeIfDrained(backend: Backend): boolean {
-    if (backend.isListed || backend.activeCount > 0) return false;
+    if (backend.flows.size > 0) return false;
     backend.pool.destroy();
     return this.backends.delete(getKey(backend.endpoint));
   }

@@ -1,7 +1,8 @@
 /**
  * What the proxy shares with its agents: a directory that only their account can enter, with the
  * last catalog and a control socket. The socket carries lines of JSON: a ControlRequest to the
- * proxy, a ProxyStatus from it. The proxy also sends an empty line as a heartbeat.
+ * proxy, a ProxyStatus or a MetricsMessage from it. The proxy also sends an empty line as a
+ * heartbeat.
  */
 import { once } from 'node:events';
 import { closeSync, openSync, readFileSync, realpathSync, rmSync } from 'node:fs';
@@ -11,6 +12,7 @@ import { createInterface } from 'node:readline';
 import { type Catalog, EMPTY_CATALOG } from '../../actors/ports/service-proxy.ts';
 import {
   anyText,
+  type Checked,
   integer,
   list,
   parseChecked,
@@ -18,8 +20,8 @@ import {
   text,
   union,
 } from '../../protocol/core/checks.ts';
-import { formatVersions } from '../../protocol/core/formats.ts';
-import { catalogEntry, proxyReport } from '../../protocol/services/catalog.ts';
+import { formatVersions, previousFormatVersions } from '../../protocol/core/formats.ts';
+import { catalogEntry, proxyMetrics, proxyReport } from '../../protocol/services/catalog.ts';
 
 export const proxyFiles = {
   socket: 'control.sock',
@@ -39,7 +41,13 @@ export interface ProxySettings {
 }
 
 export type ControlRequest =
-  | { readonly type: 'apply'; readonly catalog: Catalog; readonly settings: ProxySettings }
+  | {
+      readonly type: 'apply';
+      readonly catalog: Catalog;
+      readonly settings: ProxySettings;
+      /** An agent of release 1.0 does not know the MetricsMessage. */
+      readonly wantsMetrics?: boolean;
+    }
   | { readonly type: 'status' | 'stop' };
 
 const isCatalog = record({
@@ -54,6 +62,8 @@ export const isControlRequest = union<ControlRequest>('type', {
   stop: {},
 });
 export const isProxyStatus = record({ epoch: integer(), revision: integer(), report: proxyReport });
+export const isMetricsMessage = record({ metrics: list(proxyMetrics) });
+export type MetricsMessage = Checked<typeof isMetricsMessage>;
 
 /** A missing or damaged file counts as empty: the master has the original. */
 export function readCatalog(directory: string): Catalog {
@@ -93,8 +103,19 @@ export async function connectToProxy(directory: string): Promise<Socket | undefi
   }
 }
 
-export function sendMessage<Message>(socket: Socket, message: Message): void {
-  socket.write(`${JSON.stringify({ ...message, format: formatVersions.proxyProtocol })}\n`);
+/** A proxy exits if it does not know the `format`, and its agent then starts a newer one. */
+export function sendMessage<Message>(
+  socket: Socket,
+  message: Message,
+  format: number = previousFormatVersions.proxyProtocol,
+): void {
+  socket.write(`${JSON.stringify({ ...message, format })}\n`);
+}
+
+/** The proxy of release 1.0 keeps its connections, unless it would send clients to a wrong port. */
+export function getRequiredFormat({ entries }: Catalog): number {
+  const hasNamedPorts = entries.some(({ portNames }) => portNames !== undefined);
+  return (hasNamedPorts ? formatVersions : previousFormatVersions).proxyProtocol;
 }
 
 export function receiveMessages(socket: Socket, handle: (message: object) => void): void {

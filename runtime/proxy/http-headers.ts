@@ -6,10 +6,10 @@ const HOP_BY_HOP = [
   ...['proxy-authorization', 'te', 'trailer', 'transfer-encoding', 'upgrade'],
 ];
 const DROPPED_FROM_RESPONSES = new Set(HOP_BY_HOP);
-/** Node has answered `Expect` already. `buildRequestHeaders` sets the others itself. */
+/** `buildRequestHeaders` sets these itself. */
 const DROPPED_FROM_REQUESTS = new Set([
   ...HOP_BY_HOP,
-  ...['expect', 'host', 'content-length'],
+  ...['host', 'content-length'],
   ...['x-forwarded-for', 'x-forwarded-host', 'x-forwarded-proto'],
 ]);
 

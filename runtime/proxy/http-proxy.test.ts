@@ -5,6 +5,7 @@ import { text } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
 import { reservePort } from '../../tests/support/nats-server.ts';
+import { connectUpstream } from './forwarding/sockets.ts';
 import { fetchText, host, listen, startProxy } from './testing/fixture.ts';
 
 const serve = (handler: RequestListener) => listen(createServer(handler));
@@ -142,6 +143,50 @@ it('passes on an early response, and keeps the connection usable', async () => {
   await expect.poll(proxy.listDraining).toEqual([]);
 });
 
+it.each(['http', 'tcp'] as const)('relays the refusal of an upload over %s', async (protocol) => {
+  // Closing with unread bytes resets the connection, so the proxy's next write fails.
+  const instance = createTcpServer((socket) =>
+    socket.once('data', () => {
+      socket.pause();
+      setTimeout(() => {
+        socket.write('HTTP/1.1 413 Too Large\r\nContent-Length: 0\r\n\r\n');
+        socket.destroy();
+      }, 2);
+    }),
+  );
+  const proxy = await startProxy(protocol, await listen(instance));
+  const upload = Buffer.alloc(2e7);
+  for (let count = 0; count < 5; count++) {
+    const client = connectUpstream(host, proxy.port, false).on('error', () => undefined);
+    client.write(`POST / HTTP/1.1\r\nHost: x\r\nContent-Length: ${upload.length}\r\n\r\n`);
+    client.write(upload);
+    expect(`${await once(client, 'data')}`).toContain(' 413 ');
+    client.destroy();
+  }
+});
+
+it('leaves the answer to Expect to the instance', async () => {
+  const instance = createServer().on('checkContinue', async (request, response) => {
+    if (request.url === '/refused') return void response.writeHead(401).end();
+    response.writeContinue();
+    response.end(await text(request));
+  });
+  const { port } = await startProxy('http', await listen(instance));
+  const headers = 'Host: x\nExpect: 100-continue\nConnection: close\nContent-Length: 2\n\n';
+  expect(await text(sendRaw(port, `PUT /refused HTTP/1.1\n${headers}`))).toMatch(/^HTTP.1.1 401/);
+  const client = sendRaw(port, `PUT / HTTP/1.1\n${headers}`);
+  await once(client, 'readable');
+  client.write('hi');
+  expect(await text(client)).toMatch(/^HTTP.1.1 100 Continue\s+HTTP.1.1 200 .*hi$/s);
+});
+
+it('closes a connection that pipelines requests without end', async () => {
+  const proxy = await startProxy('http', (await serveHeld()).port);
+  const client = sendRaw(proxy.port, 'GET / HTTP/1.1\nHost: x\n\n'.repeat(200));
+  await new Promise((resolve) => client.on('error', resolve).on('close', resolve).resume());
+  expect(proxy.getMetrics().rejected.overflow).toBe(1);
+});
+
 it('does not complete a response that the instance has cut off', async () => {
   const { held, port } = await serveHeld();
   const response = await fetch((await startProxy('http', port)).url);
@@ -178,7 +223,7 @@ it.each([
   expect(await fetchText(url)).toBe('served');
 });
 
-it('forwards a WebSocket until it closes, and passes on a refusal', async () => {
+it('forwards a WebSocket, and passes on a refusal', async () => {
   const server = createServer();
   new WebSocketServer({ server, path: '/chat' }).on('connection', (socket) =>
     socket.on('message', (data) => socket.send(data)).send('welcome'),
@@ -188,10 +233,8 @@ it('forwards a WebSocket until it closes, and passes on a refusal', async () => 
   await expect(once(new WebSocket(proxy.url), 'open')).rejects.toThrow('400');
   const client = new WebSocket(`${proxy.url}/chat`);
   expect(`${(await once(client, 'message'))[0]}`).toBe('welcome');
-  await proxy.route();
   client.send(Buffer.alloc(1e6));
   expect((await once(client, 'message'))[0]).toHaveLength(1e6);
-  expect(proxy.listDraining()).toEqual([instance]);
   client.close();
-  await expect.poll(proxy.listDraining).toEqual([]);
+  await expect.poll(proxy.getMetrics).toMatchObject({ connections: 0, responses: { '1xx': 1 } });
 });

@@ -9,10 +9,16 @@ import {
   request as sendRequest,
 } from 'node:http';
 import type { Socket } from 'node:net';
+import { limits } from '../../protocol/core/limits.ts';
 import { SERVICE_DOMAIN } from '../../protocol/services/catalog.ts';
-import { type Backend, type Balancer, SOCKET_OPTIONS } from './balancer.ts';
+import type { Backend, Balancer } from './balancer.ts';
+import type { Flow } from './forwarding/drain.ts';
+import { SOCKET_OPTIONS } from './forwarding/sockets.ts';
+import { type Rejection, rejections } from './forwarding/traffic.ts';
+import { Tunnel } from './forwarding/tunnel.ts';
 import { buildRequestHeaders, buildResponseHeaders, hasBody } from './http-headers.ts';
-import { joinSockets } from './tcp-proxy.ts';
+import { isEndlessResponse } from './observers/http1.ts';
+import { observeUpgraded } from './observers/upgraded.ts';
 
 const IDEMPOTENT_METHODS = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE']);
 /** A request that crashes its server must not reach every instance. */
@@ -21,6 +27,10 @@ const RESEND_BYTES_MAX = 64 * 1024;
 const HEADER_BYTES_MAX = 64 * 1024;
 const CLIENT_HEADERS_TIMEOUT_MS = 60_000;
 const CLIENT_IDLE_MS = 180_000;
+/** The requests of one connection that wait behind another. Node would read any number. */
+const PIPELINED_MAX = 128;
+/** An instance may ignore `Expect`, and some clients would then wait forever. */
+const CONTINUE_TIMEOUT_MS = 1000;
 
 const deferredWrites: (() => void)[] = [];
 
@@ -47,16 +57,27 @@ export function createHttpProxy(balancer: Balancer): Server {
   });
   // Node would silently drop further headers, even those that frame the body.
   server.maxHeadersCount = 0;
-  server.on('request', (request, response) => {
+  const pipelinedCounts = new WeakMap<Socket, number>();
+  const countPipelined = (socket: Socket, change: number) =>
+    pipelinedCounts.set(socket, (pipelinedCounts.get(socket) ?? 0) + change).get(socket)!;
+  const onRequest = (request: IncomingMessage, response: ServerResponse) => {
+    const { socket } = request;
     if (!server.listening) response.shouldKeepAlive = false;
     const start = () =>
       afterReads(() => {
-        if (!request.socket.destroyed) new Exchange(balancer, request, response, false).send();
+        if (!socket.destroyed) new Exchange(balancer, request, response, false).start();
       });
     // A pipelined response has no socket yet, and would not notice that its client is gone.
-    if (response.socket === null) response.once('socket', start);
-    else start();
-  });
+    if (response.socket !== null) start();
+    else if (countPipelined(socket, 1) <= PIPELINED_MAX)
+      response.once('socket', () => countPipelined(socket, -1)).once('socket', start);
+    else if (!socket.destroyed) {
+      balancer.traffic.countRejection('overflow');
+      socket.destroy();
+    }
+  };
+  // With the second listener, Node leaves the answer to `Expect` to the instance.
+  server.on('request', onRequest).on('checkContinue', onRequest);
   server.on('upgrade', (request, socket: Socket, head) => {
     socket.on('error', () => socket.destroy()).unshift(head);
     // Used if the instance declines the upgrade.
@@ -71,7 +92,7 @@ export function createHttpProxy(balancer: Balancer): Server {
     socket.on('drain', () => response.emit('drain'));
     socket.on('end', () => response.socket?.destroy());
     response.on('finish', () => socket.destroySoon());
-    new Exchange(balancer, request, response, true).send();
+    new Exchange(balancer, request, response, true).start();
   });
   return server;
 }
@@ -82,12 +103,25 @@ class Exchange {
   private readonly request: IncomingMessage;
   private readonly response: ServerResponse;
   private readonly isUpgrade: boolean;
-  private readonly failed: Backend[] = [];
+  /** Whether the client asks for a connection or a response that does not end by itself. */
+  private readonly isLasting: boolean;
+  private failed: Backend[] = [];
   /** The part of the body that was read, up to RESEND_BYTES_MAX. */
   private readonly bodyChunks: Buffer[] = [];
   private bodyBytes = 0;
   private sendCount = 0;
   private upstream: ClientRequest | undefined;
+  private tunnel: Tunnel | undefined;
+  /** The instance's response, if it does not end by itself. */
+  private endlessAnswer: IncomingMessage | undefined;
+  private isWaiting = false;
+  private hasContinued = false;
+  /** Monotonic time. */
+  private heldSinceMs: number | undefined;
+  private readonly resume = () => {
+    this.failed = [];
+    this.send();
+  };
 
   constructor(
     balancer: Balancer,
@@ -99,29 +133,56 @@ class Exchange {
     this.request = request;
     this.response = response;
     this.isUpgrade = isUpgrade;
-    // After a complete exchange this does nothing, and the connection stays in its pool.
-    response.on('close', () => this.upstream?.destroy());
+    this.isLasting = isUpgrade || isEndlessResponse(request.method, request.headers.accept);
+  }
+
+  start(): void {
+    const { traffic, held } = this.balancer;
+    if (traffic.waitingCount >= limits.proxyWaitingRequests) {
+      this.reject('overflow');
+      return;
+    }
+    this.setWaiting(true);
+    this.response.on('close', () => {
+      this.setWaiting(false);
+      held.cancel(this.resume);
+      // After a complete exchange this does nothing, and the connection stays in its pool.
+      this.upstream?.destroy();
+    });
+    this.send();
   }
 
   /** `failure` describes the previous attempt. */
-  send(failure?: string): void {
-    const backend = this.balancer.acquire(this.failed);
+  private send(failure?: string, mayHold = true): void {
+    const flow: Flow = {
+      getActivity: (drainStartMs) =>
+        this.tunnel?.getActivity(drainStartMs) ?? (this.endlessAnswer ? 'lasting' : 'busy'),
+      close: () => this.closeLasting(),
+    };
+    const backend = this.balancer.acquire(flow, this.failed, this.isLasting);
     if (backend === undefined) {
-      this.fail(failure === undefined ? 503 : 502, failure ?? 'no instance is ready');
+      if (mayHold) this.hold(failure);
+      else this.fail(502, failure!);
       return;
     }
     try {
-      this.sendTo(backend);
+      this.sendTo(backend, flow);
     } catch (error) {
       // Node's client refuses some requests that its server accepts.
-      this.balancer.release(backend);
+      this.balancer.release(backend, flow);
       this.fail(400, (error as Error).message);
     }
   }
 
-  private sendTo(backend: Backend): void {
+  private hold(failure: string | undefined): void {
+    this.heldSinceMs ??= performance.now();
+    const rejection = this.balancer.held.hold(this.resume, this.heldSinceMs);
+    if (rejection !== undefined) this.reject(rejection, failure);
+  }
+
+  private sendTo(backend: Backend, flow: Flow): void {
     const { balancer, request } = this;
-    const headers = buildRequestHeaders(request, `${balancer.service}.${SERVICE_DOMAIN}`);
+    const headers = buildRequestHeaders(request, `${balancer.traffic.service}.${SERVICE_DOMAIN}`);
     if (this.isUpgrade) headers.push('Connection', 'Upgrade', 'Upgrade', request.headers.upgrade!);
     const upstream = sendRequest({
       agent: backend.pool,
@@ -139,10 +200,11 @@ class Exchange {
       isSent = true;
       this.sendBody(upstream);
     };
+    const release = () => balancer.release(backend, flow, this.isLasting);
     const onClose = () => {
-      balancer.release(backend);
+      release();
       if (!this.response.headersSent && !request.socket.destroyed)
-        this.retry(backend, isSent, `instance ${backend.endpoint.index} failed: ${reason}`);
+        this.retry(backend, isSent, reason);
       else if (!request.readableEnded) request.unpipe(upstream).resume();
     };
     upstream.on('socket', (socket) => {
@@ -156,9 +218,9 @@ class Exchange {
     if (!this.isUpgrade) return;
     upstream.on('upgrade', (answer, socket, head) => {
       upstream.off('close', onClose);
-      socket.on('close', () => balancer.release(backend)).unshift(head);
+      socket.on('close', release).unshift(head);
       balancer.countRequest(backend);
-      this.switchProtocols(answer, socket);
+      this.switchProtocols(answer, socket, backend, flow);
     });
   }
 
@@ -170,6 +232,10 @@ class Exchange {
       upstream.end();
       return;
     }
+    if (request.headers.expect !== undefined && request.httpVersion === '1.1') {
+      const timer = setTimeout(() => this.askForBody(), CONTINUE_TIMEOUT_MS);
+      upstream.on('continue', () => this.askForBody()).on('close', () => clearTimeout(timer));
+    }
     if (this.sendCount === 1 && IDEMPOTENT_METHODS.has(request.method!))
       request.on('data', (chunk: Buffer) => {
         this.bodyBytes += chunk.length;
@@ -180,8 +246,15 @@ class Exchange {
     request.pipe(upstream);
   }
 
-  private retry(backend: Backend, wasSent: boolean, failure: string): void {
+  private askForBody(): void {
+    if (!this.hasContinued && !this.response.headersSent) this.response.writeContinue();
+    this.hasContinued = true;
+  }
+
+  private retry(backend: Backend, wasSent: boolean, reason: string): void {
     const { request, upstream } = this;
+    const failure = `instance ${backend.endpoint.index} failed: ${reason}`;
+    this.balancer.traffic.countError(backend.endpoint.index, reason);
     request.unpipe(upstream).pause();
     backend.avoid();
     backend.closeIdleConnections();
@@ -191,7 +264,8 @@ class Exchange {
       IDEMPOTENT_METHODS.has(request.method!) &&
       this.sendCount <= RESENDS_MAX &&
       this.bodyBytes <= RESEND_BYTES_MAX;
-    if (!wasSent || mayResend) this.send(failure);
+    // A request that may have crashed the only instance does not wait for its successor.
+    if (!wasSent || mayResend) this.send(failure, !wasSent || upstream!.reusedSocket);
     else this.fail(502, failure);
   }
 
@@ -204,8 +278,14 @@ class Exchange {
       return;
     }
     this.balancer.countRequest(backend);
-    answer.on('end', () => response.end()).on('error', () => response.destroy());
+    this.countResponse(answer.statusCode!);
+    const { 'content-type': type, 'content-length': length } = answer.headers;
+    if (length === undefined && isEndlessResponse(this.request.method, type))
+      this.endlessAnswer = answer;
+    answer.on('end', () => response.end());
+    answer.on('error', () => response.writableEnded || response.destroy());
     afterReads(() => {
+      if (response.writableEnded) return;
       // The headers leave with the first chunk, unless that is late, as in an event stream.
       if (answer.readableLength === 0 && !answer.complete) response.flushHeaders();
       answer.on('data', (chunk) => response.write(chunk) || answer.pause());
@@ -213,16 +293,52 @@ class Exchange {
     });
   }
 
-  private switchProtocols({ rawHeaders }: IncomingMessage, upstream: Socket): void {
+  private switchProtocols(
+    { rawHeaders, headers }: IncomingMessage,
+    upstream: Socket,
+    backend: Backend,
+    flow: Flow,
+  ): void {
     const { socket } = this.request;
     this.response.detachSocket(socket);
     const lines = rawHeaders.map((text, at) => (at % 2 === 0 ? `${text}: ` : `${text}\r\n`));
     socket.write(`HTTP/1.1 101 Switching Protocols\r\n${lines.join('')}\r\n`, 'latin1');
-    joinSockets(socket, upstream);
+    this.countResponse(101);
+    const observer = observeUpgraded(headers.upgrade);
+    this.tunnel = new Tunnel(socket, upstream, backend, flow, { observer });
+    this.tunnel.start();
+  }
+
+  /** An event stream ends without an error, after which its client connects again. */
+  private closeLasting(): void {
+    if (this.tunnel !== undefined) this.tunnel.close();
+    else {
+      this.endlessAnswer!.removeAllListeners('data');
+      this.response.end();
+      this.upstream!.destroy();
+    }
+  }
+
+  private setWaiting(isWaiting: boolean): void {
+    this.balancer.traffic.waitingCount += Number(isWaiting) - Number(this.isWaiting);
+    this.isWaiting = isWaiting;
+  }
+
+  private countResponse(status: number): void {
+    this.setWaiting(false);
+    this.balancer.traffic.countResponse(status);
+  }
+
+  /** `failure` describes the last attempt, if an instance is listed. */
+  private reject(rejection: Rejection, failure?: string): void {
+    this.balancer.traffic.countRejection(rejection);
+    if (failure === undefined || rejection === 'overflow') this.fail(503, rejections[rejection]);
+    else this.fail(502, failure);
   }
 
   private fail(status: number, cause: string): void {
-    const { service } = this.balancer;
+    const { service } = this.balancer.traffic;
+    this.countResponse(status);
     this.request.resume();
     this.response
       .writeHead(status, STATUS_CODES[status], { 'Content-Type': 'text/plain; charset=utf-8' })

@@ -8,11 +8,13 @@ import { createServer, type Socket } from 'node:net';
 import { mergeCatalogs, type ProxyStatus } from '../../actors/ports/service-proxy.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { assertMessageFormat } from '../../protocol/core/formats.ts';
+import { createLogger } from '../basics/log.ts';
 import { rotateLog } from '../basics/log-file.ts';
 import { lockDirectory } from '../storage/directory-lock.ts';
 import {
   HEARTBEAT_MS,
   isControlRequest,
+  type MetricsMessage,
   proxyFiles,
   readCatalog,
   receiveMessages,
@@ -24,10 +26,14 @@ const CHECK_INTERVAL_MS = 1000;
 /** The agent that started this process may have been stopped before it could connect. */
 const FIRST_REQUEST_TIMEOUT_MS = 30_000;
 
+const log = createLogger({ level: 'info', fields: {} });
+
 class ProxyProcess {
-  private readonly server = new ProxyServer(() => this.enqueue(() => this.sendStatus()));
+  private readonly server = new ProxyServer(() => this.enqueue(() => this.sendStatus()), log);
   /** The agents that have sent their catalog, oldest first. */
   private readonly agents = new Set<Socket>();
+  /** Only the first gets the metrics, so that a sum over the agents counts each request once. */
+  private readonly metricsReaders = new Set<Socket>();
   private readonly startTimer = setTimeout(exit, FIRST_REQUEST_TIMEOUT_MS);
   private catalog = readCatalog('.');
   private savedCatalog = this.catalog;
@@ -44,10 +50,13 @@ class ProxyProcess {
       agent.on('close', () => {
         clearInterval(heartbeat);
         this.agents.delete(agent);
+        this.metricsReaders.delete(agent);
       });
       receiveMessages(agent, (request) => this.enqueue(() => this.handle(agent, request)));
     });
-    control.listen(proxyFiles.socket, () => control.on('error', console.error));
+    control.listen(proxyFiles.socket, () =>
+      control.on('error', (error) => log.warn('cannot accept an agent', { error })),
+    );
     setInterval(() => this.enqueue(() => this.check()), CHECK_INTERVAL_MS);
   }
 
@@ -60,14 +69,15 @@ class ProxyProcess {
     try {
       assertMessageFormat('proxyProtocol', request, "the agent's request");
     } catch (error) {
-      console.error(`exiting, so that the agent starts the proxy of its own release (${error})`);
+      log.warn('exiting, so that the agent starts the proxy of its own release', { error });
       exit();
     }
-    if (!isControlRequest(request)) return console.error('ignoring an invalid request');
+    if (!isControlRequest(request)) return log.warn('ignoring an invalid request');
     if (request.type === 'stop') exit();
     if (request.type === 'apply') {
       clearTimeout(this.startTimer);
       if (!agent.destroyed) this.agents.add(agent);
+      if (!agent.destroyed && request.wantsMetrics) this.metricsReaders.add(agent);
       this.catalog = mergeCatalogs(this.catalog, request.catalog);
       await this.server.apply(this.catalog.entries, request.settings);
       await this.saveCatalog();
@@ -82,6 +92,9 @@ class ProxyProcess {
     await this.server.bindMissing();
     await this.saveCatalog();
     this.sendStatus();
+    const [reader] = this.metricsReaders;
+    if (reader?.writableLength === 0)
+      sendMessage<MetricsMessage>(reader, { metrics: this.server.getMetrics() });
   }
 
   private async saveCatalog(): Promise<void> {
@@ -120,7 +133,7 @@ async function saveFile(name: string, content: string): Promise<boolean> {
     return true;
   } catch (error) {
     const report = (action: string, cause: unknown) => {
-      if (!unsavedFiles.has(name)) console.error(`cannot ${action} ${name}: ${cause}`);
+      if (!unsavedFiles.has(name)) log.warn(`cannot ${action} ${name}`, { error: cause });
     };
     report('save', error);
     await rm(name, { force: true }).catch((cause) => report('delete the outdated', cause));

@@ -16,13 +16,16 @@ import {
   type ProxyStatus,
   type ServiceProxy,
 } from '../../actors/ports/service-proxy.ts';
+import type { ProxyMetrics } from '../../protocol/services/catalog.ts';
 import { lowerPriority } from '../basics/cpu-priority.ts';
 import { spawnWithLog } from '../basics/log-file.ts';
 import { getProgramArgs } from '../process/programs.ts';
 import {
   type ControlRequest,
   connectToProxy,
+  getRequiredFormat,
   HEARTBEAT_MS,
+  isMetricsMessage,
   isProxyStatus,
   killProxy,
   type ProxySettings,
@@ -39,6 +42,8 @@ const START_BACKOFF_MAX_MS = 30_000;
 const MISSED_HEARTBEATS_MAX = 20;
 
 export class ProxyClient implements ServiceProxy {
+  /** At most a second old. Of the agents that share a proxy, only one gets them. */
+  metrics: readonly ProxyMetrics[] = [];
   private readonly directory: string;
   private readonly settings: ProxySettings;
   private readonly log: Logger;
@@ -67,7 +72,7 @@ export class ProxyClient implements ServiceProxy {
 
   apply(catalog: Catalog): void {
     this.catalog = catalog;
-    this.send({ type: 'apply', catalog, settings: this.settings });
+    this.send({ type: 'apply', catalog, settings: this.settings, wantsMetrics: true });
   }
 
   requestStatus(): void {
@@ -82,7 +87,8 @@ export class ProxyClient implements ServiceProxy {
 
   /** No request needs to be queued, because each connection begins with `apply`. */
   private send(request: ControlRequest): void {
-    if (this.socket !== undefined) sendMessage(this.socket, request);
+    if (this.socket !== undefined)
+      sendMessage(this.socket, request, getRequiredFormat(this.catalog));
     else if (!this.isSupervising) void this.supervise();
   }
 
@@ -108,9 +114,20 @@ export class ProxyClient implements ServiceProxy {
   }
 
   private async useUntilClosed(socket: Socket): Promise<void> {
+    let isChecked = false;
     receiveMessages(socket, (status) => {
+      if (isMetricsMessage(status)) {
+        this.metrics = status.metrics;
+        return;
+      }
       if (!isProxyStatus(status)) return this.log.warn('ignoring an invalid status of the proxy');
       this.backoffMs = 0;
+      if (!isChecked && status.report.awaited === undefined)
+        this.log.warn(
+          'the service proxy is that of release 1.0, which waits for idle connections and holds no clients: kill it when its connections may break',
+          { pidFile: join(this.directory, proxyFiles.pid) },
+        );
+      isChecked = true;
       for (const { port, message: reason } of status.report.errors)
         if (!this.loggedErrors.some((logged) => logged.port === port))
           this.log.warn('the service proxy cannot bind a port', { port, reason });
@@ -121,6 +138,7 @@ export class ProxyClient implements ServiceProxy {
     this.killIfSilent(socket);
     await new Promise((resolve) => socket.once('close', resolve));
     this.socket = undefined;
+    this.metrics = [];
   }
 
   /** Counts ticks instead of time, so that a pause of this agent is not blamed on the proxy. */

@@ -1,8 +1,11 @@
 /** Keeps the listeners, balancers and DNS records of the proxy in line with a catalog. */
 import { type EventEmitter, once } from 'node:events';
+import type { Logger } from '../../actors/ports/actor.ts';
+import { limits } from '../../protocol/core/limits.ts';
 import {
   type CatalogEntry,
   type Listener as CatalogListener,
+  type ProxyMetrics,
   type ProxyReport,
   selectListenerPort,
 } from '../../protocol/services/catalog.ts';
@@ -10,6 +13,7 @@ import { Balancer } from './balancer.ts';
 import type { ProxySettings } from './control.ts';
 import { bindTcpDns, bindUdpDns } from './dns-server.ts';
 import { DnsZone } from './dns-zone.ts';
+import { Traffic } from './forwarding/traffic.ts';
 import { createHttpProxy } from './http-proxy.ts';
 import { createTcpProxy } from './tcp-proxy.ts';
 
@@ -30,10 +34,13 @@ const bindFailures: Readonly<Record<string, string>> = {
 
 /** Calls of `apply` and `bindMissing` must not overlap. */
 export class ProxyServer {
-  private readonly onDrained: () => void;
+  private readonly onDrainChanged: () => void;
+  private readonly log: Logger;
   private readonly zone = new DnsZone();
   /** One for each `listen` port of each service, by `getBalancerKey`. */
   private readonly balancers = new Map<string, Balancer>();
+  /** By service. */
+  private readonly traffic = new Map<string, Traffic>();
   /** A listener that has left the catalog stays here, because its connections may still send requests. */
   private readonly routes = new Map<Balancer, CatalogListener>();
   /** The keys of both maps contain everything that requires a new socket when it changes. */
@@ -41,8 +48,9 @@ export class ProxyServer {
   private readonly bound = new Map<string, Listener>();
   private errors: ProxyReport['errors'] = [];
 
-  constructor(onDrained: () => void) {
-    this.onDrained = onDrained;
+  constructor(onDrainChanged: () => void, log: Logger) {
+    this.onDrainChanged = onDrainChanged;
+    this.log = log;
   }
 
   /** Resolves when each port is bound or has an error in the report. Connections stay open. */
@@ -59,13 +67,10 @@ export class ProxyServer {
     }
     for (const { name, listeners } of entries)
       for (const { port, protocol } of listeners)
-        want(`${name} ${protocol}`, port, () =>
-          proxyFactories[protocol](this.balancers.get(getBalancerKey(name, port))!).listen(
-            port,
-            host,
-            BACKLOG,
-          ),
-        );
+        want(`${name} ${protocol}`, port, () => {
+          const balancer = this.balancers.get(getBalancerKey(name, port))!;
+          return createListener(protocol, balancer).listen(port, host, BACKLOG);
+        });
     for (const [key, listener] of this.bound) {
       if (wanted.has(key)) continue;
       listener.close();
@@ -95,31 +100,54 @@ export class ProxyServer {
 
   getReport(): ProxyReport {
     const balancers = [...this.balancers.values()];
+    const awaited = balancers.flatMap((balancer) => balancer.listAwaited());
     return {
-      draining: balancers.flatMap((balancer) => balancer.listDraining()),
+      draining: [...new Set(awaited.map(({ id }) => id))],
+      awaited,
       errors: this.errors,
-      requests: balancers.flatMap(({ service, requestCounts }) =>
+      requests: balancers.flatMap(({ traffic: { service }, requestCounts }) =>
         Array.from(requestCounts ?? [], ([version, count]) => ({ service, version, count })),
       ),
     };
   }
 
+  getMetrics(): ProxyMetrics[] {
+    return Array.from(this.traffic.values(), (traffic) => traffic.getMetrics());
+  }
+
   private updateBalancers(entries: ReadonlyMap<string, CatalogEntry>): void {
-    const { balancers, routes } = this;
+    const { balancers, routes, traffic } = this;
     for (const { name, listeners } of entries.values())
       for (const listener of listeners) {
         const key = getBalancerKey(name, listener.port);
-        if (!balancers.has(key)) balancers.set(key, new Balancer(name, this.onDrained));
+        if (!traffic.has(name)) traffic.set(name, new Traffic(name, this.log));
+        if (!balancers.has(key))
+          balancers.set(key, new Balancer(traffic.get(name)!, this.onDrainChanged));
         routes.set(balancers.get(key)!, listener);
       }
     for (const [key, balancer] of balancers) {
-      const entry = entries.get(balancer.service);
+      const entry = entries.get(balancer.traffic.service);
       balancer.update(entry && selectListenerPort(entry, routes.get(balancer)!));
-      if (entry !== undefined || balancer.listDraining().length > 0) continue;
+      if (entry !== undefined || !balancer.isEmpty) continue;
       balancers.delete(key);
       routes.delete(balancer);
     }
+    const used = new Set(Array.from(balancers.values(), (balancer) => balancer.traffic));
+    for (const [name, each] of traffic)
+      if (used.has(each)) each.logEndpoints(entries.get(name)?.endpoints ?? []);
+      else traffic.delete(name);
   }
+}
+
+function createListener(protocol: CatalogListener['protocol'], balancer: Balancer) {
+  const { traffic } = balancer;
+  const server = proxyFactories[protocol](balancer);
+  server.maxConnections = limits.proxyConnections;
+  server.on('connection', (socket) => traffic.countConnection(socket));
+  server.on('drop', () => traffic.countRejection('overflow'));
+  return server.on('error', ({ message: reason }) => {
+    if (server.listening) traffic.warn('cannot accept a connection', { reason });
+  });
 }
 
 function getBalancerKey(service: string, port: number): string {

@@ -1,49 +1,91 @@
 /** Forwards each TCP connection to one instance of a service. */
-import { connect, createServer, type Server, type Socket } from 'node:net';
-import { type Backend, type Balancer, SOCKET_OPTIONS } from './balancer.ts';
-
-const OPTIONS = { ...SOCKET_OPTIONS, allowHalfOpen: true };
+import { createServer, type Server, type Socket } from 'node:net';
+import type { Backend, Balancer } from './balancer.ts';
+import type { Flow } from './forwarding/drain.ts';
+import { abort, connectUpstream, SOCKET_OPTIONS } from './forwarding/sockets.ts';
+import { closeGracefully, Tunnel } from './forwarding/tunnel.ts';
 
 export function createTcpProxy(balancer: Balancer): Server {
-  return createServer(OPTIONS, (client) => {
+  return createServer({ ...SOCKET_OPTIONS, allowHalfOpen: true }, (client) =>
+    new Connection(balancer, client).forward(),
+  );
+}
+
+/** One connection of a client, with all attempts to find an instance for it. */
+class Connection {
+  private readonly balancer: Balancer;
+  private readonly client: Socket;
+  private failed: Backend[] = [];
+  /** Monotonic time. */
+  private heldSinceMs: number | undefined;
+  /** What the client has sent already, for the next instance. */
+  private firstChunk: Buffer | undefined;
+  /** An instance's own refusal, for the client if no instance accepts it. */
+  private refusal: Buffer | undefined;
+  private readonly retry = () => {
+    this.failed = [];
+    this.forward();
+  };
+
+  constructor(balancer: Balancer, client: Socket) {
+    this.balancer = balancer;
+    this.client = client;
     client.on('error', () => client.destroy());
-    forward(client, balancer, []);
-  });
-}
-
-function forward(client: Socket, balancer: Balancer, failed: readonly Backend[]): void {
-  const backend = client.destroyed ? undefined : balancer.acquire(failed);
-  if (backend === undefined) {
-    abort(client);
-    return;
+    client.on('close', () => balancer.held.cancel(this.retry));
   }
-  const { address, ports } = backend.endpoint;
-  const upstream = connect({ ...OPTIONS, host: address, port: ports[0]! });
-  const retry = () => {
+
+  forward(): void {
+    const { balancer, client } = this;
+    if (client.destroyed) return;
+    let tunnel: Tunnel | undefined;
+    const flow: Flow = {
+      getActivity: (drainStartMs) => tunnel?.getActivity(drainStartMs) ?? 'busy',
+      redirect: (activity) => tunnel?.redirect(activity),
+      close: () => tunnel?.close(),
+    };
+    const backend = balancer.acquire(flow, this.failed, true);
+    if (backend === undefined) {
+      this.holdOrReject();
+      return;
+    }
+    const { address, ports } = backend.endpoint;
+    const upstream = connectUpstream(address, ports[0]!, true);
+    const onError = ({ message }: Error) => this.tryNext(backend, message);
+    balancer.limitConnectTime(upstream, this.failed.length);
+    upstream.once('error', onError).once('close', () => balancer.release(backend, flow, true));
+    upstream.once('connect', () => {
+      balancer.countRequest(backend);
+      tunnel = new Tunnel(client, upstream.off('error', onError), backend, flow, {
+        onMove: (chunk) => {
+          this.firstChunk = chunk;
+          this.heldSinceMs = undefined;
+          this.retry();
+        },
+        onRefused: (chunk, refusal) => {
+          this.firstChunk = chunk;
+          this.refusal = refusal;
+          this.tryNext(backend, 'it accepts no clients at present');
+        },
+      });
+      tunnel.start(this.firstChunk);
+      this.firstChunk = undefined;
+    });
+  }
+
+  private tryNext(backend: Backend, reason: string): void {
+    this.balancer.traffic.countError(backend.endpoint.index, reason);
     backend.avoid();
-    forward(client, balancer, [...failed, backend]);
-  };
-  balancer.limitConnectTime(upstream, failed.length);
-  upstream.once('error', retry).once('close', () => balancer.release(backend));
-  upstream.once('connect', () => {
-    balancer.countRequest(backend);
-    joinSockets(client, upstream.off('error', retry));
-  });
-}
+    this.failed.push(backend);
+    this.forward();
+  }
 
-/** Copies both directions with backpressure, and passes on a half-close or a reset. */
-export function joinSockets(client: Socket, upstream: Socket): void {
-  const copy = (from: Socket, to: Socket) => {
-    from.allowHalfOpen = true;
-    from.on('error', () => abort(to)).pipe(to);
-    if (from.destroyed) abort(to);
-  };
-  copy(client, upstream);
-  copy(upstream, client);
-}
-
-/** A reset tells the peer that the stream is incomplete. libuv refuses one during a shutdown. */
-function abort(socket: Socket): void {
-  if (socket.destroyed || socket.writableEnded) socket.destroy();
-  else socket.resetAndDestroy();
+  private holdOrReject(): void {
+    const { balancer, client, refusal } = this;
+    this.heldSinceMs ??= performance.now();
+    const rejection = balancer.held.hold(this.retry, this.heldSinceMs);
+    if (rejection === undefined) return;
+    balancer.traffic.countRejection(rejection);
+    if (refusal === undefined) abort(client);
+    else closeGracefully(client.end(refusal));
+  }
 }

@@ -14,7 +14,7 @@ import { onMessage } from '../../cli/slurm/steps/wire.ts';
 import { pack } from '../../protocol/core/codec.ts';
 import { isControlRequest, isProxyStatus, receiveMessages } from '../../runtime/proxy/control.ts';
 import { ProxyServer } from '../../runtime/proxy/proxy-server.ts';
-import { buildEntry } from '../../runtime/proxy/testing/fixture.ts';
+import { buildEntry, silentLog } from '../../runtime/proxy/testing/fixture.ts';
 import { EventHub } from '../../web/server/inspector/event-hub.ts';
 import { RequestClient } from '../../web/server/request-client.ts';
 import { fuzz } from './fuzzer.ts';
@@ -146,7 +146,10 @@ fuzz({
           return;
         const { entries } = mergeCatalogs(EMPTY_CATALOG, message.catalog);
         // Binds no port.
-        await new ProxyServer(ignore).apply(entries, { ...message.settings, dnsPort: 0 });
+        await new ProxyServer(ignore, silentLog).apply(entries, {
+          ...message.settings,
+          dnsPort: 0,
+        });
       });
       return once(socket, 'close');
     },

@@ -3,6 +3,7 @@
 import type { Account } from '../../../protocol/auth/accounts.ts';
 import type { SecretSource } from '../../../protocol/auth/keyring.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
+import type { ProxyMetrics } from '../../../protocol/services/catalog.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { HttpSettings } from '../../shared/http/server.ts';
 import type { SingleMetric } from '../../shared/prometheus.ts';
@@ -50,6 +51,7 @@ export interface AgentOptions {
   readonly http?: HttpSettings;
   /** Returns the Prometheus metrics of the process. */
   readonly series?: () => readonly SingleMetric[];
+  readonly proxyMetrics?: () => readonly ProxyMetrics[];
   /** If absent, run times are measured with the wall clock. */
   readonly uptime?: () => Uptime;
   readonly uptimeRecord?: UptimeRecord;

@@ -25,6 +25,7 @@ import {
   type Service,
 } from '../model/records.ts';
 import { explainInstance } from '../rollout/deployments.ts';
+import { explainDrain } from '../rollout/draining.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
 
 const WARNINGS_MAX = 10;
@@ -84,7 +85,10 @@ export function toStatus(
   let explanationsLeft = isInspected ? EXPLAINED_MAX : 0;
   const explain = (instance: Instance) => {
     if (explanationsLeft === 0) return undefined;
-    const message = explainInstance(deps.tasks, instance) ?? instance.volatile.filesError;
+    const message =
+      explainInstance(deps.tasks, instance) ??
+      explainDrain(deps.serviceHost.catalog, service, instance) ??
+      instance.volatile.filesError;
     if (message !== undefined) explanationsLeft -= 1;
     return message;
   };

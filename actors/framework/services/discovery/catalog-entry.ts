@@ -1,9 +1,15 @@
 /** Decides what discovery and the proxies know about a service. */
-import type { CatalogEntry, Listener } from '../../../../protocol/services/catalog.ts';
+import { CRASH_LOOP_THRESHOLD } from '../../../../machines/services/instance.ts';
+import type {
+  CatalogEntry,
+  Listener,
+  UnlistedEndpoint,
+} from '../../../../protocol/services/catalog.ts';
 import { findSamePort, listProxiedPorts } from '../../../../protocol/services/ports.ts';
 import {
   getVersion,
   hasCanaries,
+  type Instance,
   isReady,
   isServing,
   listInstances,
@@ -22,6 +28,7 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
         ({ chart: { value }, volatile }) =>
           value === 'unreachable' || (value === 'unready' && volatile.isBusy),
       );
+  const unlisted = instances.flatMap(toUnlisted);
   const running = instances.map(({ version }) => getVersion(service, version));
   const versions = [...new Set([...listLiveVersions(service), ...running])];
   const portNames = versions.flatMap(({ number, settings: { ports } }) =>
@@ -35,8 +42,23 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
       return { id: taskId!, index, version, address, ports };
     }),
     ...(portNames.length > 0 && { portNames: Object.fromEntries(portNames) }),
+    ...(unlisted.length > 0 && { unlisted }),
+    ...(expectsInstance(service) && { expectsInstance: true }),
     countsRequests: hasCanaries(service),
   };
+}
+
+function toUnlisted({ taskId, chart: { value } }: Instance): UnlistedEndpoint[] {
+  if (value === 'draining') return [{ id: taskId!, state: value }];
+  return value === 'unready' || value === 'unreachable' ? [{ id: taskId!, state: 'unready' }] : [];
+}
+
+/** Holding clients does not help if the service has never worked, fails its checks or keeps crashing. */
+function expectsInstance(service: Service): boolean {
+  if (service.stableVersion === undefined || service.volatile.indexes.length === 0) return false;
+  const isPromising = ({ chart }: Instance) =>
+    chart.value !== 'unready' && chart.context.crashes < CRASH_LOOP_THRESHOLD;
+  return listInstances(service).some(isPromising);
 }
 
 /** Until a deployment succeeds, each `listen` of the last good version keeps its meaning. */

@@ -18,6 +18,7 @@ import {
   type Version,
 } from '../model/records.ts';
 import type { ServiceStore } from '../store/service-store.ts';
+import { getShutdownDelayMs } from './draining.ts';
 import { describeEnd, MESSAGE_MAX } from './ends.ts';
 import {
   countCrash,
@@ -97,7 +98,7 @@ export class InstanceController {
       volatile.withdrawn ??= { atMs: ports.clock.monotonicMs(), revision };
     const isUnused =
       volatile.withdrawn !== undefined &&
-      timers.isDue(service, volatile.withdrawn.atMs + delaySeconds * 1000) &&
+      timers.isDue(service, volatile.withdrawn.atMs + getShutdownDelayMs(service, instance)) &&
       (serviceHost.catalog.isDrained(taskId!, volatile.withdrawn.revision) ||
         this.deps.injectedBugs.has('proxies-not-awaited'));
     const timeoutMs = Math.max(delaySeconds, timeoutSeconds) * 1000;

@@ -1,0 +1,43 @@
+import { expect, test } from 'vitest';
+import { ServiceCluster } from '../testing/service-cluster.ts';
+
+const getEntry = (world: ServiceCluster) => world.agents[0]!.catalog.get('web')!;
+
+test('the proxies learn why an instance is unlisted, and the status says what a drain awaits', () => {
+  const world = new ServiceCluster();
+  world.deploy({ count: 1 });
+  const id = world.status.instances[0]!.taskId!;
+  world.setReady(world.running[0]!, false);
+  world.run(100);
+  expect(getEntry(world).unlisted).toEqual([{ id, state: 'unready' }]);
+  expect(getEntry(world).expectsInstance).toBeUndefined();
+  world.setReady(world.running[0]!, true);
+  for (const agent of world.agents)
+    agent.proxyReport = { ...agent.proxyReport, draining: [id], awaited: [{ id, count: 2 }] };
+  world.apply({ count: 1, command: 'v2' });
+  world.run(5_000);
+  expect(getEntry(world).unlisted).toEqual([{ id, state: 'draining' }]);
+  expect(world.status.instances[0]!.message).toBe(
+    'it waits for 6 busy connections, for at most 30 s (shutdown.timeoutSeconds)',
+  );
+});
+
+test.each([
+  [undefined, 'v2'],
+  [5, 'v1'],
+])(
+  'with a delay of %s, the only instance soon runs %s, and is expected',
+  (delaySeconds, command) => {
+    const world = new ServiceCluster();
+    const spec = { count: 1, update: { maxSurge: 0 }, shutdown: { delaySeconds } };
+    world.deploy(spec);
+    world.apply({ ...spec, command: 'v2' });
+    world.run(150);
+    expect(getEntry(world)).toMatchObject({ endpoints: [], expectsInstance: true });
+    world.run(750);
+    expect(world.commands).toEqual([command]);
+    world.call('service.stop');
+    world.run(100);
+    expect(getEntry(world).expectsInstance).toBeUndefined();
+  },
+);

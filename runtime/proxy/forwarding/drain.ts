@@ -1,0 +1,64 @@
+/**
+ * Ends the connections to an instance that has left the catalog (decision 89). Busy ones postpone
+ * its signal, idle ones leave before the signal, and lasting ones are closed shortly after it.
+ */
+import type { UnlistedEndpoint } from '../../../protocol/services/catalog.ts';
+import type { Activity } from '../observers/observer.ts';
+
+/** After the signal, the server has this long to close its lasting connections itself. */
+const LINGER_MS = 1000;
+
+/** A request or connection that one instance serves. */
+export interface Flow {
+  /** `drainStartMs` is the monotonic time at which the instance left the catalog. */
+  getActivity(drainStartMs: number): Activity;
+  /** Sends the client to another instance, if that interrupts nothing. Called repeatedly. */
+  redirect?(activity: Activity): void;
+  /** Called only while the flow is `lasting`. */
+  close(): void;
+}
+
+export class Drain {
+  readonly startMs = performance.now();
+  /** An instance that the catalog does not mention has been signalled, or has ended. */
+  state: UnlistedEndpoint['state'] | 'stopping' = 'unready';
+  /** Whether another instance is listed. */
+  hasAlternative = false;
+  /** The flows that were busy at the last `advance`. */
+  awaitedCount = 0;
+  private readonly flows: ReadonlySet<Flow>;
+  /** The flows that have been busy ever since the drain began. */
+  private readonly earlier: Set<Flow>;
+  private closeAtMs = Infinity;
+
+  /** `flows` is the backend's own set, which shrinks. */
+  constructor(flows: ReadonlySet<Flow>) {
+    this.flows = flows;
+    this.earlier = new Set(flows);
+  }
+
+  get isClosing(): boolean {
+    return this.state === 'stopping' && performance.now() >= this.closeAtMs;
+  }
+
+  advance(): void {
+    const { flows, earlier } = this;
+    const isBusy = (flow: Flow) => flows.has(flow) && flow.getActivity(this.startMs) === 'busy';
+    for (const flow of earlier) if (!isBusy(flow)) earlier.delete(flow);
+    this.awaitedCount = [...flows].filter((flow) => this.advanceFlow(flow) === 'busy').length;
+    if (this.state === 'stopping' && this.awaitedCount === 0)
+      this.closeAtMs = Math.min(this.closeAtMs, performance.now() + LINGER_MS);
+  }
+
+  /** Also called after each reply, because a pool's connection is idle only for a moment. */
+  advanceFlow(flow: Flow): Activity {
+    const activity = flow.getActivity(this.startMs);
+    if (activity !== 'busy') this.earlier.delete(flow);
+    // An instance that fails a check may return, and keeps its connections.
+    if (this.state === 'unready') return activity;
+    // While the only instance finishes a long request, its other clients can still use it.
+    if (this.hasAlternative || this.earlier.size === 0) flow.redirect?.(activity);
+    if (activity === 'lasting' && this.isClosing) flow.close();
+    return activity;
+  }
+}

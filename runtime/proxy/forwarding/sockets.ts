@@ -1,0 +1,38 @@
+/** The sockets between the proxy and the instances. */
+import { Socket } from 'node:net';
+
+/** Keep-alive probes end the connections of a host that has vanished. */
+export const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 15_000 };
+
+type WriteCallback = (error?: Error | null) => void;
+
+/**
+ * Reports a failed write only after it has read all that has arrived. A server that refuses an
+ * upload answers and closes, and an ordinary socket would discard that answer at the next write.
+ */
+class UpstreamSocket extends Socket {
+  override _write(chunk: Buffer, encoding: BufferEncoding, callback: WriteCallback): void {
+    super._write(chunk, encoding, this.deferError(callback));
+  }
+
+  override _writev(chunks: Parameters<Required<Socket>['_writev']>[0], callback: WriteCallback) {
+    super._writev!(chunks, this.deferError(callback));
+  }
+
+  private deferError(callback: WriteCallback): WriteCallback {
+    return (error) => {
+      if (!error || this.readableEnded || this.destroyed) callback(error);
+      else this.once('end', () => callback(error));
+    };
+  }
+}
+
+export function connectUpstream(host: string, port: number, allowHalfOpen: boolean): Socket {
+  return new UpstreamSocket({ ...SOCKET_OPTIONS, allowHalfOpen }).connect(port, host);
+}
+
+/** A reset tells the peer that the stream is incomplete. libuv refuses one during a shutdown. */
+export function abort(socket: Socket): void {
+  if (socket.destroyed || socket.writableEnded) socket.destroy();
+  else socket.resetAndDestroy();
+}

@@ -1,0 +1,159 @@
+/** Copies both directions of a connection with backpressure, and passes on a half-close or a reset. */
+import type { Socket } from 'node:net';
+import { ProtocolDetector } from '../observers/detector.ts';
+import type { Activity, Observer } from '../observers/observer.ts';
+import type { Drain, Flow } from './drain.ts';
+import { abort } from './sockets.ts';
+
+/** How long a client that has lost its instance may keep its side of the connection open. */
+const DETACHED_MS = 5000;
+
+interface Backend {
+  readonly drain: Drain | undefined;
+}
+
+export interface TunnelOptions {
+  /** By default, the protocol is detected. */
+  readonly observer?: Observer;
+  /** Connects the paused client to another instance, which must first get `chunk`. */
+  readonly onMove?: (chunk: Buffer) => void;
+  /** The same, after the instance has sent `refusal`, which the client has not seen. */
+  readonly onRefused?: (chunk: Buffer, refusal: Buffer) => void;
+}
+
+export class Tunnel {
+  private readonly client: Socket;
+  private readonly upstream: Socket;
+  private readonly backend: Backend;
+  /** The backend's entry for this connection, which delegates to this tunnel. */
+  private readonly flow: Flow;
+  private readonly options: TunnelOptions;
+  private observer: Observer;
+  private hasClientSpokenLast = false;
+  private readonly clientListeners = {
+    data: (chunk: Buffer) => this.sendToServer(chunk),
+    end: () => this.upstream.end(),
+    drain: () => this.upstream.resume(),
+    error: () => abort(this.upstream),
+  };
+
+  constructor(
+    client: Socket,
+    upstream: Socket,
+    backend: Backend,
+    flow: Flow,
+    options: TunnelOptions,
+  ) {
+    this.client = client;
+    this.upstream = upstream;
+    this.backend = backend;
+    this.flow = flow;
+    this.options = options;
+    this.observer =
+      options.observer ??
+      new ProtocolDetector((next) => {
+        this.observer = next;
+      });
+  }
+
+  /** `firstChunk` has been read from the client already. */
+  start(firstChunk?: Buffer): void {
+    const { client, upstream } = this;
+    client.allowHalfOpen = upstream.allowHalfOpen = true;
+    for (const [event, listener] of Object.entries(this.clientListeners))
+      client.on(event, listener);
+    upstream.on('data', (chunk: Buffer) => this.sendToClient(chunk));
+    upstream.on('end', () => client.end()).on('drain', () => client.resume());
+    upstream.on('error', () => abort(client)).resume();
+    client.resume();
+    if (firstChunk !== undefined) this.sendToServer(firstChunk);
+    if (client.destroyed) abort(upstream);
+    else if (upstream.destroyed) abort(client);
+    else if (client.readableEnded) upstream.end();
+  }
+
+  getActivity(drainStartMs: number): Activity {
+    // The rest of a reply may wait in the instance's socket until a slow client has read on.
+    if (this.client.writableNeedDrain) return 'busy';
+    if (this.upstream.readableEnded && !this.hasClientSpokenLast) return 'lasting';
+    return this.observer.getActivity(drainStartMs);
+  }
+
+  redirect(activity: Activity): void {
+    const { client, upstream, observer, options } = this;
+    if (upstream.destroyed || client.writableEnded) return;
+    const goAway = observer.takeGoAway?.();
+    if (goAway !== undefined) client.write(goAway);
+    if (activity !== 'idle') return;
+    if (observer.isStateless && options.onMove && !client.readableEnded) this.move(options.onMove);
+    else this.close();
+  }
+
+  close(): void {
+    const { client } = this;
+    if (this.upstream.destroyed) return;
+    this.detach();
+    if (!client.writableEnded) client.end(this.observer.getCloseMessage?.() ?? '');
+    closeGracefully(client);
+  }
+
+  private sendToServer(chunk: Buffer): void {
+    if (this.backend.drain?.isClosing && this.observer.isBetweenRequests?.()) {
+      this.close();
+      return;
+    }
+    this.hasClientSpokenLast = true;
+    this.observer.onClientData(chunk);
+    if (!this.upstream.write(chunk)) this.client.pause();
+  }
+
+  private sendToClient(chunk: Buffer): void {
+    const { observer, options } = this;
+    if (this.upstream.destroyed) return;
+    const replay = observer.getReplay?.(chunk);
+    if (replay !== undefined && options.onRefused) {
+      this.detach();
+      options.onRefused(replay, chunk);
+      return;
+    }
+    this.hasClientSpokenLast = false;
+    observer.onServerData(chunk);
+    if (!this.client.write(chunk)) this.upstream.pause();
+    this.backend.drain?.advanceFlow(this.flow);
+  }
+
+  /** Closing the connection instead would fail a request that the client is just sending. */
+  private move(onMove: (chunk: Buffer) => void): void {
+    const { client } = this;
+    this.detach();
+    const cancel = () => {
+      clearTimeout(timer);
+      client.off('data', onData).off('end', giveUp).off('close', cancel);
+    };
+    const giveUp = () => {
+      cancel();
+      closeGracefully(client);
+    };
+    const onData = (chunk: Buffer) => {
+      cancel();
+      client.pause();
+      onMove(chunk);
+    };
+    const timer = setTimeout(giveUp, DETACHED_MS);
+    client.on('data', onData).on('end', giveUp).on('close', cancel).resume();
+  }
+
+  /** Ends the instance's side, and leaves the client paused. */
+  private detach(): void {
+    for (const [event, listener] of Object.entries(this.clientListeners))
+      this.client.off(event, listener);
+    this.client.pause();
+    this.upstream.removeAllListeners('end').removeAllListeners('drain').destroy();
+  }
+}
+
+/** Discards what the client still sends, because closing with unread bytes would reset it. */
+export function closeGracefully(client: Socket): void {
+  client.end().resume();
+  client.setTimeout(DETACHED_MS, () => client.destroy());
+}

@@ -1,0 +1,135 @@
+/** Observes HTTP/1 on a TCP connection, by finding the end of each request and response. */
+import { type Activity, FrameReader, type Observer, type SwitchObserver } from './observer.ts';
+import { TurnObserver } from './turns.ts';
+import { observeUpgraded } from './upgraded.ts';
+
+const HEAD_BYTES_MAX = 64 * 1024;
+const PIPELINED_MAX = 1024;
+const REQUEST_LINE = /^([A-Z-]+) \S+ HTTP\/1\.[01]\r\n/;
+const STATUS_LINE = /^HTTP\/1\.[01] (\d{3})/;
+
+/** The length of a message's body. Infinity if the body ends with the connection. */
+type BodyLength = number | 'chunked';
+
+export function isHttp1(firstChunk: Buffer): boolean {
+  return REQUEST_LINE.test(firstChunk.toString('latin1', 0, firstChunk.indexOf('\n') + 1));
+}
+
+/** Whether a response never ends by itself. An event stream that answers a POST is a reply. */
+export function isEndlessResponse(method: string | undefined, contentType = ''): boolean {
+  return method === 'GET' && /^(text\/event-stream|multipart\/x-mixed-replace)/i.test(contentType);
+}
+
+export class Http1Observer implements Observer {
+  readonly isStateless = true;
+  private readonly switchTo: SwitchObserver;
+  private readonly requests = new MessageReader((head) => this.readRequest(head));
+  private readonly responses = new MessageReader((head, rest) => this.readResponse(head, rest));
+  /** The methods of the requests whose response has not begun. */
+  private readonly methods: string[] = [];
+  private isEndless = false;
+
+  constructor(switchTo: SwitchObserver) {
+    this.switchTo = switchTo;
+  }
+
+  onClientData(chunk: Buffer): void {
+    this.requests.frames.read(chunk);
+  }
+
+  onServerData(chunk: Buffer): void {
+    this.responses.frames.read(chunk);
+  }
+
+  getActivity(): Activity {
+    if (!this.responses.isBetweenMessages) return this.isEndless ? 'lasting' : 'busy';
+    return this.methods.length === 0 && this.requests.isBetweenMessages ? 'idle' : 'busy';
+  }
+
+  private readRequest(head: string): BodyLength {
+    const method = REQUEST_LINE.exec(head)?.[1];
+    if (method === undefined || this.methods.push(method) > PIPELINED_MAX)
+      return this.giveUp('onClientData');
+    return getBodyLength(head) ?? 0;
+  }
+
+  private readResponse(head: string, rest: Buffer): BodyLength {
+    const status = Number(STATUS_LINE.exec(head)?.[1]);
+    if (status === 101) {
+      const next = observeUpgraded(getHeader(head, 'upgrade'));
+      next.onServerData(rest);
+      this.switchTo(next);
+      return Infinity;
+    }
+    if (status < 200) return 0;
+    const method = this.methods.shift();
+    if (Number.isNaN(status) || method === 'CONNECT') return this.giveUp('onServerData');
+    const hasBody = method !== 'HEAD' && status !== 204 && status !== 304;
+    const length = hasBody ? (getBodyLength(head) ?? Infinity) : 0;
+    this.isEndless =
+      !Number.isFinite(length) && isEndlessResponse(method, getHeader(head, 'content-type'));
+    return length;
+  }
+
+  private giveUp(lastEvent: 'onClientData' | 'onServerData'): BodyLength {
+    const next = new TurnObserver();
+    next[lastEvent]({ length: 0 });
+    this.switchTo(next);
+    return Infinity;
+  }
+}
+
+/** One direction. Its frames are a head with a body of known length, a chunk, or a trailer's line. */
+class MessageReader {
+  readonly frames = new FrameReader((bytes) => this.readFrame(bytes));
+  private readonly readHead: (head: string, rest: Buffer) => BodyLength;
+  private expects: 'head' | 'chunk' | 'trailer' = 'head';
+
+  /** `readHead` gets an empty head if the framing is invalid. */
+  constructor(readHead: (head: string, rest: Buffer) => BodyLength) {
+    this.readHead = readHead;
+  }
+
+  get isBetweenMessages(): boolean {
+    return this.expects === 'head' && this.frames.isBetweenFrames;
+  }
+
+  private readFrame(bytes: Buffer): number | undefined {
+    const delimiter = this.expects === 'head' ? '\r\n\r\n' : '\r\n';
+    const at = bytes.indexOf(delimiter);
+    if (at < 0) return bytes.length > HEAD_BYTES_MAX ? this.readInvalid(bytes) : undefined;
+    const end = at + delimiter.length;
+    const text = bytes.toString('latin1', 0, end);
+    if (this.expects === 'head') {
+      const length = this.readHead(text, bytes.subarray(end));
+      if (length !== 'chunked') return end + length;
+      this.expects = 'chunk';
+    } else if (this.expects === 'chunk') {
+      const size = Number.parseInt(text, 16);
+      if (size !== 0) return size > 0 ? end + size + delimiter.length : this.readInvalid(bytes);
+      this.expects = 'trailer';
+    } else if (at === 0) this.expects = 'head';
+    return end;
+  }
+
+  private readInvalid(bytes: Buffer): number {
+    this.readHead('', bytes);
+    return Infinity;
+  }
+}
+
+function getBodyLength(head: string): BodyLength | undefined {
+  const encoding = getHeader(head, 'transfer-encoding');
+  if (encoding !== undefined) return /chunked$/i.test(encoding) ? 'chunked' : Infinity;
+  const length = getHeader(head, 'content-length');
+  if (length === undefined) return undefined;
+  return /^\d+$/.test(length) ? Number(length) : Infinity;
+}
+
+/** `name` is in lower case. */
+function getHeader(head: string, name: string): string | undefined {
+  const at = head.toLowerCase().indexOf(`\r\n${name}:`);
+  if (at < 0) return undefined;
+  const start = at + name.length + 3;
+  return head.slice(start, head.indexOf('\r\n', start)).trim();
+}

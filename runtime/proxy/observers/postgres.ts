@@ -1,0 +1,96 @@
+/** Observes PostgreSQL's protocol, in which the server says when a session is outside a transaction. */
+import { type Activity, FrameReader, type Observer, type SwitchObserver } from './observer.ts';
+import { TlsObserver } from './tls.ts';
+import { TurnObserver } from './turns.ts';
+
+const PROTOCOL_3 = 3;
+/** The first half of the codes that ask for TLS or GSSAPI, which the server answers with one byte. */
+const NEGOTIATION = 1234;
+const STARTUP_BYTES_MAX = 10_000;
+/** The SQLSTATE of "the database system is starting up" and "… is shutting down". */
+const CANNOT_CONNECT_NOW = '\0C57P03\0';
+
+export function isPostgres(firstChunk: Buffer): boolean {
+  if (firstChunk.length < 8 || firstChunk.length > STARTUP_BYTES_MAX) return false;
+  const code = firstChunk.readUInt16BE(4);
+  const isWhole = firstChunk.readUInt32BE(0) === firstChunk.length;
+  return isWhole && (code === PROTOCOL_3 || code === NEGOTIATION);
+}
+
+export class PostgresObserver implements Observer {
+  private readonly switchTo: SwitchObserver;
+  private readonly client = new FrameReader((bytes) => this.readClientMessage(bytes));
+  private readonly server = new FrameReader((bytes) => this.readServerMessage(bytes));
+  private phase: 'starting' | 'negotiating' | 'started' = 'starting';
+  /** The client's startup message, until the server has answered it. */
+  private startup: Buffer | undefined;
+  /** How many ReadyForQuery messages the client awaits. */
+  private awaitedCount = 0;
+  /** Whether the client has sent messages after the last one that asks for ReadyForQuery. */
+  private hasUnsyncedMessages = false;
+  private isCopying = false;
+  private isInTransaction = false;
+  private isReplicating = false;
+
+  constructor(switchTo: SwitchObserver) {
+    this.switchTo = switchTo;
+  }
+
+  onClientData(chunk: Buffer): void {
+    if (this.phase === 'started') {
+      this.startup = undefined;
+      this.client.read(chunk);
+    } else if (!isPostgres(chunk)) this.switchTo(new TurnObserver());
+    else if (chunk.readUInt16BE(4) === NEGOTIATION) this.phase = 'negotiating';
+    else {
+      this.phase = 'started';
+      this.startup = chunk;
+      this.awaitedCount = 1;
+    }
+  }
+
+  onServerData(chunk: Buffer): void {
+    this.startup = undefined;
+    const answer = String.fromCharCode(chunk[0]!);
+    if (this.phase === 'started') this.server.read(chunk);
+    else if (answer === 'N') this.phase = 'starting';
+    else this.switchTo(answer === 'S' ? new TlsObserver() : new TurnObserver());
+  }
+
+  getActivity(): Activity {
+    if (this.isReplicating) return 'lasting';
+    const isAnswered = this.awaitedCount === 0 && !this.hasUnsyncedMessages;
+    const isComplete = this.client.isBetweenFrames && this.server.isBetweenFrames;
+    const isIdle = this.phase === 'started' && isAnswered && isComplete && !this.isInTransaction;
+    return isIdle ? 'idle' : 'busy';
+  }
+
+  /** PostgreSQL listens, and so passes a TCP check, before it has finished its recovery. */
+  getReplay(serverChunk: Buffer): Buffer | undefined {
+    return this.startup && serverChunk.includes(CANNOT_CONNECT_NOW) ? this.startup : undefined;
+  }
+
+  private readClientMessage(bytes: Buffer): number | undefined {
+    if (bytes.length < 5) return undefined;
+    const type = String.fromCharCode(bytes[0]!);
+    // Query, Sync and FunctionCall. The others are passwords and the data of a COPY.
+    const isSync = 'QSF'.includes(type);
+    if (isSync) this.awaitedCount += 1;
+    if (!'pdcf'.includes(type)) this.hasUnsyncedMessages = !isSync;
+    return 1 + bytes.readUInt32BE(1);
+  }
+
+  private readServerMessage(bytes: Buffer): number | undefined {
+    const type = String.fromCharCode(bytes[0]!);
+    if (bytes.length < (type === 'Z' ? 6 : 5)) return undefined;
+    if (type === 'G') this.isCopying = true;
+    if (type === 'W') this.isReplicating = true;
+    if (type === 'Z') {
+      // The server ignores a Sync during a COPY from the client.
+      this.awaitedCount = this.isCopying ? 0 : Math.max(0, this.awaitedCount - 1);
+      this.isCopying = this.isReplicating = false;
+      this.isInTransaction = String.fromCharCode(bytes[5]!) !== 'I';
+    }
+    return 1 + bytes.readUInt32BE(1);
+  }
+}
