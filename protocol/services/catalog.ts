@@ -53,6 +53,8 @@ export const catalogEntry = record({
   unlisted: optional(list(unlistedEndpoint)),
   /** Whether the proxies hold the clients for which they find no instance. */
   expectsInstance: optional(flag),
+  /** The other instances that have an agent. Only the DNS names of indexes and of peers show them. */
+  unready: optional(list(endpoint)),
   /** By version, the names of $PORT0, $PORT1, …, if that version has named ports. */
   portNames: optional(table(list(text(64)))),
   /** While this is set, the proxies count the requests to each version, from zero. */
@@ -94,6 +96,15 @@ export function selectListenerPort(entry: CatalogEntry, { portIndexes }: Listene
     return port === undefined ? [] : { ...endpoint, ports: [port] };
   });
   return { ...entry, endpoints };
+}
+
+/** Returns undefined if the endpoint's version has no port of this name. */
+export function getNamedPort(
+  { portNames }: Pick<CatalogEntry, 'portNames'>,
+  { version, ports }: Endpoint,
+  name: string,
+): number | undefined {
+  return ports[portNames?.[version]?.indexOf(name) ?? -1];
 }
 
 /** Returns `host:port`, with an IPv6 address in brackets. */

@@ -29,11 +29,42 @@ const namedPort = z.strictObject({
     .describe('With `image`: the fixed port inside the container, on a bridge network'),
 });
 
-const traefikNames = z.array(z.string().min(1).max(128)).max(16).optional();
+const traefikName = z.string().min(1).max(128);
+const traefikNames = z.array(traefikName).max(16).optional();
+const domain = z.string().regex(/^[\w.*:-]{1,253}$/, 'a domain name');
+const tls = z.strictObject({
+  certResolver: traefikName.optional(),
+  domains: z
+    .array(z.strictObject({ main: domain, sans: z.array(domain).max(100).optional() }))
+    .max(16)
+    .optional(),
+  options: traefikName.optional(),
+});
+const cookie = z.strictObject({
+  name: traefikName.optional(),
+  secure: z.boolean().optional(),
+  httpOnly: z.boolean().optional(),
+  sameSite: z.enum(['none', 'lax', 'strict']).optional(),
+  maxAge: z.int32().optional(),
+});
 const traefik = z.strictObject({
   rule: z.string().min(1).max(1024).optional().describe('Default: Host(`<name>.service.mesozoo`)'),
   entryPoints: traefikNames,
   middlewares: traefikNames,
+  priority: z.int32().min(1).optional().describe('Default: the length of the rule'),
+  tls: tls.optional().describe('Traefik terminates TLS; `{}` uses the certificates that it has'),
+  port: portName.optional().describe('The named port that Traefik forwards to; default: $PORT0'),
+  scheme: z
+    .enum(['http', 'https', 'h2c'])
+    .optional()
+    .describe('How Traefik talks to the instances: `h2c` for gRPC without TLS; default: `http`'),
+  serversTransport: traefikName
+    .optional()
+    .describe("A transport of another provider, for example with the instances' authority"),
+  sticky: z
+    .strictObject({ cookie })
+    .optional()
+    .describe('Keeps each client on one instance, by a cookie: `{cookie: {}}`'),
 });
 export type TraefikRouter = z.output<typeof traefik>;
 
@@ -87,8 +118,8 @@ export function toPortSettings(
 
 /** Returns the index of the first port that receives requests, if one does. */
 export function findServedPort({ listen, ports = [], traefik }: NetworkSpec): number | undefined {
-  if (listen !== undefined || traefik !== undefined) return 0;
-  const index = ports.findIndex((port) => port.listen !== undefined);
+  if (listen !== undefined || (traefik && traefik.port === undefined)) return 0;
+  const index = ports.findIndex((port) => port.listen !== undefined || port.name === traefik?.port);
   return index < 0 ? undefined : index;
 }
 
@@ -98,6 +129,11 @@ export function* findPortConflicts(spec: NetworkSpec & Pick<TaskRequest, 'image'
   for (const field of ['listen', 'protocol'] as const)
     if (ports.length > 0 && spec[field] !== undefined)
       yield at('each of the named ports has its own: move it into an entry of ports', field);
+  const checkName = (name: string | undefined, ...path: string[]) =>
+    name === undefined || ports.some((port) => port.name === name)
+      ? []
+      : [at(`there is no port ${name}: add it to ports`, ...path)];
+  yield* checkName(spec.traefik?.port, 'traefik', 'port');
   const isMapped = ports.some(({ containerPort }) => containerPort !== undefined);
   for (const [index, port] of ports.entries()) {
     for (const field of ['name', 'listen'] as const)

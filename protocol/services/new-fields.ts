@@ -17,6 +17,11 @@ const NEW_FIELDS = [
   'readinessCheck.consecutiveFailures',
   'readinessCheck.http.headers',
   'singleton',
+  'traefik.priority',
+  'traefik.scheme',
+  'traefik.serversTransport',
+  'traefik.sticky',
+  'traefik.tls',
 ];
 
 /** Throws NOT_FINALIZED, with the field's name, if the spec has a field that the cluster lacks. */

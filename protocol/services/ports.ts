@@ -37,6 +37,13 @@ export function listProxiedPorts(settings: PortSettings): (ServicePort & { liste
   );
 }
 
+export function getTraefikPort(
+  settings: PortSettings & { readonly traefik?: { readonly port?: string } },
+): ServicePort {
+  const ports = listServicePorts(settings);
+  return ports.find(({ name }) => name === settings.traefik?.port) ?? ports[0]!;
+}
+
 /**
  * Returns the port of another version that stands for `port`: the one with its name, or else the
  * one with its `listen`. Two versions without names both use `$PORT0`.

@@ -7,13 +7,14 @@ import type { DnsZone } from './dns-zone.ts';
 const LENGTH_BYTES = 2;
 const TCP_IDLE_MS = 10_000;
 const TCP_CONNECTIONS_MAX = 1000;
+const LOOPBACK = /^(::1$|(::ffff:)?127\.)/;
 
 /** A client repeats a query whose response was lost. */
 const ignoreError = () => undefined;
 
 export function bindUdpDns(zone: DnsZone, port: number, host: string): Socket {
   const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4', (query, from) => {
-    const response = zone.respond(query, 'udp');
+    const response = zone.respond(query, LOOPBACK.test(from.address) ? 'loopbackUdp' : 'udp');
     // `send` throws for port 0, which a forged datagram can have.
     if (response && from.port > 0) socket.send(response, from.port, from.address, ignoreError);
   });

@@ -1,11 +1,7 @@
 /** Answers DNS queries about the service catalog, as the authoritative server of SERVICE_DOMAIN. */
-import { isIP } from 'node:net';
 import dns, { type Answer, type OptAnswer, type Packet, type Question } from 'dns-packet';
-import {
-  type CatalogEntry,
-  type Endpoint,
-  SERVICE_DOMAIN,
-} from '../../protocol/services/catalog.ts';
+import { type CatalogEntry, SERVICE_DOMAIN } from '../../protocol/services/catalog.ts';
+import { findRecords, type NameRecords } from './dns-records.ts';
 
 const codes = { NOERROR: 0, FORMERR: 1, NXDOMAIN: 3, NOTIMP: 4, REFUSED: 5 } as const;
 /** The upper bits of the response code BADVERS (RFC 6891). */
@@ -14,9 +10,17 @@ const RESPONSE_FLAG = 0x8000;
 const OPCODE_MASK = 0x7800;
 const HEADER_BYTES = 12;
 const UDP_BYTES = 512;
-/** Avoids IP fragmentation. */
-const EDNS_BYTES = 1232;
-const TCP_BYTES = 65_535;
+/** The size of a response. Beyond loopback, the limit avoids IP fragmentation. */
+const BYTES_MAX = { udp: 1232, loopbackUdp: 65_507, tcp: 65_535 } as const;
+/** A compressed name is these bits, and the offset of an earlier name in the others. */
+const POINTER_FLAGS = 0xc000;
+const POINTER_OFFSET_MAX = 0x3fff;
+/** The bytes of an SRV record before its target, with a compressed name. */
+const SRV_TARGET_OFFSET = 18;
+const countOffsets = { answers: 6, additionals: 10 } as const;
+
+type Transport = keyof typeof BYTES_MAX;
+type Response = Packet & Pick<NameRecords, 'targets'>;
 
 /** Its minimum of 0 keeps resolvers from caching negative answers. */
 const SOA: Answer = {
@@ -26,29 +30,14 @@ const SOA: Answer = {
 };
 
 export class DnsZone {
-  /** By lower-case name. All have the default TTL of 0. */
-  private readonly records = new Map<string, Answer[]>();
+  private entries = new Map<string, CatalogEntry>();
 
   update(entries: readonly CatalogEntry[]): void {
-    const { records } = this;
-    records.clear();
-    // NXDOMAIN for `_tcp` would deny all names below it (RFC 8020).
-    records.set(SERVICE_DOMAIN, [SOA]).set(`_tcp.${SERVICE_DOMAIN}`, []);
-    for (const { name: service, endpoints } of entries) {
-      const name = `${service}.${SERVICE_DOMAIN}`;
-      const addresses = [...new Set(endpoints.map(({ address }) => address))].filter(isIP);
-      const targets = endpoints.flatMap((endpoint) => buildSrvRecords(name, endpoint));
-      records.set(name, [...addresses.map((each) => buildAddressRecord(name, each)), ...targets]);
-      records.set(`_${service}._tcp.${SERVICE_DOMAIN}`, targets);
-      for (const address of addresses) {
-        const target = getTargetName(name, address);
-        records.set(target, [buildAddressRecord(target, address)]);
-      }
-    }
+    this.entries = new Map(entries.map((entry) => [entry.name, entry]));
   }
 
   /** Accepts any bytes. Returns undefined if they deserve no response. */
-  respond(message: Buffer, transport: 'udp' | 'tcp'): Buffer | undefined {
+  respond(message: Buffer, transport: Transport): Buffer | undefined {
     if (message.length < HEADER_BYTES || message.readUInt16BE(2) & RESPONSE_FLAG) return undefined;
     const flags = message.readUInt16BE(2) & (OPCODE_MASK | dns.RECURSION_DESIRED);
     const header = { type: 'response', id: message.readUInt16BE(0) } as const;
@@ -58,9 +47,9 @@ export class DnsZone {
     const { question, edns } = query;
     const found = edns?.ednsVersion ? { flags: codes.NOERROR } : this.lookUp(question);
     const extendedRcode = edns?.ednsVersion ? EXTENDED_BADVERS : 0;
-    const options = { type: 'OPT', name: '.', udpPayloadSize: EDNS_BYTES, extendedRcode };
-    const udpBytes = Math.min(EDNS_BYTES, Math.max(UDP_BYTES, edns?.udpPayloadSize ?? 0));
-    return this.encodeWithin(transport === 'udp' ? udpBytes : TCP_BYTES, {
+    const options = { type: 'OPT', name: '.', udpPayloadSize: BYTES_MAX.udp, extendedRcode };
+    const offered = transport === 'tcp' ? Infinity : Math.max(UDP_BYTES, edns?.udpPayloadSize ?? 0);
+    return encodeWithin(Math.min(offered, BYTES_MAX[transport]), {
       ...header,
       ...found,
       flags: flags | found.flags!,
@@ -69,38 +58,68 @@ export class DnsZone {
     });
   }
 
-  private lookUp({ name, type, class: recordClass }: Question): Packet {
-    const key = name.toLowerCase();
-    if (recordClass !== 'IN' || !`.${key}`.endsWith(`.${SERVICE_DOMAIN}`) || type.endsWith('XFR'))
+  private lookUp({ name, type, class: recordClass }: Question): Response {
+    const key = `.${name.toLowerCase()}`;
+    if (recordClass !== 'IN' || !key.endsWith(`.${SERVICE_DOMAIN}`) || type.endsWith('XFR'))
       return { flags: codes.REFUSED };
-    const records = this.records.get(key);
-    const answers = (records ?? [])
-      .filter((record) => [record.type, 'ANY'].includes(type))
-      .map((record) => ({ ...record, name }));
+    const labels = key.slice(0, -SERVICE_DOMAIN.length).split('.').slice(1, -1);
+    const found: NameRecords | undefined =
+      labels.length === 0 ? { records: [SOA] } : findRecords(this.entries, labels);
+    const answers = (found?.records ?? []).filter((record) => [record.type, 'ANY'].includes(type));
     // Most clients use only the first record.
     answers.push(...answers.splice(0, Math.floor(Math.random() * answers.length)));
     return {
-      flags: dns.AUTHORITATIVE_ANSWER | (records === undefined ? codes.NXDOMAIN : codes.NOERROR),
+      flags: dns.AUTHORITATIVE_ANSWER | (found === undefined ? codes.NXDOMAIN : codes.NOERROR),
       answers,
       authorities: answers.length === 0 ? [SOA] : [],
+      targets: found?.targets,
     };
   }
+}
 
-  /** Adds the addresses of SRV targets if they fit, and drops the answers that do not fit. */
-  private encodeWithin(bytesMax: number, response: Packet): Buffer {
-    const { answers = [], additionals = [], flags = 0 } = response;
-    const targets = new Set(answers.flatMap((one) => (one.type === 'SRV' ? one.data.target : [])));
-    const addresses = [...targets].flatMap((target) => this.records.get(target) ?? []);
-    const complete = { ...response, additionals: [...addresses, ...additionals] };
-    if (dns.encodingLength(complete) <= bytesMax) return dns.encode(complete);
-    let bytes = dns.encodingLength({ ...response, answers: [] });
-    const fitting = answers.filter((answer) => {
-      bytes += dns.encodingLength({ answers: [answer] }) - HEADER_BYTES;
-      return bytes <= bytesMax;
-    });
-    const truncated = bytes > bytesMax && bytesMax < TCP_BYTES ? dns.TRUNCATED_RESPONSE : 0;
-    return dns.encode({ ...response, answers: fitting, flags: flags | truncated });
+/**
+ * Drops the answers that do not fit, and adds the addresses of as many SRV targets as fit. The
+ * names of records are compressed, which dns-packet cannot do. RFC 2782 forbids it for targets.
+ */
+function encodeWithin(bytesMax: number, { answers = [], targets, ...response }: Response): Buffer {
+  // A response with answers has no authorities, so the answers follow the question.
+  const start = dns.encode({ ...response, additionals: [] });
+  const options = dns.encode({ additionals: response.additionals }).subarray(HEADER_BYTES);
+  const parts = [start];
+  let bytes = start.length;
+  const append = (section: keyof typeof countOffsets, part: Buffer) => {
+    parts.push(part);
+    bytes += part.length;
+    start.writeUInt16BE(start.readUInt16BE(countOffsets[section]) + 1, countOffsets[section]);
+  };
+  const fits = (part: Buffer) => bytes + part.length + options.length <= bytesMax;
+  const targetOffsets = new Map<string, number>();
+  for (const answer of answers) {
+    const part = encodeRecord(answer, HEADER_BYTES);
+    if (!fits(part)) {
+      if (bytesMax < BYTES_MAX.tcp)
+        start.writeUInt16BE(start.readUInt16BE(2) | dns.TRUNCATED_RESPONSE, 2);
+      break;
+    }
+    if (answer.type === 'SRV' && !targetOffsets.has(answer.data.target))
+      targetOffsets.set(answer.data.target, bytes + SRV_TARGET_OFFSET);
+    append('answers', part);
   }
+  for (const [target, offset] of targetOffsets) {
+    const address = targets?.get(target);
+    const part = address && offset <= POINTER_OFFSET_MAX && encodeRecord(address, offset);
+    if (part && fits(part)) append('additionals', part);
+  }
+  if (options.length > 0) append('additionals', options);
+  return Buffer.concat(parts);
+}
+
+/** The record's name is the one at `nameOffset` in the message. */
+function encodeRecord(record: Answer, nameOffset: number): Buffer {
+  // The pointer overwrites the last byte of the header, and the one byte of the root's name.
+  const encoded = dns.encode({ answers: [{ ...record, name: '.' }] }).subarray(HEADER_BYTES - 1);
+  encoded.writeUInt16BE(POINTER_FLAGS | nameOffset);
+  return encoded;
 }
 
 /** Returns undefined unless the message has one question, which a response can repeat exactly. */
@@ -114,18 +133,4 @@ function decodeQuery(message: Buffer) {
   } catch {
     return undefined;
   }
-}
-
-function buildAddressRecord(name: string, address: string): Answer {
-  return { type: isIP(address) === 6 ? 'AAAA' : 'A', name, data: address };
-}
-
-function buildSrvRecords(name: string, { address, ports: [port] }: Endpoint): Answer[] {
-  const target = isIP(address) ? getTargetName(name, address) : address;
-  return port ? [{ type: 'SRV', name, data: { priority: 1, weight: 1, port, target } }] : [];
-}
-
-/** Named after the address, because two instances share an index during an update. */
-function getTargetName(name: string, address: string): string {
-  return `ip-${address.toLowerCase().replace(/:$/, ':0').replace(/\W/g, '-')}.${name}`;
 }

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { connect } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
-import dns from 'dns-packet';
+import dns, { type OptAnswer } from 'dns-packet';
 import fc from 'fast-check';
 import { beforeEach, expect, it } from 'vitest';
 import { reservePort } from '../../tests/support/nats-server.ts';
@@ -22,7 +22,21 @@ const entries = [
   buildService('web', ['10.0.0.1', '10.0.0.1', 'fd00::2']),
   buildService('empty', []),
   buildService('ten', Array(10).fill('10.0.0.1')),
-  buildService('huge', Array(1000).fill('10.0.0.1')),
+  buildService('many', Array(100).fill('10.0.0.1')),
+  buildService('huge', Array(1500).fill('10.0.0.1')),
+  {
+    ...buildService('store', []),
+    // Version 2 has its ports in another order. Index 1 is being replaced, and index 2 is starting.
+    portNames: { 1: ['client', 'peer'], 2: ['peer', 'client'] },
+    endpoints: [
+      { id: 'a', index: 0, version: 2, address: '10.0.0.1', ports: [1, 2] },
+      { id: 'b', index: 1, version: 1, address: '10.0.0.2', ports: [3, 4] },
+    ],
+    unready: [
+      { id: 'c', index: 1, version: 2, address: '10.0.0.3', ports: [5, 6] },
+      { id: 'd', index: 2, version: 2, address: '10.0.0.4', ports: [7, 8] },
+    ],
+  },
 ];
 const query = dns.encode({ questions: [{ type: 'SRV', name: 'web.service.mesozoo' }] });
 let dnsPort: number;
@@ -51,11 +65,41 @@ it.each([
   ['web.service.mesozoo +opcode=status', /NOTIMP/],
   ['web.service.mesozoo +header-only', /FORMERR/],
   ['web.service.mesozoo +edns=1 +noednsnegotiation', /BADVERS/],
+  ['service.mesozoo SOA', /ANSWER: 1,.*\nservice.mesozoo. 0 IN SOA/s],
+  ['_tcp.service.mesozoo', /NOERROR/],
+  ['_tcp.0.store.service.mesozoo', /NOERROR/],
+  ['2.store.service.mesozoo +short', /^10.0.0.4\n$/],
+  ['2.store.service.mesozoo SRV', / 7 2.store.*\n2.store.service.mesozoo. 0 IN A 10.0.0.4/s],
+  ['3.store.service.mesozoo', /NXDOMAIN/],
+  ['_other._tcp.store.service.mesozoo SRV', /NXDOMAIN/],
+  ['_peer._udp.store.service.mesozoo SRV', /NXDOMAIN/],
   ['ten.service.mesozoo SRV', /ANSWER: 10,.*\(UDP\)/s],
   ['ten.service.mesozoo SRV +noedns', /Truncated.*ANSWER: 10,.*\(TCP\)/s],
-  ['huge.service.mesozoo SRV', /Truncated.*ANSWER: 9\d\d,/s],
+  ['many.service.mesozoo SRV +ignore', /aa tc rd;.*ANSWER: 22,/s],
+  ['many.service.mesozoo SRV +ignore +bufsize=8192', /aa rd;.*ANSWER: 100,.*ADDITIONAL: 2/s],
+  ['huge.service.mesozoo SRV', /Truncated.*ANSWER: 12\d\d,/s],
 ])('answers dig %s', async (words, expected) => {
   expect(await dig(words)).toMatch(expected);
+});
+
+it.each([
+  ['_peer._tcp', ['1 1 1 ip-10-0-0-1', '1 1 4 ip-10-0-0-2']],
+  ['_client._tcp.2', ['1 1 8 2']],
+  ['_client._tcp.1', ['1 1 3 ip-10-0-0-2', '2 1 6 ip-10-0-0-3']],
+  ['_peer._tcp.peers', ['1 1 1 0', '1 1 4 ip-10-0-0-2', '1 1 7 2', '2 1 5 ip-10-0-0-3']],
+])('has the SRV records of %s.store', async (name, expected) => {
+  const lines = (await dig(`${name}.store.service.mesozoo SRV +short`)).trim().split('\n');
+  expect(lines.sort()).toEqual(expected.map((line) => `${line}.store.service.mesozoo.`));
+});
+
+it('sends no more than 1232 bytes over UDP to another host', () => {
+  const zone = new DnsZone();
+  zone.update(entries);
+  const large = dns.encode({
+    questions: [{ type: 'SRV', name: 'many.service.mesozoo' }],
+    additionals: [{ type: 'OPT', name: '.', udpPayloadSize: 8192 } as OptAnswer],
+  });
+  expect(zone.respond(large, 'udp')!.length).toBeLessThanOrEqual(1232);
 });
 
 it('answers pipelined queries over TCP, up to the first garbage', async () => {

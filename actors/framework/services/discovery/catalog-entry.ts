@@ -2,18 +2,20 @@
 import { CRASH_LOOP_THRESHOLD } from '../../../../machines/services/instance.ts';
 import type {
   CatalogEntry,
+  Endpoint,
   Listener,
   UnlistedEndpoint,
 } from '../../../../protocol/services/catalog.ts';
 import { findSamePort, listProxiedPorts } from '../../../../protocol/services/ports.ts';
 import {
-  getVersion,
   hasCanaries,
   type Instance,
   isReady,
   isServing,
+  isRetired,
   listInstances,
   listLiveVersions,
+  listPlacedVersions,
   type Service,
   type Version,
 } from '../model/records.ts';
@@ -29,18 +31,16 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
           value === 'unreachable' || (value === 'unready' && volatile.isBusy),
       );
   const unlisted = instances.flatMap(toUnlisted);
-  const running = instances.map(({ version }) => getVersion(service, version));
-  const versions = [...new Set([...listLiveVersions(service), ...running])];
+  const unready = listUnready(instances, listed);
+  const versions = listPlacedVersions(service);
   const portNames = versions.flatMap(({ number, settings: { ports } }) =>
     ports ? [[number, ports.map(({ name }) => name!)] as const] : [],
   );
   return {
     name: service.name,
     listeners: isServing(service) ? buildListeners(service, versions) : [],
-    endpoints: listed.map(({ taskId, index, version, location }) => {
-      const { address, ports } = location!;
-      return { id: taskId!, index, version, address, ports };
-    }),
+    endpoints: listed.map(toEndpoint),
+    ...(unready.length > 0 && { unready: unready.map(toEndpoint) }),
     ...(portNames.length > 0 && { portNames: Object.fromEntries(portNames) }),
     ...(unlisted.length > 0 && { unlisted }),
     ...(expectsInstance(service) && { expectsInstance: true }),
@@ -59,6 +59,18 @@ function expectsInstance(service: Service): boolean {
   const isPromising = ({ chart }: Instance) =>
     chart.value !== 'unready' && chart.context.crashes < CRASH_LOOP_THRESHOLD;
   return listInstances(service).some(isPromising);
+}
+
+/** An instance that is shutting down keeps the name of its index until it has a successor. */
+function listUnready(placed: readonly Instance[], listed: readonly Instance[]): Instance[] {
+  const succeeded = new Set(placed.filter((one) => !isRetired(one)).map(({ index }) => index));
+  return [...new Set(placed).difference(new Set(listed))].filter(
+    (one) => !(isRetired(one) && succeeded.has(one.index)),
+  );
+}
+
+function toEndpoint({ taskId, index, version, location }: Instance): Endpoint {
+  return { id: taskId!, index, version, address: location!.address, ports: location!.ports };
 }
 
 /** Until a deployment succeeds, each `listen` of the last good version keeps its meaning. */

@@ -9,8 +9,7 @@ import {
   encodeInstance,
   SERVICES_PATH,
 } from '../../../../protocol/services/instance-znode.ts';
-import type { TraefikRouter } from '../../../../protocol/services/network-spec.ts';
-import { getServersPath, renderTraefik, traefikLayout } from './traefik.ts';
+import { getServersPath, renderTraefik, type TraefikRoute, traefikLayout } from './traefik.ts';
 import type { TreeLayout, Znodes } from './tree-diff.ts';
 import { type MirrorDeps, TreeMirror } from './tree-mirror.ts';
 
@@ -29,8 +28,8 @@ export class ServiceRegistry {
     this.config = new TreeMirror(deps, createSharedLayout(CONFIG_ROOT));
   }
 
-  publish(entry: CatalogEntry, router: TraefikRouter | undefined): void {
-    const json = JSON.stringify([entry.endpoints, router]);
+  publish(entry: CatalogEntry, router: TraefikRoute | undefined): void {
+    const json = JSON.stringify([entry.endpoints, entry.portNames, router]);
     if (this.published.get(entry.name) === json) return;
     this.published.set(entry.name, json);
     this.services.set(entry.name, () => renderInstances(entry));
@@ -87,11 +86,13 @@ function createSharedLayout(root: string): TreeLayout {
   return { root, isShared: true, parents: [root], directoryData: '' };
 }
 
-function renderInstances({ name, endpoints }: CatalogEntry): Znodes {
+function renderInstances({ name, endpoints, portNames }: CatalogEntry): Znodes {
   const parent = `${SERVICES_PATH}/${name}`;
   const znodes = new Map([[parent, '']]);
   for (const { id, address, ports, index, version } of endpoints) {
-    const instance = { id, hostname: address, ports, index, version };
+    const names = portNames?.[version];
+    const namedPorts = names && Object.fromEntries(names.map((one, at) => [one, ports[at]]));
+    const instance = { id, hostname: address, ports, namedPorts, index, version };
     znodes.set(`${parent}/${id}`, encodeInstance(name, instance, 'PERMANENT'));
   }
   return znodes;

@@ -9,6 +9,8 @@ import {
   SERVICE_DOMAIN,
 } from '../../../../protocol/services/catalog.ts';
 import type { TraefikRouter } from '../../../../protocol/services/network-spec.ts';
+import { findSamePort, getTraefikPort } from '../../../../protocol/services/ports.ts';
+import { listLiveVersions, listPlacedVersions, type Service } from '../model/records.ts';
 import type { TreeLayout, Znodes } from './tree-diff.ts';
 import type { KnownTree } from './tree-scan.ts';
 
@@ -37,12 +39,32 @@ export function getServersPath(service: string): string {
   return `${SERVICES}/${service}/loadBalancer/servers`;
 }
 
-export function renderTraefik(entry: CatalogEntry, router: TraefikRouter, tree: KnownTree): Znodes {
+export interface TraefikRoute extends TraefikRouter {
+  /** By version, how Traefik reaches its instances. Without this table, by HTTP on $PORT0. */
+  readonly servers?: Readonly<Record<number, { scheme?: string; portIndex?: number }>>;
+}
+
+/** The last good version keeps its router until a deployment succeeds. Each has its own scheme and port. */
+export function buildTraefikRoute(service: Service): TraefikRoute | undefined {
+  const routed = listLiveVersions(service).find(({ settings }) => settings.traefik)?.settings;
+  if (routed === undefined) return undefined;
+  const servers = listPlacedVersions(service).map(({ number, settings }) => {
+    const source = settings.traefik ? settings : routed;
+    const portIndex = findSamePort(getTraefikPort(source), settings)?.index;
+    return [number, { scheme: source.traefik!.scheme, portIndex }];
+  });
+  return { ...routed.traefik, servers: Object.fromEntries(servers) };
+}
+
+export function renderTraefik(entry: CatalogEntry, router: TraefikRoute, tree: KnownTree): Znodes {
   const { name, endpoints } = entry;
   const servers = getServersPath(name);
   const urls = new Map<string | undefined, string>();
-  for (const { id, address, ports } of endpoints)
-    if (ports[0] !== undefined) urls.set(id, `http://${formatHostPort(address, ports[0])}`);
+  for (const { id, version, address, ports } of endpoints) {
+    const { scheme = 'http', portIndex } = router.servers?.[version] ?? { portIndex: 0 };
+    const port = ports[portIndex ?? -1];
+    if (port !== undefined) urls.set(id, `${scheme}://${formatHostPort(address, port)}`);
+  }
   const previous: (string | undefined)[] = [];
   while (tree.has(`${servers}/${previous.length}`))
     previous.push(tree.get(`${servers}/${previous.length}`)!.data);
@@ -57,9 +79,24 @@ export function renderTraefik(entry: CatalogEntry, router: TraefikRouter, tree: 
     znodes.set(`${servers}/${slot}/url`, urls.get(id) ?? freeUrl);
     znodes.set(`${servers}/${slot}/weight`, id === undefined ? '0' : '1');
   }
-  znodes.set(`${ROUTERS}/${name}/rule`, router.rule ?? `Host(\`${name}.${SERVICE_DOMAIN}\`)`);
-  znodes.set(`${ROUTERS}/${name}/service`, name);
-  for (const field of ['entryPoints', 'middlewares'] as const)
-    if (router[field]?.length) znodes.set(`${ROUTERS}/${name}/${field}`, router[field].join(','));
+  const { rule = `Host(\`${name}.${SERVICE_DOMAIN}\`)`, entryPoints, middlewares } = router;
+  const { priority, tls, sticky, serversTransport } = router;
+  const settings = { rule, service: name, entryPoints, middlewares, priority, tls };
+  addSettings(znodes, `${ROUTERS}/${name}`, settings);
+  addSettings(znodes, `${SERVICES}/${name}/loadBalancer`, { sticky, serversTransport });
   return znodes;
+}
+
+/**
+ * Adds a znode for each field. In Traefik's key-value form, commas separate the names of a list,
+ * and `true` stands for a section without fields.
+ */
+function addSettings(znodes: Map<string, string>, parent: string, settings: object): void {
+  for (const [field, value] of Object.entries(settings)) {
+    const path = `${parent}/${field}`;
+    const [first] = [value].flat();
+    if (first === undefined) continue;
+    if (typeof first !== 'object') znodes.set(path, String(value));
+    else addSettings(znodes.set(path, 'true'), path, value);
+  }
 }

@@ -168,6 +168,13 @@ export function listLiveVersions(service: Service): Version[] {
   return [...new Set([getVersion(service, service.stableVersion ?? target.number), target])];
 }
 
+/** Returns the live versions, and those of the instances that have an agent. */
+export function listPlacedVersions(service: Service): Version[] {
+  const placed = listInstances(service).filter(({ location }) => location !== undefined);
+  const versions = placed.map(({ version }) => getVersion(service, version));
+  return [...new Set([...listLiveVersions(service), ...versions])];
+}
+
 export function listInstances(service: Service): Instance[] {
   return [...service.volatile.instances];
 }

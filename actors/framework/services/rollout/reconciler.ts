@@ -11,6 +11,7 @@ import {
 import { hasStaleLinks } from '../application/links.ts';
 import { advancePreparation, isPrepared } from '../application/preparation.ts';
 import { buildCatalogEntry } from '../discovery/catalog-entry.ts';
+import { buildTraefikRoute } from '../discovery/traefik.ts';
 import { type ServiceEvent, serviceChart } from '../model/charts.ts';
 import {
   getDeployment,
@@ -189,9 +190,8 @@ export class Reconciler {
   private publish(service: Service): number {
     const { registry, serviceHost } = this.deps;
     const entry = buildCatalogEntry(service);
-    const router = listLiveVersions(service).find(({ settings }) => settings.traefik);
     if (service.chart.value === 'removing' && !isServing(service)) registry.withdraw(service.name);
-    else registry.publish(entry, router?.settings.traefik);
+    else registry.publish(entry, buildTraefikRoute(service));
     return serviceHost.catalog.publish(entry);
   }
 }

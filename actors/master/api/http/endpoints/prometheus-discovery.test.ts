@@ -8,7 +8,7 @@ const entry = (name: string, address: string, ports: number[]) => ({
   countsRequests: false,
 });
 const catalog = [
-  entry('web', '10.0.0.1', [80, 81]),
+  { ...entry('web', '10.0.0.1', [80, 81]), portNames: { 1: ['http', 'metrics'] } },
   entry('api', '::1', [90]),
   entry('job', 'h', []),
 ];
@@ -19,6 +19,7 @@ test.each([
   ['', ['10.0.0.1:80', '[::1]:90']],
   ['service=api', ['[::1]:90']],
   ['port=PORT1', ['10.0.0.1:81']],
+  ['port=metrics', ['10.0.0.1:81']],
   ['service=removed', []],
 ])('lists the targets for "%s"', (query, expected) => {
   const groups: { targets: string[] }[] = JSON.parse(request(query).body as string);

@@ -1,5 +1,10 @@
 /** Prometheus' HTTP service discovery: one target for each ready instance that has a port. */
-import { type CatalogEntry, formatHostPort } from '../../../../../protocol/services/catalog.ts';
+import {
+  type CatalogEntry,
+  formatHostPort,
+  getNamedPort,
+} from '../../../../../protocol/services/catalog.ts';
+import { portNamePattern } from '../../../../../protocol/services/ports.ts';
 import { serviceNamePattern } from '../../../../../protocol/services/service-spec.ts';
 import type { HttpResponse } from '../../../../ports/actor.ts';
 import { jsonResponse, methodNotAllowed, textResponse } from '../../../../shared/http/responses.ts';
@@ -31,23 +36,28 @@ export function listTargets(
     return textResponse(400, `Unknown parameter '${unknown}': use 'service' or 'port'`);
   if (service !== undefined && !serviceNamePattern.test(service))
     return textResponse(400, "Expecting 'service' to be the name of one service");
-  if (!/^PORT[0-7]$/.test(port))
-    return textResponse(400, "Expecting 'port' to be one of PORT0 to PORT7");
+  if (!/^PORT[0-7]$/.test(port) && !portNamePattern.test(port))
+    return textResponse(400, "Expecting 'port' to be the name of a port, or one of PORT0 to PORT7");
   const entries = catalog.filter(({ name }) => service === undefined || name === service);
-  const groups = entries.flatMap((entry) => toTargetGroups(entry, Number(port.at(-1))));
+  const groups = entries.flatMap((entry) => toTargetGroups(entry, port));
   return jsonResponse(request, groups);
 }
 
-function toTargetGroups({ name, endpoints }: CatalogEntry, portIndex: number) {
-  return endpoints
-    .filter(({ ports }) => portIndex < ports.length)
-    .map(({ id, index, version, address, ports }) => ({
-      targets: [formatHostPort(address, ports[portIndex]!)],
+function toTargetGroups(entry: CatalogEntry, portName: string) {
+  return entry.endpoints.flatMap((endpoint) => {
+    const { id, index, version, address, ports } = endpoint;
+    const port = portName.startsWith('PORT')
+      ? ports[Number(portName.at(-1))]
+      : getNamedPort(entry, endpoint, portName);
+    if (port === undefined) return [];
+    return {
+      targets: [formatHostPort(address, port)],
       labels: {
-        service: name,
+        service: entry.name,
         __meta_mesozoo_index: `${index}`,
         __meta_mesozoo_version: `${version}`,
         __meta_mesozoo_task_id: id,
       },
-    }));
+    };
+  });
 }
