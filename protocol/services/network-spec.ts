@@ -89,6 +89,8 @@ export const networkFields = {
   traefik: traefik.optional().describe("Publishes a router for Traefik's ZooKeeper provider"),
 };
 type NetworkSpec = z.output<z.ZodObject<typeof networkFields>>;
+type Probe = Pick<NonNullable<TaskRequest['readinessCheck']>, 'http' | 'tcp'>;
+type Checks = Partial<Record<'healthCheck' | 'readinessCheck', Probe>>;
 type PortRequest = Pick<TaskRequest, 'resources' | 'container'>;
 
 /** Returns the fields of the task that named ports change. */
@@ -102,11 +104,18 @@ export function requestPorts(spec: NetworkSpec & PortRequest): Partial<PortReque
   };
 }
 
+/** Replaces the name of the checked port by `PORTn`. */
+export function resolveCheckPort<Check extends Probe | undefined>(
+  { ports = [] }: NetworkSpec,
+  check: Check,
+): Check {
+  const kind = check?.http ? 'http' : 'tcp';
+  const index = ports.findIndex(({ name }) => name === check?.[kind]?.port);
+  return index < 0 ? check : { ...check, [kind]: { ...check![kind], port: `PORT${index}` } };
+}
+
 /** Applies the default of each port's protocol. */
-export function toPortSettings(
-  spec: NetworkSpec,
-  { http }: Partial<NonNullable<TaskRequest['readinessCheck']>> = {},
-): PortSettings {
+export function toPortSettings(spec: NetworkSpec, { http }: Probe = {}): PortSettings {
   const getDefault = (index: number) =>
     http?.port === `PORT${index}` && http.scheme !== 'https' ? 'http' : 'tcp';
   const ports = spec.ports?.map(({ name, listen, protocol }, index): ServicePort => {
@@ -123,17 +132,22 @@ export function findServedPort({ listen, ports = [], traefik }: NetworkSpec): nu
   return index < 0 ? undefined : index;
 }
 
-export function* findPortConflicts(spec: NetworkSpec & Pick<TaskRequest, 'image' | 'container'>) {
+export function* findPortConflicts(
+  spec: NetworkSpec & Checks & Pick<TaskRequest, 'image' | 'container'>,
+) {
   const { ports = [], image, container } = spec;
   const at = (message: string, ...path: (string | number)[]) => ({ path, message });
   for (const field of ['listen', 'protocol'] as const)
     if (ports.length > 0 && spec[field] !== undefined)
       yield at('each of the named ports has its own: move it into an entry of ports', field);
-  const checkName = (name: string | undefined, ...path: string[]) =>
-    name === undefined || ports.some((port) => port.name === name)
+  const checkName = (name: string | number | undefined, ...path: string[]) =>
+    typeof name !== 'string' || name.startsWith('PORT') || ports.some((port) => port.name === name)
       ? []
-      : [at(`there is no port ${name}: add it to ports`, ...path)];
+      : [at(`there is no port named ${name}: add it to ports`, ...path)];
   yield* checkName(spec.traefik?.port, 'traefik', 'port');
+  for (const field of ['healthCheck', 'readinessCheck'] as const)
+    for (const kind of ['http', 'tcp'] as const)
+      yield* checkName(spec[field]?.[kind]?.port, field, kind, 'port');
   const isMapped = ports.some(({ containerPort }) => containerPort !== undefined);
   for (const [index, port] of ports.entries()) {
     for (const field of ['name', 'listen'] as const)

@@ -22,6 +22,7 @@ import {
   findServedPort,
   networkFields,
   requestPorts,
+  resolveCheckPort,
   toPortSettings,
 } from './network-spec.ts';
 import type { PortSettings } from './ports.ts';
@@ -259,7 +260,7 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
   const { beforeDeploy, interpolate, files, ...own } = spec;
   const { listen, protocol, ports, ...rest } = { ...own, ...requestPorts(spec) };
   const { count, traefik, config, volumes, update, shutdown, singleton, ...task } = rest;
-  const readinessCheck = spec.readinessCheck ?? buildDefaultReadiness(spec);
+  const readinessCheck = resolveCheckPort(spec, spec.readinessCheck ?? buildDefaultReadiness(spec));
   const {
     maxSurge = volumes?.length || singleton ? 0 : 1,
     maxUnavailable = maxSurge === 0 ? 1 : 0,
@@ -277,7 +278,10 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
     // The service restarts an instance itself, as a new task.
     task: {
       ...task,
-      healthCheck: spec.healthCheck && { ...spec.healthCheck, gracePeriodSeconds },
+      healthCheck: resolveCheckPort(
+        spec,
+        spec.healthCheck && { ...spec.healthCheck, gracePeriodSeconds },
+      ),
       files: files?.map(({ template, ...content }) => content),
       readinessCheck,
       dependsOn: [],

@@ -81,6 +81,18 @@ const taskPort = z
     error: "expected a port number, or PORT0, PORT1, … for the task's allocated ports",
   })
   .default('PORT0');
+/** A service replaces the name of one of its ports before it submits a task. */
+const servicePort = z
+  .union([port, z.string().regex(/^(PORT\d{1,3}|[a-z][a-z0-9-]{0,31})$/)], {
+    error: 'expected a port number, the name of one of the ports, or PORT0, PORT1, …',
+  })
+  .default('PORT0');
+const createProbeFields = (port: typeof taskPort) => ({
+  http: z
+    .strictObject({ port, path: path.optional(), scheme: scheme.optional(), headers })
+    .optional(),
+  tcp: z.strictObject({ port }).optional(),
+});
 const interval = z.number().min(0.1).max(DAY_SECONDS);
 const checkFields = {
   command: text.min(1).optional(),
@@ -89,10 +101,7 @@ const checkFields = {
     .max(1024)
     .refine(([program]) => Boolean(program), 'a program and its arguments')
     .optional(),
-  http: z
-    .strictObject({ port: taskPort, path: path.optional(), scheme: scheme.optional(), headers })
-    .optional(),
-  tcp: z.strictObject({ port: taskPort }).optional(),
+  ...createProbeFields(taskPort),
   delaySeconds: seconds.max(DAY_SECONDS).default(15),
   intervalSeconds: interval.default(10),
   /** Replaces the interval until the first success, like Docker's `start_interval`. */
@@ -119,6 +128,7 @@ export const readinessRequest = z.strictObject(readinessFields).refine(hasOneKin
 export const serviceReadinessRequest = z
   .strictObject({
     ...readinessFields,
+    ...createProbeFields(servicePort),
     delaySeconds: checkFields.delaySeconds.unwrap().default(0),
     intervalSeconds: interval.default(2),
     startIntervalSeconds: interval.default(0.1),
@@ -134,7 +144,11 @@ export const healthRequest = z
   .strictObject({ ...healthFields, gracePeriodSeconds: gracePeriod.default(10) })
   .refine(hasOneKind, ONE_KIND);
 export const serviceHealthRequest = z
-  .strictObject({ ...healthFields, gracePeriodSeconds: gracePeriod.optional() })
+  .strictObject({
+    ...healthFields,
+    ...createProbeFields(servicePort),
+    gracePeriodSeconds: gracePeriod.optional(),
+  })
   .refine(hasOneKind, ONE_KIND);
 
 export interface CheckRequests {

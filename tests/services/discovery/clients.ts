@@ -57,16 +57,20 @@ export async function startPrometheus(cluster: TestCluster) {
   };
 }
 
-/** Returns the URL of the entry point `web`. */
-export async function startTraefik(cluster: TestCluster): Promise<string> {
+/** Returns the URLs of the entry point `web` and of the API. */
+export async function startTraefik(cluster: TestCluster): Promise<[string, string]> {
   const address = `127.0.0.1:${await reservePort()}`;
+  const api = `127.0.0.1:${await reservePort()}`;
   const file = writeFromGuide(cluster, 'traefik.yml', {
     '127.0.0.1:2181, 127.0.0.1:2182, 127.0.0.1:2183': getZooKeeper(cluster),
     '127.0.0.1:8000': address,
-    'providers:': 'global: { checkNewVersion: false }\nproviders:',
+    'providers:': `  traefik: { address: "${api}" }
+api: { insecure: true }
+global: { checkNewVersion: false }
+providers:`,
   });
   start(await ensureCondaProgram('traefik'), `--configFile=${file}`).stdout.pipe(process.stderr);
-  return `http://${address}`;
+  return [`http://${address}`, `http://${api}/api`];
 }
 
 function start(program: string, ...args: string[]) {

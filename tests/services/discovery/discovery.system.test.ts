@@ -1,6 +1,9 @@
 /** The real Curator, Prometheus and Traefik follow one service through its life. The tests run in order. */
+import { once } from 'node:events';
 import { rmSync, writeFileSync } from 'node:fs';
+import { connect as connectHttp2 } from 'node:http2';
 import { join } from 'node:path';
+import { text as readText } from 'node:stream/consumers';
 import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { ServiceStatus } from '../../../protocol/services/service-views.ts';
@@ -23,12 +26,18 @@ const SERVER = `
     if (url === '/ready' && fs.existsSync(process.argv[1] + '/' + port)) response.statusCode = 500;
     response.end(url === '/metrics' ? '' : port);
   }).listen(port);`;
+/** Answers with the instance's index: by HTTP/1 on $PORT0, and only by HTTP/2 on $PORT1. */
+const TWO_PORT_SERVER = `
+  const { PORT0, PORT1, MESOZOO_INSTANCE: index } = process.env;
+  http.createServer((_, response) => response.end('http ' + index)).listen(PORT0);
+  http2.createServer((_, response) => response.end('h2c ' + index)).listen(PORT1);`;
 
 let cluster: TestCluster;
 let client: NatsConnection;
 let askCurator: ReturnType<typeof startCurator>;
 let askPrometheus: Awaited<ReturnType<typeof startPrometheus>>;
 let traefikUrl: string;
+let traefikApiUrl: string;
 
 async function call(name: string, body: object = {}) {
   const reply = await requestJson(client, `mz.service.${name}`, { name: 'web', ...body });
@@ -49,6 +58,18 @@ async function askTraefik(): Promise<number> {
   const response = await fetch(`${traefikUrl}/shop`);
   const text = await response.text();
   return response.ok ? Number(text) : response.status;
+}
+
+/** Asks by HTTP/2 over TLS, as a gRPC client does. */
+async function askTraefikSecurely(cookie?: string) {
+  const session = connectHttp2(traefikUrl.replace('http', 'https'), { rejectUnauthorized: false });
+  const stream = session.on('error', () => undefined).request({ ':path': '/shop', cookie });
+  try {
+    const [headers] = await once(stream, 'response');
+    return { body: await readText(stream), cookie: headers['set-cookie']?.[0] as string };
+  } finally {
+    session.destroy();
+  }
 }
 
 async function expectDiscovered(instances: ServiceStatus['instances'], statusIfNone?: number) {
@@ -96,7 +117,7 @@ describe('Curator, Prometheus and Traefik', { timeout: 180_000 }, () => {
     askCurator = startCurator(cluster, 'web');
     askPrometheus = await startPrometheus(cluster);
     await askCurator();
-    traefikUrl = await startTraefik(cluster);
+    [traefikUrl, traefikApiUrl] = await startTraefik(cluster);
   }, 180_000);
 
   afterAll(async () => {
@@ -164,5 +185,36 @@ describe('Curator, Prometheus and Traefik', { timeout: 180_000 }, () => {
     await expectDiscovered([], 503);
     await call('remove');
     await expectDiscovered([], 404);
+  });
+
+  test("follow a service's settings for TLS, sticky sessions and h2c", async () => {
+    const apply = (traefik: object) =>
+      call('apply', {
+        count: 2,
+        argv: [process.execPath, '-e', TWO_PORT_SERVER],
+        resources: { cpus: 0.1, mem: 128 },
+        ports: [{ name: 'http' }, { name: 'grpc' }],
+        traefik: { rule: 'PathPrefix(`/shop`)', entryPoints: ['web'], ...traefik },
+      });
+    const collect = async (cookie?: string) => {
+      const answers = await Promise.all(
+        Array.from({ length: 6 }, () => askTraefikSecurely(cookie)),
+      );
+      return [...new Set(answers.map(({ body }) => body))].sort();
+    };
+    const domains = [{ main: 'example.org', sans: ['a.example.org', 'b.example.org'] }];
+    const tls = { certResolver: 'acme', options: 'default', domains };
+    await apply({ tls, priority: 7, sticky: { cookie: { name: 'server', httpOnly: true } } });
+    await expect.poll(collect, patiently).toEqual(['http 0', 'http 1']);
+    const router = await fetch(`${traefikApiUrl}/http/routers/web@zookeeper`);
+    expect(await router.json()).toMatchObject({ tls, priority: 7 });
+    const { body, cookie } = await askTraefikSecurely();
+    expect(cookie).toMatch(/^server=.*HttpOnly/);
+    expect(await collect(cookie.split(';')[0])).toEqual([body]);
+
+    await apply({ tls: {}, sticky: { cookie: {} }, port: 'grpc', scheme: 'h2c' });
+    await expect.poll(collect, patiently).toEqual(['h2c 0', 'h2c 1']);
+    const getCookie = async () => (await askTraefikSecurely()).cookie;
+    await expect.poll(getCookie, patiently).toMatch(/^_\w+=/);
   });
 });

@@ -76,6 +76,21 @@ test('a container gets its fixed ports, and the first port with a listen is chec
   expect(check).toMatchObject({ tcp: { port: 31001 } });
 });
 
+test('a check names its port, which then defaults to the protocol http', () => {
+  world.deploy({ ...named(admin, api), healthCheck: { http: { port: 'api' } } });
+  const { health_check: health, check } = world.started[0]!.launch.info;
+  expect([health, check]).toMatchObject([{ http: { port: 31001 } }, { http: { port: 31001 } }]);
+  expect(world.status.ports).toMatchObject([{ protocol: 'tcp' }, { protocol: 'http' }]);
+});
+
+test('an instance is a peer before it is ready', () => {
+  world.apply({ ...named(api), count: 3, command: 'never-ready' });
+  world.run(1_000);
+  const { endpoints, unready } = world.agents[0]!.catalog.get('web')!;
+  expect(endpoints).toEqual([]);
+  expect(unready!.map(({ index }) => index)).toEqual([0, 1, 2]);
+});
+
 test('bad ports are refused with their field', () => {
   world.deploy(named(api, admin));
   const mapped = { ...api, containerPort: 80 };
@@ -87,6 +102,8 @@ test('bad ports are refused with their field', () => {
     [named(api, { ...admin, listen: 4222 }), /ports.1.listen: .*own servers/],
     [named(api, { ...admin, listen: 31005 }), /ports.1.listen: the agent/],
     [{ name: 'other', listen: 9090 }, /port 9090 belongs to the service web/],
+    [{ ...named(api), traefik: { port: 'x' } }, /traefik.port.*no port named x/],
+    [{ healthCheck: { tcp: { port: 'x' } } }, /healthCheck.tcp.port.*no port named x/],
     [named(mapped), /containerPort.*only with an image/],
     [{ ...named(mapped, admin), image: 'x' }, /ports.1.*it would be unreachable/],
     [{ ...named(mapped), image: 'x', container: { network: 'host' } }, /no ports to map/],
