@@ -54,7 +54,7 @@ export const catalogEntry = record({
   /** Whether the proxies hold the clients for which they find no instance. */
   expectsInstance: optional(flag),
   /** The other instances that have an agent. Only the DNS names of indexes and of peers show them. */
-  unready: optional(list(endpoint)),
+  unreadyPeers: optional(list(endpoint)),
   /** By version, the names of $PORT0, $PORT1, …, if that version has named ports. */
   portNames: optional(table(list(text(64)))),
   /** While this is set, the proxies count the requests to each version, from zero. */

@@ -82,7 +82,7 @@ function buildSrvRecords(
   usesIndexes: boolean,
 ): NameRecords {
   const byIndex = Map.groupBy(endpoints, ({ index }) => index);
-  const unready = new Set(entry.unready);
+  const unready = new Set(entry.unreadyPeers);
   const targets = new Map<string, Answer>();
   const records = endpoints.flatMap((endpoint): SrvAnswer[] => {
     const { index, address, ports } = endpoint;
@@ -98,8 +98,8 @@ function buildSrvRecords(
   return { records, targets };
 }
 
-function listPlaced({ endpoints, unready = [] }: CatalogEntry): Endpoint[] {
-  return [...endpoints, ...unready];
+function listPlaced({ endpoints, unreadyPeers = [] }: CatalogEntry): Endpoint[] {
+  return [...endpoints, ...unreadyPeers];
 }
 
 /** The encoder replaces the name of a record by a pointer. */

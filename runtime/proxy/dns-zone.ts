@@ -105,8 +105,10 @@ function encodeWithin(bytesMax: number, { answers = [], targets, ...response }: 
       targetOffsets.set(answer.data.target, bytes + SRV_TARGET_OFFSET);
     append('answers', part);
   }
-  for (const [target, offset] of targetOffsets) {
-    const address = targets?.get(target);
+  // HAProxy uses an address for only one SRV record, so a shared target's address is repeated.
+  for (const answer of answers) {
+    const target = answer.type === 'SRV' ? answer.data.target : '';
+    const [address, offset = Infinity] = [targets?.get(target), targetOffsets.get(target)];
     const part = address && offset <= POINTER_OFFSET_MAX && encodeRecord(address, offset);
     if (part && fits(part)) append('additionals', part);
   }

@@ -32,7 +32,7 @@ const entries = [
       { id: 'a', index: 0, version: 2, address: '10.0.0.1', ports: [1, 2] },
       { id: 'b', index: 1, version: 1, address: '10.0.0.2', ports: [3, 4] },
     ],
-    unready: [
+    unreadyPeers: [
       { id: 'c', index: 1, version: 2, address: '10.0.0.3', ports: [5, 6] },
       { id: 'd', index: 2, version: 2, address: '10.0.0.4', ports: [7, 8] },
     ],
@@ -76,7 +76,7 @@ it.each([
   ['ten.service.mesozoo SRV', /ANSWER: 10,.*\(UDP\)/s],
   ['ten.service.mesozoo SRV +noedns', /Truncated.*ANSWER: 10,.*\(TCP\)/s],
   ['many.service.mesozoo SRV +ignore', /aa tc rd;.*ANSWER: 22,/s],
-  ['many.service.mesozoo SRV +ignore +bufsize=8192', /aa rd;.*ANSWER: 100,.*ADDITIONAL: 2/s],
+  ['many.service.mesozoo SRV +ignore +bufsize=8192', /aa rd;.*ANSWER: 100,.*ADDITIONAL: 101/s],
   ['huge.service.mesozoo SRV', /Truncated.*ANSWER: 12\d\d,/s],
 ])('answers dig %s', async (words, expected) => {
   expect(await dig(words)).toMatch(expected);

@@ -190,6 +190,7 @@ describe('Curator, Prometheus and Traefik', { timeout: 180_000 }, () => {
   test("follow a service's settings for TLS, sticky sessions and h2c", async () => {
     const apply = (traefik: object) =>
       call('apply', {
+        name: 'shop',
         count: 2,
         argv: [process.execPath, '-e', TWO_PORT_SERVER],
         resources: { cpus: 0.1, mem: 128 },
@@ -205,15 +206,15 @@ describe('Curator, Prometheus and Traefik', { timeout: 180_000 }, () => {
     const domains = [{ main: 'example.org', sans: ['a.example.org', 'b.example.org'] }];
     const tls = { certResolver: 'acme', options: 'default', domains };
     await apply({ tls, priority: 7, sticky: { cookie: { name: 'server', httpOnly: true } } });
-    await expect.poll(collect, patiently).toEqual(['http 0', 'http 1']);
-    const router = await fetch(`${traefikApiUrl}/http/routers/web@zookeeper`);
+    await expect.poll(() => collect(), patiently).toEqual(['http 0', 'http 1']);
+    const router = await fetch(`${traefikApiUrl}/http/routers/shop@zookeeper`);
     expect(await router.json()).toMatchObject({ tls, priority: 7 });
     const { body, cookie } = await askTraefikSecurely();
     expect(cookie).toMatch(/^server=.*HttpOnly/);
     expect(await collect(cookie.split(';')[0])).toEqual([body]);
 
     await apply({ tls: {}, sticky: { cookie: {} }, port: 'grpc', scheme: 'h2c' });
-    await expect.poll(collect, patiently).toEqual(['h2c 0', 'h2c 1']);
+    await expect.poll(() => collect(), patiently).toEqual(['h2c 0', 'h2c 1']);
     const getCookie = async () => (await askTraefikSecurely()).cookie;
     await expect.poll(getCookie, patiently).toMatch(/^_\w+=/);
   });

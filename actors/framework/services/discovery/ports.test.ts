@@ -86,9 +86,9 @@ test('a check names its port, which then defaults to the protocol http', () => {
 test('an instance is a peer before it is ready', () => {
   world.apply({ ...named(api), count: 3, command: 'never-ready' });
   world.run(1_000);
-  const { endpoints, unready } = world.agents[0]!.catalog.get('web')!;
+  const { endpoints, unreadyPeers } = world.agents[0]!.catalog.get('web')!;
   expect(endpoints).toEqual([]);
-  expect(unready!.map(({ index }) => index)).toEqual([0, 1, 2]);
+  expect(unreadyPeers!.map(({ index }) => index)).toEqual([0, 1, 2]);
 });
 
 test('bad ports are refused with their field', () => {
