@@ -84,7 +84,18 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<MasterMessages> {
   return {
     registered: (message) => registration.registered(message),
     registerAgain: () => registration.registerAgain(),
-    ping: (message) => registration.ping(message),
+    ping: (message) => {
+      const { volumeSizesMiB, confirmEnded } = message;
+      const volumeUsageMiB = attempts.hooks.volumes.onPing(volumeSizesMiB);
+      // This also refuses a launch of the attempt that is still on its way.
+      for (const attemptId of confirmEnded ?? []) attempts.abandon(attemptId);
+      const isLive = (id: string) =>
+        [...attempts.live()].some((one) => one.attemptId.split('.')[0] === id.split('.')[0]);
+      registration.ping(message, {
+        ...(volumeSizesMiB && { volumeUsageMiB }),
+        ...(confirmEnded && { ended: confirmEnded.filter((id) => !isLive(id)) }),
+      });
+    },
     // The device allocator probes the GPUs if needed, and then calls `AttemptManager.launch`.
     launch: (message) => deps.devices.launch(message),
     kill: ({ attemptId, graceMs, cause }) => {

@@ -31,6 +31,8 @@ export type InjectedBug =
   | 'proxies-not-awaited'
   | 'readiness-ignored'
   | 'config-files-not-replaced'
+  | 'lost-volume-replaced'
+  | 'lost-singleton-replaced'
   | 'event-after-answer'
   | 'read-overtakes-write'
   | 'session-confirmed-without-majority';

@@ -109,6 +109,8 @@ export interface LaunchFailure {
   readonly reason?: TaskReason;
   /** The host was shutting down, so the task is not to blame. */
   readonly duringShutdown?: true;
+  /** The ids of the volumes whose directories should exist, and do not. */
+  readonly missingVolumes?: string[];
 }
 
 /** A resource limit that the task hit. It fails the task only if the command failed too. */
@@ -160,6 +162,8 @@ export interface FileReplacement {
   readonly path: string;
   readonly data: string;
   readonly signal?: TaskSignal | undefined;
+  /** The container mounts this very file, and would keep seeing it if another took its name. */
+  readonly isMounted?: boolean;
 }
 
 export interface Processes {

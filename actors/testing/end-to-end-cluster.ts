@@ -31,6 +31,7 @@ export class EndToEndCluster {
   private master = this.cluster.master('m1');
   private host!: Host<AgentPorts>;
   httpHandler!: Parameters<Http['listen']>[1];
+  private readonly volumeIds = new Set<string>();
   agent!: AgentActor;
   private readonly options: Partial<AgentOptions>;
   private readonly files: TaskFiles | undefined;
@@ -126,8 +127,11 @@ export class EndToEndCluster {
       },
       volumes: {
         getPath: (id) => `/volumes/${id}`,
-        list: () => [],
-        create: (_ids, _account, done) => clock.soon(done),
+        list: () => [...this.volumeIds],
+        create: (ids, _account, done) => {
+          for (const id of ids) this.volumeIds.add(id);
+          clock.soon(done);
+        },
         measure: (_, done) => clock.soon(() => done(new Map())),
         remove: (_, done) => clock.soon(done),
       },

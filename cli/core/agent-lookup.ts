@@ -15,7 +15,9 @@ const POLL_INTERVAL_MS = 250;
 export async function findAgent(connection: Connection, word: string): Promise<AgentEntry> {
   const matches = requireAgents(await listAgents(connection, [word]), word);
   if (matches.length === 1) return matches[0]!;
-  const ids = matches.slice(0, 5).map(({ agentId }) => agentId);
+  const ids = matches
+    .slice(0, 5)
+    .map(({ agentId, state }) => (state === 'unreachable' ? `${agentId} (${state})` : agentId));
   throw new MesozooError(
     'NO_AGENT',
     `"${word}" matches ${matches.length} agents: ${ids.join(', ')}${matches.length > 5 ? ', …' : ''}`,

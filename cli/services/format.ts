@@ -21,6 +21,7 @@ import { replaceIds } from '../../protocol/tasks/text/abbreviate.ts';
 import { sanitize } from '../format/sanitize.ts';
 import { type Column, formatPairs, formatPercent, formatTable } from '../format/table.ts';
 import { formatLocalTime } from '../format/times.ts';
+import { formatVolumesTable } from '../format/volumes.ts';
 import { formatLastEnds } from './health.ts';
 
 type State = ServiceState | DeploymentState | InstanceState;
@@ -144,7 +145,8 @@ export function formatStatus(status: ServiceStatus, nowMs: number, coloured: boo
     notes.push(`Instances keep crashing; see: mesozoo service logs --previous ${name}`);
   if (state === 'awaitingPromotion') notes.push(formatPromotionHint(status));
   const table = instances.length > 0 ? `\n${formatInstances(instances, nowMs, coloured)}` : '';
-  return `${formatPairs(rows)}${table}${formatLastEnds(status, nowMs)}${notes.length > 0 ? `\n${notes.join('\n')}\n` : ''}`;
+  const volumes = status.volumes?.length ? `\n${formatVolumesTable(status.volumes)}` : '';
+  return `${formatPairs(rows)}${table}${volumes}${formatLastEnds(status, nowMs)}${notes.length > 0 ? `\n${notes.join('\n')}\n` : ''}`;
 }
 
 function formatInstances(instances: readonly InstanceView[], nowMs: number, coloured: boolean) {

@@ -10,6 +10,7 @@ import {
   IndexSet,
   parseIndices,
 } from '../../protocol/tasks/arrays/index-ranges.ts';
+import { findServiceName, formatSparedServices } from '../../protocol/tasks/service-tasks.ts';
 import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
 import type { TaskView } from '../../protocol/tasks/task-views.ts';
 import { listTasks } from '../tasks/lookup.ts';
@@ -202,4 +203,11 @@ function isLikeArray(element: TaskView, array: TaskView): boolean {
 async function listSorted(call: SlurmContext, filter: object): Promise<TaskView[]> {
   const tasks = await listTasks(await call.connect(), { ...filter, limit: limits.listPage });
   return tasks.sort((a, b) => a.number - b.number);
+}
+
+/** Removes the tasks of services from jobs that a filter has selected, and says so. */
+export function withoutServices(call: SlurmContext, jobs: readonly Job[], isQuiet = false): Job[] {
+  const spared = new Set(jobs.flatMap(({ task }) => findServiceName(task.request) ?? []));
+  if (spared.size > 0 && !isQuiet) call.report(formatSparedServices([...spared].sort()));
+  return jobs.filter(({ task }) => findServiceName(task.request) === undefined);
 }

@@ -5,6 +5,7 @@
 
 import type { Command } from 'commander';
 import { MesozooError } from '../../protocol/core/errors.ts';
+import { formatSparedServices } from '../../protocol/tasks/service-tasks.ts';
 import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
 import type { TaskState } from '../../protocol/tasks/task-states.ts';
 import { formatTaskNumber } from '../../protocol/tasks/text/task-label.ts';
@@ -176,9 +177,12 @@ async function runInBulk(
   }
   const replies = await sendAll({});
   const count = sum(replies);
+  const taskIds = replies.flatMap((reply) => reply.taskIds);
+  const sparedServices = [...new Set(replies.flatMap((reply) => reply.sparedServices ?? []))];
   if (context.json)
-    context.printJson({ count, taskIds: replies.flatMap(({ taskIds }) => taskIds) });
+    context.printJson({ count, taskIds, ...(sparedServices.length > 0 && { sparedServices }) });
   else context.print(`${action}: ${count} ${count === 1 ? 'task' : 'tasks'}\n`);
+  if (sparedServices.length > 0) context.report(`mesozoo: ${formatSparedServices(sparedServices)}`);
   for (const { skipped } of replies)
     if (skipped !== undefined)
       context.report(

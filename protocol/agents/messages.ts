@@ -65,7 +65,14 @@ export type ExecutorName = 'process' | 'noop';
 const volumeId = matching(/^\w{1,63}-[0-9a-f]{16}$/);
 const messageData = text(limits.executorMessageBytes);
 
-const launchVolume = record({ id: volumeId, name: longText, path: longText, sizeMiB: amount });
+const launchVolume = record({
+  id: volumeId,
+  name: longText,
+  path: longText,
+  sizeMiB: amount,
+  /** The volume holds a service's data, so the launch must fail if its directory is missing. */
+  mustExist: optional(flag),
+});
 export type LaunchVolume = Checked<typeof launchVolume>;
 
 /** Describes a task that runs under an executor of its framework. */
@@ -125,7 +132,13 @@ const masterMessages = {
   },
   /** The master does not know the agent, which must register again. */
   registerAgain: {},
-  ping: clusterFields,
+  ping: {
+    ...clusterFields,
+    /** The current size of each of the agent's volumes, by id. A volume can grow while it is used. */
+    volumeSizesMiB: optional(table(amount)),
+    /** Attempts to abandon, and to list in `pong.ended` once their tasks have no process here. */
+    confirmEnded: optional(list(attemptId)),
+  },
   /**
    * The agent validates `info` separately, so that it can reject an invalid task with a status
    * update.
@@ -301,6 +314,8 @@ const statusUpdate = record({
   signal: optional(text(32)),
   /** The program was missing or not executable. */
   notExecuted: optional(flag),
+  /** The launch failed because the directories of these volumes are missing. */
+  missingVolumes: optional(list(volumeId)),
   checks: optional(checkResults),
   /** The pid of the started process, or of the task's custom executor. */
   pid: optional(integer()),
@@ -351,7 +366,13 @@ const agentMessages = {
    * `externallyUsed` lists the GPUs and ports that programs outside the cluster use. They must not be
    * offered.
    */
-  pong: { epoch, externallyUsed: optional(resources) },
+  pong: {
+    epoch,
+    externallyUsed: optional(resources),
+    /** The last measurement of each volume of the ping, by id. */
+    volumeUsageMiB: optional(table(amount)),
+    ended: optional(list(attemptId)),
+  },
   status: { epoch, update: statusUpdate },
   usage: {
     epoch,

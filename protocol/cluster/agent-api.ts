@@ -80,7 +80,7 @@ export const agentEndpoints = {
   'cluster.gone': defineEndpoint({
     description: 'Marks an agent as gone: its tasks are lost, and its id can never register again.',
     request: z.strictObject({ agentId }),
-    reply: replyType<AgentEntry>(),
+    reply: replyType<AgentEntry & AgentLosses>(),
     permission: 'operator',
     audit: auditSettings,
     webUi: false,
@@ -130,4 +130,12 @@ export function deriveAgentState({
 }: Pick<AgentView, 'state' | 'drain' | 'attempts'>): AgentState {
   if (drain === undefined || state === 'unreachable') return state;
   return attempts > 0 ? 'draining' : 'drained';
+}
+
+/** What the cluster has lost with an agent. Absent if the agent was already marked as gone. */
+export interface AgentLosses {
+  /** `services` wait for the volume, until its owner sends `volume.accept`. */
+  readonly lostVolumes?: readonly { name: string; owner: string; services: readonly string[] }[];
+  /** The services that had an instance on the agent, or waited for it. */
+  readonly services?: readonly string[];
 }

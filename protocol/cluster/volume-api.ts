@@ -17,26 +17,32 @@ import { volumeName } from '../resources/volumes.ts';
 
 const agentId = z.string().min(1).max(128);
 
+const sizeMiB = z.number().min(1).max(limits.memMiBMax).overwrite(Math.ceil);
+const nameOrId = z
+  .string()
+  .min(1)
+  .max(200)
+  .describe("The volume's name or `id`; NAME@OWNER for another user's volume");
+const change = {
+  reply: replyType<VolumeView>(),
+  permission: 'object',
+  audit: auditName,
+  webUi: false,
+} as const;
+
 export const volumeEndpoints = {
   'volume.create': defineEndpoint({
     description: 'Creates a volume: a directory on one agent that outlives its tasks.',
     request: z.strictObject({
       name: volumeName.describe('Unique per owner; repeating the same request changes nothing'),
-      sizeMiB: z
-        .number()
-        .min(1)
-        .max(limits.memMiBMax)
-        .overwrite(Math.ceil)
+      sizeMiB: sizeMiB
         .default(1024)
         .describe(
           "Allocated from the agent's disk; a task that grows the volume beyond it is killed",
         ),
       agentId: agentId.optional().describe('Defaults to the agent with the most free disk'),
     }),
-    reply: replyType<VolumeView>(),
-    permission: 'object',
-    audit: auditName,
-    webUi: false,
+    ...change,
   }),
   'volume.list': defineEndpoint({
     description: 'Lists volumes in pages, including those of frameworks.',
@@ -54,20 +60,22 @@ export const volumeEndpoints = {
     audit: 'none',
     webUi: false,
   }),
+  'volume.grow': defineEndpoint({
+    description: 'Increases the size of a volume, also while tasks use it.',
+    request: z.strictObject({ name: nameOrId, sizeMiB: sizeMiB.describe('The new size') }),
+    ...change,
+  }),
+  'volume.accept': defineEndpoint({
+    description:
+      'Lets a service continue after the loss of a volume: with the volume that has this name now, or else with an empty one.',
+    request: z.strictObject({ name: nameOrId }),
+    ...change,
+  }),
+  /** The reply is the volume before its removal. */
   'volume.remove': defineEndpoint({
     description: 'Destroys a volume that no task needs, with all its data.',
-    request: z.strictObject({
-      name: z
-        .string()
-        .min(1)
-        .max(200)
-        .describe("The volume's name or `id`; NAME@OWNER for another user's volume"),
-    }),
-    /** The volume before its removal. */
-    reply: replyType<VolumeView>(),
-    permission: 'object',
-    audit: auditName,
-    webUi: false,
+    request: z.strictObject({ name: nameOrId }),
+    ...change,
   }),
 };
 
@@ -87,6 +95,11 @@ export interface VolumeView {
   readonly hostname: string;
   readonly sizeMiB: number;
   readonly createdAtMs: number;
-  /** `away`: the volume's agent is unreachable. */
-  readonly state: 'free' | 'used' | 'away';
+  /** Absent until the agent has measured the volume. */
+  readonly usedMiB?: number;
+  /**
+   * `away`: the volume's agent is unreachable. `lost`: a service's data is missing, and the service
+   * waits for `volume.accept`.
+   */
+  readonly state: 'free' | 'used' | 'away' | 'lost';
 }

@@ -3,6 +3,7 @@
  * Times are milliseconds since 1970. Callers who may not manage a service get no `failure`, no
  * message of an instance or of its end, and no values of changes.
  */
+import type { VolumeView } from '../cluster/volume-api.ts';
 import type { InstanceCount, ServiceSettings } from './service-spec.ts';
 
 export type ServiceState =
@@ -165,6 +166,8 @@ export interface ServiceStatus extends ServiceSummary, Pick<ServiceSettings, 'up
   readonly lastEnds?: readonly InstanceEnd[];
   /** While canaries run: the requests (with `tcp`: connections) that the proxies have forwarded. */
   readonly canary?: { readonly requests: number; readonly totalRequests: number };
+  /** The existing and the lost volumes of the wanted indexes; at most 1,000. */
+  readonly volumes?: readonly VolumeView[];
   /** For example, that an agent's proxy cannot bind the port. */
   readonly warnings: readonly string[];
 }

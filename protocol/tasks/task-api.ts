@@ -185,6 +185,8 @@ export const taskEndpoints = {
       count: number;
       taskIds: readonly string[];
       skipped?: { count: number; reason: string };
+      /** The services whose tasks matched. They are affected only if `numbers` names them. */
+      sparedServices?: readonly string[];
     }>(),
     permission: 'object',
     audit: ({ changes: _, ...request }, { skipped }) =>

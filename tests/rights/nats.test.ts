@@ -122,6 +122,8 @@ const rows: readonly Row[] = [
   ['config.remove', 'ownerOrOperator', { key: 'colour' }],
   ['volume.create', 'submitters', { name: 'data', sizeMiB: 2 }],
   ['volume.list', 'everybody', {}],
+  ['volume.grow', 'ownerOrOperator', { name: 'data@ada', sizeMiB: 3 }],
+  ['volume.accept', 'ownerOrOperator', { name: 'data@ada' }],
   ['volume.remove', 'ownerOrOperator', { name: 'data@ada' }],
   ['cluster.state', 'everybody', {}],
   ['cluster.agents', 'everybody', {}],

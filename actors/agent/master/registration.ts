@@ -8,6 +8,7 @@ import { agentMachine } from '../../../machines/agent/agent.ts';
 import type {
   AgentInfo,
   AgentMessageBody,
+  AgentMessages,
   AttemptReport,
   MasterMessage,
   MasterMessages,
@@ -66,6 +67,8 @@ export interface RegistrationDeps {
   readonly settleAttempts: () => void;
   readonly leave: () => void;
 }
+
+type PingAnswers = Pick<AgentMessages['pong'], 'volumeUsageMiB' | 'ended'>;
 
 export class Registration {
   readonly lifecycle: Lifecycle<typeof agentMachine>;
@@ -234,7 +237,7 @@ export class Registration {
     this.deps.stateChanged();
   }
 
-  ping(message: MasterMessages['ping']): void {
+  ping(message: MasterMessages['ping'], answers: PingAnswers = {}): void {
     const externallyUsed = this.deps.externallyUsed();
     this.hasUsers = message.hasUsers === true;
     this.raiseClusterVersion(message.clusterVersion);
@@ -242,6 +245,7 @@ export class Registration {
       type: 'pong',
       epoch: message.epoch,
       ...(externallyUsed && { externallyUsed }),
+      ...answers,
     });
     if (this.lifecycle.matches('leaving')) this.announceDraining();
   }

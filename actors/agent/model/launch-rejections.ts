@@ -79,12 +79,14 @@ export function invalidTask(error: string): Status {
 }
 
 /** Returns the status of an attempt whose launch has failed. */
-export function toLaunchStatus({ failure, reason, duringShutdown }: LaunchFailure): Status {
+export function toLaunchStatus(result: LaunchFailure): Status {
+  const { failure, reason, duringShutdown, missingVolumes } = result;
   if (duringShutdown) return rejectedAtShutdown;
   return {
     state: 'TASK_FAILED',
     reason: reason ?? 'REASON_LAUNCH_FAILED',
     message: failure.slice(0, REASON_MESSAGE_MAX),
+    ...(missingVolumes && { missingVolumes }),
   };
 }
 

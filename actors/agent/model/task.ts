@@ -36,5 +36,6 @@ export interface AssignedVolume {
   readonly path: string;
   /** Undefined for a directory that the tasks of a default executor share. */
   readonly sizeMiB?: number;
+  readonly mustExist?: boolean | undefined;
   readonly isReadOnly?: boolean;
 }

@@ -1,6 +1,6 @@
 /**
- * Manages the directories of volumes on this agent: creates them for the first task, enforces their
- * size while in use, and removes them on request.
+ * Manages the directories of volumes on this agent: creates them for the first task, measures them,
+ * enforces their size while in use, and removes them on request.
  */
 
 import type { Clock, Logger, Timer } from '../../ports/actor.ts';
@@ -12,6 +12,7 @@ import { SHARED_PREFIX } from './task-volumes.ts';
 
 const MIB = 1024 * 1024;
 const POLL_MS = 5_000;
+const PREDECESSOR_POLL_MS = 100;
 /**
  * Measuring many files is slow, so the pause is this multiple of the last measurement's duration.
  */
@@ -30,6 +31,13 @@ export class VolumeManager {
   private readonly removing = new Set<string>();
   /** The last measured size per volume id. */
   private readonly bytesSeen = new Map<string, number>();
+  /** The sizes in the master's last ping. A task's own record has the size at its launch. */
+  private sizesMiB: Readonly<Record<string, number>> = {};
+  private readonly usageMiB = new Map<string, number>();
+  /** Volumes to measure once more, although no task uses them. */
+  private readonly unmeasured = new Set<string>();
+  /** The attempts from before this agent's start, until a ping says whether their volumes have grown. */
+  private awaitingSizes: readonly Attempt[] = [];
   private measureTimer: Timer | undefined;
 
   constructor(deps: VolumeManagerDeps) {
@@ -41,15 +49,32 @@ export class VolumeManager {
   admitted(attempt: Attempt): void {
     if (attempt.task?.volumes === undefined) return;
     this.users.add(attempt);
-    this.measureTimer ??= this.deps.clock.after(POLL_MS, () => this.measure());
+    this.scheduleMeasurement();
+  }
+
+  /** Takes the volumes' current sizes, and returns the usage of those that have been measured. */
+  onPing(sizesMiB: Readonly<Record<string, number>> = {}): Record<string, number> {
+    this.sizesMiB = sizesMiB;
+    this.awaitingSizes = [];
+    const usage = Object.keys(sizesMiB).flatMap((id) => {
+      const usedMiB = this.usageMiB.get(id);
+      if (usedMiB === undefined) this.unmeasured.add(id);
+      return usedMiB === undefined ? [] : [[id, usedMiB] as const];
+    });
+    if (this.unmeasured.size > 0) this.scheduleMeasurement();
+    return Object.fromEntries(usage);
   }
 
   onRemoved(attempt: Attempt): void {
-    if (this.users.delete(attempt)) this.removeShared(getVolumeIds([attempt]));
+    if (!this.users.delete(attempt)) return;
+    const ids = getVolumeIds([attempt]);
+    this.removeShared(ids);
+    for (const id of ids) if (this.usageMiB.has(id)) this.unmeasured.add(id);
   }
 
   /** Called when all recovered attempts have been admitted. */
   recovered(): void {
+    this.awaitingSizes = [...this.users];
     this.removeShared(this.deps.directories?.list() ?? []);
   }
 
@@ -66,7 +91,25 @@ export class VolumeManager {
     if (!this.users.has(attempt)) ready();
     else if (directories === undefined)
       clock.after(0, () => onCreated('this agent does not support volumes'));
-    else directories.create(getVolumeIds([attempt]), attempt.task!.info.command!.user, onCreated);
+    else if (attempt.stopping === undefined && this.hasAbandonedPredecessor(attempt))
+      clock.after(PREDECESSOR_POLL_MS, () => this.prepare(attempt, ready, failed));
+    else {
+      const missing = findMissing(attempt, directories);
+      if (missing !== undefined) clock.after(0, () => failed(missing));
+      else directories.create(getVolumeIds([attempt]), attempt.task!.info.command!.user, onCreated);
+    }
+  }
+
+  /**
+   * After a partition, the master has replaced a task that this agent is only now stopping. Two
+   * database servers must not use one directory meanwhile.
+   */
+  private hasAbandonedPredecessor(attempt: Attempt): boolean {
+    const abandoned = [...this.users].filter(
+      (one) => one.stopping?.cause === 'abandoned' && one.started !== undefined && isLive(one),
+    );
+    const used = getVolumeIds(abandoned);
+    return getVolumeIds([attempt]).some((id) => used.includes(id));
   }
 
   /**
@@ -78,6 +121,7 @@ export class VolumeManager {
     if (this.removing.has(id) || getVolumeIds([...this.users].filter(isLive)).includes(id)) return;
     this.removing.add(id);
     this.bytesSeen.delete(id);
+    this.usageMiB.delete(id);
     directories?.remove(id, (failure) => {
       this.removing.delete(id);
       if (failure === undefined) removed?.();
@@ -89,10 +133,17 @@ export class VolumeManager {
     for (const id of ids) if (id.startsWith(SHARED_PREFIX)) this.remove(id);
   }
 
+  private scheduleMeasurement(): void {
+    const { clock, directories } = this.deps;
+    if (directories !== undefined) this.measureTimer ??= clock.after(POLL_MS, () => this.measure());
+  }
+
   private measure(): void {
     const { directories, clock } = this.deps;
     const users = [...this.users].filter(isLive);
-    const ids = getVolumeIds(users).filter((id) => !id.startsWith(SHARED_PREFIX));
+    const used = getVolumeIds(users).filter((id) => !id.startsWith(SHARED_PREFIX));
+    const ids = [...new Set([...used, ...this.unmeasured])];
+    this.unmeasured.clear();
     if (ids.length === 0) {
       this.measureTimer = undefined;
       return;
@@ -101,6 +152,8 @@ export class VolumeManager {
     directories?.measure(ids, (sizes) => {
       for (const attempt of users.filter(isLive)) this.enforceSize(attempt, sizes);
       for (const [id, bytes] of sizes) this.bytesSeen.set(id, bytes);
+      for (const id of ids)
+        this.usageMiB.set(id, Math.round((10 * (sizes.get(id) ?? 0)) / MIB) / 10);
       // Data that a stopping attempt still writes does not count as growth for the next task.
       for (const id of getVolumeIds(users.filter(({ stopping }) => stopping)))
         this.bytesSeen.set(id, Number.POSITIVE_INFINITY);
@@ -114,16 +167,28 @@ export class VolumeManager {
    * overfull volume.
    */
   private enforceSize(attempt: Attempt, sizes: ReadonlyMap<string, number>): void {
-    for (const { id, name, sizeMiB = 0 } of attempt.task!.volumes!) {
+    if (this.awaitingSizes.includes(attempt)) return;
+    for (const { id, name, sizeMiB: launchedMiB = 0 } of attempt.task!.volumes!) {
+      const sizeMiB = Math.max(launchedMiB, this.sizesMiB[id] ?? 0);
       const bytes = sizes.get(id) ?? 0;
       if (bytes <= Math.max(sizeMiB * MIB, this.bytesSeen.get(id) ?? 0)) continue;
       this.deps.stop(attempt, 'failed', getKillGraceMs(attempt), {
         state: 'TASK_FAILED',
         reason: 'REASON_CONTAINER_LIMITATION_DISK',
-        message: `The volume ${name} has grown to ${Math.ceil(bytes / MIB)} MiB, and its size is ${sizeMiB} MiB: remove files from it, or use a larger one`,
+        message: `The volume ${name} is full: it has grown to ${Math.ceil(bytes / MIB)} MiB, and its size is ${sizeMiB} MiB. Remove files from it, or increase its size`,
       });
     }
   }
+}
+
+function findMissing({ task }: Attempt, directories: VolumeDirectories): LaunchFailure | undefined {
+  const expected = task!.volumes!.filter(({ mustExist }) => mustExist);
+  const present = expected.length > 0 ? directories.list() : [];
+  const missing = expected.filter(({ id }) => !present.includes(id));
+  if (missing.length === 0) return undefined;
+  const { name, directory } = missing[0]!;
+  const failure = `the volume ${name} is lost: its directory ${directory} is missing`;
+  return { failure, missingVolumes: missing.map(({ id }) => id) };
 }
 
 function getVolumeIds(attempts: readonly Attempt[]): readonly string[] {

@@ -1,5 +1,7 @@
 /** What the leading master provides to services, beyond running their tasks. */
+
 import type { MasterMessages } from '../../../protocol/agents/messages.ts';
+import type { VolumeView } from '../../../protocol/cluster/volume-api.ts';
 import type { Constraint } from '../../../protocol/resources/constraints.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import type { CatalogEntry, ProxyReport } from '../../../protocol/services/catalog.ts';
@@ -27,8 +29,46 @@ export type FileReplacement = Pick<
   'attemptId' | 'revision' | 'files'
 >;
 
+/** A service whose definition names a volume. */
+export interface VolumeClaim {
+  readonly service: string;
+  readonly isShared: boolean;
+  /** False for the volume of an index beyond the count, and while the service is being removed. */
+  readonly isWanted: boolean;
+  /** False while the service is stopped. */
+  readonly isActive: boolean;
+  /** Whether a version with this volume has been deployed successfully. */
+  readonly hasRun: boolean;
+}
+
+export interface VolumeSize {
+  readonly name: string;
+  readonly sizeMiB: number;
+}
+
+/** The volumes that users and their services have created. */
+export interface ServiceVolumes {
+  /** Returns undefined if the owner has no such volume. */
+  find(name: string, owner: string): { agentId: string; sizeMiB: number } | undefined;
+  /** Returns the existing and the lost volumes with these names. */
+  list(names: readonly string[], owner: string): VolumeView[];
+  /** Returns the cause and the remedy if a volume of this name is lost, and the loss not accepted. */
+  explainLoss(name: string, owner: string): string | undefined;
+  /** Throws as `mz.volume.create` fails. */
+  create(volume: VolumeSize & { readonly agentId: string }, owner: string): void;
+  /** Grows all of these existing volumes or none. Throws as `mz.volume.grow` fails. */
+  grow(sizes: readonly VolumeSize[], owner: string): void;
+  /** Throws as `grow` would. */
+  checkGrowth(sizes: readonly VolumeSize[], owner: string): void;
+}
+
 /** The master's calls to the services. */
 export interface ServiceListener {
+  listClaims(volume: string, owner: string): readonly VolumeClaim[];
+  /** Returns the agents that must return, or be marked as gone, before a service can continue. */
+  listAwaitedAgents(): readonly string[];
+  /** Returns the names of the services that have an instance on the agent, or wait for it. */
+  listServicesOn(agentId: string): readonly string[];
   /** A drain leaves such an attempt to its service, which first starts a replacement. */
   isInstance(attemptId: string): boolean;
   listMetrics(): MetricFamily[];
@@ -54,10 +94,13 @@ export interface ServiceCatalog {
 
 export interface ServiceHost {
   readonly catalog: ServiceCatalog;
+  readonly volumes: ServiceVolumes;
   /** Returns the finalized release, such as `1.1` (protocol/core/cluster-version.ts). */
   clusterVersion(): string;
   /** Whether the live agents have had time to register with this leader. */
   isSettled(): boolean;
+  /** For how long agents have been able to register with this leader. */
+  servingForMs(): number;
   /** Returns the agents that accept tasks and satisfy the constraints. */
   listAgents(constraints: readonly Constraint[]): readonly CandidateAgent[];
   /** Returns undefined for an agent that has left or was removed. */
@@ -68,10 +111,11 @@ export interface ServiceHost {
   isClusterPort(port: number): boolean;
   /** Whether the user may submit tasks in at least one role. */
   maySubmit(user: string): boolean;
-  /** Returns undefined if the owner has no such volume. */
-  getVolumeAgent(name: string, owner: string): string | undefined;
-  /** Throws as `mz.volume.create` fails. */
-  createVolume(volume: { name: string; sizeMiB: number; agentId?: string }, owner: string): void;
+  /**
+   * Whether a lost attempt is known to have no process, or its agent is marked as gone. If neither,
+   * the agent is told to stop the attempt and to confirm its end: ask again later.
+   */
+  confirmEnded(agentId: string, attemptId: string): boolean;
   /** Sends one message after the commit. The listener gets the agent's reply, unless it is lost. */
   replaceFiles(agentId: string, replacement: FileReplacement): void;
 }

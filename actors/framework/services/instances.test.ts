@@ -105,7 +105,7 @@ test('an instance keeps its volume, which two versions never use at once', () =>
   expect(countByAgent()).toEqual([1, 1, 1]);
   world.apply({ volumes, command: 'v2' });
   world.finish();
-  expect(listMounts()).toEqual(before);
+  expect(listMounts()).toMatchObject(before);
   drain('a1', 0);
   drain('a2', 0);
   expect(countByAgent()).toEqual([0, 1, 1]);

@@ -5,7 +5,8 @@
  * A change's path: api/service-handlers.ts → rollout/deployments.ts → rollout/reconciler.ts, which
  * asks rollout/planner.ts for the next step, and publishes the ready instances (discovery/).
  */
-import type { ServiceListener } from '../../client/system/service-host.ts';
+
+import type { ServiceListener, VolumeClaim } from '../../client/system/service-host.ts';
 import type { WeightedSteps } from '../../core/commit-slicer.ts';
 import type { MetricFamily } from '../../shared/prometheus.ts';
 import type { EndpointHandlers, EndpointsIn } from '../../shared/scheduler/handlers.ts';
@@ -15,9 +16,11 @@ import { createServiceHandlers } from './api/service-handlers.ts';
 import { ServiceRegistry } from './discovery/registry.ts';
 import type { ServiceDeps } from './model/contract.ts';
 import { type Instance, isRetired, listInstances, type Service } from './model/records.ts';
+import { listAwaitedAgents } from './rollout/obstacles.ts';
 import { Reconciler } from './rollout/reconciler.ts';
 import { ServiceTimers } from './rollout/timers.ts';
 import { ServiceStore } from './store/service-store.ts';
+import { listClaims } from './volumes/claims.ts';
 
 /** Agents that join, leave or are drained raise no event here, so every service is checked this often. */
 const RESYNC_MS = 1000;
@@ -92,6 +95,21 @@ export class ServicesFramework implements ServiceListener {
   listMetrics(): MetricFamily[] {
     // The desired counts are not known before the first pass.
     return this.isStarted ? buildServiceMetrics([...this.store.services.values()]) : [];
+  }
+
+  listClaims(volume: string, owner: string): VolumeClaim[] {
+    return listClaims(this.store.services.values(), volume, owner);
+  }
+
+  listAwaitedAgents(): string[] {
+    return [...this.store.services.values()].flatMap(listAwaitedAgents);
+  }
+
+  listServicesOn(agentId: string): string[] {
+    const isAffected = (service: Service) =>
+      listInstances(service).some(({ location }) => location?.agentId === agentId) ||
+      listAwaitedAgents(service).includes(agentId);
+    return [...this.store.services.values()].filter(isAffected).map(({ name }) => name);
   }
 
   onProxyReport(): void {

@@ -134,7 +134,7 @@ function createHandlers(deps: AgentInboxDeps): RegisteredHandlers {
     epochAccepted: ({ agentId, epoch }) => {
       if (epoch === ours) registration.onEpochAccepted(agentId);
     },
-    pong: ({ externallyUsed }, agent) => liveness.updateExternalUse(agent, externallyUsed),
+    pong: (message, agent) => liveness.onPong(agent, message),
     status: ({ agentId, update }) => updates.receive(agentId, update),
     usage: (message, agent) => agents.recordUsage(agent, message),
     refused: ({ agentId, messageType, epoch }) =>

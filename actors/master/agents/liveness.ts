@@ -4,6 +4,7 @@
  * retransmission of unanswered launch and kill messages.
  */
 
+import type { AgentMessages } from '../../../protocol/agents/messages.ts';
 import type { AgentId } from '../../../protocol/core/ids.ts';
 import { contains, NOTHING, type Resources } from '../../../protocol/resources/resources.ts';
 import type { TaskReason } from '../../../protocol/tasks/task-states.ts';
@@ -184,10 +185,17 @@ export class LivenessMonitor {
     // Pings at the tick that is closest to the due time.
     if (nowMs - agent.pingedAtMs < pingIntervalMs - tickMs / 2) return;
     agent.pingedAtMs = nowMs;
+    const volumes = this.deps.ledger.reservations.volumesOn(agent.id);
+    const sizes = volumes.map(({ id, sizeMiB }) => [id, sizeMiB]);
+    const awaited = [...(agent.awaitedEnds ?? [])].flatMap(([id, hasEnded]) =>
+      hasEnded ? [] : id,
+    );
     this.deps.messenger.send(agent.id, {
       type: 'ping',
       hasUsers: !this.deps.users.isEmpty,
       clusterVersion: this.deps.clusterVersion.current,
+      ...(sizes.length > 0 && { volumeSizesMiB: Object.fromEntries(sizes) }),
+      ...(awaited.length > 0 && { confirmEnded: awaited }),
     });
   }
 
@@ -216,8 +224,17 @@ export class LivenessMonitor {
     yield weigh(agent.attempts.size);
   }
 
+  onPong(
+    agent: Agent,
+    { externallyUsed, volumeUsageMiB, ended = [] }: AgentMessages['pong'],
+  ): void {
+    if (volumeUsageMiB !== undefined) agent.volumeUsageMiB = volumeUsageMiB;
+    for (const id of ended) if (agent.awaitedEnds?.has(id)) agent.awaitedEnds.set(id, true);
+    this.updateExternalUse(agent, externallyUsed);
+  }
+
   /** Excludes the resources that programs outside the cluster use from offers. */
-  updateExternalUse(agent: Agent, externallyUsed: Resources | undefined): void {
+  private updateExternalUse(agent: Agent, externallyUsed: Resources | undefined): void {
     if (JSON.stringify(externallyUsed) === JSON.stringify(agent.externallyUsed)) return;
     if (externallyUsed && !contains(agent.externallyUsed ?? NOTHING, externallyUsed))
       this.withdraw(agent);

@@ -72,6 +72,7 @@ import type { LaunchStore } from '../state/launch-store.ts';
 import { type LeaderLease, LeaderStatus } from '../state/leader-status.ts';
 import { MaintenanceStore } from '../state/maintenance.ts';
 import { MaintenanceSchedule } from '../state/maintenance-schedule.ts';
+import { VolumeController } from '../volumes/volume-controller.ts';
 import { VolumeManager } from '../volumes/volume-manager.ts';
 
 /** The master, as its leadership sees it. */
@@ -217,6 +218,7 @@ export function addAgentLayer(below: ReturnType<typeof addLaunchLayer>) {
   const liveness = new LivenessMonitor(below);
   const registration = new RegistrationHandler(below);
   const catalog = new CatalogPublisher(below);
+  below.volumes.services = catalog;
   return {
     ...below,
     joinedHosts,
@@ -287,6 +289,7 @@ export function addOperatorLayer(below: ReturnType<typeof addFrameworkLayer>) {
     usageStore: new UsageStore(below),
     agentController,
     maintenanceController: new MaintenanceController({ ...below, agentController }),
+    volumeController: new VolumeController(below),
     reservationManager: new ReservationManager(below),
     clusterMetrics: new ClusterMetrics(below),
   };

@@ -19,6 +19,7 @@ import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 import type { EventBus } from '../state/event-bus.ts';
 import type { LaunchStore } from '../state/launch-store.ts';
+import type { VolumeManager } from '../volumes/volume-manager.ts';
 import type { LaunchLifecycle } from './lifecycle.ts';
 
 /**
@@ -91,6 +92,7 @@ export class StatusUpdateHandler {
     readonly eventBus: EventBus;
     readonly messenger: AgentMessenger;
     readonly writes: WriteBatcher;
+    readonly volumes: VolumeManager;
     readonly injectedBugs: InjectedBugs;
   };
 
@@ -117,6 +119,7 @@ export class StatusUpdateHandler {
     const event = chooseEvent(launch, update);
     launch.agentIp ??= this.deps.agents.get(launch.agentId)?.info?.ip;
     launch.pid ??= update.pid;
+    this.deps.volumes.onStatus(launch, update);
     this.synthesizeStarting(launch, update);
     if (update.container !== undefined) launch.container = update.container;
     if (update.checks !== undefined) launch.checks = update.checks;

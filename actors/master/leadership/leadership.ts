@@ -30,7 +30,6 @@ import { createKernel, type Kernel, type ServingLeadership, tickKernel } from '.
 import type { KernelDeps } from '../kernel/layers.ts';
 import type { Counts, LeaderMetricsInput } from '../metrics/prometheus.ts';
 import { SupervisorRelay } from '../relay/supervisors.ts';
-import { VolumeController } from '../volumes/volume-controller.ts';
 import { closeUnbalancedAgents, makeOffers } from './allocation.ts';
 import type { RecoveredLaunches } from './recovered-launches.ts';
 import { Recovery } from './recovery.ts';
@@ -94,10 +93,6 @@ export class Leadership implements ServingLeadership {
       afterCommit,
     });
     this.aclMigration = aclMigration;
-    const volumeController = new VolumeController({
-      ...this.kernel,
-      taskWithVolume: (name, owner) => this.taskFramework().taskWithVolume(name, owner),
-    });
     this.bundled = options.bundled.map((factory) => {
       const link = new BundledLink(this.kernel.calls);
       const framework = factory.create({
@@ -123,7 +118,7 @@ export class Leadership implements ServingLeadership {
         getExpectedStartMs: (requestId) =>
           this.kernel.forecast.getExpectedStartMs(requestId as RequestId),
         directories,
-        serviceHost: createServiceHost(this.kernel, volumeController, options),
+        serviceHost: createServiceHost(this.kernel, options),
         injectedBugs,
       });
       return { framework, link };
@@ -143,7 +138,6 @@ export class Leadership implements ServingLeadership {
         kernel: this.kernel,
         leadership: this,
         tasks: this.taskFramework(),
-        volumes: volumeController,
         supervisors: this.supervisors,
       }),
     });
@@ -241,7 +235,7 @@ export class Leadership implements ServingLeadership {
       leader: this.leader,
       agents: this.kernel.agents.listViews(),
       frameworks: this.kernel.frameworks.listViews(),
-      warnings: this.warnings(),
+      warnings: [...this.warnings(), ...this.kernel.volumeController.listWarnings()],
       tasks: this.taskFramework().countByState(),
     };
   }
@@ -258,6 +252,7 @@ export class Leadership implements ServingLeadership {
       queueAgeMs: this.taskFramework().queueAgeMs(this.deps.ports.clock.wallMs()),
       warnings: this.warnings().length,
       services: this.kernel.catalog.listener?.listMetrics() ?? [],
+      volumes: this.kernel.volumeController.listUsage(),
       agents: countByState(this.kernel.agents.all(), ({ chart }) => chart.state),
       frameworks: countByState(this.kernel.frameworks.all(), ({ lifecycle }) => lifecycle.state()),
       tasks: this.taskFramework().countByState(),

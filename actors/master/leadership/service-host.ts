@@ -1,25 +1,31 @@
 /** Gives services access to the kernel's agents, volumes and service catalog. */
-import type { AgentId } from '../../../protocol/core/ids.ts';
-import type { AgentCondition, ServiceHost } from '../../client/system/service-host.ts';
+import { qualifyName } from '../../../protocol/auth/owned-names.ts';
+import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
+import type {
+  AgentCondition,
+  ServiceHost,
+  ServiceVolumes,
+  VolumeSize,
+} from '../../client/system/service-host.ts';
 import type { MasterOptions } from '../config/options.ts';
 import type { Kernel } from '../kernel/kernel.ts';
 import type { Agent } from '../model/agent.ts';
 import { Constraints, getAttribute } from '../scheduling/placement/constraints.ts';
-import type { VolumeController } from '../volumes/volume-controller.ts';
 
 /** A restarted agent may register before it has noticed which of its processes are gone. */
 const RECONCILED_AFTER_MS = 2_000;
 
 export function createServiceHost(
   kernel: Kernel,
-  volumeController: VolumeController,
   { port: ownPort, reservedPorts = [] }: MasterOptions,
 ): ServiceHost {
-  const { catalog, ledger, agents, volumes, users, writes, messenger } = kernel;
+  const { catalog, ledger, agents, users, writes, messenger } = kernel;
   return {
     catalog,
+    volumes: createServiceVolumes(kernel),
     clusterVersion: () => kernel.clusterVersion.current,
     isSettled: () => kernel.leader.isSettled(),
+    servingForMs: () => kernel.leader.servingForMs,
     listAgents(constraints) {
       const rules = new Constraints(constraints);
       return [...ledger.openAgents()].flatMap(({ agent, free }) =>
@@ -45,13 +51,48 @@ export function createServiceHost(
       reservedPorts.includes(port) ||
       [...agents.all()].some(({ info }) => info?.port === port),
     maySubmit: (user) => users.maySubmitSomewhere(user),
-    getVolumeAgent: (name, owner) => volumes.findNamed(name, owner)?.agentId,
-    createVolume: (volume, owner) => volumeController.create(volume, users.onBehalfOf(owner)),
+    confirmEnded: (agentId, attemptId) =>
+      confirmEnded(kernel, agentId as AgentId, attemptId as AttemptId),
     replaceFiles: (agentId, replacement) =>
       writes.afterCommit(() =>
         messenger.send(agentId as AgentId, { type: 'replaceFiles', ...replacement }),
       ),
   };
+}
+
+function createServiceVolumes({
+  volumes,
+  volumeController,
+  ledger,
+  users,
+}: Kernel): ServiceVolumes {
+  const toGrowths = (sizes: readonly VolumeSize[], owner: string) =>
+    sizes.map(({ name, sizeMiB }) => ({ volume: volumes.findNamed(name, owner)!, sizeMiB }));
+  return {
+    find: (name, owner) => volumes.findNamed(name, owner),
+    list: (names, owner) => volumeController.listNamed(names, owner),
+    explainLoss(name, owner) {
+      const lost = ledger.reservations.getLostVolume(qualifyName(name, owner));
+      return lost && volumeController.explainLoss(lost);
+    },
+    create: (volume, owner) => volumeController.create(volume, users.onBehalfOf(owner)),
+    grow: (sizes, owner) => volumeController.growAll(toGrowths(sizes, owner)),
+    checkGrowth: (sizes, owner) => volumeController.checkGrowth(toGrowths(sizes, owner)),
+  };
+}
+
+/** The agent's next ping asks the question, and its pong has the answer. */
+function confirmEnded(kernel: Kernel, agentId: AgentId, attemptId: AttemptId): boolean {
+  if (kernel.maintenance.isGone(agentId)) return true;
+  const agent = kernel.agents.get(agentId);
+  if (agent === undefined) return false;
+  agent.awaitedEnds ??= new Map();
+  const { awaitedEnds } = agent;
+  if (awaitedEnds.get(attemptId)) return awaitedEnds.delete(attemptId);
+  // The agent must not kill an attempt whose loss the next leader may not know of.
+  if (!awaitedEnds.has(attemptId))
+    kernel.writes.afterCommit(() => awaitedEnds.set(attemptId, false));
+  return false;
 }
 
 function getAgentState({ maintenance, clock }: Kernel, agent: Agent): AgentCondition['state'] {

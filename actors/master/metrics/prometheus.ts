@@ -1,6 +1,7 @@
 /** The master's Prometheus metrics. docs/guides/scheduling.md lists their names. */
 
 import type { Ratios, ResourceShares } from '../../../protocol/cluster/cluster-api.ts';
+import type { VolumeView } from '../../../protocol/cluster/volume-api.ts';
 import { inUnits } from '../../../protocol/resources/quantities.ts';
 import {
   type MetricFamily,
@@ -30,6 +31,7 @@ export interface LeaderMetricsInput extends Report {
   readonly queueAgeMs: number;
   readonly warnings: number;
   readonly services: readonly MetricFamily[];
+  readonly volumes: readonly VolumeView[];
 }
 /** Counts by state. */
 export type Counts = Readonly<Record<string, number>>;
@@ -119,6 +121,7 @@ function clusterFamilies(facts: LeaderMetricsInput): MetricFamily[] {
     counts('mesozoo_agents', 'Agents by state', facts.agents),
     counts('mesozoo_frameworks', 'Frameworks by state', facts.frameworks),
     counts('mesozoo_tasks', 'Submitted tasks by state', facts.tasks),
+    ...volumeFamilies(facts.volumes),
     amounts(
       'mesozoo_resource_capacity',
       'Total resources of the reachable agents; mem and disk in MiB',
@@ -165,6 +168,37 @@ function clusterFamilies(facts: LeaderMetricsInput): MetricFamily[] {
         labels: { event },
       })),
     },
+  ];
+}
+
+function volumeFamilies(volumes: readonly VolumeView[]): MetricFamily[] {
+  const existing = volumes.filter(({ state }) => state !== 'lost');
+  const bytes = (field: 'sizeMiB' | 'usedMiB') =>
+    existing.flatMap(({ id, name: volume, owner, [field]: mebibytes }) =>
+      sample(mebibytes === undefined ? null : Math.round(mebibytes * 2 ** 20), {
+        id,
+        volume,
+        owner,
+      }),
+    );
+  const kind = 'gauge';
+  return [
+    {
+      name: 'mesozoo_volume_size_bytes',
+      kind,
+      help: 'Size of a volume',
+      samples: bytes('sizeMiB'),
+    },
+    {
+      name: 'mesozoo_volume_used_bytes',
+      kind,
+      help: 'Measured usage of a volume',
+      samples: bytes('usedMiB'),
+    },
+    toMetricFamily(
+      { name: 'mesozoo_volumes_lost', kind, value: volumes.length - existing.length },
+      'Volumes of services that are lost, and whose owners have not accepted that',
+    ),
   ];
 }
 

@@ -39,6 +39,10 @@ export interface Agent {
   /** Wall time at which the chart entered its state. */
   sinceMs: number;
   info?: AgentInfo;
+  /** From the agent's last pong, by volume id. */
+  volumeUsageMiB?: Readonly<Record<string, number>>;
+  /** Lost attempts whose end a singleton awaits, and whether the agent has confirmed it. */
+  awaitedEnds?: Map<AttemptId, boolean>;
   /** GPUs and ports that are in use by programs outside the cluster. */
   externallyUsed?: Resources | undefined;
   registeredAtMs: number;

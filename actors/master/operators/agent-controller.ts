@@ -1,6 +1,7 @@
 /** Drains, undrains and decommissions agents on an operator's request, and lists them. */
 
 import type { z } from 'zod';
+import { parseQualifiedName } from '../../../protocol/auth/owned-names.ts';
 import {
   type AgentEntry,
   type AgentReplies,
@@ -11,6 +12,7 @@ import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { AgentId } from '../../../protocol/core/ids.ts';
 import type { CommitSlicer, WeightedSteps } from '../../core/commit-slicer.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
+import type { CatalogPublisher } from '../agents/catalog-publisher.ts';
 import type { LivenessMonitor } from '../agents/liveness.ts';
 import type { LaunchLifecycle } from '../launches/lifecycle.ts';
 import type { Agent } from '../model/agent.ts';
@@ -24,6 +26,7 @@ import {
   type MaintenanceStore,
   toDrainView,
 } from '../state/maintenance.ts';
+import type { VolumeManager } from '../volumes/volume-manager.ts';
 
 export interface AgentControllerDeps {
   readonly slicer: CommitSlicer;
@@ -35,6 +38,8 @@ export interface AgentControllerDeps {
   readonly liveness: Pick<LivenessMonitor, 'withdraw' | 'remove'>;
   readonly messenger: AgentMessenger;
   readonly ledger: Ledger;
+  readonly volumes: VolumeManager;
+  readonly catalog: Pick<CatalogPublisher, 'listener'>;
   readonly offers: Pick<OfferManager, 'rescindOfAgent'>;
   readonly afterCommit: (effect: () => void) => void;
   /**
@@ -103,18 +108,27 @@ export class AgentController {
    * Idempotent. Throws NO_AGENT.
    */
   markGone({ agentId: id }: Request<'gone'>): AgentReplies['gone'] {
-    const { maintenance, clock, log, ledger } = this.deps;
+    const { maintenance, clock, log, ledger, volumes, catalog } = this.deps;
     const agentId = id as AgentId;
     const { agent, hostname } = this.requireAgent(agentId);
-    if (!maintenance.isGone(agentId)) {
-      maintenance.set(agentId, { state: 'gone', hostname, sinceMs: clock.wallMs() });
-      log.warn('marking agent as gone', { agentId });
-      if (agent !== undefined) this.evict(agent, `agent ${agentId} was marked as gone`);
-      // Must come last: the ledger needs the reservations to find the agent allocations that it
-      // closes.
-      ledger.reservations.forget(agentId);
-    }
-    return this.describe(agentId, undefined);
+    if (maintenance.isGone(agentId)) return this.describe(agentId, undefined);
+    maintenance.set(agentId, { state: 'gone', hostname, sinceMs: clock.wallMs() });
+    log.warn('marking agent as gone', { agentId });
+    const services = catalog.listener?.listServicesOn(agentId) ?? [];
+    const lostVolumes = ledger.reservations.volumesOn(agentId).map((volume) => {
+      volumes.markLost(volume, 'agentGone');
+      const claims = volumes.listClaims(volume).map(({ service }) => service);
+      return { name: parseQualifiedName(volume.name).name, owner: volume.owner, services: claims };
+    });
+    if (agent !== undefined) this.evict(agent, `agent ${agentId} was marked as gone`);
+    // Must come last: the ledger needs the reservations to find the agent allocations that it
+    // closes.
+    ledger.reservations.forget(agentId);
+    return {
+      ...this.describe(agentId, undefined),
+      ...(lostVolumes.length > 0 && { lostVolumes }),
+      ...(services.length > 0 && { services }),
+    };
   }
 
   /** Like `evict`, in slices. The agents get no more tasks from now on. */
@@ -179,10 +193,13 @@ export class AgentController {
     };
   }
 
-  /** Returns the agents that have registered with this leader or have a maintenance record. */
+  /**
+   * Returns the agents that have registered with this leader, that have a maintenance record, or
+   * that a service waits for.
+   */
   ids(): ReadonlySet<AgentId> {
-    const { agents, maintenance } = this.deps;
-    const ids = new Set<AgentId>();
+    const { agents, maintenance, catalog } = this.deps;
+    const ids = new Set(catalog.listener?.listAwaitedAgents() as AgentId[] | undefined);
     // Includes recovered agents that have tasks but have not reregistered yet.
     for (const agent of agents.all())
       if (agent.info !== undefined || agent.attempts.size > 0) ids.add(agent.id);
@@ -230,9 +247,10 @@ export class AgentController {
   private requireAgent(agentId: AgentId): { agent: Agent | undefined; hostname: string } {
     const agent = this.deps.agents.get(agentId);
     const record = this.deps.maintenance.get(agentId);
-    if (agent === undefined && record === undefined)
+    const [volume] = this.deps.ledger.reservations.volumesOn(agentId);
+    if ((agent ?? record ?? volume) === undefined && !this.ids().has(agentId))
       throw new MesozooError('NO_AGENT', `agent "${agentId}" is unknown`);
-    return { agent, hostname: agent?.info?.hostname ?? record?.hostname ?? '' };
+    return { agent, hostname: agent?.info?.hostname ?? record?.hostname ?? volume?.hostname ?? '' };
   }
 
   private rejectIfGone(agentId: AgentId): void {

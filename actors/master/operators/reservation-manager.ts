@@ -94,7 +94,7 @@ export class ReservationManager {
         move(from, -1);
         move(to, 1);
         for (const [index, volume] of found.entries())
-          ledger.reservations.resizeVolume(volume, after[index]!.resources.disk);
+          ledger.reservations.updateVolume(volume, { sizeMiB: after[index]!.resources.disk });
       });
     log.info('operator changed reservations', { agentId: agent.id });
     return undefined;

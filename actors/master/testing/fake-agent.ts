@@ -47,6 +47,9 @@ export class FakeAgent {
   readonly catalog = new Map<string, CatalogEntry>();
   proxyReport: ProxyReport = { draining: [], errors: [], requests: [] };
   readonly removedVolumes: string[] = [];
+  /** The sizes in the last ping, and the usage to report. */
+  volumeSizesMiB: Readonly<Record<string, number>> | undefined;
+  volumeUsageMiB: Record<string, number> | undefined;
   readonly abandoned: AttemptId[] = [];
   epoch = 0 as Epoch;
   master: MasterId | undefined;
@@ -180,7 +183,7 @@ export class FakeAgent {
         this.register();
         return;
       case 'ping':
-        this.send({ type: 'pong', epoch: this.epoch });
+        this.answerPing(message);
         return;
       case 'launch':
         this.launch(message);
@@ -268,6 +271,19 @@ export class FakeAgent {
       default:
         message satisfies never;
     }
+  }
+
+  private answerPing({ volumeSizesMiB, confirmEnded }: MasterMessages['ping']): void {
+    const { epoch, volumeUsageMiB } = this;
+    this.volumeSizesMiB = volumeSizesMiB;
+    for (const attemptId of confirmEnded ?? []) this.abandon(attemptId);
+    const ended = confirmEnded?.filter((attemptId) => !this.attempts.has(attemptId));
+    this.send({
+      type: 'pong',
+      epoch,
+      ...(volumeUsageMiB && { volumeUsageMiB }),
+      ...(ended && { ended }),
+    });
   }
 
   private applyCatalog({ epoch, revision, names, changed }: MasterMessages['catalog']): void {

@@ -1,4 +1,5 @@
-/** Handles the user requests `mz.volume.create`, `mz.volume.list` and `mz.volume.remove`. */
+/** Handles the user requests `mz.volume.*`, and the same requests of services. */
+
 import type { z } from 'zod';
 import {
   parseQualifiedName,
@@ -10,16 +11,19 @@ import type {
   VolumeView,
   volumeRequests,
 } from '../../../protocol/cluster/volume-api.ts';
+import { formatVolumeName, warnIfFilling } from '../../../protocol/cluster/volume-usage.ts';
+import { isOlderMinorRelease } from '../../../protocol/core/cluster-version.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { AgentId } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
+import type { BundledFramework } from '../../client/system/bundled-framework.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
 import { requireManagePermission, requirePermission } from '../../shared/auth/caller.ts';
 import type { UserStore } from '../auth/user-store.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Ledger, ResourcePool } from '../scheduling/ledger/ledger.ts';
-import type { Volume } from '../scheduling/ledger/reservations.ts';
+import type { LostVolume, Volume } from '../scheduling/ledger/reservations.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 import type { VolumeManager } from './volume-manager.ts';
 
@@ -29,11 +33,18 @@ export interface VolumeControllerDeps {
   readonly offers: OfferManager;
   readonly volumes: VolumeManager;
   readonly users: Pick<UserStore, 'maySubmitSomewhere'>;
-  /** Returns the id of an unfinished submitted task that uses the volume. */
-  readonly taskWithVolume: (name: string, owner: string) => string | undefined;
+}
+
+interface Growth {
+  readonly volume: Volume;
+  readonly sizeMiB: number;
 }
 
 type Request<Name extends keyof typeof volumeRequests> = z.output<(typeof volumeRequests)[Name]>;
+
+/** Agents of earlier releases enforce the size that a volume had when its task was launched. */
+const GROWS_IN_USE_SINCE = '1.1';
+const WARNINGS_MAX = 5;
 
 export class VolumeController {
   private readonly deps: VolumeControllerDeps;
@@ -53,7 +64,7 @@ export class VolumeController {
         return this.toView(before);
       throw new MesozooError(
         'VOLUME_EXISTS',
-        `there is a volume "${name}" already, of ${before.sizeMiB} MiB on ${before.agentId}: take another name`,
+        `there is a volume "${name}" already, of ${before.sizeMiB} MiB on ${before.agentId}: take another name, or use "mesozoo volume grow"`,
       );
     }
     const { agentId, free } = this.chooseAgent(sizeMiB, requested);
@@ -65,26 +76,158 @@ export class VolumeController {
   }
 
   list({ after = '', limit }: Request<'list'>): VolumeReplies['list'] {
-    const found = this.deps.ledger.reservations.allVolumes().filter(({ id }) => id > after);
+    const found = this.listAll().filter(({ id }) => id > after);
     const page = found.sort((a, b) => (a.id < b.id ? -1 : 1)).slice(0, limit);
-    const users = this.findUsers(new Set(page.map(({ agentId }) => agentId)));
-    return { volumes: page.map((one) => this.toView(one, users)), more: found.length > limit };
+    return { volumes: this.toViews(page), more: found.length > limit };
+  }
+
+  /** Returns the owner's existing and lost volumes with these names. */
+  listNamed(names: readonly string[], owner: string): VolumeView[] {
+    const { reservations } = this.deps.ledger;
+    const found = names
+      .map((name) => qualifyName(name, owner))
+      .flatMap((name) => [reservations.getLostVolume(name), reservations.getNamedVolume(name)]);
+    return this.toViews(withoutRepeats(found.filter((one) => one !== undefined)));
+  }
+
+  /** Returns all existing and lost volumes. Their state is never `used`, which is costly to find. */
+  listUsage(): VolumeView[] {
+    const users = new Map<string, string>();
+    return this.listAll().map((one) => this.toView(one, users));
+  }
+
+  /** Describes the first few volumes that are lost or nearly full. */
+  listWarnings(): string[] {
+    const lost = this.deps.ledger.reservations.listLostVolumes().slice(0, WARNINGS_MAX);
+    const filling = this.listUsage().flatMap((one) => warnIfFilling(one) ?? []);
+    return [...lost.map((one) => this.explainLoss(one)), ...filling.slice(0, WARNINGS_MAX)];
+  }
+
+  /** Says how the volume was lost, and what its owner can do. */
+  explainLoss(lost: LostVolume): string {
+    const { cause, agentId, id, sizeMiB } = lost;
+    const view = this.toView(lost, new Map());
+    const name = formatVolumeName(view);
+    const how = {
+      agentGone: `its agent ${agentId} is gone`,
+      directoryMissing: `its directory volumes/${id} is missing on ${agentId}`,
+      removed: 'it was removed',
+    }[cause];
+    const exists = this.deps.ledger.reservations.getNamedVolume(lost.name) !== undefined;
+    const create = exists
+      ? ''
+      : `create it ("mesozoo volume create ${view.name} --size ${sizeMiB}M") and `;
+    return `the volume ${name} is lost, because ${how}: to restore it, ${create}fill it with a task; then, or to start without the data, run "mesozoo volume accept ${name}"`;
+  }
+
+  /** Throws NO_VOLUME, NOT_ALLOWED, or as `checkGrowth` does. */
+  grow({ name, sizeMiB }: Request<'grow'>, caller: Caller): VolumeView {
+    const volume = this.resolveManaged(name, caller);
+    if (volume.role !== DEFAULT_ROLE)
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `the volume "${name}" belongs to a framework: use GROW_VOLUME of the operator API`,
+      );
+    this.growAll([{ volume, sizeMiB }]);
+    return this.toView({ ...volume, sizeMiB });
+  }
+
+  /** Grows all volumes or none. Throws as `checkGrowth` does. */
+  growAll(growths: readonly Growth[]): void {
+    const { offers, volumes } = this.deps;
+    this.checkGrowth(growths);
+    for (const { volume, sizeMiB } of growths) {
+      if (sizeMiB === volume.sizeMiB) continue;
+      offers.rescindOfAgent(volume.agentId);
+      volumes.grow(volume, sizeMiB);
+    }
+  }
+
+  /** Throws BAD_REQUEST for a smaller size, NO_AGENT, NO_SPACE_FOR_VOLUME or VOLUME_IN_USE. */
+  checkGrowth(growths: readonly Growth[]): void {
+    const added = new Map<AgentId, number>();
+    const free = this.countFreeDisk();
+    for (const { volume, sizeMiB } of growths) {
+      const { agentId } = volume;
+      if (sizeMiB === volume.sizeMiB) continue;
+      const subject = `the volume ${parseQualifiedName(volume.name).name}`;
+      if (sizeMiB < volume.sizeMiB)
+        throw new MesozooError(
+          'BAD_REQUEST',
+          `${subject} has ${volume.sizeMiB} MiB and cannot shrink to ${sizeMiB}: keep its size`,
+        );
+      const freeMiB = free.get(agentId);
+      if (freeMiB === undefined)
+        throw new MesozooError(
+          'NO_AGENT',
+          `${subject} cannot grow while its agent ${agentId} is away or drained: try again when the agent takes tasks`,
+        );
+      const neededMiB = (added.get(agentId) ?? 0) + sizeMiB - volume.sizeMiB;
+      added.set(agentId, neededMiB);
+      if (neededMiB > freeMiB)
+        throw new MesozooError(
+          'NO_SPACE_FOR_VOLUME',
+          `${subject} cannot grow to ${sizeMiB} MiB: ${agentId} would need ${neededMiB} MiB of free disk, and has ${freeMiB}: ask for less, or remove a volume`,
+        );
+      const { version } = this.deps.agents.get(agentId)!.info!;
+      if (
+        isOlderMinorRelease(version, GROWS_IN_USE_SINCE) &&
+        this.findUsers([agentId]).has(volume.id)
+      )
+        throw new MesozooError(
+          'VOLUME_IN_USE',
+          `${subject} cannot grow while it is used, because ${agentId} runs release ${version}: upgrade the agent first`,
+        );
+    }
+  }
+
+  /** Changes nothing if the volume is not lost. Throws NO_VOLUME, NO_AGENT, NOT_ALLOWED. */
+  accept({ name }: Request<'accept'>, caller: Caller): VolumeView {
+    const { ledger, agents, volumes } = this.deps;
+    const volume = this.resolveManaged(name, caller, true);
+    const current = ledger.reservations.getNamedVolume(volume.name);
+    if (current !== undefined && !agents.isActive(current.agentId))
+      throw new MesozooError(
+        'NO_AGENT',
+        `the volume "${name}" is on ${current.agentId}, which is away: wait for the agent, or if it will not return, run "mesozoo agent gone ${current.agentId}" first`,
+      );
+    if (current === undefined && volumes.listClaims(volume).some(({ isShared }) => isShared))
+      throw new MesozooError(
+        'NO_VOLUME',
+        `a service does not create its shared volume "${name}": run "mesozoo volume create" first`,
+      );
+    const before = this.toView(volume);
+    ledger.reservations.removeLostVolume(volume.name);
+    return current === undefined ? before : this.toView(current);
   }
 
   /** Throws NO_VOLUME, VOLUME_IN_USE, NOT_ALLOWED. */
-  remove({ name }: Request<'remove'>, caller: Caller): VolumeView {
-    const { offers, volumes, taskWithVolume } = this.deps;
-    const volume = this.resolve(name, caller);
+  remove(
+    { name }: Request<'remove'>,
+    caller: Caller,
+    tasks: Pick<BundledFramework, 'taskWithVolume'>,
+  ): VolumeView {
+    const { ledger, agents, offers, volumes } = this.deps;
+    const volume = this.resolveManaged(name, caller, true);
     const isNamed = volume.role === DEFAULT_ROLE;
-    // A user's volume belongs to no role, so managing the default role is not enough to remove it.
-    if (isNamed && volume.owner !== caller.name && !caller.may('operate'))
+    const view = this.toView(volume);
+    const claims = volumes.listClaims(volume).filter(({ isWanted }) => isWanted);
+    const exists = !('cause' in volume);
+    const isLost = ledger.reservations.getLostVolume(volume.name) !== undefined;
+    if (!exists && claims.length > 0)
       throw new MesozooError(
-        'NOT_ALLOWED',
-        `the volume "${name}" belongs to ${volume.owner}: ask ${volume.owner} or an operator`,
+        'VOLUME_IN_USE',
+        `the service ${claims[0]!.service} waits for the lost volume "${name}": use "mesozoo volume accept", or remove the service`,
       );
-    requireManagePermission(caller, volume.owner, volume.role, `the volume "${name}"`);
+    // Between two of its tasks, only this protects the data of a service.
+    const running = claims.find(({ isActive }) => isActive);
+    if (running !== undefined && !isLost && agents.isActive(volume.agentId))
+      throw new MesozooError(
+        'VOLUME_IN_USE',
+        `the service ${running.service} needs the volume "${name}": stop it, or scale it down`,
+      );
     const user =
-      (isNamed ? taskWithVolume(parseQualifiedName(volume.name).name, volume.owner) : undefined) ??
+      (isNamed ? tasks.taskWithVolume(view.name, volume.owner) : undefined) ??
       this.findUsers([volume.agentId]).get(volume.id);
     if (user !== undefined)
       throw new MesozooError(
@@ -92,19 +235,36 @@ export class VolumeController {
         `the task ${user} needs the volume "${name}": wait for its end, or kill it`,
       );
     if (!isNamed) offers.rescindOfAgent(volume.agentId);
-    volumes.destroy(volume);
-    return this.toView(volume);
+    if (claims.length > 0) volumes.markLost(volume, 'removed');
+    else if (isNamed) ledger.reservations.removeLostVolume(volume.name);
+    if (exists) volumes.destroy(volume);
+    return view;
+  }
+
+  /** Throws NO_VOLUME or NOT_ALLOWED. */
+  private resolveManaged(name: string, caller: Caller, mayBeLost = false): Volume | LostVolume {
+    const volume = this.resolve(name, caller, mayBeLost);
+    // A user's volume belongs to no role, so managing the default role is not enough.
+    if (volume.role === DEFAULT_ROLE && volume.owner !== caller.name && !caller.may('operate'))
+      throw new MesozooError(
+        'NOT_ALLOWED',
+        `the volume "${name}" belongs to ${volume.owner}: ask ${volume.owner} or an operator`,
+      );
+    requireManagePermission(caller, volume.owner, volume.role, `the volume "${name}"`);
+    return volume;
   }
 
   /**
    * A framework's volume is found only by id, so that a repeated request cannot remove another
    * volume of the same name.
    */
-  private resolve(nameOrId: string, caller: Caller): Volume {
+  private resolve(nameOrId: string, caller: Caller, mayBeLost: boolean): Volume {
     const { reservations } = this.deps.ledger;
-    const all = reservations.allVolumes();
+    const all = mayBeLost ? this.listAll() : reservations.allVolumes();
+    const storedName = toStoredName(nameOrId, caller.name);
     const found =
-      reservations.getNamedVolume(toStoredName(nameOrId, caller.name)) ??
+      reservations.getNamedVolume(storedName) ??
+      (mayBeLost ? reservations.getLostVolume(storedName) : undefined) ??
       all.find(({ id }) => id === nameOrId);
     if (found !== undefined) return found;
     const other = all.find(({ name, role }) => name === nameOrId && role !== DEFAULT_ROLE);
@@ -112,9 +272,9 @@ export class VolumeController {
     throw new MesozooError('NO_VOLUME', `there is no volume "${nameOrId}"${hint ?? ''}`);
   }
 
-  /** Chooses the agent with the most free disk. Disk that is only offered counts as free. */
+  /** Chooses the agent with the most free disk. */
   private chooseAgent(sizeMiB: number, requested: string | undefined): ResourcePool {
-    const { ledger, offers, volumes } = this.deps;
+    const { ledger, volumes } = this.deps;
     const open = [...ledger.openAgents()].filter(
       ({ agentId }) => agentId === (requested ?? agentId),
     );
@@ -124,11 +284,10 @@ export class VolumeController {
         `no agent${requested === undefined ? '' : ` "${requested}"`} takes tasks at the moment`,
       );
     const possible = open.filter(({ agentId }) => volumes.countFreeSlots(agentId) > 0);
-    const free = new Map(possible.map((pool) => [pool, pool.free.disk]));
-    for (const { allocations } of offers.all())
-      for (const { pool, resources } of allocations)
-        if (free.has(pool)) free.set(pool, free.get(pool)! + resources.disk);
-    const [best] = [...free].sort((a, b) => b[1] - a[1]);
+    const free = this.countFreeDisk();
+    const [best] = possible
+      .map((pool) => [pool, free.get(pool.agentId)!] as const)
+      .sort((a, b) => b[1] - a[1]);
     if (best !== undefined && best[1] >= sizeMiB) return best[0];
     throw new MesozooError(
       'NO_SPACE_FOR_VOLUME',
@@ -136,6 +295,16 @@ export class VolumeController {
         ? `an agent has ${limits.volumesPerAgent} volumes at most: remove one`
         : `${sizeMiB} MiB are wanted, and at most ${best[1]} are free, on ${best[0].agentId}: ask for less, or remove a volume`,
     );
+  }
+
+  /** Returns the free MiB of each agent that takes tasks. Disk that is only offered counts as free. */
+  private countFreeDisk(): ReadonlyMap<AgentId, number> {
+    const { ledger, offers } = this.deps;
+    const free = new Map(Array.from(ledger.openAgents(), (pool) => [pool, pool.free.disk]));
+    for (const { allocations } of offers.all())
+      for (const { pool, resources } of allocations)
+        if (free.has(pool)) free.set(pool, free.get(pool)! + resources.disk);
+    return new Map(Array.from(free, ([{ agentId }, freeMiB]) => [agentId, freeMiB]));
   }
 
   /** Maps the id of each volume in use on these agents to a task that uses it. */
@@ -149,14 +318,30 @@ export class VolumeController {
     return users;
   }
 
-  private toView(
-    { role, ...volume }: Volume,
-    users = this.findUsers([volume.agentId]),
-  ): VolumeView {
-    const use = users.has(volume.id) ? 'used' : 'free';
-    const state = this.deps.agents.isActive(volume.agentId) ? use : 'away';
-    const naming =
-      role === DEFAULT_ROLE ? { name: parseQualifiedName(volume.name).name } : { role };
-    return { ...volume, ...naming, state };
+  private listAll(): Volume[] {
+    const { reservations } = this.deps.ledger;
+    return withoutRepeats([...reservations.listLostVolumes(), ...reservations.allVolumes()]);
   }
+
+  private toViews(volumes: readonly Volume[]): VolumeView[] {
+    const users = this.findUsers(new Set(volumes.map(({ agentId }) => agentId)));
+    return volumes.map((one) => this.toView(one, users));
+  }
+
+  private toView(volume: Volume, users = this.findUsers([volume.agentId])): VolumeView {
+    const { agents, ledger } = this.deps;
+    const { id, name, owner, role, agentId, hostname, sizeMiB, createdAtMs } = volume;
+    const naming = role === DEFAULT_ROLE ? { name: parseQualifiedName(name).name } : { name, role };
+    const view = { id, ...naming, owner, agentId, hostname, sizeMiB, createdAtMs };
+    if (ledger.reservations.getLostVolume(name)?.id === id) return { ...view, state: 'lost' };
+    const use = users.has(id) ? 'used' : 'free';
+    const usedMiB = agents.get(agentId)?.volumeUsageMiB?.[id];
+    const state = agents.isActive(agentId) ? use : 'away';
+    return { ...view, ...(usedMiB !== undefined && { usedMiB }), state };
+  }
+}
+
+/** A volume whose directory is missing is both lost and existing. The later record is kept. */
+function withoutRepeats(volumes: readonly Volume[]): Volume[] {
+  return [...new Map(volumes.map((one) => [one.id, one])).values()];
 }

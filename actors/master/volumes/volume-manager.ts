@@ -5,8 +5,8 @@
  * must not delete user data.
  */
 
-import type { LaunchVolume } from '../../../protocol/agents/messages.ts';
-import { qualifyName } from '../../../protocol/auth/owned-names.ts';
+import type { LaunchVolume, StatusUpdate } from '../../../protocol/agents/messages.ts';
+import { parseQualifiedName, qualifyName } from '../../../protocol/auth/owned-names.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { AgentId } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
@@ -15,6 +15,7 @@ import { getReservation, type Reservation } from '../../../protocol/resources/me
 import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
 import { arePathsDisjoint, type NamedVolumes } from '../../../protocol/resources/volumes.ts';
 import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
+import type { ServiceListener, VolumeClaim } from '../../client/system/service-host.ts';
 import type { Clock, Logger, Random } from '../../ports/actor.ts';
 import { mayManage } from '../../shared/auth/caller.ts';
 import type { UserStore } from '../auth/user-store.ts';
@@ -22,7 +23,7 @@ import type { Launch } from '../model/launch.ts';
 import { getLaunchOwner } from '../model/launch.ts';
 import type { WriteBatcher } from '../persistence/write-batcher.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
-import type { Volume } from '../scheduling/ledger/reservations.ts';
+import type { LostVolume, Volume } from '../scheduling/ledger/reservations.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 
@@ -42,6 +43,8 @@ type VolumeUser = Pick<TaskInfo, 'resources' | 'volumes'>;
 const RESEND_MS = 2_000;
 
 export class VolumeManager {
+  /** Set by the layer above, through which the services are reached. */
+  services: { readonly listener: ServiceListener | undefined } | undefined;
   private readonly deps: VolumeManagerDeps;
   private resendAtMs = 0;
 
@@ -75,6 +78,7 @@ export class VolumeManager {
       agentId,
       hostname: agents.get(agentId)!.info!.hostname,
       createdAtMs: clock.wallMs(),
+      wasUsed: false,
     };
     ledger.rearrange(agentId, () => ledger.reservations.addVolume(volume, reservation));
     log.info('volume is created', { volumeId: volume.id, agentId, sizeMiB });
@@ -88,6 +92,43 @@ export class VolumeManager {
     ledger.rearrange(agentId, () => ledger.reservations.destroyVolume(volume));
     log.info('volume is destroyed', { volumeId: id, agentId });
     this.sendRemoval(agentId, id);
+  }
+
+  /** The additional disk must be unallocated. The agent learns the size from its next ping. */
+  grow(volume: Volume, sizeMiB: number): void {
+    const { ledger, log } = this.deps;
+    ledger.rearrange(volume.agentId, () => ledger.reservations.resizeNamedVolume(volume, sizeMiB));
+    log.info('volume has grown', { volumeId: volume.id, sizeMiB });
+  }
+
+  /** Returns the services whose definitions name the volume. */
+  listClaims({ name, owner, role }: Volume): readonly VolumeClaim[] {
+    if (role !== DEFAULT_ROLE) return [];
+    return this.services?.listener?.listClaims(parseQualifiedName(name).name, owner) ?? [];
+  }
+
+  /** Makes the volume's services wait for its owner. Does nothing if no service names it. */
+  markLost(volume: Volume, cause: LostVolume['cause']): void {
+    const { ledger, log } = this.deps;
+    if (this.listClaims(volume).length === 0) return;
+    ledger.reservations.addLostVolume({ ...volume, cause });
+    log.warn('volume of a service is lost', { volumeId: volume.id, cause });
+  }
+
+  /** Learns from an attempt's status whether the directories of its volumes exist. */
+  onStatus(launch: Launch, { state, pid, missingVolumes = [] }: StatusUpdate): void {
+    const { reservations } = this.deps.ledger;
+    const hasProcess = state === 'TASK_RUNNING' || pid !== undefined;
+    for (const { name } of launch.info.volumes ?? []) {
+      const volume = this.findNamed(name, getLaunchOwner(launch));
+      if (volume?.agentId !== launch.agentId) continue;
+      if (missingVolumes.includes(volume.id)) {
+        this.markLost(volume, 'directoryMissing');
+        // The next task creates the directory again, and may restore the data.
+        reservations.updateVolume(volume, { wasUsed: false });
+      } else if (hasProcess && !volume.wasUsed)
+        reservations.updateVolume(volume, { wasUsed: true });
+    }
   }
 
   onDirectoryRemoved(agentId: AgentId, volumeId: string): void {
@@ -154,7 +195,10 @@ export class VolumeManager {
     return listRequestedVolumes(launch.info, getLaunchOwner(launch)).flatMap(
       ({ role, name, storedName, path }) => {
         const volume = this.find(launch.agentId, role, storedName);
-        return volume === undefined ? [] : [{ id: volume.id, name, path, sizeMiB: volume.sizeMiB }];
+        if (volume === undefined) return [];
+        const { id, sizeMiB, wasUsed } = volume;
+        const mustExist = this.listClaims(volume).some(({ hasRun }) => wasUsed ?? hasRun);
+        return { id, name, path, sizeMiB, ...(mustExist && { mustExist }) };
       },
     );
   }

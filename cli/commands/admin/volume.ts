@@ -1,11 +1,10 @@
 /**
- * `mesozoo volume create|ls|rm`: manages persistent volumes, which are directories on an agent that
+ * `mesozoo volume create|ls|grow|accept|rm`: manages persistent volumes, which are directories on an agent that
  * outlive tasks.
  */
 
 import type { Command } from 'commander';
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import type { VolumeReplies, VolumeView } from '../../../protocol/cluster/volume-api.ts';
 import { formatMebibytes } from '../../../protocol/core/format.ts';
 import { limits } from '../../../protocol/core/limits.ts';
@@ -16,7 +15,9 @@ import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
-import { formatTable } from '../../format/table.ts';
+import { formatVolumesTable } from '../../format/volumes.ts';
+
+const VOLUME_ARGUMENT = "volume name (NAME@USER for another user's) or id";
 
 export function addVolume(program: Command, deps: CommandDeps): void {
   const volume = program
@@ -33,6 +34,8 @@ Examples:
     );
   addCreate(volume, deps);
   addList(volume, deps);
+  addGrow(volume, deps);
+  addAccept(volume, deps);
   addRemove(volume, deps);
 }
 
@@ -62,10 +65,7 @@ function addCreate(volume: Command, deps: CommandDeps): void {
           idempotent: true,
         });
         if (context.json) context.printJson(created);
-        else
-          context.print(
-            `${name}: ${formatMebibytes(created.sizeMiB)} on ${sanitize(getAgentName(created.agentId))}\n`,
-          );
+        else context.print(`${formatPlace(created)}\n`);
         return exitCodes.ok;
       }),
   );
@@ -87,11 +87,61 @@ function addList(volume: Command, deps: CommandDeps): void {
   );
 }
 
+function addGrow(volume: Command, deps: CommandDeps): void {
+  const command = volume
+    .command('grow')
+    .description('increase the size of a volume, also while tasks use it')
+    .argument('<volume>', VOLUME_ARGUMENT)
+    .requiredOption('--size <size>', 'the new size', parseSizeOption)
+    .addHelpText('after', '\nExamples:\n  mesozoo volume grow cache --size 20G');
+  addClusterOptions(command).action(async (name: string, { size }: { size: number }) =>
+    runWithCluster(deps, command, async (context) => {
+      const { request, subjects } = context.connection;
+      const body = { name, sizeMiB: size };
+      const grown = await request<VolumeView>(subjects.volume('grow'), body, { idempotent: true });
+      if (context.json) context.printJson(grown);
+      else context.print(`${formatPlace(grown)}\n`);
+      return exitCodes.ok;
+    }),
+  );
+}
+
+function addAccept(volume: Command, deps: CommandDeps): void {
+  const command = volume
+    .command('accept')
+    .description('let a service continue after the loss of its volume')
+    .argument('<volume>', VOLUME_ARGUMENT)
+    .addHelpText(
+      'after',
+      `
+The instance starts with the volume that has this name now, or else with an empty one. To restore the data, create
+the volume if it no longer exists, and fill it with a task first.
+
+Examples:
+  mesozoo volume accept db-data-0`,
+    );
+  addClusterOptions(command).action(async (name: string) =>
+    runWithCluster(deps, command, async (context) => {
+      const { request, subjects } = context.connection;
+      const view = await request<VolumeView>(
+        subjects.volume('accept'),
+        { name },
+        { idempotent: false },
+      );
+      if (context.json) context.printJson(view);
+      else if (view.state === 'lost')
+        context.print(`${sanitize(view.name)}: its instance will start with an empty volume\n`);
+      else context.print(`${formatPlace(view)}, accepted as it is now\n`);
+      return exitCodes.ok;
+    }),
+  );
+}
+
 function addRemove(volume: Command, deps: CommandDeps): void {
   const command = volume
     .command('rm')
     .description('delete an unused volume and its contents')
-    .argument('<volume>', "volume name (NAME@USER for another user's) or id")
+    .argument('<volume>', VOLUME_ARGUMENT)
     .addHelpText('after', '\nExamples:\n  mesozoo volume rm cache');
   addClusterOptions(command).action(async (name: string) =>
     runWithCluster(deps, command, async (context) => {
@@ -123,18 +173,6 @@ async function listVolumes({ request, subjects }: Connection): Promise<readonly 
   }
 }
 
-function formatVolumesTable(volumes: readonly VolumeView[]): string {
-  const hasUsers = volumes.some(({ owner }) => owner !== LOCAL_USER);
-  return formatTable<VolumeView>(
-    [
-      { title: 'NAME', value: ({ name }) => name },
-      ...(hasUsers ? [{ title: 'USER', value: ({ owner }: VolumeView) => owner }] : []),
-      { title: 'SIZE', value: ({ sizeMiB }) => formatMebibytes(sizeMiB) },
-      { title: 'STATE', value: ({ state }) => state },
-      { title: 'AGENT', value: ({ agentId }) => getAgentName(agentId) },
-      { title: 'ROLE', value: ({ role }) => role ?? '-' },
-      { title: 'ID', value: ({ id }) => id },
-    ],
-    volumes,
-  );
+function formatPlace({ name, sizeMiB, agentId }: VolumeView): string {
+  return sanitize(`${name}: ${formatMebibytes(sizeMiB)} on ${getAgentName(agentId)}`);
 }

@@ -2,7 +2,8 @@
 
 import type { Command } from 'commander';
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
-import type { AgentEntry, AgentReplies } from '../../../protocol/cluster/agent-api.ts';
+import type { AgentEntry, AgentLosses, AgentReplies } from '../../../protocol/cluster/agent-api.ts';
+import { formatVolumeName } from '../../../protocol/cluster/volume-usage.ts';
 import { formatDuration, formatMebibytes } from '../../../protocol/core/format.ts';
 import { findAgent, listAgents } from '../../core/agent-lookup.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
@@ -120,18 +121,30 @@ function addGone(agent: Command, deps: CommandDeps): void {
       'after',
       `
 Tasks that have attempts left run elsewhere. This cannot be undone: if the agent returns, it must kill its tasks and
-gets no new ones. Start it with a new id instead.
+gets no new ones. Start it with a new id instead. Its volumes are lost, and services that use them wait for their
+owners. A singleton that it ran starts elsewhere, so make sure that its process has ended.
 
 Examples:
   mesozoo agent gone agent-3`,
     );
   addClusterOptions(command).action(async (word: string) =>
     runWithCluster(deps, command, async (context) => {
-      const { agentId } = await changeAgent(context, 'gone', word);
-      if (!context.json) context.print(`${sanitize(getAgentName(agentId))} is marked as gone\n`);
+      const gone = await changeAgent(context, 'gone', word);
+      if (!context.json)
+        for (const line of describeLosses(gone)) context.print(`${sanitize(line)}\n`);
       return exitCodes.ok;
     }),
   );
+}
+
+function* describeLosses({ agentId, lostVolumes = [], services }: AgentEntry & AgentLosses) {
+  yield `${getAgentName(agentId)} is marked as gone`;
+  if (services !== undefined) yield `Affected services: ${services.join(', ')}`;
+  for (const volume of lostVolumes) {
+    const name = formatVolumeName(volume);
+    const wait = `: ${volume.services.join(', ')} waits until you restore it, or accept an empty one; see: mesozoo volume accept --help`;
+    yield `The volume ${name} is lost${volume.services.length > 0 ? wait : ''}`;
+  }
 }
 
 function addUnreserve(agent: Command, deps: CommandDeps): void {
@@ -166,7 +179,7 @@ async function changeAgent(
   name: 'drain' | 'undrain' | 'gone' | 'unreserve',
   word: string,
   more: object = {},
-): Promise<AgentEntry> {
+): Promise<AgentEntry & AgentLosses> {
   const { connection } = context;
   const { agentId } = await findAgent(connection, word);
   const reply = await connection.request<AgentReplies[typeof name]>(

@@ -4,7 +4,13 @@ import type { TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
 import { failUsage, requestTask, type SlurmCommand, type SlurmContext } from '../command.ts';
 import type { Options } from '../getopt.ts';
 import { createJobFilter, Job } from '../job.ts';
-import { findJobs, findTasksByNumber, parseJobIds, resolveJobIds } from '../jobs.ts';
+import {
+  findJobs,
+  findTasksByNumber,
+  parseJobIds,
+  resolveJobIds,
+  withoutServices,
+} from '../jobs.ts';
 import { findRunningSteps, isStepId, splitIds } from '../records/job-steps.ts';
 import { signalName } from '../values.ts';
 
@@ -98,12 +104,14 @@ async function selectJobs(
   const { owner } = await call.connect();
   // As in Slurm, a filter skips other users' jobs unless they are selected explicitly.
   const areOthersNamed = operands.length > 0 || options.last('user');
-  const jobs = (
+  const matching = (
     await findJobs(call, {
       ...(operands.length > 0 && { ids }),
       names: options.list('name', 'jobname'),
     })
   ).filter((job) => matches(job, owner) && (areOthersNamed || !job.task.redacted));
+  const jobs =
+    operands.length > 0 ? matching : withoutServices(call, matching, options.has('quiet'));
   if (hasElements || options.last('state', 'nodelist')) return jobs;
   // Cancel each array as a whole, with one request.
   const arrays = await findTasksByNumber(

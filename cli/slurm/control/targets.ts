@@ -1,7 +1,7 @@
 /** Finds the tasks that an scontrol command acts on. */
 import { failUsage, type SlurmContext } from '../command.ts';
 import { Job } from '../job.ts';
-import { findJobs, parseJobIds, resolveJobIds } from '../jobs.ts';
+import { findJobs, parseJobIds, resolveJobIds, withoutServices } from '../jobs.ts';
 
 export interface Target {
   /** For an element that is not a task yet: the id under which the master will create it. */
@@ -40,5 +40,7 @@ export async function findTargets(call: SlurmContext, words: readonly string[]):
 async function findByName(call: SlurmContext, name: string) {
   const { owner } = await call.connect();
   const own = (await findJobs(call, { names: [name] })).filter(({ task }) => task.owner === owner);
-  return [...new Set(own.map(({ task }) => task.number))].map((number) => ({ number }));
+  return [...new Set(withoutServices(call, own).map(({ task }) => task.number))].map((number) => ({
+    number,
+  }));
 }

@@ -166,8 +166,8 @@ export class ContainerProcesses extends LinuxProcesses {
     const signals = new Set<TaskSignal>();
     const work = getWorkDirectory(this.getSandboxPath(sandbox));
     try {
-      for (const { path, data, signal } of files)
-        if (replaceFile(work, path, Buffer.from(data)) && signal) signals.add(signal);
+      for (const { path, data, signal, isMounted } of files)
+        if (replaceFile(work, path, Buffer.from(data), isMounted) && signal) signals.add(signal);
       return undefined;
     } catch (error) {
       return (error as Error).message;

@@ -45,3 +45,19 @@ it('keeps the permissions, except setuid', () => {
   replaceFile(work, 'a', content);
   expect(statSync(join(work, 'a')).mode & 0o7777).toBe(0o700);
 });
+
+it('overwrites a mounted file, so that the mount shows the new content', () => {
+  const { work, read } = prepare('printf "a longer text" >a');
+  const { ino } = statSync(join(work, 'a'));
+  expect(replaceFile(work, 'a', content, true)).toBe(true);
+  expect([read('work/a'), statSync(join(work, 'a')).ino]).toEqual(['new', ino]);
+});
+
+it.each(['ln -s ../outside a', 'ln ../outside a', 'mkfifo a'])(
+  'overwrites nothing else after "%s"',
+  (script) => {
+    const { work, read } = prepare(script);
+    expect(() => replaceFile(work, 'a', content, true)).toThrow('cannot replace a');
+    expect(read('outside')).toBe('old');
+  },
+);

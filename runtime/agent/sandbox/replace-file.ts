@@ -10,6 +10,7 @@ import {
   fchmodSync,
   fchownSync,
   fstatSync,
+  ftruncateSync,
   lstatSync,
   openSync,
   readSync,
@@ -19,13 +20,21 @@ import {
 } from 'node:fs';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 
-const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK } = constants;
+const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_WRONLY } = constants;
 
 /**
  * `work` is the sandbox's working directory, whose owner gets the file. Returns false if the file
  * has this content already. Throws NO_FILE, and then has changed nothing.
+ *
+ * A bind mount follows the inode, so a file that `isMounted` is overwritten instead. That is not
+ * atomic.
  */
-export function replaceFile(work: string, path: string, content: Buffer): boolean {
+export function replaceFile(
+  work: string,
+  path: string,
+  content: Buffer,
+  isMounted = false,
+): boolean {
   const names = path.split('/');
   if (names.includes('..')) throw new MesozooError('NO_FILE', `${path} is outside the sandbox`);
   const descriptors: number[] = [];
@@ -42,6 +51,10 @@ export function replaceFile(work: string, path: string, content: Buffer): boolea
     const target = locate(names.at(-1)!);
     const old = lstatSync(target, { throwIfNoEntry: false });
     if (old?.isFile() && hasContent(open(target, O_NOFOLLOW | O_NONBLOCK), content)) return false;
+    if (isMounted) {
+      overwrite(open(target, O_WRONLY | O_NOFOLLOW | O_NONBLOCK), uid, content);
+      return true;
+    }
     const draftPath = locate(`.mesozoo-${randomUUID()}`);
     const file = open(draftPath, 'wx');
     draft = draftPath;
@@ -62,6 +75,16 @@ export function replaceFile(work: string, path: string, content: Buffer): boolea
   } finally {
     for (const descriptor of descriptors) closeSync(descriptor);
   }
+}
+
+function overwrite(file: number, ownerUid: number, content: Buffer): void {
+  const found = fstatSync(file);
+  // The task could have linked a file that only the agent may write.
+  if (!found.isFile() || found.nlink !== 1 || found.uid !== ownerUid)
+    throw new Error("it is no longer the task's own file");
+  // Truncating last means that a reader never finds the file empty.
+  writeFileSync(file, content);
+  ftruncateSync(file, content.length);
 }
 
 function hasContent(file: number, content: Buffer): boolean {

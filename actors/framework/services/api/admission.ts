@@ -5,6 +5,7 @@ import { limits } from '../../../../protocol/core/limits.ts';
 import { requireSupportedFields } from '../../../../protocol/services/new-fields.ts';
 import { listProxiedPorts, type ServicePort } from '../../../../protocol/services/ports.ts';
 import {
+  findOverlaps,
   type InstanceCount,
   PER_AGENT,
   type ServiceSpec,
@@ -16,6 +17,7 @@ import { lookUpIn } from '../application/links.ts';
 import { digestPrivateFields } from '../model/definitions.ts';
 import {
   type Definition,
+  type Deployment,
   getTargetVersion,
   isReady,
   listInstances,
@@ -24,6 +26,12 @@ import {
 } from '../model/records.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
 import { assignAgentIndexes } from '../rollout/placement.ts';
+import {
+  checkVolumeAgents,
+  checkVolumeNames,
+  checkVolumesKept,
+  listResized,
+} from './volume-checks.ts';
 
 const PRIVILEGED_PORT_MAX = 1023;
 
@@ -72,8 +80,9 @@ export function requireDeployable(
   definition: Definition,
   owner: string,
   count: InstanceCount,
+  cause: Deployment['cause'] = 'apply',
 ): void {
-  const [error] = listObstacles(deps, definition, owner, count);
+  const [error] = listObstacles(deps, definition, owner, count, undefined, cause);
   if (error !== undefined) throw error;
 }
 
@@ -84,7 +93,9 @@ export function listObstacles(
   owner: string,
   count: InstanceCount,
   lookUp = lookUpIn(deps.store),
+  cause: Deployment['cause'] = 'apply',
 ): MesozooError[] {
+  const proposal = { definition, owner, count };
   const { name, config, volumes = [] } = definition.settings;
   const shared = volumes.filter(({ sizeMiB }) => sizeMiB === undefined);
   const checks = [
@@ -94,9 +105,19 @@ export function listObstacles(
     () => checkConfigSize(deps, definition),
     ...listProxiedPorts(definition.settings).map((port) => () => checkPort(deps, name, port)),
     () => count === PER_AGENT && checkAgents(deps, definition),
+    () => checkCount(definition, count),
     () => deps.checkVolumes(shared, owner),
+    () => checkVolumeAgents(deps, proposal),
+    () => cause === 'apply' && checkVolumeNames(deps, proposal),
+    () => cause === 'apply' && checkVolumesKept(deps, proposal),
+    () =>
+      cause === 'apply' && deps.serviceHost.volumes.checkGrowth(listResized(deps, proposal), owner),
     ...config.map((mapping) => () => deps.store.config.resolve(mapping.key, definition.pins)),
   ];
+  return collectErrors(checks);
+}
+
+export function collectErrors(checks: readonly (() => unknown)[]): MesozooError[] {
   return checks.flatMap((check) => {
     try {
       check();
@@ -122,11 +143,17 @@ export function checkName({ store: { services } }: RolloutDeps, name: string): v
     );
 }
 
+/** Throws BAD_REQUEST if a singleton would have several instances. */
+export function checkCount({ settings }: Definition, count: InstanceCount): void {
+  const [issue] = findOverlaps(settings, count);
+  if (issue) throw new MesozooError('BAD_REQUEST', `${issue.path.join('.')}: ${issue.message}`);
+}
+
 /** With `per-agent`, a misspelled constraint would stop every instance, and that would be a success. */
 function checkAgents(deps: RolloutDeps, definition: Definition): void {
   const service = deps.store.services.get(definition.settings.name);
   if (service === undefined || !listInstances(service).some(isReady)) return;
-  if (assignAgentIndexes(deps, definition, service).indexes.length === 0)
+  if (assignAgentIndexes(deps, definition, service, service.owner).indexes.length === 0)
     throw new MesozooError(
       'BAD_REQUEST',
       `constraints: no agent satisfies them, so all instances of ${service.name} would stop: correct them, or stop the service first`,

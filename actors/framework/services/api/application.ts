@@ -1,4 +1,5 @@
 /** Admits several services as a whole: either all of them are accepted, or nothing changes. */
+
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import {
@@ -11,7 +12,8 @@ import type { Caller } from '../../../shared/auth/caller.ts';
 import { lookUpIn, type SettingsLookup } from '../application/links.ts';
 import type { TaskTemplate } from '../model/contract.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
-import { formatListenField, listObstacles, readSpec } from './admission.ts';
+import { collectErrors, formatListenField, listObstacles, readSpec } from './admission.ts';
+import { checkVolumesTogether } from './volume-checks.ts';
 
 export type Payloads = ReadonlyMap<string, TaskTemplate['payload']>;
 
@@ -51,10 +53,18 @@ export class Application {
   /** Throws NOT_ALLOWED or NOT_FINALIZED. */
   listObstacles(spec: ServiceSpec, payload?: TaskTemplate['payload']): MesozooError[] {
     const { definition, owner, count } = readSpec(this.deps, spec, this.caller);
-    return [
+    const errors = [
       ...this.findConflicts(spec),
       ...listObstacles(this.deps, { ...definition, payload }, owner, count, this.lookUp),
     ];
+    if (errors.length > 0 || !spec.volumes?.length) return errors;
+    const earlier = this.specs
+      .slice(0, this.specs.indexOf(spec))
+      .filter(({ volumes }) => volumes?.length)
+      .map((one) => readSpec(this.deps, one, this.caller));
+    return collectErrors([
+      () => checkVolumesTogether(this.deps, earlier, { definition, owner, count }),
+    ]);
   }
 
   /** Encrypts the services one after another, and calls `next`, now or later. */

@@ -33,7 +33,7 @@ export function planService(
   const { service, owner, definition, count } = readSpec(deps, spec, caller);
   const indexes =
     count === PER_AGENT
-      ? assignAgentIndexes(deps, definition, service).indexes
+      ? assignAgentIndexes(deps, definition, service, owner).indexes
       : [...Array(count).keys()];
   const live = (service ? listInstances(service) : []).filter((one) => !isRetired(one));
   const taskHash = hashTask(definition);

@@ -1,4 +1,5 @@
 /** The handlers of the endpoints `mz.service.*`. They record what is wanted; the reconciler does it. */
+
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { MasterRequest } from '../../../../protocol/nats/endpoints.ts';
 import type { InstanceCount, ServiceSpec } from '../../../../protocol/services/service-spec.ts';
@@ -25,10 +26,11 @@ import {
 } from '../model/records.ts';
 import type { DeploymentController, DeploymentRequest } from '../rollout/deployments.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
-import { checkName, getManaged, readSpec, requireDeployable } from './admission.ts';
+import { checkCount, checkName, getManaged, readSpec, requireDeployable } from './admission.ts';
 import { Application, forService, type Payloads } from './application.ts';
 import { planService } from './plan.ts';
 import { toDeploymentView, toStatus, toSummary } from './views.ts';
+import { checkVolumeAgents, listResized } from './volume-checks.ts';
 
 export interface HandlerDeps extends RolloutDeps {
   readonly deployments: DeploymentController;
@@ -128,6 +130,7 @@ function deploy(
 ): ServiceChangeReply {
   const { service: existing, owner, count, definition: unsealed } = readSpec(deps, spec, caller);
   const definition = { ...unsealed, payload };
+  deps.serviceHost.volumes.grow(listResized(deps, { definition, owner, count }), owner);
   if (existing && isApplied(existing, definition)) return scale(deps, existing, count, caller);
   const service = existing ?? deps.store.addService({ name: spec.name, owner, count });
   deps.deployments.start(service, definition, {
@@ -153,6 +156,9 @@ function isApplied(service: Service, definition: Definition): boolean {
 /** A deployment that is in progress takes over the new count. */
 function scale(deps: HandlerDeps, service: Service, count: InstanceCount, caller: Caller) {
   checkName(deps, service.name);
+  const definition = getTargetVersion(service);
+  checkCount(definition, count);
+  checkVolumeAgents(deps, { definition, owner: service.owner, count });
   const { chart } = getDeployment(service);
   const isChanged = count !== service.count || !service.chart.isActive;
   if (!chart.isFinal) {
@@ -185,7 +191,7 @@ function deployOnce(
   if (earlier) return toReply(service, true, caller, earlier);
   const definition = getDefinition(service);
   deps.tasks.authorize(definition.request, service.owner);
-  requireDeployable(deps, definition, service.owner, service.count);
+  requireDeployable(deps, definition, service.owner, service.count, request.cause);
   deps.deployments.start(service, definition, { ...request, author: caller.name });
   return toReply(service, true, caller);
 }

@@ -1,5 +1,6 @@
 /** Builds the public views of a service, as one caller may see them. */
 
+import { warnIfFilling } from '../../../../protocol/cluster/volume-usage.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { getMinReadySeconds } from '../../../../protocol/services/health-defaults.ts';
 import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
@@ -24,9 +25,12 @@ import {
   listInstances,
   type Service,
 } from '../model/records.ts';
+import { listSingletonWarnings } from '../placement/singleton.ts';
 import { explainInstance } from '../rollout/deployments.ts';
 import { explainDrain } from '../rollout/draining.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
+import { listPlacementWarnings } from '../rollout/spreading.ts';
+import { listVolumeViews } from '../volumes/status.ts';
 
 const WARNINGS_MAX = 10;
 /** Explaining a queued task examines every agent. */
@@ -92,6 +96,13 @@ export function toStatus(
     if (message !== undefined) explanationsLeft -= 1;
     return message;
   };
+  const volumes = listVolumeViews(deps, service);
+  const warnings = [
+    ...listSingletonWarnings(deps, service),
+    ...listWarnings(deps, service),
+    ...listPlacementWarnings(deps, service),
+    ...(volumes ?? []).flatMap((one) => warnIfFilling(one) ?? []),
+  ];
   return {
     ...toSummary(service),
     update: { ...target.settings.update, minReadySeconds: getMinReadySeconds(target) },
@@ -102,7 +113,8 @@ export function toStatus(
       .sort((a, b) => a.index - b.index)
       .map((end) => (isInspected ? end : { ...end, message: undefined })),
     canary: hasCanaries(service) ? countRequests(deps, service) : undefined,
-    warnings: [...new Set(listWarnings(deps, service))].slice(0, WARNINGS_MAX),
+    volumes,
+    warnings: [...new Set(warnings)].slice(0, WARNINGS_MAX),
   };
 }
 
@@ -134,7 +146,7 @@ function countRequests({ serviceHost }: RolloutDeps, service: Service): ServiceS
 
 function* listWarnings({ serviceHost, registry, store }: RolloutDeps, service: Service) {
   const { settings } = getTargetVersion(service);
-  const { volumes = [] } = settings;
+  const { singleton, volumes = [] } = settings;
   yield* registry.listErrors(service.name);
   const brokenLink = explainBrokenLink(store, getTargetVersion(service));
   if (brokenLink !== undefined) yield brokenLink;
@@ -154,7 +166,7 @@ function* listWarnings({ serviceHost, registry, store }: RolloutDeps, service: S
     const condition =
       state === 'draining' && volumes.length > 0
         ? 'it cannot leave its volume, and stops only if the drain has a deadline'
-        : 'it stops once enough other instances are available';
+        : `it stops once ${singleton ? 'another agent has room for it' : 'enough other instances are available'}`;
     yield `instance ${index} delays the drain of ${location!.agentId}: ${condition}`;
   }
 }

@@ -35,6 +35,8 @@ export interface InstanceTasks {
   submit(template: TaskTemplate, owner: string): string;
   /** Restricts a queued task to one agent, or lifts that restriction. It is not persisted. */
   restrictTo(taskId: string, agentId: string | undefined): void;
+  /** Returns the ids of all queued tasks, also those of batch work. */
+  listQueued(): Iterable<string>;
   get(taskId: string): InstanceTask | undefined;
   /** Idempotent. The grace period defaults to that of the task. */
   kill(taskId: string, graceSeconds?: number): void;

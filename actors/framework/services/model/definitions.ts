@@ -30,7 +30,9 @@ export function digestPrivateFields(
 /** Hashes the parts of a definition that a running instance cannot adopt. */
 export function hashTask({ request, digests, pins, restartedBy, settings }: Definition): string {
   const values = pins.map(({ digest }) => digest);
-  const { config, volumes } = settings;
+  const { config } = settings;
+  // A volume grows while it is used, so only whether it has a size matters.
+  const volumes = settings.volumes?.map((one) => ({ ...one, sizeMiB: one.sizeMiB && 1 }));
   const task = withOldDefaultGrace(request);
   const parts: unknown[] = [task, digests, values, restartedBy, config, volumes];
   // Optional parts come last, so that a definition without them has the hash that 1.0 stored.

@@ -67,6 +67,13 @@ export interface StopReason {
   readonly message: string;
 }
 
+/** Why a pending instance is not submitted. */
+export interface Obstacle {
+  readonly message: string;
+  /** The agent that must return, or be marked as gone. */
+  readonly agentId?: string;
+}
+
 export interface Instance {
   readonly id: string;
   readonly service: string;
@@ -103,6 +110,8 @@ export interface Instance {
     waitingFor?: string;
     /** A task that was killed in the queue, and whose successor is therefore no restart. */
     withdrawnTaskId?: string;
+    /** Like `waitingFor`, for the reasons of rollout/obstacles.ts. */
+    obstacle?: Obstacle;
   };
 }
 
@@ -129,6 +138,10 @@ export interface Service {
   preparedVersions?: number[];
   /** With `count: per-agent`: each agent's instance index. */
   agentIndexes: [agentId: string, index: number][];
+  /** The agents of the instances when all were last ready. A restarted cluster waits for them. */
+  knownAgents?: string[];
+  /** A singleton's lost attempts, whose processes may still run. Never empty. */
+  unconfirmed?: { readonly agentId: string; readonly attemptId: string }[];
   readonly volatile: {
     readonly versions: Map<number, Version>;
     /** Oldest first. */
@@ -143,6 +156,10 @@ export interface Service {
     waitingFor?: string;
     /** The dependents that are still stopping. Until they have, the service keeps serving. */
     stopsAfter?: readonly string[];
+    /** The latest crashes, oldest first (placement/suspects.ts). */
+    crashes?: readonly { agentId: string; taskHash: string; weight: number; atMs: number }[];
+    /** Set while instances are held back for lack of room (rollout/spreading.ts). */
+    heldBack?: { roomSinceMs?: number };
     /** The most updated instances that the deployment has had in its state, and since when. */
     progress?: { readonly updated: number; readonly atMs: number };
   };

@@ -254,6 +254,7 @@ export function explainInstance(tasks: InstanceTasks, instance: Instance): strin
   if (isReady(instance) || isRetired(instance)) return undefined;
   const { chart, taskId, lastFailure, volatile } = instance;
   if (volatile.waitingFor !== undefined) return volatile.waitingFor;
+  if (volatile.obstacle !== undefined) return volatile.obstacle.message;
   const task = chart.isActive ? tasks.get(taskId!) : undefined;
   const current =
     task?.state === 'TASK_QUEUED' ? tasks.explain(taskId!) : task?.attempt?.checkMessage;

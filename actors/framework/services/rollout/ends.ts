@@ -83,7 +83,7 @@ function toCause({ state, reason }: InstanceTask): EndCause {
 }
 
 /** Keeps whatever the task's status says beyond the exit code or signal. */
-function formatOutcome(task: InstanceTask): string {
+export function formatOutcome(task: InstanceTask): string {
   const { message, state } = task;
   const exit = formatExit(task);
   if (message === undefined || PLAIN_EXIT.test(message) || exit?.includes(message))

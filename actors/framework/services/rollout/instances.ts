@@ -1,10 +1,10 @@
 /** Drives each instance's statechart (machines/services/instance.ts) from its task and from time. */
+
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { AttemptId } from '../../../../protocol/core/ids.ts';
 import { SERVICE_PORTS_MAX } from '../../../../protocol/services/ports.ts';
 import { getGraceSeconds } from '../../../../protocol/services/stop-policy.ts';
 import { isFinal } from '../../../../protocol/tasks/task-states.ts';
-import { formatExit } from '../../../../protocol/tasks/text/format-result.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
 import { type InstanceEvent, instanceChart } from '../model/charts.ts';
 import type { InstanceTask, ServiceDeps } from '../model/contract.ts';
@@ -17,9 +17,11 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
+import { recordUnconfirmedEnd } from '../placement/singleton.ts';
+import { recordCrash } from '../placement/suspects.ts';
 import type { ServiceStore } from '../store/service-store.ts';
 import { getShutdownDelayMs } from './draining.ts';
-import { describeEnd, MESSAGE_MAX } from './ends.ts';
+import { describeEnd, formatOutcome, MESSAGE_MAX } from './ends.ts';
 import {
   countCrash,
   getMinReadyMs,
@@ -29,6 +31,7 @@ import {
   STABLE_AFTER_MS,
 } from './health.ts';
 import { submitInstanceTask } from './launcher.ts';
+import { hasLostVolume } from './obstacles.ts';
 import type { ServiceTimers } from './timers.ts';
 
 export interface RolloutDeps extends ServiceDeps {
@@ -109,6 +112,10 @@ export class InstanceController {
   private observeLiveTask(service: Service, instance: Instance, task: InstanceTask): void {
     const { tasks, store } = this.deps;
     const { volatile } = instance;
+    if (task.state === 'TASK_QUEUED' && hasLostVolume(this.deps, service, instance)) {
+      volatile.withdrawnTaskId = instance.taskId;
+      tasks.kill(instance.taskId!);
+    }
     this.recordLocation(instance, task);
     volatile.isBusy = isBusy(task);
     if (volatile.preferredAgent && this.hasLasted(service, instance, PREFERENCE_MS)) {
@@ -169,13 +176,15 @@ export class InstanceController {
 
   private onTaskEnded(service: Service, instance: Instance, task: InstanceTask | undefined): void {
     const { store, ports } = this.deps;
+    recordUnconfirmedEnd(this.deps, service, instance, task);
     if (task?.attempt !== undefined)
       store.ends.put(service, describeEnd(instance, task, ports.clock.wallMs()));
     instance.location = instance.stopReason = instance.volatile.preferredAgent = undefined;
     if (task === undefined || isRetired(instance) || !hasCrashed(task))
       store.sendToInstance(instance, 'TASK_ENDED');
     else {
-      const cause = formatExit(task) ?? task.message ?? task.state;
+      if (task.attempt) recordCrash(this.deps, service, instance, task.attempt.agentId);
+      const cause = formatOutcome(task);
       this.onCrash(service, instance, `its task ended: ${cause}`, instance.taskId);
     }
   }

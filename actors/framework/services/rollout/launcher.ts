@@ -1,13 +1,14 @@
 /** Submits the task of an instance, with its index, volumes and configuration. */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
+
 import { getHealthCheck } from '../../../../protocol/services/health-defaults.ts';
 import { listVolumes } from '../../../../protocol/services/service-spec.ts';
 import { getGraceSeconds } from '../../../../protocol/services/stop-policy.ts';
 import type { ApplicationDeps } from '../application/dependencies.ts';
 import { listLinkConstraints, resolveLinks } from '../application/links.ts';
 import { buildPayload } from '../application/payload.ts';
-import type { ServiceDeps } from '../model/contract.ts';
-import { getVersion, type Instance, type Service, type Version } from '../model/records.ts';
+import { getVersion, type Instance, type Service } from '../model/records.ts';
+import { listInstanceVolumes } from '../volumes/claims.ts';
+import { provideVolumes } from '../volumes/provisioning.ts';
 import { chooseSpreadAgent } from './placement.ts';
 
 /** Returns the task's id. Throws MesozooError if a volume cannot be created or the task is rejected. */
@@ -22,7 +23,12 @@ export function submitInstanceTask(
   const { request: base, settings } = version;
   const assigned = agentIndexes.find((entry) => entry[1] === index)?.[0];
   const chosen = assigned ?? chooseSpreadAgent(deps, service, instance);
-  const volumeAgent = createVolumes(deps, owner, version, index, chosen);
+  const volumeAgent = provideVolumes(
+    deps,
+    listInstanceVolumes(deps, version, owner, index),
+    owner,
+    chosen,
+  );
   const because = 'this instance belongs to another agent';
   const request = {
     ...base,
@@ -41,29 +47,4 @@ export function submitInstanceTask(
   instance.volatile.preferredAgent = volumeAgent ?? (base.placement ? undefined : chosen);
   deps.tasks.restrictTo(taskId, instance.volatile.preferredAgent);
   return taskId;
-}
-
-/** Creates the instance's missing volumes, beside those that exist. Returns their agent. */
-function createVolumes(
-  { serviceHost }: ServiceDeps,
-  owner: string,
-  { settings }: Version,
-  index: number,
-  chosenAgent: string | undefined,
-): string | undefined {
-  const volumes = listVolumes(settings, index) ?? [];
-  const agents = volumes.map(({ name }) => serviceHost.getVolumeAgent(name, owner));
-  const agentId = agents.find(Boolean) ?? chosenAgent;
-  for (const [at, { name }] of volumes.entries()) {
-    const { sizeMiB } = settings.volumes![at]!;
-    if (sizeMiB === undefined || agents[at] !== undefined) continue;
-    // A volume binds the instance to its agent for good, so it is not created just anywhere.
-    if (agentId === undefined)
-      throw new MesozooError(
-        'NO_AGENT',
-        `no agent has room for the instance and its volume ${name}: free resources, or add an agent`,
-      );
-    serviceHost.createVolume({ name, sizeMiB, agentId }, owner);
-  }
-  return volumes.length > 0 ? agentId : undefined;
 }

@@ -1,4 +1,6 @@
 /** Chooses the agents of a service's instances. The allocator still decides whether and when they run. */
+
+import { limits } from '../../../../protocol/core/limits.ts';
 import { resolveDefaults } from '../../../../protocol/resources/defaults.ts';
 import { fits } from '../../../../protocol/resources/resources.ts';
 import type { ServiceDeps } from '../model/contract.ts';
@@ -10,19 +12,30 @@ import {
   listInstances,
   type Service,
 } from '../model/records.ts';
+import { weighSuspects } from '../placement/suspects.ts';
+import { findVolumeAgent, listInstanceVolumes } from '../volumes/claims.ts';
 
 /**
- * Returns the agent with enough free resources whose host, and then which itself, has the fewest
- * instances of the same version. Other versions do not count, because they are being replaced.
+ * Returns the best agent with room for the instance and its new volumes. Agents on which its version
+ * crashes come last. Otherwise an agent is better if its host, and then it itself, has fewer other
+ * instances of the version. Other versions do not count, because they are being replaced.
  */
 export function chooseSpreadAgent(
-  { tasks, serviceHost }: ServiceDeps,
+  deps: ServiceDeps,
   service: Service,
   instance: Instance,
 ): string | undefined {
-  const demand = tasks.getDemand(getVersion(service, instance.version).request);
+  const { tasks, serviceHost } = deps;
+  const version = getVersion(service, instance.version);
+  const demand = tasks.getDemand(version.request);
+  const newVolumesMiB = listInstanceVolumes(deps, version, service.owner, instance.index)
+    .filter(({ existing }) => existing === undefined)
+    .reduce((sum, { sizeMiB = 0 }) => sum + sizeMiB, 0);
+  const suspects = weighSuspects(deps, service, instance.version);
   const peers = Map.groupBy(
-    listInstances(service).filter((one) => one.version === instance.version && !isRetired(one)),
+    listInstances(service).filter(
+      (one) => one !== instance && one.version === instance.version && !isRetired(one),
+    ),
     ({ location, volatile }) => location?.agentId ?? volatile.preferredAgent,
   );
   const agents = serviceHost
@@ -32,9 +45,11 @@ export function chooseSpreadAgent(
   for (const agent of agents)
     onHost.set(agent.hostname, (onHost.get(agent.hostname) ?? 0) + agent.peers);
   const [best] = agents
+    .filter(({ free }) => free.disk >= newVolumesMiB)
     .filter(({ total, free }) => fits(free, resolveDefaults(total, demand)))
     .sort(
       (a, b) =>
+        (suspects.get(a.agentId) ?? 0) - (suspects.get(b.agentId) ?? 0) ||
         onHost.get(a.hostname)! - onHost.get(b.hostname)! ||
         a.peers - b.peers ||
         b.free.cpus - a.free.cpus,
@@ -51,9 +66,11 @@ export interface AgentIndexes {
 /** For `count: per-agent`: gives each matching agent an index, which it keeps. Changes nothing. */
 export function assignAgentIndexes(
   { tasks, serviceHost }: ServiceDeps,
-  { request, settings }: Definition,
+  definition: Definition,
   service: Service | undefined,
+  owner: string,
 ): AgentIndexes {
+  const { request, settings } = definition;
   const instances = service === undefined ? [] : listInstances(service);
   const open = serviceHost.listAgents(tasks.getDemand(request).constraints);
   const wanted = new Set(open.map(({ agentId }) => agentId));
@@ -72,6 +89,15 @@ export function assignAgentIndexes(
   );
   const taken = new Set(assigned.values());
   let unused = 0;
+  // Volumes from before a change to per-agent, or from a removed service, keep their indexes.
+  if (settings.volumes?.length && wanted.values().some((agentId) => !assigned.has(agentId)))
+    for (let index = 0; index < limits.instancesPerService; index++) {
+      const volumes = listInstanceVolumes({ serviceHost }, definition, owner, index);
+      const agentId = findVolumeAgent(volumes.filter(({ sizeMiB }) => sizeMiB));
+      if (agentId === undefined || taken.has(index)) continue;
+      if (!assigned.has(agentId)) assigned.set(agentId, index);
+      taken.add(index);
+    }
   for (const agentId of wanted) {
     if (assigned.has(agentId)) continue;
     while (taken.has(unused) || occupied.has(unused)) unused += 1;

@@ -29,11 +29,14 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
+import { confirmEnds } from '../placement/singleton.ts';
 import { DeploymentController } from './deployments.ts';
 import { explainRetirement } from './ends.ts';
 import { InstanceController, type RolloutDeps } from './instances.ts';
-import { assignAgentIndexes } from './placement.ts';
+import { selectSubmittable } from './obstacles.ts';
+import { assignAgentIndexes, chooseSpreadAgent } from './placement.ts';
 import { countReachable, type PlannedInstance, planStep } from './planner.ts';
+import { haveAgentsRegistered, recordKnownAgents } from './spreading.ts';
 
 /** Keeps a turn short when a large service starts. */
 const SUBMISSIONS_PER_PASS = 20;
@@ -57,6 +60,7 @@ export class Reconciler {
     this.deployments.deployLinkChange(service);
     const isPreparationTimed = advancePreparation(this.deps, service);
     service.volatile.stopsAfter = listStoppingDependents(this.deps, service);
+    confirmEnds(this.deps, service);
     this.updateIndexes(service);
     const isComplete = this.stepAll(service);
     const startable = selectStartable(this.deps, service);
@@ -65,9 +69,11 @@ export class Reconciler {
     if (isPreparationTimed || (isWaiting && awaitsDeployment(this.deps, service)))
       service.volatile.progress = undefined;
     // Otherwise all instances would start on the first agent that registers.
-    const pending = serviceHost.isSettled() ? startable : [];
-    for (const instance of pending.slice(0, SUBMISSIONS_PER_PASS))
+    const pending = haveAgentsRegistered(this.deps, service) ? startable : [];
+    const submittable = selectSubmittable(this.deps, service, pending);
+    for (const instance of submittable.take(SUBMISSIONS_PER_PASS))
       this.instances.submit(service, instance);
+    recordKnownAgents(this.deps, service);
     const revision = this.publish(service);
     for (const instance of listInState(service, 'draining'))
       this.instances.awaitDrain(service, instance, revision);
@@ -75,21 +81,23 @@ export class Reconciler {
       registry.isWritten(service.name) && serviceHost.catalog.isApplied(service.name);
     if (service.chart.isActive) this.deployments.advance(service, isComplete && isPublished());
     const hasTasks = service.volatile.instances.size > 0 || service.beforeDeploy !== undefined;
-    if (!service.chart.isActive && (hasTasks || !isPublished())) return;
+    if (!service.chart.isActive && (hasTasks || service.unconfirmed || !isPublished())) return;
     const event = toServiceEvent(service);
     if (event && serviceChart.canHandle(service.chart, event)) store.sendToService(service, event);
     if (service.chart.isFinal) serviceHost.catalog.withdraw(service.name);
   }
 
   private updateIndexes(service: Service): void {
-    const { count, chart } = service;
+    const { chart, owner } = service;
     // A canary's constraints must not remove stable instances.
     const version = listLiveVersions(service).at(
       hasCanaries(service) || isPreparing(service) ? 0 : -1,
     )!;
+    // A rollback keeps the count, and may return to a version that is a singleton.
+    const count = version.settings.singleton && service.count !== 0 ? 1 : service.count;
     const { assigned, indexes } =
       count === PER_AGENT
-        ? assignAgentIndexes(this.deps, version, service)
+        ? assignAgentIndexes(this.deps, version, service, owner)
         : { assigned: [], indexes: [...Array(count).keys()] };
     service.volatile.indexes = chart.isActive ? indexes : [];
     if (`${assigned}` === `${service.agentIndexes}`) return;
@@ -171,7 +179,8 @@ export class Reconciler {
     if (injectedBugs.has('retired-instance-not-counted') && isRetired(instance))
       health = 'unreachable';
 
-    const isMovable = service.count !== PER_AGENT && !version.settings.volumes?.length;
+    const { volumes, singleton } = version.settings;
+    const isMovable = service.count !== PER_AGENT && !volumes?.length;
     const isOutdated =
       (instance.version !== version.number && !mayStayOutdated(service, instance)) ||
       hasStaleLinks(this.deps.store, instance);
@@ -180,9 +189,12 @@ export class Reconciler {
       location && service.agentIndexes.some(([id, at]) => at === index && id !== location.agentId);
     let intent: PlannedInstance['intent'] = 'keep';
     if (isRetired(instance)) intent = 'retired';
-    else if (isUnreachable) intent = isMovable ? 'move' : 'keep';
+    else if (isUnreachable) intent = isMovable && !singleton ? 'move' : 'keep';
     else if (isOutdated || isMisplaced || agent === 'pastDrainDeadline') intent = 'replace';
-    else if (agent === 'draining' && isMovable) intent = 'move';
+    else if (agent === 'draining' && isMovable && !singleton) intent = 'move';
+    // A singleton stops first, and so only when another agent has room for it.
+    else if (agent === 'draining' && isMovable && chooseSpreadAgent(this.deps, service, instance))
+      intent = 'replace';
     return { index, health, intent };
   }
 

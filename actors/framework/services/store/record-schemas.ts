@@ -52,6 +52,11 @@ export const serviceRecord = z.object({
   lastInstance: z.int(),
   configSequence: z.int(),
   agentIndexes: z.array(z.tuple([z.string(), z.int()])),
+  knownAgents: z.array(z.string()).optional(),
+  unconfirmed: z
+    .array(z.object({ agentId: z.string(), attemptId: z.string() }))
+    .min(1)
+    .optional(),
 });
 
 export const instanceRecord = z.object({

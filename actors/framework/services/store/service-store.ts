@@ -281,7 +281,7 @@ export class ServiceStore {
         this.versionRecords.skipped.add(getRecordName(version));
       else if (service === undefined || version.number > service.lastVersion)
         this.versionRecords.delete(getRecordName(version));
-      // Release 1.0 hashed a grace period of 30 s differently (`withOldDefaultGrace`).
+      // Release 1.0 hashed volume sizes, and a grace period of 30 s differently (`withOldDefaultGrace`).
       else
         service.volatile.versions.set(version.number, { ...version, taskHash: hashTask(version) });
     }

@@ -3,6 +3,7 @@
 import type { z } from 'zod';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
+import { findServiceName } from '../../../../protocol/tasks/service-tasks.ts';
 import type { TaskReplies, taskRequests } from '../../../../protocol/tasks/task-api.ts';
 import type { CommitSlicer } from '../../../core/commit-slicer.ts';
 import type { Caller } from '../../../shared/auth/caller.ts';
@@ -94,7 +95,7 @@ export function applyToTargets(
     return task.id;
   };
   function* actAndRespond(): Steps<void> {
-    const reply = yield* actOnEach(targets, act);
+    const reply = yield* actOnEach(request, targets, act);
     // The elements of arrays are visited by jobs of their own.
     for (const { task } of targets) while (deps.slicer.isRunning(task)) yield;
     respond(reply);
@@ -129,16 +130,23 @@ function applyAction(deps: BulkDeps, task: Task, request: BulkRequest): Task {
 
 /**
  * Targets for which `act` throws (for example, holding a running task) are skipped and counted in
- * the reply.
+ * the reply. The tasks of services are spared, unless the request names them.
  */
 export function* actOnEach<One extends Target>(
+  { numbers }: BulkRequest,
   targets: readonly One[],
   act: (target: One) => string,
 ): Steps<TaskReplies['bulk']> {
   let count = 0;
   let skipped: TaskReplies['bulk']['skipped'];
   const taskIds: string[] = [];
+  const spared = new Set<string>();
   for (const target of targets) {
+    const service = numbers === undefined ? findServiceName(target.task.request) : undefined;
+    if (service !== undefined) {
+      spared.add(service);
+      continue;
+    }
     try {
       const id = act(target);
       count += target.count;
@@ -152,5 +160,11 @@ export function* actOnEach<One extends Target>(
     }
     yield;
   }
-  return { count, taskIds, ...(skipped && { skipped }) };
+  const sparedServices = [...spared].sort().slice(0, LISTED_IDS_MAX);
+  return {
+    count,
+    taskIds,
+    ...(skipped && { skipped }),
+    ...(spared.size > 0 && { sparedServices }),
+  };
 }

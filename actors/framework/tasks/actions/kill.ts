@@ -1,5 +1,7 @@
 /** Kills and requeues tasks. */
+
 import { MesozooError } from '../../../../protocol/core/errors.ts';
+import { findServiceName } from '../../../../protocol/tasks/service-tasks.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import type { Task } from '../model/task.ts';
@@ -35,6 +37,7 @@ export function requeueTask(
     );
   if (array !== undefined)
     throw new MesozooError('BAD_REQUEST', `task ${id} is an array: specify one of its elements`);
+  refuseForService(task, 'requeued');
   requireRequeueable(task);
   if (!chart.isActive || chart.value === 'requeueing') return task;
   if (!lifecycle.accepts(task, 'REQUEUE_REQUESTED'))
@@ -51,5 +54,15 @@ function requireRequeueable({ id, request }: Task): void {
     throw new MesozooError(
       'BAD_REQUEST',
       `task ${id} was submitted with --no-requeue: change its field "requeue" first`,
+    );
+}
+
+/** Throws BAD_REQUEST for a task of a service, which alone decides how often its program runs. */
+export function refuseForService({ id, request }: Task, action: string): void {
+  const service = findServiceName(request);
+  if (service !== undefined)
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `task ${id} belongs to the service ${service}, so it cannot be ${action}: use "mesozoo service"`,
     );
 }

@@ -2,16 +2,20 @@
  * Who may change a task's priority. Operators and managers of its role may set any. The owner may
  * go up to 0, or up to the priority that a manager has last given the task.
  */
+
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskChanges } from '../../../../protocol/tasks/task-request.ts';
 import { type Caller, requirePriority } from '../../../shared/auth/caller.ts';
 import type { Task } from '../model/task.ts';
 import { type ChangeDeps, changeTask } from './change.ts';
+import { refuseForService } from './kill.ts';
 
 type Prioritized = Pick<Task, 'id' | 'owner' | 'request' | 'heldBy' | 'priorityMax' | 'element'>;
 
 /** Like `changeTask`, but also throws NOT_ALLOWED if the caller may not set the priority. */
 export function changeTaskAs(deps: ChangeDeps, task: Task, changes: TaskChanges): Task {
+  const { requeue, labels } = changes;
+  if ((requeue ?? labels) !== undefined) refuseForService(task, 'changed in this way');
   if (changes.priority === undefined && changes.queue === undefined)
     return changeTask(deps, task, changes);
   const elements = [...(task.array?.live.values() ?? [])].filter(({ chart }) => !chart.isActive);

@@ -3,11 +3,13 @@
  * the task's attempts and history. Tasks that its end has already released or failed are not
  * affected.
  */
+
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { Archiver } from '../history/archiver.ts';
 import { validateTimes } from '../model/request.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import type { ChangeDeps } from './change.ts';
+import { refuseForService } from './kill.ts';
 import { prepareRerun, type RetryDeps } from './retry.ts';
 
 export interface ReopenDeps
@@ -18,6 +20,7 @@ export interface ReopenDeps
 
 /** Calls `done` once the task is waiting again. Fails with TASK_ENDED, LEASE_ENDED or BAD_REQUEST. */
 export function reopenTask(deps: ReopenDeps, task: Task, done: () => void): void {
+  refuseForService(task, 'requeued');
   validateReopening(deps, task);
   prepareRerun(deps, [task], (payloads) => {
     // The task may have been reopened or archived while its payload was read.

@@ -6,6 +6,7 @@
  * ended task needs no update, a bulk retry can skip tasks that were already retried, and dependents
  * can wait for the successor.
  */
+
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
@@ -39,6 +40,7 @@ import { selectPage } from '../queries/list.ts';
 import { resolveConditions } from '../store/dependencies.ts';
 import { findTask, type TaskStore } from '../store/task-store.ts';
 import { actOnEach, type BulkRequest, type Target } from './bulk.ts';
+import { refuseForService } from './kill.ts';
 import { inheritPriority } from './priority.ts';
 
 /** Each candidate of a bulk retry may have to be read from the history. */
@@ -148,7 +150,7 @@ export function retryEach(
   respond: (reply: TaskReplies['bulk']) => void,
 ): void {
   const run = (act: (target: RetryTarget) => string) =>
-    deps.slicer.run(targets, catchErrors(actOnEach(targets, act), respond, deps.refuse));
+    deps.slicer.run(targets, catchErrors(actOnEach(request, targets, act), respond, deps.refuse));
   if (request.dryRun) {
     run(({ task }) => requireControl(deps.caller, task).id);
     return;
@@ -223,6 +225,7 @@ function resubmit(
 ): TaskReplies['retry'] {
   const { id, chart, request } = task;
   const { elements, idempotencyKey, ownKey = idempotencyKey, changes = {} } = options;
+  refuseForService(task, 'retried');
   if (!chart.isFinal && elements === undefined)
     throw new MesozooError('BAD_REQUEST', `task ${id} has not ended: it is ${chart.state}`);
   const successor = findSuccessor(taskStore, task);

@@ -36,6 +36,7 @@ export function createInstanceTasks(
     restrictTo(taskId, agentId) {
       if (requests.taskIds.has(taskId as TaskId)) requests.enqueue(find(taskId)!, agentId);
     },
+    listQueued: () => requests.taskIds,
     get(taskId) {
       const task = find(taskId);
       if (task === undefined) return undefined;

@@ -6,7 +6,6 @@ import type { Kernel } from '../../kernel/kernel.ts';
 import { preview } from '../../operators/preview.ts';
 import { listTaskStats } from '../../relay/stats.ts';
 import type { SupervisorRelay } from '../../relay/supervisors.ts';
-import type { VolumeController } from '../../volumes/volume-controller.ts';
 import { AgentRowCache } from '../overview/agent-rows.ts';
 import { listFrameworks } from '../overview/framework-rows.ts';
 import { buildOverview } from '../overview/overview.ts';
@@ -28,19 +27,18 @@ export interface HandlerDeps {
   };
   /** The bundled task framework. */
   readonly tasks: BundledFramework;
-  readonly volumes: VolumeController;
   readonly supervisors: SupervisorRelay;
 }
 
 export function createHandlers(deps: HandlerDeps): EndpointHandlers {
-  const { kernel, leadership, tasks, volumes, supervisors } = deps;
+  const { kernel, leadership, tasks, supervisors } = deps;
   const agentRows = new AgentRowCache(kernel);
   return {
     // `task.submit` and the other task endpoints: actors/framework/tasks/api/handlers.ts.
     ...tasks.handlers,
     ...createRoleHandlers(kernel.operators),
     ...createAgentHandlers(kernel.agentController),
-    ...createVolumeHandlers(volumes),
+    ...createVolumeHandlers(kernel.volumeController, tasks),
     ...createUserHandlers(kernel.users, kernel.audit),
     'framework.call': createFrameworkCallHandler(kernel),
     'task.stats': (request) => listTaskStats(kernel.agents, request),

@@ -1,7 +1,9 @@
 /** Handlers for the endpoints that manage roles, the policy, agents, volumes and users. */
+
 import { policyNames, type RoleReplies } from '../../../../protocol/cluster/role-api.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { UserShare } from '../../../../protocol/resources/user-share.ts';
+import type { BundledFramework } from '../../../client/system/bundled-framework.ts';
 import type { EndpointHandlers, EndpointsIn } from '../../../shared/scheduler/handlers.ts';
 import type { AuditLog } from '../../auth/audit-log.ts';
 import type { UserStore } from '../../auth/user-store.ts';
@@ -69,11 +71,14 @@ export function createAgentHandlers(
 
 export function createVolumeHandlers(
   volumes: VolumeController,
+  tasks: BundledFramework,
 ): EndpointHandlers<EndpointsIn<'volume'>> {
   return {
     'volume.create': (request, caller) => volumes.create(request, caller),
     'volume.list': (request) => volumes.list(request),
-    'volume.remove': (request, caller) => volumes.remove(request, caller),
+    'volume.grow': (request, caller) => volumes.grow(request, caller),
+    'volume.accept': (request, caller) => volumes.accept(request, caller),
+    'volume.remove': (request, caller) => volumes.remove(request, caller, tasks),
   };
 }
 

@@ -46,7 +46,11 @@ export function buildOverview(
       )
       .slice(0, ALERTS_MAX)
       .map((framework) => buildFrameworkRow(kernel, framework)),
-    warnings: [...kernel.skipped.warnings(), ...tasks.warnings()],
+    warnings: [
+      ...kernel.skipped.warnings(),
+      ...tasks.warnings(),
+      ...kernel.volumeController.listWarnings(),
+    ],
     minutes: kernel.clusterMetrics.minutes(tasks),
   };
 }

@@ -46,14 +46,21 @@ const volume = z.object({
   agentId: z.custom<AgentId>(),
   hostname: z.string(),
   createdAtMs: z.number(),
+  /** Whether a process has had the volume, so that its directory exists. Release 1.0 omits this. */
+  wasUsed: z.boolean().optional(),
 });
 export type Volume = z.output<typeof volume>;
+
+/** A volume whose data a service has lost. The record stays until the owner accepts the loss. */
+const lostVolume = volume.extend({ cause: z.enum(['agentGone', 'directoryMissing', 'removed']) });
+export type LostVolume = z.output<typeof lostVolume>;
 
 /** Data of `/mesozoo/reservations/<agent>`. */
 const record = z.object({
   resources: z.array(mesosResources.element),
   volumes: z.array(volume).default([]),
   destroyed: z.array(z.string()).default([]),
+  lost: z.array(lostVolume).default([]),
 });
 
 export class Reservations {
@@ -63,6 +70,8 @@ export class Reservations {
   private readonly byName = new Map<string, Volume>();
   /** Ids of destroyed volumes, until their agent confirms that the directory is removed. */
   readonly destroyed = new Map<AgentId, readonly string[]>();
+  /** By name. A new volume may have the same name. */
+  private readonly lost = new Map<string, LostVolume>();
   private readonly records = new ZnodeRecords<AgentId>(treePaths.reservations);
 
   /** Returns the agent's reservations, by reservation key. */
@@ -118,22 +127,56 @@ export class Reservations {
   }
 
   destroyVolume(gone: Volume): void {
-    const { agentId, id, role, name } = gone;
-    const { reservation } = [...this.on(agentId).values()].find(
-      (one) => one.reservation.role === role && one.reservation.volume?.persistence.id === name,
-    )!;
-    const left = this.volumesOn(agentId).filter((one) => one !== gone);
+    const { agentId, id } = gone;
+    const reservation = this.getReservation(gone);
+    const left = this.volumesOn(agentId).filter((one) => one.id !== id);
     this.setVolumes(agentId, left);
     this.setDestroyed(agentId, [...(this.destroyed.get(agentId) ?? []), id]);
     this.moveDisk(gone, reservation, -1);
   }
 
-  /** The caller changes the volume's reservation. */
-  resizeVolume(resized: Volume, sizeMiB: number): void {
-    const { agentId } = resized;
-    const all = this.volumesOn(agentId).map((one) => (one === resized ? { ...one, sizeMiB } : one));
+  /** With `sizeMiB`, the caller changes the volume's reservation. */
+  updateVolume(
+    { agentId, id }: Volume,
+    changes: Partial<Pick<Volume, 'sizeMiB' | 'wasUsed'>>,
+  ): void {
+    const all = this.volumesOn(agentId).map((one) =>
+      one.id === id ? { ...one, ...changes } : one,
+    );
     this.setVolumes(agentId, all);
     this.persist(agentId);
+  }
+
+  /** Resizes a user's volume, which is a reservation of its own. Call it inside `Ledger.rearrange`. */
+  resizeNamedVolume(before: Volume, sizeMiB: number): void {
+    const reservation = this.getReservation(before);
+    this.moveDisk(before, reservation, -1);
+    this.moveDisk(
+      { ...before, sizeMiB },
+      { ...reservation, volume: { ...reservation.volume!, sizeMiB } },
+      1,
+    );
+    this.updateVolume(before, { sizeMiB });
+  }
+
+  getLostVolume(name: string): LostVolume | undefined {
+    return this.lost.get(name);
+  }
+
+  listLostVolumes(): LostVolume[] {
+    return [...this.lost.values()];
+  }
+
+  /** Keeps the first loss of a name, because that volume had the service's data. */
+  addLostVolume(lost: LostVolume): void {
+    if (this.lost.has(lost.name)) return;
+    this.lost.set(lost.name, lost);
+    this.persist(lost.agentId);
+  }
+
+  removeLostVolume(name: string): void {
+    const agentId = this.lost.get(name)?.agentId;
+    if (this.lost.delete(name)) this.persist(agentId!);
   }
 
   onDirectoryRemoved(agentId: AgentId, id: string): void {
@@ -143,7 +186,7 @@ export class Reservations {
     this.persist(agentId);
   }
 
-  /** Drops everything of an agent that is permanently gone. */
+  /** Drops everything of an agent that is permanently gone, except the records of lost volumes. */
   forget(agentId: AgentId): void {
     this.setVolumes(agentId, []);
     this.byAgent.delete(agentId);
@@ -153,7 +196,8 @@ export class Reservations {
 
   recover(reader: RecordReader): void {
     this.records.recover(reader, (agentId, data) => {
-      const { resources, volumes, destroyed } = record.parse(data);
+      const { resources, volumes, destroyed, lost } = record.parse(data);
+      for (const one of lost) this.lost.set(one.name, one);
       this.byAgent.set(agentId, new Map(splitByReservation(resources).reserved));
       this.setVolumes(agentId, volumes);
       this.setDestroyed(agentId, destroyed);
@@ -162,6 +206,12 @@ export class Reservations {
 
   takeChanges(acl: AclEntry[]): readonly WriteGroup[] {
     return this.records.takeChanges(acl);
+  }
+
+  private getReservation({ agentId, role, name }: Volume): Reservation {
+    return [...this.on(agentId).values()].find(
+      (one) => one.reservation.role === role && one.reservation.volume?.persistence.id === name,
+    )!.reservation;
   }
 
   private moveDisk({ agentId, role, sizeMiB }: Volume, into: Reservation, sign: 1 | -1): void {
@@ -190,8 +240,9 @@ export class Reservations {
     );
     if (resources.length === 0) this.byAgent.delete(agentId);
     const [volumes, destroyed] = [this.volumes.get(agentId), this.destroyed.get(agentId)];
-    const isEmpty = resources.length === 0 && destroyed === undefined;
-    this.records.set(agentId, isEmpty ? undefined : { resources, volumes, destroyed });
+    const lost = this.listLostVolumes().filter((one) => one.agentId === agentId);
+    const isEmpty = resources.length === 0 && destroyed === undefined && lost.length === 0;
+    this.records.set(agentId, isEmpty ? undefined : { resources, volumes, destroyed, lost });
   }
 }
 

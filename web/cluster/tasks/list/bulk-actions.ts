@@ -88,15 +88,17 @@ export function BulkActions({ search, clear }: { search: string; clear: () => vo
       run=${() => run(action)}
     /></span>`;
   });
+  const spared = [...new Set(value?.replies.flatMap((reply) => reply.sparedServices ?? []))];
   const commandAction = hovered ?? [...shown][0];
   return html`<div class="bulk-actions" role="group" aria-label="Actions on the selected tasks">
     <b>${value === undefined ? 'Counting …' : `${formatNumber(value.found)} selected`}</b>
     <button type="button" class="link" onClick=${clear}>Clear</button>
     ${buttons}
+    ${spared.length > 0 && html`<small>Services are left alone: ${spared.join(', ')}.</small>`}
     ${error !== undefined && !error.isTransient && html`<span class="failed">${error.message}</span>`}
     ${
       value !== undefined &&
-      shown.size === 0 &&
+      shown.size + spared.length === 0 &&
       html`<small>No action applies. To retry finished tasks, search for state:finished.</small>`
     }
     ${commandAction && html`<${Command} text=${`mesozoo ${commandAction.name} --search ${quoteShellWordIfNeeded(search)}`} />`}

@@ -1,0 +1,155 @@
+/** Refuses the changes that a service's volumes would make impossible, or that would abandon its data. */
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import { resolveDefaults } from '../../../../protocol/resources/defaults.ts';
+import { fits } from '../../../../protocol/resources/resources.ts';
+import {
+  type InstanceCount,
+  listVolumes,
+  PER_AGENT,
+} from '../../../../protocol/services/service-spec.ts';
+import type { VolumeSize } from '../../../client/system/service-host.ts';
+import {
+  type Definition,
+  getTargetVersion,
+  isReady,
+  listInstances,
+  listLiveVersions,
+} from '../model/records.ts';
+import type { RolloutDeps } from '../rollout/instances.ts';
+import { assignAgentIndexes } from '../rollout/placement.ts';
+import { findVolumeAgent, listInstanceVolumes } from '../volumes/claims.ts';
+
+export interface Proposal {
+  readonly definition: Definition;
+  readonly owner: string;
+  readonly count: InstanceCount;
+}
+
+/** Throws BAD_REQUEST if an instance could never run on the agent that has its volumes. */
+export function checkVolumeAgents(deps: RolloutDeps, proposal: Proposal): void {
+  const { definition, owner, count } = proposal;
+  if (!definition.settings.volumes?.length) return;
+  const { tasks, serviceHost } = deps;
+  const demand = tasks.getDemand(definition.request);
+  const totals = new Map(serviceHost.listAgents([]).map(({ agentId, total }) => [agentId, total]));
+  const allowed = new Set(serviceHost.listAgents(demand.constraints).map(({ agentId }) => agentId));
+  for (const index of listIndexes(deps, proposal)) {
+    const volumes = listInstanceVolumes(deps, definition, owner, index).filter(
+      ({ existing }) => existing,
+    );
+    deps.checkVolumes(volumes, owner);
+    const agentId = findVolumeAgent(volumes);
+    // Nothing is known about an agent that is away.
+    const total = totals.get(agentId!);
+    if (total === undefined) continue;
+    const bound = `instance ${index} must run on ${agentId}, which has the volume ${volumes[0]!.name}`;
+    if (!allowed.has(agentId!))
+      throw refuse(`constraints: ${bound}, but does not satisfy them: change them`);
+    if (!fits(total, resolveDefaults(total, demand)))
+      throw refuse(`resources: ${bound}, but not these resources: request less`);
+    if (count === PER_AGENT && allowed.size > 1 && volumes.some((one) => !one.sizeMiB))
+      throw refuse(`count: ${bound}: use a number, or give each instance a volume with sizeMiB`);
+  }
+}
+
+/** Throws BAD_REQUEST if the instances would start without a volume that holds their data. */
+export function checkVolumesKept(deps: RolloutDeps, proposal: Proposal): void {
+  const { definition, owner } = proposal;
+  const service = deps.store.services.get(definition.settings.name);
+  if (service === undefined) return;
+  // A first version that has never worked has no data worth keeping.
+  if (service.stableVersion === undefined && !listInstances(service).some(isReady)) return;
+  const current = listLiveVersions(service)[0]!;
+  if (!current.settings.volumes?.length) return;
+  // Even without instances, the next `scale` would start them.
+  for (const index of new Set([0, ...listIndexes(deps, proposal)])) {
+    const next = listInstanceVolumes(deps, definition, owner, index);
+    for (const { name, path, existing } of listInstanceVolumes(deps, current, owner, index)) {
+      if (existing === undefined && !deps.serviceHost.volumes.explainLoss(name, owner)) continue;
+      // A volume that the owner has prepared may take the place of another.
+      if (next.some((one) => one.name === name || (one.path === path && one.existing))) continue;
+      const successor = next.find((one) => one.path === path)?.name;
+      const copy = successor ? `, or create ${successor} and copy the data` : '';
+      throw refuse(
+        `volumes: instance ${index} would start without its data in ${name}: keep that volume${copy}. To start afresh, run "mesozoo service rm ${service.name}" first, which deletes no volume`,
+      );
+    }
+  }
+}
+
+/**
+ * Throws VOLUME_EXISTS if two services would have the same names, as `a-b` with `c` and `a` with `b-c`
+ * do. `proposed` are the other services of the same request.
+ */
+export function checkVolumeNames(
+  { store }: RolloutDeps,
+  { definition, owner }: Proposal,
+  proposed: readonly Definition[] = [],
+): void {
+  const listOwn = ({ settings }: Definition) =>
+    (listVolumes(settings, 0) ?? []).flatMap(({ name }, at) =>
+      settings.volumes![at]!.sizeMiB === undefined ? [] : name,
+    );
+  const names = listOwn(definition);
+  if (names.length === 0) return;
+  const stored = [...store.services.values()].filter((one) => one.owner === owner);
+  for (const other of [...stored.flatMap(listLiveVersions), ...proposed]) {
+    const taken = listOwn(other).find((name) => names.includes(name));
+    if (taken !== undefined && other.settings.name !== definition.settings.name)
+      throw new MesozooError(
+        'VOLUME_EXISTS',
+        `volumes: the service ${other.settings.name} has a volume with the full name ${taken} too: choose another name`,
+      );
+  }
+}
+
+/** Throws what the volumes of one request's services violate only together: `last` with `earlier`. */
+export function checkVolumesTogether(
+  deps: RolloutDeps,
+  earlier: readonly Proposal[],
+  last: Proposal,
+): void {
+  const others = earlier.filter(({ owner }) => owner === last.owner);
+  if (others.length === 0) return;
+  checkVolumeNames(
+    deps,
+    last,
+    others.map(({ definition }) => definition),
+  );
+  const resized = [...others, last].flatMap((one) => listResized(deps, one));
+  deps.serviceHost.volumes.checkGrowth(resized, last.owner);
+}
+
+/**
+ * Returns the existing volumes whose size the definition changes. A volume may be larger than an
+ * unchanged file says: after a rollback, or after `volume grow`.
+ */
+export function listResized(deps: RolloutDeps, proposal: Proposal): VolumeSize[] {
+  const { definition, owner } = proposal;
+  if (!definition.settings.volumes?.length) return [];
+  const service = deps.store.services.get(definition.settings.name);
+  const resized = listIndexes(deps, proposal).flatMap((index) => {
+    const before = service
+      ? listInstanceVolumes(deps, getTargetVersion(service), owner, index)
+      : [];
+    return listInstanceVolumes(deps, definition, owner, index).flatMap(
+      ({ name, sizeMiB, existing }) => {
+        if (sizeMiB === undefined || existing === undefined) return [];
+        const isUnchanged = before.some((one) => one.name === name && one.sizeMiB === sizeMiB);
+        return isUnchanged && sizeMiB <= existing.sizeMiB ? [] : { name, sizeMiB };
+      },
+    );
+  });
+  // One volume may be listed at two paths.
+  return [...new Map(resized.map((one) => [one.name, one])).values()];
+}
+
+function listIndexes(deps: RolloutDeps, { definition, owner, count }: Proposal): number[] {
+  if (count !== PER_AGENT) return [...Array(count).keys()];
+  const service = deps.store.services.get(definition.settings.name);
+  return assignAgentIndexes(deps, definition, service, owner).indexes;
+}
+
+function refuse(message: string): MesozooError {
+  return new MesozooError('BAD_REQUEST', message);
+}

@@ -1,0 +1,78 @@
+/**
+ * Keeps a singleton at one process. The master gives a task up when its agent has been silent for a
+ * while, but the process may still run. The service remembers such an attempt, and starts nothing
+ * until the agent confirms its end or is marked as gone.
+ */
+
+import type { ApplicationDeps } from '../application/dependencies.ts';
+import type { InstanceTask } from '../model/contract.ts';
+import {
+  getVersion,
+  type Instance,
+  listInstances,
+  listLiveVersions,
+  type Obstacle,
+  type Service,
+} from '../model/records.ts';
+
+/** Call this when the instance's task has ended, or its record is missing, and before its location is reset. */
+export function recordUnconfirmedEnd(
+  { store, injectedBugs }: ApplicationDeps,
+  service: Service,
+  { taskId, location }: Instance,
+  task: InstanceTask | undefined,
+): void {
+  if (!isSingleton(service) || injectedBugs.has('lost-singleton-replaced')) return;
+  const agentId = task?.attempt?.agentId ?? location?.agentId;
+  if (agentId === undefined || (task !== undefined && !wasGivenUp(task))) return;
+  const attemptId = task?.attempt?.attemptId ?? `${taskId}.unknown`;
+  const others = service.unconfirmed?.filter((one) => one.attemptId !== attemptId) ?? [];
+  service.unconfirmed = [...others, { agentId, attemptId }];
+  store.saveService(service);
+}
+
+/** Forgets the attempts that are now known to have ended. */
+export function confirmEnds({ store, serviceHost }: ApplicationDeps, service: Service): void {
+  const { unconfirmed } = service;
+  if (unconfirmed === undefined) return;
+  const left = unconfirmed.filter(
+    ({ agentId, attemptId }) =>
+      isSingleton(service) && !serviceHost.confirmEnded(agentId, attemptId),
+  );
+  if (left.length === unconfirmed.length) return;
+  service.unconfirmed = left.length > 0 ? left : undefined;
+  store.saveService(service);
+}
+
+/** Returns why this pending instance must not be submitted now, if it must not. */
+export function findSingletonObstacle(service: Service, instance: Instance): Obstacle | undefined {
+  if (!getVersion(service, instance.version).settings.singleton) return undefined;
+  const [lost] = service.unconfirmed ?? [];
+  if (lost !== undefined) return { agentId: lost.agentId, message: explainWait(lost.agentId) };
+  const other = listInstances(service).find(({ chart }) => chart.outerState !== 'waiting');
+  return other && { message: `the singleton waits until its task ${other.taskId} has ended` };
+}
+
+/** Explains the waits that no pending instance shows. */
+export function* listSingletonWarnings({ tasks }: ApplicationDeps, service: Service) {
+  if (!isSingleton(service)) return;
+  const instances = listInstances(service);
+  if (instances.length === 0)
+    for (const { agentId } of service.unconfirmed ?? []) yield explainWait(agentId);
+  for (const { location, taskId } of instances)
+    if (location && tasks.get(taskId!)?.state === 'TASK_UNREACHABLE')
+      yield explainWait(location.agentId);
+}
+
+function explainWait(agentId: string): string {
+  return `the singleton may still run on ${agentId}, and waits until that agent confirms its end: if the agent will not return, make sure that the process has ended, and run "mesozoo agent gone" for it`;
+}
+
+function isSingleton(service: Service): boolean {
+  return listLiveVersions(service).some(({ settings }) => settings.singleton);
+}
+
+/** Whether the master has ended the task without a report from its agent. */
+function wasGivenUp({ reason }: InstanceTask): boolean {
+  return reason === 'REASON_AGENT_REMOVED' || reason === 'REASON_ATTEMPT_UNKNOWN';
+}

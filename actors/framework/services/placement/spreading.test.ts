@@ -1,0 +1,105 @@
+/** The choice of agents for instances that crash or wait, and bulk actions, on a real master. */
+import { beforeEach, expect, test } from 'vitest';
+import { ServiceCluster } from '../testing/service-cluster.ts';
+
+let world: ServiceCluster;
+beforeEach(() => {
+  world = new ServiceCluster();
+});
+
+const countByAgent = () =>
+  world.agents.map(
+    (agent) => world.running.filter((one) => one.agent === agent && one.command === 'v1').length,
+  );
+const fillAgents = () =>
+  world.agents.map(() =>
+    world.cluster.submit({ name: 'batch', command: 'batch', resources: { cpus: 4 } }),
+  );
+
+test('retries avoid the agent on which the version fails, and the status names it', () => {
+  const broken = world.agents[0]!;
+  broken.onLaunch = ({ attemptId }) => broken.status(attemptId, 'TASK_FAILED', { exitCode: 127 });
+  world.deploy();
+  expect(broken.started).toHaveLength(1);
+  expect(world.status.warnings).toEqual([expect.stringContaining('has crashed on a1')]);
+});
+
+test('one crash of an available instance does not move it', () => {
+  world.deploy();
+  world.crash(world.running[0]!);
+  world.run(3_000);
+  expect([countByAgent(), world.status.warnings]).toEqual([[1, 1, 1], []]);
+});
+
+test('instances that have waited are spread, although one agent has room first', () => {
+  const batch = fillAgents();
+  world.run(500);
+  world.apply({ count: 6 });
+  world.run(5_000);
+  for (const taskId of batch) {
+    world.call('task.kill', { taskId });
+    world.run(300);
+  }
+  world.finish();
+  expect(countByAgent()).toEqual([2, 2, 2]);
+});
+
+test('they all take the only agent with room, and the status says when another has some', () => {
+  const [first, second] = fillAgents();
+  world.run(500);
+  world.apply({ count: 4 });
+  world.run(5_000);
+  world.call('task.kill', { taskId: first });
+  expect(world.finish().state).toBe('succeeded');
+  expect(world.status.warnings).toEqual([]);
+  world.call('task.kill', { taskId: second });
+  world.run(500);
+  expect(world.status.warnings).toEqual([
+    expect.stringMatching(/all instances run on a\d, although/),
+  ]);
+});
+
+test.each([
+  [8_000, [2, 2, 2]],
+  [30_000, [6, 0, 0]],
+])('a restarted cluster waits a while for agents that are %i ms late', (lateMs, expected) => {
+  world.deploy({ count: 6 });
+  world.run(1_000);
+  world.call('service.stop');
+  world.run(5_000);
+  for (const agent of world.agents.slice(1)) agent.silent = true;
+  world.failOver();
+  world.call('service.restart');
+  world.run(lateMs);
+  for (const agent of world.agents) agent.silent = false;
+  world.finish();
+  expect(countByAgent()).toEqual(expected);
+});
+
+test.each([{}, { owner: 'local' }, { name: '*' }, { search: 'state:running' }])(
+  'a bulk kill of %j spares services, and says so',
+  (filter) => {
+    world.deploy();
+    const taskId = world.cluster.submit({
+      name: 'batch',
+      command: 'batch',
+      labels: { service: 'web' },
+    });
+    world.run(500);
+    const reply = world.call('task.bulk', { do: 'kill', ...filter });
+    expect(reply).toEqual({ count: 1, taskIds: [taskId], sparedServices: ['web'] });
+    world.run(500);
+    expect([world.commands, world.started.length]).toEqual([['v1', 'v1', 'v1'], 4]);
+  },
+);
+
+test('a bulk kill reaches an instance by its number, and a bulk retry does not run it again', () => {
+  world.deploy();
+  const { number } = world.call('task.get', { taskId: world.status.instances[0]!.taskId });
+  expect(world.call('task.bulk', { do: 'kill', numbers: [number] }).count).toBe(1);
+  world.run(2_000);
+  expect(world.call('task.bulk', { do: 'retry' })).toMatchObject({
+    count: 0,
+    sparedServices: ['web'],
+  });
+});

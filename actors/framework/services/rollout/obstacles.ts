@@ -1,0 +1,63 @@
+/** Decides which instances must wait although they are wanted, and records why. */
+
+import {
+  getVersion,
+  type Instance,
+  listInstances,
+  type Obstacle,
+  type Service,
+} from '../model/records.ts';
+import { findSingletonObstacle } from '../placement/singleton.ts';
+import { listInstanceVolumes } from '../volumes/claims.ts';
+import { findVolumeObstacle } from '../volumes/provisioning.ts';
+import type { RolloutDeps } from './instances.ts';
+import { findSpreadObstacle } from './spreading.ts';
+
+/**
+ * Yields the pending instances that may be submitted now, each after the caller has submitted the
+ * previous one. The others get a `volatile.obstacle`.
+ */
+export function* selectSubmittable(
+  deps: RolloutDeps,
+  service: Service,
+  pending: readonly Instance[],
+): Generator<Instance> {
+  for (const { volatile } of service.volatile.instances) volatile.obstacle = undefined;
+  // Looking for room examines every agent, and gives all instances of a version the same answer.
+  const waitsForRoom = new Map<number, Obstacle | undefined>();
+  for (const instance of pending) {
+    const { version, volatile } = instance;
+    waitsForRoom.set(
+      version,
+      waitsForRoom.get(version) ?? findSpreadObstacle(deps, service, instance),
+    );
+    volatile.obstacle =
+      findSingletonObstacle(service, instance) ??
+      findVolumeObstacle(deps, listOwnVolumes(deps, service, instance), service.owner) ??
+      waitsForRoom.get(version);
+    if (volatile.obstacle === undefined) yield instance;
+  }
+}
+
+/**
+ * Whether a queued task must be withdrawn, because one of its volumes has been lost since it was
+ * submitted. It would wait for the old agent for ever, or start on a new volume of the same name.
+ */
+export function hasLostVolume(deps: RolloutDeps, service: Service, instance: Instance): boolean {
+  const volumes = listOwnVolumes(deps, service, instance);
+  return (
+    volumes.some(({ existing }) => existing === undefined) ||
+    // The agents' absence means nothing until they have had time to register.
+    (deps.serviceHost.isSettled() && findVolumeObstacle(deps, volumes, service.owner) !== undefined)
+  );
+}
+
+/** Returns the agents that must return, or be marked as gone, before the service can continue. */
+export function listAwaitedAgents(service: Service): string[] {
+  const waits = listInstances(service).map(({ volatile }) => volatile.obstacle);
+  return [...waits, ...(service.unconfirmed ?? [])].flatMap((one) => one?.agentId ?? []);
+}
+
+function listOwnVolumes(deps: RolloutDeps, service: Service, { version, index }: Instance) {
+  return listInstanceVolumes(deps, getVersion(service, version), service.owner, index);
+}

@@ -1,0 +1,28 @@
+/** The table of `volume ls`, which `service status` shows too. */
+import { getAgentName } from '../../protocol/agents/agent-ids.ts';
+import { LOCAL_USER } from '../../protocol/auth/owners.ts';
+import type { VolumeView } from '../../protocol/cluster/volume-api.ts';
+import { formatMebibytes } from '../../protocol/core/format.ts';
+import { formatTable } from './table.ts';
+
+export function formatVolumesTable(volumes: readonly VolumeView[]): string {
+  const hasUsers = volumes.some(({ owner }) => owner !== LOCAL_USER);
+  return formatTable<VolumeView>(
+    [
+      { title: 'NAME', value: ({ name }) => name },
+      ...(hasUsers ? [{ title: 'USER', value: ({ owner }: VolumeView) => owner }] : []),
+      { title: 'SIZE', value: ({ sizeMiB }) => formatMebibytes(sizeMiB) },
+      { title: 'USED', value: formatUsage },
+      { title: 'STATE', value: ({ state }) => state },
+      { title: 'AGENT', value: ({ agentId }) => getAgentName(agentId) },
+      { title: 'ROLE', value: ({ role }) => role ?? '-' },
+      { title: 'ID', value: ({ id }) => id },
+    ],
+    volumes,
+  );
+}
+
+function formatUsage({ usedMiB, sizeMiB }: VolumeView): string | undefined {
+  if (usedMiB === undefined) return undefined;
+  return `${formatMebibytes(usedMiB)} (${Math.floor((100 * usedMiB) / sizeMiB)}%)`;
+}

@@ -1,0 +1,22 @@
+/** Describes how full a volume is, in the same words for the overview and for a service's status. */
+import { LOCAL_USER } from '../auth/owners.ts';
+import { formatMebibytes } from '../core/format.ts';
+import type { VolumeView } from './volume-api.ts';
+
+/** The alert MesozooVolumeFilling has the same threshold. */
+const WARNING_RATIO = 0.8;
+
+/** Returns the name by which both the owner and an operator can address the volume. */
+export function formatVolumeName({ name, owner }: Pick<VolumeView, 'name' | 'owner'>): string {
+  return owner === LOCAL_USER ? name : `${name}@${owner}`;
+}
+
+/** Returns undefined unless the volume is nearly full. */
+export function warnIfFilling(volume: VolumeView): string | undefined {
+  const { usedMiB = 0, sizeMiB, role } = volume;
+  if (usedMiB < WARNING_RATIO * sizeMiB) return undefined;
+  const name = formatVolumeName(volume);
+  const fullness = usedMiB < sizeMiB ? `${Math.floor((100 * usedMiB) / sizeMiB)} % full` : 'full';
+  const remedy = role === undefined ? `, or run "mesozoo volume grow ${name} --size SIZE"` : '';
+  return `the volume ${name} is ${fullness} (${formatMebibytes(usedMiB)} of ${formatMebibytes(sizeMiB)}), and a task that writes beyond its size is killed: remove files${remedy}`;
+}
