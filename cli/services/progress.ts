@@ -18,6 +18,7 @@ import { send } from './requests.ts';
 
 /** Every instance is queued and fails its check for a moment, which needs no explanation. */
 const EXPLAIN_AFTER_MS = 2_000;
+const ON_TRIAL = 'waiting to see that it stays up (update.minReadySeconds)';
 
 interface Observation {
   readonly instance: InstanceView;
@@ -106,8 +107,10 @@ export class ProgressReporter {
       const before = previous?.get(id);
       const isNewState = before?.instance.state !== state;
       const sinceMs = isNewState ? nowMs : before!.sinceMs;
-      const isExplained = state !== 'starting' || nowMs - sinceMs >= EXPLAIN_AFTER_MS;
-      const now = { instance, sinceMs, message: isExplained ? instance.message : undefined };
+      const isBrief = state === 'starting' || state === 'ready';
+      const isExplained = !isBrief || nowMs - sinceMs >= EXPLAIN_AFTER_MS;
+      const { message = state === 'ready' ? ON_TRIAL : undefined } = instance;
+      const now = { instance, sinceMs, message: isExplained ? message : undefined };
       current.set(id, now);
       if (previous === undefined && state === 'available') continue;
       if (isNewState || omitNumbers(now.message) !== omitNumbers(before?.message))

@@ -30,6 +30,9 @@ test('only those who manage a service see its failures, messages and changed val
   const { failure, changes, reason } = read('eve');
   expect([failure, reason]).toEqual([undefined, undefined]);
   expect(changes).toEqual([{ field: 'command' }, { field: 'env' }]);
+  const readEnd = (user: string) => users.do(user, 'service.status', { name: 'bad' }).lastEnds[0];
+  expect(readEnd('ada').message).toContain('exit code 1');
+  expect([readEnd('eve').cause, readEnd('eve').message]).toEqual(['exit', undefined]);
   users.do('ada', 'service.remove', { name: 'bad' });
 });
 

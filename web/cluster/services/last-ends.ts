@@ -19,8 +19,10 @@ export function LastEnds({ ends }: { ends: readonly InstanceEnd[] }): VNode {
       <${StatusIcon} kind=${isPlannedEnd(end) ? 'ended' : 'warn'} />
       <div>
         <p>Instance ${index}: ${replaceIds(formatEnd(end), [])}</p>
-        <small>Version ${version}, <${Clock} atMs=${atMs} seconds /></small>${' '}
-        <a href=${buildHref('task', taskId)} aria-label=${`Previous output of instance ${index}`}>Previous output</a>
+        <p>
+          <small>Version ${version}, <${Clock} atMs=${atMs} seconds /></small>${' '}
+          <a href=${buildHref('task', taskId)} aria-label=${`Previous output of instance ${index}`}>Previous output</a>
+        </p>
       </div>
     </li>`;
   });

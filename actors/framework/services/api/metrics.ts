@@ -38,7 +38,7 @@ export function buildServiceMetrics(services: readonly Service[]): MetricFamily[
     ),
     family(
       'crash_looping_instances',
-      'The instances that have crashed three times or more in a row, and are not available',
+      'The instances that have crashed three times or more in a row, and have not recovered',
       (one) => listInstances(one).filter(isInCrashLoop).length,
     ),
     family(

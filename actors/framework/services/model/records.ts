@@ -89,6 +89,8 @@ export interface Instance {
   lastFailure?: InstanceFailure;
   /** Its latest consecutive crashes, counted from the start of the deployment with this number. */
   tries?: Readonly<Record<'deployment' | 'crashes' | 'firstAtMs' | 'lastAtMs', number>>;
+  /** The instance was available when it last crashed. */
+  hasCrashedLate?: boolean;
   /** Set while the cluster stops the current task. It becomes part of the index's last end. */
   stopReason?: StopReason;
   /** The ports of other services that the current task was given (application/links.ts). */
@@ -220,9 +222,10 @@ export function isRetired({ chart }: Instance): boolean {
   return chart.value === 'draining' || chart.value === 'stopping';
 }
 
-/** Also true while the instance is tried again. */
-export function isInCrashLoop({ chart }: Instance): boolean {
-  return chart.context.crashes >= CRASH_LOOP_THRESHOLD && chart.value !== 'available';
+/** Being available ends a crash loop, unless the last task has been available too. */
+export function isInCrashLoop({ chart, hasCrashedLate = false }: Instance): boolean {
+  if (chart.context.crashes < CRASH_LOOP_THRESHOLD) return false;
+  return chart.value !== 'available' || hasCrashedLate;
 }
 
 export function countEvent({ volatile }: Service, event: 'restarts' | DeploymentState): void {

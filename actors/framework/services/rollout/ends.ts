@@ -71,6 +71,8 @@ export function describeEnd(instance: Instance, task: InstanceTask, nowMs: numbe
     message: [stopReason?.message, formatOutcome(task)]
       .filter(Boolean)
       .join('; ')
+      // The agent's advice names the option of `submit`.
+      .replace('with --mem', 'with resources.mem')
       .slice(0, MESSAGE_MAX),
   };
 }

@@ -1,6 +1,8 @@
 /** Health with default settings, on a real master: programs that start slowly, die late or are busy. */
 import { beforeEach, expect, test } from 'vitest';
+import { serviceSpec, splitSpec } from '../../../../protocol/services/service-spec.ts';
 import { formatCheckTimeout, HEALTH_REASON } from '../../../../protocol/tasks/check-results.ts';
+import { healthRequest } from '../../../../protocol/tasks/spec/health.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 
 const checked = { update: { minReadySeconds: undefined } };
@@ -95,6 +97,15 @@ test.each([
   expect(world.status).toMatchObject({ state: 'crashLoop', version: 2, deployment: { number: 2 } });
 });
 
+test('a service that dies every 20 s is in a crash loop also in between, until it is stable', () => {
+  crashAfter(() => (world.started.length <= 3 ? 20_000 : undefined));
+  world.deploy({ count: 1 });
+  world.run(80_000);
+  expect(world.status).toMatchObject({ state: 'crashLoop', instances: [{ state: 'available' }] });
+  world.run(60_000);
+  expect(world.status.state).toBe('healthy');
+});
+
 test('instances that crash until their database has started after 6 s are deployed', () => {
   const { clock } = world.cluster.world;
   const startedAtMs = clock.monotonicMs();
@@ -110,6 +121,14 @@ test('a health check allows the deadline for a start, unless the file sets a gra
   };
   expect(getLaunched('v1')).toMatchObject({ grace_period_seconds: 300, delay_seconds: 0 });
   expect(getLaunched('v2', 10)).toMatchObject({ grace_period_seconds: 10, delay_seconds: 15 });
+});
+
+test('a file with the default settings is the same version as under 1.0', () => {
+  const spec = { name: 'web', command: 'v1', healthCheck: { command: 'true' } };
+  const { task, settings } = splitSpec(serviceSpec.parse(spec));
+  expect(task.healthCheck).toEqual(healthRequest.parse(spec.healthCheck));
+  expect(JSON.stringify(task.readinessCheck)).not.toContain('consecutiveFailures');
+  expect([settings.update.minReadySeconds, settings.explicit]).toEqual([1, undefined]);
 });
 
 test('instances that merely time out stay in discovery while no other is ready', () => {

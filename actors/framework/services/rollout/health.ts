@@ -75,6 +75,7 @@ export function countCrash(service: Service, instance: Instance, nowMs: number):
   const { number: deployment } = getDeployment(service);
   const { tries, chart } = instance;
   const earlier = tries?.deployment === deployment && chart.context.crashes > 0 ? tries : undefined;
+  instance.hasCrashedLate = chart.value === 'available';
   const firstAtMs = earlier?.firstAtMs ?? nowMs;
   instance.tries = { deployment, crashes: (earlier?.crashes ?? 0) + 1, firstAtMs, lastAtMs: nowMs };
 }
