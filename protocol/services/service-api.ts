@@ -140,6 +140,18 @@ export const serviceEndpoints = {
       idempotencyKey,
     }),
   }),
+  'service.run': defineEndpoint({
+    description:
+      'Submits a task with the settings of the last good version, as for `beforeDeploy`. Each request submits another one.',
+    request: z.strictObject({
+      name,
+      argv: serviceSpec.shape.argv.unwrap().describe('A program and its arguments, taken literally'),
+    }),
+    reply: replyType<{ taskId: string }>(),
+    permission: 'object',
+    audit: (request) => ({ target: request.name }),
+    webUi: false,
+  }),
   'service.stop': defineEndpoint({
     ...change,
     description: 'Stops all instances, and keeps the service with its history and its port.',

@@ -109,6 +109,7 @@ const rows: readonly Row[] = [
     [`service.${name}`, 'submitters', { services: [request({ name: 'new', count: 0 })] }],
     [`service.${name}`, 'ownerOrOperator', { services: [service] }],
   ]),
+  ['service.run', 'ownerOrOperator', { name: 'web', argv: ['true'] }],
   ['service.scale', 'owner', { name: 'web', count: 2 }],
   ...['logs', 'promote', 'restart', 'rollback', 'stop', 'remove'].map(
     (name): Row => [`service.${name}`, 'owner', { name: 'web' }],

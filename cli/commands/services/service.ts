@@ -19,6 +19,7 @@ import {
 import { formatHistory, formatServices, formatStatus } from '../../services/format.ts';
 import { printLogs } from '../../services/logs.ts';
 import { send } from '../../services/requests.ts';
+import { runOnce } from '../../services/run.ts';
 import { addSubcommand, detachOption, parseNonNegative, setAction } from './subcommand.ts';
 
 const serviceArgument = ['<service>', 'service name'] as const;
@@ -49,6 +50,16 @@ Examples:
   addQueries(service, deps);
   addDeployments(service, deps);
   addShutdowns(service, deps);
+
+  const run = addSubcommand(
+    service,
+    'run',
+    "run one command with a service's image, files, variables and secrets",
+    ['web -- ./manage.py createsuperuser --noinput'],
+  )
+    .argument(...serviceArgument)
+    .argument('<command...>', 'a program and its arguments');
+  setAction(deps, run, runOnce);
 }
 
 function addFileCommands(service: Command, deps: CommandDeps): void {

@@ -43,16 +43,20 @@ export function getManaged({ store }: RolloutDeps, name: string, caller: Caller)
   return service;
 }
 
+/** A role's manager must not choose a command that runs under the owner's account. Throws NOT_ALLOWED. */
+export function requireOwner({ name, owner }: Service, caller: Caller, remedy: string): void {
+  if (owner !== caller.name && !caller.may('operate'))
+    throw new MesozooError(
+      'NOT_ALLOWED',
+      `the service ${name} belongs to ${owner}: ${remedy} ${owner} or an operator`,
+    );
+}
+
 /** Authorizes a spec, and returns its definition, still without a payload. Throws NOT_ALLOWED. */
 export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
   const service = deps.store.services.get(spec.name);
   const owner = service?.owner ?? caller.name;
-  // A role's manager must not choose a command that runs under the owner's account.
-  if (owner !== caller.name && !caller.may('operate'))
-    throw new MesozooError(
-      'NOT_ALLOWED',
-      `the service ${spec.name} belongs to ${owner}: choose another name, or ask ${owner} or an operator`,
-    );
+  if (service !== undefined) requireOwner(service, caller, 'choose another name, or ask');
   requireSupportedFields(spec, deps.serviceHost.clusterVersion());
   const { task, settings } = splitSpec(spec);
   const current = service && getTargetVersion(service);

@@ -2,6 +2,7 @@
 
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { MasterRequest } from '../../../../protocol/nats/endpoints.ts';
+import { formatParts } from '../../../../protocol/services/interpolation/syntax.ts';
 import type { InstanceCount, ServiceSpec } from '../../../../protocol/services/service-spec.ts';
 import type {
   InstanceOutput,
@@ -13,6 +14,8 @@ import type {
   EndpointsIn,
   RequestContext,
 } from '../../../shared/scheduler/handlers.ts';
+import { explainBrokenLink } from '../application/links.ts';
+import { submitCommand } from '../application/preparation.ts';
 import { serviceChart } from '../model/charts.ts';
 import type { TaskTemplate } from '../model/contract.ts';
 import { isSameDefinition } from '../model/definitions.ts';
@@ -22,11 +25,19 @@ import {
   getTargetVersion,
   isRetired,
   listInstances,
+  listLiveVersions,
   type Service,
 } from '../model/records.ts';
 import type { DeploymentController, DeploymentRequest } from '../rollout/deployments.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
-import { checkCount, checkName, getManaged, readSpec, requireDeployable } from './admission.ts';
+import {
+  checkCount,
+  checkName,
+  getManaged,
+  readSpec,
+  requireDeployable,
+  requireOwner,
+} from './admission.ts';
 import { Application, forService, type Payloads } from './application.ts';
 import { planService } from './plan.ts';
 import { toDeploymentView, toStatus, toSummary } from './views.ts';
@@ -95,6 +106,7 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
         getRollbackVersion(service, version),
       ),
     'service.promote': (request, caller) => promote(deps, request, caller),
+    'service.run': (request, caller) => runOnce(deps, request, caller),
     'service.stop': ({ name }, caller) => stop(deps, name, 'STOP_REQUESTED', caller),
     'service.remove': ({ name }, caller) => stop(deps, name, 'REMOVE_REQUESTED', caller),
   };
@@ -234,6 +246,17 @@ function promote(
     );
   deps.store.sendToDeployment(service, 'PROMOTED');
   return toReply(service, true, caller);
+}
+
+function runOnce(deps: HandlerDeps, { name, argv }: MasterRequest<'service.run'>, caller: Caller) {
+  const service = deps.store.get(name);
+  requireOwner(service, caller, 'ask');
+  const version = listLiveVersions(service)[0]!;
+  const brokenLink = explainBrokenLink(deps.store, version);
+  if (brokenLink !== undefined)
+    throw new MesozooError('BAD_REQUEST', `no task of ${name} can start: ${brokenLink}`);
+  const words = version.settings.interpolation ? argv.map((word) => formatParts([word])) : argv;
+  return { taskId: submitCommand(deps, service, version, 'run', { argv: words }) };
 }
 
 function stop(
