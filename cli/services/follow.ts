@@ -120,6 +120,8 @@ async function reportFailure(
     );
   if (state === 'failed' && (status.state === 'stopping' || status.state === 'stopped'))
     lines.push(`${name} is ${status.state}; apply a correction to start it again`);
+  else if (state === 'failed' && failure?.isBeforeDeploy && status.instances.length === 0)
+    lines.push(`${name} starts no instance until beforeDeploy has succeeded; apply the file again`);
   else if (state === 'failed') {
     const mayRollBack = (status.stableVersion ?? deployment.version) !== deployment.version;
     const remedy = `mesozoo service ${mayRollBack ? 'rollback' : 'stop'} ${name}`;

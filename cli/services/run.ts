@@ -13,7 +13,12 @@ export async function runOnce(context: Context, name: string, argv: string[]): P
     const task = await followTask(
       context.connection,
       taskId,
-      { streams: context.json ? [] : ['stdout', 'stderr'], untilEnd: true, waitsForOutput: true, signal },
+      {
+        streams: context.json ? [] : ['stdout', 'stderr'],
+        untilEnd: true,
+        waitsForOutput: true,
+        signal,
+      },
       { output: (stream, bytes) => context[stream].write(bytes) },
     );
     if (context.json) context.printJson(task);

@@ -145,7 +145,9 @@ export const serviceEndpoints = {
       'Submits a task with the settings of the last good version, as for `beforeDeploy`. Each request submits another one.',
     request: z.strictObject({
       name,
-      argv: serviceSpec.shape.argv.unwrap().describe('A program and its arguments, taken literally'),
+      argv: serviceSpec.shape.argv
+        .unwrap()
+        .describe('A program and its arguments, taken literally'),
     }),
     reply: replyType<{ taskId: string }>(),
     permission: 'object',

@@ -150,12 +150,14 @@ fuzz({
     runs: 60,
   },
   'service file': {
-    samples: ['web', 'greeter'].flatMap((name) => {
+    samples: ['web', 'app', 'greeter'].flatMap((name) => {
       const text = String(readExample(`services/${name}.yaml`));
       return [text, parseYaml(text)];
     }),
     parse: async (bytes) =>
-      (await ServiceFile.open(write('service', bytes), {} as Platform, {})).readServices({}),
+      (await ServiceFile.open(write('service', bytes), {} as Platform, {})).readServices({
+        GREETING: 'a',
+      }),
     errors,
     runs: 60,
   },

@@ -1,6 +1,6 @@
 /**
- * Runs the commands of docs/guides/services.md on a real cluster, in a copy of examples/services/.
- * Only the two ports differ. In the guide's output, "…" matches any text, and alone any lines.
+ * Runs the commands of services.md and applications.md on a real cluster, in a copy of examples/services/.
+ * Only the two ports differ. In a guide's output, "…" matches any text, and alone any lines.
  */
 import { execFile } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -14,7 +14,6 @@ import { reservePort, reservePortRange } from '../support/nats-server.ts';
 const root = resolve(import.meta.dirname, '../..');
 const read = (path: string) => readFileSync(join(root, path), 'utf8');
 const ports = [await reservePort(), await reservePort()];
-const guide = read('docs/guides/services.md');
 let cluster: TestCluster;
 let directory: string;
 const { mesozoo } = createCommandRunners(() => cluster.natsUrl);
@@ -48,16 +47,24 @@ ${command}`;
   );
 }
 
-test('the guide quotes the example, and its commands print what it shows', async () => {
-  expect(guide).toContain(read('examples/services/greeter.yaml').replace(/^#.*\n/, ''));
-  const steps = listGuideSteps(replacePorts(guide));
-  expect(steps.length).toBeGreaterThan(20);
-  for (const { command, pattern } of steps) {
-    const { isSuccess, output } = await runInShell(command);
-    expect(output, command).toMatch(pattern);
-    expect(isSuccess, command).toBe(true);
-  }
-}, 600_000);
+test.each([
+  ['services.md', 'greeter.yaml', 20],
+  ['applications.md', 'app.yaml', 5],
+])(
+  '%s quotes %s, and its commands print what it shows',
+  async (page, example, stepsMin) => {
+    const guide = read(`docs/guides/${page}`);
+    expect(guide).toContain(read(`examples/services/${example}`).replace(/^#.*\n/, ''));
+    const steps = listGuideSteps(replacePorts(guide));
+    expect(steps.length).toBeGreaterThan(stepsMin);
+    for (const { command, pattern } of steps) {
+      const { isSuccess, output } = await runInShell(command);
+      expect(output, command).toMatch(pattern);
+      expect(isSuccess, command).toBe(true);
+    }
+  },
+  600_000,
+);
 
 test('apply and logs --follow continue after the master is killed', async () => {
   const gate = join(directory, 'gate');
