@@ -157,12 +157,13 @@ export function serviceCases(fixture: () => Fixture): void {
     const { page, see, press, fill } = await open('');
     await see('Service many is waiting for instances', '.alerts');
     await page.locator('.alerts [href="#/services/many"]').click();
-    await see('1,000 starting');
+    await see('0 ready, 1,000 desired');
+    await see('It waits for room', '.instances');
     await page.evaluate(`document.querySelector('.virtual-table').scrollTo(0, 1e6)`);
-    await see('999 1 Starting');
+    await see('999 1 Pending');
     expect(await page.$$eval('.instances tr', (rows) => rows.length)).toBeLessThan(60);
     await fill('[type=search]', '77');
-    await see('77 1 Starting', '[aria-rowcount="2"]');
+    await see('77 1 Pending', '[aria-rowcount="2"]');
     await fill(COUNT_FIELD, 'per-agent');
     await press('Scale');
     await press('Yes, scale');
