@@ -59,8 +59,8 @@ x-agent: &agent
   <<: *mesozoo
   command: [node, actors/agent/main.ts]
   depends_on: [master-1, master-2]
-  # An agent first stops its tasks, each with its own grace period.
-  stop_grace_period: 20s
+  # An agent exits as soon as its services have drained and had their grace periods. To hurry: docker compose stop -t 5
+  stop_grace_period: 2h
 
 x-agent-environment: &agent-environment
   <<: *connection

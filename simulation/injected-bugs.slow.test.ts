@@ -216,6 +216,20 @@ const rows: readonly Row[] = [
     checker: 'drained-before-signal',
   },
   {
+    bug: 'dependents-not-awaited',
+    profile: 'shutdown',
+    seeds: 10,
+    knownSeed: 1,
+    checker: 'dependents-stop-first',
+  },
+  {
+    bug: 'grace-period-capped',
+    profile: 'shutdown',
+    seeds: 10,
+    knownSeed: 1,
+    checker: 'full-grace-period',
+  },
+  {
     bug: 'readiness-ignored',
     profile: 'services',
     seeds: 20,

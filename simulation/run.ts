@@ -21,6 +21,7 @@ import { BackfillWorkload } from './workload/backfill.ts';
 import { FrameworkWorkload } from './workload/frameworks/frameworks.ts';
 import { OperatorsWorkload } from './workload/operators.ts';
 import { ServiceWorkload } from './workload/services/services.ts';
+import { ShutdownWorkload } from './workload/services/shutdown.ts';
 import { AGENT, TaskWorkload } from './workload/tasks.ts';
 import type { Workload } from './workload/workload.ts';
 import { LocksWorkload } from './workload/znodes/locks.ts';
@@ -155,9 +156,13 @@ class Simulation {
           });
     if (framework !== undefined) this.workloads.push(framework);
     const services =
-      scheduling === undefined || profile.services !== true
+      scheduling === undefined || profile.services === undefined
         ? undefined
-        : new ServiceWorkload(world, this.logOracle, scheduling);
+        : new (profile.services === 'shutdown' ? ShutdownWorkload : ServiceWorkload)(
+            world,
+            this.logOracle,
+            scheduling,
+          );
     if (services !== undefined) this.workloads.push(services);
     const operators =
       scheduling === undefined || profile.day === undefined

@@ -1,6 +1,7 @@
 /** Handles the events that stop a supervisor: signals and uncaught exceptions. */
 
 import { isHostStopping } from '../runtime/basics/host-state.ts';
+import type { ShutdownFollower } from './children/instance-shutdown.ts';
 import type { Reporter } from './core/reporter.ts';
 import { KEEP_TASKS_SIGNAL, type TaskStopPolicy } from './core/stop-policy.ts';
 
@@ -10,8 +11,16 @@ import { KEEP_TASKS_SIGNAL, type TaskStopPolicy } from './core/stop-policy.ts';
  */
 const SAME_SIGNAL_MS = 500;
 
-/** Calls `onStop` for the first signal. A second signal exits the process immediately. */
-export function onStopSignal(reporter: Reporter, onStop: (tasks: TaskStopPolicy) => void): void {
+/**
+ * Calls `onStop` for the first signal. While services stop, a second Ctrl-C hurries them, and other
+ * signals, such as that of a second `mesozoo down`, change nothing. Otherwise a second signal exits
+ * the process immediately.
+ */
+export function onStopSignal(
+  reporter: Reporter,
+  follower: ShutdownFollower,
+  onStop: (tasks: TaskStopPolicy) => void,
+): void {
   let firstSignalMs: number | undefined;
   const handleSignal = (signal: NodeJS.Signals) => {
     if (firstSignalMs === undefined) {
@@ -20,6 +29,12 @@ export function onStopSignal(reporter: Reporter, onStop: (tasks: TaskStopPolicy)
       reporter.line();
       onStop(tasks);
     } else if (performance.now() - firstSignalMs > SAME_SIGNAL_MS) {
+      if (follower.isWaiting && signal !== 'SIGINT') return;
+      if (follower.isWaiting && !follower.isHurried) {
+        firstSignalMs = performance.now();
+        follower.hurry();
+        return;
+      }
       reporter.error('exiting without waiting; the next start stops the remaining processes');
       process.exit(130);
     }

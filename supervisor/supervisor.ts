@@ -13,12 +13,14 @@ import { startIdleGc } from '../runtime/process/idle-gc.ts';
 import { lockDirectory } from '../runtime/storage/directory-lock.ts';
 import { runScheduledBackups } from './backup/schedule.ts';
 import type { ChildExit } from './children/child.ts';
+import { ShutdownFollower } from './children/instance-shutdown.ts';
 import { startLogRotation } from './children/log-file.ts';
 import { findChildren, lockForSupervisor, stopOrphans } from './children/orphans.ts';
 import { ProcessRecorder } from './children/process-recorder.ts';
 import {
   cleanUpRetiredAgents,
   listAgents,
+  reportStopped,
   reportStoppedTasks,
   reportTaskCompletions,
 } from './children/task-cleanup.ts';
@@ -81,6 +83,7 @@ export class Supervisor {
   private readonly data: DataDirectory;
   private readonly reporter: Reporter;
   private readonly recorder: ProcessRecorder;
+  private readonly follower: ShutdownFollower;
   private readonly host: LocalHost;
   private readonly upgrader: HostUpgrader;
   private readonly inspection = new SupervisorInspection();
@@ -105,6 +108,7 @@ export class Supervisor {
     this.data = data;
     this.reporter = reporter;
     this.recorder = new ProcessRecorder(data, reporter, options.portOffset);
+    this.follower = new ShutdownFollower(data, reporter);
     this.host = new LocalHost({ options, data, reporter, contexts, inspection: this.inspection });
     this.upgrader = new HostUpgrader({
       data,
@@ -350,7 +354,7 @@ export class Supervisor {
     if (cluster !== undefined) {
       const sinceMs = Date.now();
       if (this.connection !== undefined) reportTaskCompletions(reporter, this.connection.transport);
-      await cluster.stop(async (kind, count) => {
+      const stopped = cluster.stop(async (kind, count) => {
         if (kind === 'master' && this.taskPolicy === 'killTasks')
           reportStoppedTasks(reporter, this.data, listAgents(this.data), sinceMs);
         if (kind === 'coord') this.tree?.client.close();
@@ -359,10 +363,11 @@ export class Supervisor {
           `stopping ${kind === 'nats' ? 'NATS' : `${count} ${kind}${count === 1 ? '' : 's'}`}`,
         );
       }, this.taskPolicy);
+      await this.follower.follow(stopped, 'Ctrl-C or "mesozoo down --now"');
       this.recorder.clear();
       if (this.taskPolicy === 'keepTasks')
         reporter.line('    tasks keep running; the next start recovers them');
-      reporter.success('stopped', `data is kept in ${formatPath(this.data.path)}`);
+      reportStopped(reporter, this.data, sinceMs, formatPath(this.data.path));
     }
     this.logins?.close();
     await this.disconnect();
@@ -385,7 +390,7 @@ export class Supervisor {
         this.isStopping = true;
         resolve();
       };
-      onStopSignal(this.reporter, stop);
+      onStopSignal(this.reporter, this.follower, stop);
       void this.host.whenLeft.then(() => stop('killTasks'));
       onUncaught((error) => {
         if (this.isStopping) this.reporter.error(error.stack ?? String(error));

@@ -182,6 +182,7 @@ export class AgentActor implements Actor {
       },
       stateChanged: () => this.presence.changed(),
       settleAttempts: () => this.shutdown?.begin(),
+      listEndingInstances: () => this.shutdown?.instances?.listForMaster(),
       leave: () => this.leave(),
     });
     const { attempts, registration, log } = this;
@@ -204,6 +205,7 @@ export class AgentActor implements Actor {
     });
     this.dispatcher = new MessageDispatcher({
       devices: this.devices,
+      onRetiring: (attemptIds) => this.shutdown?.instances?.onRetiring(attemptIds),
       catalog: new CatalogReplica(registration, ports.proxy),
       log: this.log,
       injectedBugs: this.injectedBugs,
@@ -261,8 +263,12 @@ export class AgentActor implements Actor {
    * more than once.
    */
   stop(done: () => void): void {
-    const { log, timing, attempts, updates, registration } = this;
-    const deps = { clock: this.ports.clock, log, timing, attempts, updates, registration };
+    const { log, timing, attempts, updates, registration, injectedBugs, options } = this;
+    const deps = {
+      ...{ clock: this.ports.clock, log, timing, attempts, updates, registration, injectedBugs },
+      host: options.hostShutdown,
+      asksMaster: !options.onlyCleansUp,
+    };
     this.shutdown ??= new Shutdown(deps, this.options.tasksAtStop?.() ?? 'keep');
     this.shutdown.whenComplete(done);
     registration.lifecycle.trySend({ type: 'STOP_REQUESTED' });

@@ -13,6 +13,7 @@ import { writeMissingLimits } from '../../runtime/agent/cgroups/missing-limits.t
 import { placeTasks } from '../../runtime/agent/cgroups/task-scope.ts';
 import { ContainerProcesses } from '../../runtime/agent/containers/container-processes.ts';
 import { detectHostResources } from '../../runtime/agent/host/host-resources.ts';
+import { LocalHostShutdown } from '../../runtime/agent/host/host-shutdown.ts';
 import { createHostUsage } from '../../runtime/agent/host/host-usage.ts';
 import { chooseNodeName } from '../../runtime/agent/host/node-name.ts';
 import { Nvidia } from '../../runtime/agent/host/nvidia.ts';
@@ -102,6 +103,7 @@ void runProcess({
     const proxy = stop.onlyCleansUp
       ? undefined
       : new ProxyClient(proxyDirectory, { host: config.proxyHost, dnsPort: config.dnsPort }, log);
+    const hostShutdown = new LocalHostShutdown(proxyDirectory, config);
     const connected = await stop.connect(log);
     const settings = stop.onlyCleansUp
       ? requestedHttp && { ...requestedHttp, host: '127.0.0.1', anonymous: 'none' as const }
@@ -181,6 +183,7 @@ void runProcess({
           uptime: readUptime,
           uptimeRecord: openUptimeRecord(config.data),
           tasksAtStop: () => stop.chooseTasks(),
+          hostShutdown,
           onlyCleansUp: stop.onlyCleansUp,
           series: () =>
             collectProcessMetrics('agent', config.data, {
@@ -203,6 +206,7 @@ void runProcess({
       async close() {
         http.close();
         files.close();
+        hostShutdown.close();
         proxy?.close();
         // A shared proxy is stopped by the supervisor, after all of its agents.
         if (stop.tasks !== 'keep' && !config.proxyDirectory) await stopProxy(proxyDirectory);

@@ -40,6 +40,7 @@ export interface MessageDispatcherDeps {
   readonly attachments: AttachManager;
   readonly execs: ExecManager;
   readonly processes: Processes;
+  readonly onRetiring: (attemptIds: MasterMessages['retiring']['attemptIds']) => void;
   readonly send: (to: MasterId, message: AgentMessageBody) => void;
 }
 
@@ -96,6 +97,7 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<MasterMessages> {
         ...(confirmEnded && { ended: confirmEnded.filter((id) => !isLive(id)) }),
       });
     },
+    retiring: ({ attemptIds }) => deps.onRetiring(attemptIds),
     // The device allocator probes the GPUs if needed, and then calls `AttemptManager.launch`.
     launch: (message) => deps.devices.launch(message),
     kill: ({ attemptId, graceMs, cause }) => {

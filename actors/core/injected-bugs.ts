@@ -29,6 +29,8 @@ export type InjectedBug =
   | 'starting-instance-counted'
   | 'retired-instance-not-counted'
   | 'proxies-not-awaited'
+  | 'dependents-not-awaited'
+  | 'grace-period-capped'
   | 'readiness-ignored'
   | 'config-files-not-replaced'
   | 'lost-volume-replaced'

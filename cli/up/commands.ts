@@ -176,11 +176,12 @@ export function addDown(program: Command): void {
     .command('down')
     .description('stop a local cluster: its running tasks, agents, masters, coords and NATS')
     .option('--data <dir>', 'data directory (default: .mesozoo)')
+    .option('--now', 'do not wait for services: no drain, no order, and SIGKILL after 3 s')
     .option('--not-at-boot', 'also remove the systemd unit that "up --at-boot" installed')
     .addHelpText('after', '\nExamples:\n  mesozoo down\n  mesozoo down --data /var/tmp/five')
-    .action(async (rawOptions: { data?: string; notAtBoot?: boolean }) => {
+    .action(async (rawOptions: { data?: string; now?: boolean; notAtBoot?: boolean }) => {
       const [data, terminal] = [resolveDataDirectory(rawOptions), createStdoutTerminal()];
-      await stopCluster(data, terminal);
+      await stopCluster(data, terminal, rawOptions.now);
       stopAtBoot(data, rawOptions.notAtBoot === true, terminal);
     });
 }

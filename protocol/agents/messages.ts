@@ -139,6 +139,8 @@ const masterMessages = {
     /** Attempts to abandon, and to list in `pong.ended` once their tasks have no process here. */
     confirmEnded: optional(list(attemptId)),
   },
+  /** The reply to `draining`: the master drains and kills these of its `instances`. */
+  retiring: { attemptIds: list(attemptId) },
   /**
    * The agent validates `info` separately, so that it can reject an invalid task with a status
    * update.
@@ -393,9 +395,9 @@ const agentMessages = {
   refused: { epoch, messageType: longText },
   /**
    * The agent is shutting down. It rejects launches and reports the attempts that end; `leaving`
-   * follows.
+   * follows. It repeats this at each ping, with the `instances` of services that must end with it.
    */
-  draining: { epoch },
+  draining: { epoch, instances: optional(list(attemptId)) },
   /** A message from a custom executor to its framework. */
   message: { attemptId, data: messageData },
   volumeRemoved: { volumeId },

@@ -4,6 +4,7 @@ import {
   flag,
   integer,
   list,
+  numberIn,
   oneOf,
   optional,
   record,
@@ -44,6 +45,15 @@ export type Listener = Checked<typeof listener>;
 const unlistedEndpoint = record({ id: text(128), state: oneOf(['unready', 'draining'] as const) });
 export type UnlistedEndpoint = Checked<typeof unlistedEndpoint>;
 
+/** What an agent needs to stop an instance without a master. */
+const stopSettings = record({
+  dependsOn: list(text(64)),
+  delaySeconds: numberIn(0, 86_400),
+  timeoutSeconds: numberIn(0, 86_400),
+  graceSeconds: numberIn(0, 86_400),
+});
+export type StopSettings = Checked<typeof stopSettings>;
+
 export const catalogEntry = record({
   name: text(64),
   /** The proxy's ports. While a deployment changes a `listen`, both the old and the new one. */
@@ -59,6 +69,8 @@ export const catalogEntry = record({
   portNames: optional(table(list(text(64)))),
   /** While this is set, the proxies count the requests to each version, from zero. */
   countsRequests: flag,
+  /** Absent from a master of release 1.0. */
+  stop: optional(stopSettings),
 });
 export type CatalogEntry = Checked<typeof catalogEntry>;
 

@@ -39,3 +39,34 @@ export function parseForcedKill(message = ''): number | undefined {
   const seconds = FORCED_KILL.exec(message)?.[1];
   return seconds === undefined ? undefined : Number(seconds);
 }
+
+/**
+ * An agent that shuts down and its master confirm to each other at every ping that the master
+ * retires the agent's instances. After this long without a confirmation, the agent does it itself.
+ */
+export const SHUTDOWN_LEASE_MS = 5_000;
+/** Agents that are stopped together may begin this far apart. */
+export const SHUTDOWN_SKEW_MS = 3_000;
+
+type GetDependencies = (service: string) => readonly string[] | undefined;
+
+/**
+ * Returns those of `candidates` that must stop before `service`, because they depend on it,
+ * directly or through others. Services in a cycle do not wait for each other.
+ */
+export function findDependents(
+  service: string,
+  candidates: Iterable<string>,
+  getDependencies: GetDependencies,
+): string[] {
+  const own = listReachable(service, getDependencies);
+  return [...new Set(candidates)].filter(
+    (other) => !own.has(other) && listReachable(other, getDependencies).has(service),
+  );
+}
+
+function listReachable(service: string, getDependencies: GetDependencies): Set<string> {
+  const reached = new Set([service]);
+  for (const name of reached) for (const next of getDependencies(name) ?? []) reached.add(next);
+  return reached;
+}

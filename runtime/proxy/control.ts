@@ -15,6 +15,7 @@ import {
   type Checked,
   integer,
   list,
+  oneOf,
   parseChecked,
   record,
   text,
@@ -40,6 +41,12 @@ export interface ProxySettings {
   readonly dnsPort: number;
 }
 
+/** Overrides the catalog while its connection lasts, for an agent that stops without a master. */
+export interface Withdrawal {
+  readonly endpointId: string;
+  readonly state: 'draining' | 'stopping';
+}
+
 export type ControlRequest =
   | {
       readonly type: 'apply';
@@ -48,6 +55,7 @@ export type ControlRequest =
       /** An agent of release 1.0 does not know the MetricsMessage. */
       readonly wantsMetrics?: boolean;
     }
+  | ({ readonly type: 'withdraw' } & Withdrawal)
   | { readonly type: 'status' | 'stop' };
 
 const isCatalog = record({
@@ -58,6 +66,7 @@ const isCatalog = record({
 });
 export const isControlRequest = union<ControlRequest>('type', {
   apply: { catalog: isCatalog, settings: record({ host: anyText, dnsPort: integer() }) },
+  withdraw: { endpointId: anyText, state: oneOf(['draining', 'stopping']) },
   status: {},
   stop: {},
 });

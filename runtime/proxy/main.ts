@@ -8,6 +8,8 @@ import { createServer, type Socket } from 'node:net';
 import { mergeCatalogs, type ProxyStatus } from '../../actors/ports/service-proxy.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { assertMessageFormat } from '../../protocol/core/formats.ts';
+import type { CatalogEntry } from '../../protocol/services/catalog.ts';
+import { isHostStopping } from '../basics/host-state.ts';
 import { createLogger } from '../basics/log.ts';
 import { rotateLog } from '../basics/log-file.ts';
 import { lockDirectory } from '../storage/directory-lock.ts';
@@ -15,10 +17,12 @@ import {
   HEARTBEAT_MS,
   isControlRequest,
   type MetricsMessage,
+  type ProxySettings,
   proxyFiles,
   readCatalog,
   receiveMessages,
   sendMessage,
+  type Withdrawal,
 } from './control.ts';
 import { ProxyServer } from './proxy-server.ts';
 
@@ -34,6 +38,9 @@ class ProxyProcess {
   private readonly agents = new Set<Socket>();
   /** Only the first gets the metrics, so that a sum over the agents counts each request once. */
   private readonly metricsReaders = new Set<Socket>();
+  private readonly withdrawals = new Map<Socket, Withdrawal>();
+  private settings: ProxySettings | undefined;
+  private isHostStopping = false;
   private readonly startTimer = setTimeout(exit, FIRST_REQUEST_TIMEOUT_MS);
   private catalog = readCatalog('.');
   private savedCatalog = this.catalog;
@@ -51,6 +58,7 @@ class ProxyProcess {
         clearInterval(heartbeat);
         this.agents.delete(agent);
         this.metricsReaders.delete(agent);
+        this.enqueue(() => (this.withdrawals.delete(agent) ? this.route() : undefined));
       });
       receiveMessages(agent, (request) => this.enqueue(() => this.handle(agent, request)));
     });
@@ -58,6 +66,10 @@ class ProxyProcess {
       control.on('error', (error) => log.warn('cannot accept an agent', { error })),
     );
     setInterval(() => this.enqueue(() => this.check()), CHECK_INTERVAL_MS);
+    // systemd signals all processes of a scope at once, while the agents still drain instances.
+    process.on('SIGTERM', () => {
+      this.isHostStopping ||= isHostStopping() || exit();
+    });
   }
 
   /** Steps run one at a time, so that no status names a revision that is only partly applied. */
@@ -79,15 +91,27 @@ class ProxyProcess {
       if (!agent.destroyed) this.agents.add(agent);
       if (!agent.destroyed && request.wantsMetrics) this.metricsReaders.add(agent);
       this.catalog = mergeCatalogs(this.catalog, request.catalog);
-      await this.server.apply(this.catalog.entries, request.settings);
+      this.settings = request.settings;
+      await this.route();
       await this.saveCatalog();
       if (this.catalog.names.length === 0) exit();
+    }
+    if (request.type === 'withdraw' && !agent.destroyed) {
+      this.agents.add(agent);
+      this.withdrawals.set(agent, request);
+      await this.route();
     }
     this.sendStatus(agent);
   }
 
+  private async route(): Promise<void> {
+    const withdrawals = [...this.withdrawals.values()];
+    const entries = this.catalog.entries.map((entry) => withdrawals.reduce(withdraw, entry));
+    if (this.settings !== undefined) await this.server.apply(entries, this.settings);
+  }
+
   private async check(): Promise<void> {
-    if (!existsSync(proxyFiles.socket)) exit();
+    if (!existsSync(proxyFiles.socket) || (this.isHostStopping && this.agents.size === 0)) exit();
     rotateLog(proxyFiles.log);
     await this.server.bindMissing();
     await this.saveCatalog();
@@ -116,6 +140,17 @@ class ProxyProcess {
       report = { ...report, requests: [] };
     }
   }
+}
+
+function withdraw(entry: CatalogEntry, { endpointId: id, state }: Withdrawal): CatalogEntry {
+  const { endpoints, unlisted = [] } = entry;
+  if (![...endpoints, ...unlisted].some((one) => one.id === id)) return entry;
+  const isOther = (one: { id: string }) => one.id !== id;
+  return {
+    ...entry,
+    endpoints: endpoints.filter(isOther),
+    unlisted: [...unlisted.filter(isOther), ...(state === 'draining' ? [{ id, state }] : [])],
+  };
 }
 
 /** A failed save is retried every second, and logged only the first time. */

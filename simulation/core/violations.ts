@@ -42,6 +42,10 @@ export type CheckerName =
   | 'service-surge'
   /** An instance is signalled only after it has left discovery and its connections have ended. */
   | 'drained-before-signal'
+  /** On agents that shut down, an instance is signalled only after those that depend on it. */
+  | 'dependents-stop-first'
+  /** An instance gets SIGKILL only at the end of its grace period. */
+  | 'full-grace-period'
   /** Discovery lists no instance that was never ready, and drops none without a reason. */
   | 'discovery-accurate'
   /** Without faults, the processes and discovery become what the user has asked for. */

@@ -180,6 +180,22 @@ export const clusterProfiles = {
     kindChance: 0.5,
     network: roughNetwork,
   },
+  shutdown: {
+    name: 'shutdown',
+    description:
+      'the agents of services that depend on each other shut down, with or without a master',
+    coords: [1],
+    masters: 1,
+    agents: 3,
+    znodeClients: 0,
+    taskClients: 1,
+    services: 'shutdown',
+    faultPhaseMs: [40_000, 60_000],
+    recoveryMs: 180_000,
+    everyMs: {},
+    kindChance: 1,
+    network: goodNetwork,
+  },
   backfill: {
     name: 'backfill',
     description: 'a long queue of tasks with time limits, gangs and GPUs, while masters crash',

@@ -54,8 +54,8 @@ export interface Profile {
   readonly backfill?: boolean;
   /** Adds an external framework. */
   readonly framework?: boolean;
-  /** Adds users who deploy and change services. */
-  readonly services?: boolean;
+  /** Adds users who deploy and change services, or services whose agents shut down. */
+  readonly services?: true | 'shutdown';
   /** Adds clients that contend for one lock, with these session timeouts. */
   readonly locks?: { readonly clients: number; readonly timeoutsMs: readonly number[] };
   /** Adds an operator and varied tasks, and alternates busy and quiet periods. */
@@ -91,6 +91,7 @@ export type ProfileName =
   | 'slow'
   | 'frameworks'
   | 'services'
+  | 'shutdown'
   | 'zookeeper'
   | 'observers'
   | 'locks'

@@ -6,6 +6,7 @@ import { AgentActor } from '../../actors/agent/agent.ts';
 import type { InjectedBugs } from '../../actors/core/injected-bugs.ts';
 import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
 import type { Resources } from '../../protocol/resources/resources.ts';
+import type { SimulatedShutdown } from '../processes/host-shutdown.ts';
 import { HostProcesses, type VirtualProcess } from '../processes/processes.ts';
 import { SimulatedProxy } from '../processes/proxy.ts';
 import { SimulatedDisk } from '../world/disk.ts';
@@ -18,6 +19,8 @@ export interface AgentNodeOptions {
   readonly number: number;
   readonly total: Resources;
   readonly injectedBugs: InjectedBugs;
+  /** Without it, a stop always leaves the tasks running. */
+  readonly shutdown?: SimulatedShutdown;
   readonly onStart: (process: VirtualProcess) => void;
   readonly onEnd: (process: VirtualProcess) => void;
 }
@@ -29,7 +32,7 @@ export interface AgentNode extends ClusterNode<AgentActor> {
 }
 
 export function makeAgentNode(options: AgentNodeOptions): AgentNode {
-  const { world, number, total, injectedBugs, onStart, onEnd } = options;
+  const { world, number, total, injectedBugs, shutdown, onStart, onEnd } = options;
   const name = `agent${number}`;
   const disk = new SimulatedDisk(world.scheduler, world.random.fork(`disk ${name}`));
   const taskProcesses = new HostProcesses({
@@ -67,6 +70,8 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
           attributes,
           version: 'simulated',
           digest: SYSTEM_DIGEST,
+          tasksAtStop: () => (shutdown?.agents.has(name) ? 'requeue' : 'keep'),
+          hostShutdown: shutdown?.attach(name, proxy),
           injectedBugs,
         }),
     }),

@@ -64,6 +64,8 @@ export class HostProcesses {
   readonly directories = new Map<string, string>();
   /** Called before the first signal to a process takes effect. */
   onSignal: ((process: VirtualProcess) => void) | undefined;
+  /** Called for each SIGKILL from the agent. */
+  onKill: ((process: VirtualProcess) => void) | undefined;
   private readonly options: HostProcessesOptions;
   private readonly sandboxes = new Map<string, Sandbox>();
   private readonly live = new Map<number, Running>();
@@ -123,6 +125,7 @@ export class HostProcesses {
         if (process === undefined || !isSame(process.identity, identity)) return;
         if (process.signalledMs === undefined) this.onSignal?.(process);
         process.signalledMs ??= scheduler.nowMs;
+        if (signal === 'SIGKILL') this.onKill?.(process);
         if (signal === 'SIGTERM' && process.trapsTerm) return;
         scheduler.after(random.between(100, 3000), () =>
           this.finish(process, { kind: 'signalled', signal }),

@@ -20,6 +20,8 @@ export class SimulatedProxy {
   catalog = EMPTY_CATALOG;
   /** Receives the ids of the endpoints that a new catalog adds and drops. */
   onChange: ((added: Set<string>, dropped: Set<string>) => void) | undefined;
+  /** The endpoints that the agent has taken out of the catalog by itself. */
+  readonly withdrawn = new Set<string>();
   private readonly scheduler: Scheduler;
   private readonly random: SeededRandom;
   private readonly draining = new Set<string>();
@@ -33,6 +35,11 @@ export class SimulatedProxy {
   /** Whether the proxy routes to the endpoint, or still has a connection to it. */
   uses(endpointId: string): boolean {
     return this.draining.has(endpointId) || this.listEndpointIds().has(endpointId);
+  }
+
+  withdraw(endpointId: string): void {
+    if (this.listEndpointIds().has(endpointId)) this.startDrain(endpointId);
+    this.withdrawn.add(endpointId);
   }
 
   crashHost(): void {
@@ -62,18 +69,21 @@ export class SimulatedProxy {
     this.catalog = mergeCatalogs(this.catalog, catalog);
     const after = this.listEndpointIds();
     const dropped = new Set([...before].filter((id) => !after.has(id)));
-    for (const id of dropped) {
-      if (!this.random.chance(CONNECTION_CHANCE)) continue;
-      this.draining.add(id);
-      this.scheduler.after(this.random.between(0, CONNECTION_MAX_US), () => {
-        if (this.draining.delete(id)) this.reportStatus?.();
-      });
-    }
+    for (const id of dropped) this.startDrain(id);
     this.onChange?.(new Set([...after].filter((id) => !before.has(id))), dropped);
     this.reportStatus?.();
   }
 
+  private startDrain(id: string): void {
+    if (!this.random.chance(CONNECTION_CHANCE)) return;
+    this.draining.add(id);
+    this.scheduler.after(this.random.between(0, CONNECTION_MAX_US), () => {
+      if (this.draining.delete(id)) this.reportStatus?.();
+    });
+  }
+
   private listEndpointIds(): Set<string> {
-    return new Set(this.catalog.entries.flatMap(({ endpoints }) => endpoints.map(({ id }) => id)));
+    const ids = this.catalog.entries.flatMap(({ endpoints }) => endpoints.map(({ id }) => id));
+    return new Set(ids.filter((id) => !this.withdrawn.has(id)));
   }
 }

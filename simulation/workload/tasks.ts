@@ -17,6 +17,7 @@ import { LaunchOracle } from '../oracles/launch-oracle.ts';
 import type { LogOracle } from '../oracles/log-oracle.ts';
 import { ProcessOracle } from '../oracles/process-oracle.ts';
 import { TaskOracle } from '../oracles/task-oracle.ts';
+import { SimulatedShutdown } from '../processes/host-shutdown.ts';
 import { TaskRecords } from '../records/task-records.ts';
 import type { World } from '../world/world.ts';
 import { TaskClient } from './task-client.ts';
@@ -61,6 +62,7 @@ export class TaskWorkload implements Workload {
   /** The launches of all frameworks. */
   readonly launches: LaunchOracle;
   readonly agents: readonly AgentNode[];
+  readonly shutdown: SimulatedShutdown;
   private readonly loadCycle: LoadCycle;
   private readonly isDay: boolean;
   private readonly hasBursts: boolean;
@@ -100,6 +102,7 @@ export class TaskWorkload implements Workload {
     const masters = numbers(profile.masters).map((number) =>
       makeMasterNode(world, number, injectedBugs, profile.masterTiming),
     );
+    this.shutdown = new SimulatedShutdown(profile.agents);
     const agents = numbers(profile.agents).map(
       (number): AgentNode =>
         makeAgentNode({
@@ -107,6 +110,7 @@ export class TaskWorkload implements Workload {
           number,
           total: AGENT,
           injectedBugs,
+          shutdown: this.shutdown,
           onStart: (process) => {
             this.processes.started(process);
             epochs.started(process);
@@ -118,7 +122,7 @@ export class TaskWorkload implements Workload {
     this.loadCycle = loadCycle;
     this.isDay = profile.day !== undefined;
     this.hasBursts = profile.bursts === true;
-    this.hasServices = profile.services === true;
+    this.hasServices = profile.services !== undefined;
     this.clients = numbers(profile.taskClients).map((number) => this.makeClient(number));
     this.nodes = [...masters, ...agents, ...this.clients];
   }

@@ -19,6 +19,9 @@ import { findChildren } from '../children/orphans.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import type { UpOptions } from '../config/options.ts';
 
+/** systemd forces a shutdown after this long in any case. */
+const STOP_TIMEOUT_SECONDS = 1800;
+
 /**
  * Moves this process and its running children out of a login session or a terminal's scope. Leaves
  * them in a service, and wherever somebody has arranged cgroups for them. Never rejects.
@@ -34,6 +37,9 @@ export async function enterServerScope(data: DataDirectory, options: UpOptions):
     description: `mesozoo in ${data.path}`,
     slice: DEFAULT_SLICE,
     cpuWeight: SERVER_CPU_WEIGHT,
+    // At a shutdown, services need the network and their containers until they have stopped.
+    stopsBefore: ['network.target', 'docker.service'],
+    stopTimeoutSeconds: STOP_TIMEOUT_SECONDS,
   };
   try {
     // After an upgrade, the children of the previous release are still in the session.

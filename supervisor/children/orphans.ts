@@ -87,18 +87,19 @@ function readChildName(data: DataDirectory, pid: number): string | undefined {
   }
 }
 
-/** Stops agents, masters, coords and NATS, in this order. Resolves when all have exited. */
+/** Stops agents, masters, coords and NATS, in this order. Resolves when all have exited. A grace period begins again while `isBusy`. */
 export async function stopOrphans(
   children: readonly ChildRecord[],
   agents: 'keepTasks' | 'killTasks',
   graceMs: Readonly<Record<ChildKind, number>> = stopGraceMs,
+  isBusy = () => false,
 ): Promise<void> {
   const agentSignal = agents === 'keepTasks' ? 'SIGKILL' : END_TASKS_SIGNAL;
   for (const kind of childKinds) {
     const ofKind = children.filter(({ name }) => name.startsWith(kind));
     await Promise.all(
       ofKind.map((child) =>
-        stopOrphan(child, kind === 'agent' ? agentSignal : 'SIGTERM', graceMs[kind]),
+        stopOrphan(child, kind === 'agent' ? agentSignal : 'SIGTERM', graceMs[kind], isBusy),
       ),
     );
   }
@@ -108,13 +109,15 @@ async function stopOrphan(
   child: ChildRecord,
   signal: NodeJS.Signals,
   graceMs: number,
+  isBusy: () => boolean,
 ): Promise<void> {
-  const deadline = performance.now() + graceMs;
+  let deadline = performance.now() + graceMs;
   signalProcess(child, signal);
   // A suspended process handles signals other than SIGKILL only after it is resumed.
   signalProcess(child, 'SIGCONT');
   let isKilled = signal === 'SIGKILL';
   while (isAlive(child)) {
+    if (isBusy()) deadline = performance.now() + graceMs;
     if (!isKilled && performance.now() > deadline) {
       signalProcess(child, 'SIGKILL');
       isKilled = true;

@@ -10,22 +10,33 @@ import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { isAlive, signalProcess } from '../core/process-identity.ts';
 import type { Reporter } from '../core/reporter.ts';
+import { stopGraceMs } from '../core/stop-policy.ts';
+import { areInstancesStopping, ShutdownFollower } from './instance-shutdown.ts';
 import { findChildren, stopOrphans } from './orphans.ts';
-import { cleanUpTasks, listAgents, reportStoppedTasks } from './task-cleanup.ts';
+import { cleanUpTasks, listAgents, reportStopped, reportStoppedTasks } from './task-cleanup.ts';
 
 /** Longer than the supervisor waits for its children. */
 const SUPERVISOR_MS = 60_000;
 const POLL_MS = 50;
 
-/** Throws WRONG_DATA_DIRECTORY if another command, such as a restore, keeps the directory locked. */
-export async function stopCluster(data: DataDirectory, reporter: Reporter): Promise<void> {
+/**
+ * With `now`, the instances of services get neither their drain nor their full grace period. Throws
+ * WRONG_DATA_DIRECTORY if another command, such as a restore, keeps the directory locked.
+ */
+export function stopCluster(data: DataDirectory, reporter: Reporter, now = false): Promise<void> {
+  const follower = new ShutdownFollower(data, reporter);
+  if (now) follower.hurry();
+  return follower.follow(stopProcesses(data, reporter), '"mesozoo down --now"');
+}
+
+async function stopProcesses(data: DataDirectory, reporter: Reporter): Promise<void> {
   const sinceMs = Date.now();
   const { hadSupervisor, unlock } = await takeOverDirectory(data, reporter);
   try {
     const orphans = findChildren(data);
     if (orphans.length > 0) {
       reporter.progress(`stopping ${orphans.map(({ name }) => name).join(', ')}`);
-      await stopOrphans(orphans, 'killTasks');
+      await stopOrphans(orphans, 'killTasks', stopGraceMs, () => areInstancesStopping(data));
     }
     const agents = listAgents(data);
     const hadTasks = await cleanUpTasks(data, agents);
@@ -34,7 +45,7 @@ export async function stopCluster(data: DataDirectory, reporter: Reporter): Prom
       return reporter.line(`Nothing is running from ${data.path}.`);
     reportStoppedTasks(reporter, data, agents, sinceMs);
     data.recordProcesses({ children: [] });
-    reporter.success('stopped', `data is kept in ${data.path}`);
+    reportStopped(reporter, data, sinceMs, data.path);
   } finally {
     unlock?.();
   }
@@ -68,9 +79,11 @@ export async function stopSupervisor(
   const { supervisor } = data.readProcesses();
   if (supervisor === undefined || !signalProcess(supervisor, signal)) return false;
   reporter.progress(`stopping the cluster in ${data.path}`);
-  const deadline = performance.now() + SUPERVISOR_MS;
-  while (isAlive(supervisor) && performance.now() < deadline)
+  let deadline = performance.now() + SUPERVISOR_MS;
+  while (isAlive(supervisor) && performance.now() < deadline) {
+    if (areInstancesStopping(data)) deadline = performance.now() + SUPERVISOR_MS;
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  }
   if (isAlive(supervisor)) signalProcess(supervisor, 'SIGKILL');
   return true;
 }

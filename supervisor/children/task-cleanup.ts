@@ -8,6 +8,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import type { Transport } from '../../actors/ports/actor.ts';
 import { decode } from '../../protocol/core/codec.ts';
 import { createSubjects } from '../../protocol/nats/subjects.ts';
+import { formatForcedKill } from '../../protocol/services/stop-policy.ts';
 import { isFinal } from '../../protocol/tasks/task-states.ts';
 import type { TaskEvent } from '../../protocol/tasks/task-views.ts';
 import { formatStateName, formatTaskLabel } from '../../protocol/tasks/text/task-label.ts';
@@ -19,6 +20,7 @@ import type { DataDirectory } from '../config/data-directory.ts';
 import { buildKeyringEnv } from '../config/keyring.ts';
 import type { Reporter } from '../core/reporter.ts';
 import { readAgentOnlyEnv } from '../hosts/model/enrollment.ts';
+import { awaitExit } from './instance-shutdown.ts';
 import { buildServerCommand } from './server-command.ts';
 
 const CLEANUP_MS = 30_000;
@@ -50,7 +52,7 @@ export async function cleanUpTasks(
 ): Promise<boolean> {
   const unclean = agents.filter((name) => mayHaveTasks(data, name));
   // A failed cleanup leaves no stop record, which `reportStoppedTasks` reports.
-  await Promise.allSettled(unclean.map((name) => runCleanupAgent(data, name, env)));
+  await Promise.allSettled(unclean.map((name) => runCleanupAgent(data, name, unclean.length, env)));
   return unclean.length > 0;
 }
 
@@ -105,6 +107,28 @@ export function reportStoppedTasks(
   );
 }
 
+/** Reports the end of a stop, and names each instance that has needed SIGKILL since `sinceMs`. */
+export function reportStopped(
+  reporter: Reporter,
+  data: DataDirectory,
+  sinceMs: number,
+  shownPath: string,
+): void {
+  const killed = listAgents(data).flatMap((name) => {
+    const report = readShutdownReport(data.resolve(name));
+    return report !== undefined && report.atMs >= sinceMs ? (report.killed ?? []) : [];
+  });
+  for (const { name, graceSeconds } of killed)
+    reporter.error(`${name} was ${formatForcedKill(graceSeconds)}`);
+  const names = killed.map(({ name }) => name).join(', ');
+  reporter.success(
+    'stopped',
+    killed.length === 0
+      ? `data is kept in ${shownPath}`
+      : `${names} may have lost unsaved data; everything else is kept in ${shownPath}`,
+  );
+}
+
 function mayHaveTasks(data: DataDirectory, name: string): boolean {
   const sandboxes = `${data.resolve(name)}/sandboxes`;
   if (readShutdownReport(data.resolve(name))?.running === 0 || !existsSync(sandboxes)) return false;
@@ -121,7 +145,12 @@ function buildSharedEnv(data: DataDirectory) {
   };
 }
 
-async function runCleanupAgent(data: DataDirectory, name: string, env: object): Promise<void> {
+async function runCleanupAgent(
+  data: DataDirectory,
+  name: string,
+  agentCount: number,
+  env: object,
+): Promise<void> {
   // A running supervisor passes its secrets, so that it can stop even if their file is lost.
   const agentEnv =
     'MESOZOO_SYSTEM_SECRET' in env ? {} : (readAgentOnlyEnv(data) ?? buildSharedEnv(data));
@@ -134,6 +163,7 @@ async function runCleanupAgent(data: DataDirectory, name: string, env: object): 
     'off',
     '--recover',
     'cleanup',
+    ...['--proxy-directory', data.resolve('proxy'), '--agents-per-host', String(agentCount)],
   ];
   const [node, ...start] = buildServerCommand('agent');
   const child = spawnWithLog(data.logPath(name), (log) =>
@@ -141,9 +171,8 @@ async function runCleanupAgent(data: DataDirectory, name: string, env: object): 
       detached: true,
       stdio: ['ignore', log, log],
       env: { ...process.env, ...agentEnv, ...env },
-      timeout: CLEANUP_MS,
-      killSignal: 'SIGKILL',
     }),
   );
-  await new Promise((resolve) => child.once('exit', resolve).once('error', resolve));
+  const exited = new Promise((resolve) => child.once('exit', resolve).once('error', resolve));
+  await awaitExit(data, exited, CLEANUP_MS, () => child.kill('SIGKILL'));
 }

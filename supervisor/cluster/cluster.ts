@@ -12,6 +12,7 @@ import {
 } from '../../runtime/agent/host/shutdown-report.ts';
 import { stopProxy } from '../../runtime/proxy/control.ts';
 import { Child, type ChildExit } from '../children/child.ts';
+import { awaitExit } from '../children/instance-shutdown.ts';
 import { buildServerCommand, NATS_ENV, SERVER_ENV } from '../children/server-command.ts';
 import { cleanUpTasks } from '../children/task-cleanup.ts';
 import type { ChildRecord, ClusterRecord } from '../config/data-directory.ts';
@@ -41,6 +42,9 @@ export const ports = {
   zookeeper: firstPorts.client,
   admin: firstPorts.admin as number,
 } as const;
+
+/** The longest delay of a timer, in place of none: agents wait for their instances. */
+const TIMER_MAX_MS = 2 ** 31 - 1;
 
 const agentSignals = {
   keepTasks: 'SIGTERM',
@@ -206,7 +210,10 @@ export class Cluster {
       if (children.length === 0) continue;
       await beforeStage(kind, children.length);
       const signal = kind === 'agent' ? agentSignals[tasks] : 'SIGTERM';
-      await Promise.all(children.map(({ child }) => child.stop(stopGraceMs[kind], signal)));
+      const exited = Promise.all(children.map(({ child }) => child.stop(TIMER_MAX_MS, signal)));
+      await awaitExit(this.options.data, exited, stopGraceMs[kind], () => {
+        for (const { child } of children) child.signal('SIGKILL');
+      });
       if (signal !== END_TASKS_SIGNAL) continue;
       const env = { ...this.buildEnv('agent'), MESOZOO_NATS: this.natsUrl };
       await cleanUpTasks(

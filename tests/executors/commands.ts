@@ -138,6 +138,17 @@ export function testCommands(at: ExecutorFixture): void {
     expect(at.agent.output(task)).toBe('ready\nsaved\n');
   });
 
+  it('sends a stop signal to the server below a shell, whose worker finishes', async () => {
+    const server =
+      'trap "touch $MESOS_SANDBOX/go; wait; echo saved; exit" TERM; (sh -c "$JOB"; echo done) & wait';
+    const { task, handle, ended } = await at.start(`sh -c '${server}'; echo next`, {
+      env: { JOB: `${WAIT}; sleep 0.3` },
+    });
+    at.agent.executor.terminate!(handle, undefined);
+    await ended;
+    expect(at.agent.output(task)).toBe('ready\ndone\nsaved\n');
+  });
+
   it('has the kernel kill the task and its exec commands before the agent', async () => {
     const look = 'cat /proc/self/oom_score_adj';
     const running = await at.start(`${look} >&2; ${WAIT}`);

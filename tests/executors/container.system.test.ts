@@ -67,6 +67,23 @@ describe('the container executor', () => {
     vi.unstubAllEnvs();
   });
 
+  it("stops a container with its image's STOPSIGNAL, unless another is chosen", async () => {
+    const image = 'busybox:quit';
+    await engine.docker('create', '--name', 'quit', '--stop-signal', '3', IMAGE, 'true');
+    await engine.docker('commit', 'quit', image);
+    await engine.docker('rm', 'quit');
+    const traps = 'trap "echo QUIT; exit" QUIT; trap "echo USR1; exit" USR1';
+    for (const [signal, name] of [
+      [undefined, 'QUIT'],
+      ['SIGUSR1', 'USR1'],
+    ] as const) {
+      const { task, handle, ended } = await at.start(`${traps}; ${WAIT}`, { image });
+      at.agent.executor.terminate!(handle, signal);
+      await ended;
+      expect(at.agent.output(task)).toBe(`ready\n${name}\n`);
+    }
+  });
+
   it('aborts a pull when the task is killed', async () => {
     const task = at.task('true', { image: '127.0.0.1:5000/slow' });
     const launched = at.agent.launch(task);

@@ -65,6 +65,8 @@ export interface RegistrationDeps {
   ) => void;
   readonly stateChanged: () => void;
   readonly settleAttempts: () => void;
+  /** Returns the instances of services that a shutdown waits for. */
+  readonly listEndingInstances: () => AttemptReport['attemptId'][] | undefined;
   readonly leave: () => void;
 }
 
@@ -250,6 +252,15 @@ export class Registration {
     if (this.lifecycle.matches('leaving')) this.announceDraining();
   }
 
+  announceDraining(): void {
+    const instances = this.deps.listEndingInstances();
+    this.sendToMaster((epoch) => ({
+      type: 'draining',
+      epoch,
+      ...(instances?.length && { instances }),
+    }));
+  }
+
   /** Sends a message to the current master. Returns false if there is none. */
   sendToMaster(message: (epoch: Epoch) => AgentMessageBody): boolean {
     const { currentMaster } = this;
@@ -295,10 +306,6 @@ export class Registration {
     saveIdentity(this.deps.storage, { ...this.identity, epoch: this.highestEpoch }, () =>
       this.deps.log.info('cluster version stored', { clusterVersion }),
     );
-  }
-
-  private announceDraining(): void {
-    this.sendToMaster((epoch) => ({ type: 'draining', epoch }));
   }
 
   private onEpochStored(epoch: Epoch, abandon: readonly AttemptReport['attemptId'][]): void {

@@ -40,6 +40,30 @@ it('a shutdown that requeues reports its tasks as lost with their host', () => {
   expect(world.sent.at(-1)?.message).toMatchObject({ type: 'leaving', restarts: false });
 });
 
+it('an instance that no master retires gets its full grace period, and a batch task 3 s', () => {
+  const world = AgentWorld.registered({ tasksAtStop: () => 'end' });
+  const variables = [
+    { name: 'MESOZOO_SERVICE', value: 'db' },
+    { name: 'MESOZOO_INSTANCE', value: '0' },
+  ];
+  const command = { shell: true, value: 'db', environment: { variables } };
+  world.launch('db.1', { killGraceMs: 60_000, info: { command } });
+  world.launch('batch.1', { killGraceMs: 60_000 });
+  const { onSignal } = world.processes;
+  world.processes.onSignal = (process, signal) => signal === 'SIGKILL' && onSignal(process, signal);
+  const stopped = world.stop();
+  world.run(60_000);
+  expect(world.messages('draining').at(-1)).toMatchObject({ instances: ['db.1'] });
+  expect([world.states('batch.1').at(-1), world.states('db.1').at(-1)]).toEqual([
+    'TASK_KILLED',
+    'TASK_KILLING',
+  ]);
+  world.run(10_000);
+  expect(stopped.done).toBe(true);
+  expect(world.updates('db.1').at(-1)?.message).toContain('after its grace period of 60 s');
+  expect(world.agent.shutdownReport?.killed).toEqual([{ name: 'db[0]', graceSeconds: 60 }]);
+});
+
 it.each([HOUR_MS, -HOUR_MS])('a timeout holds when the clock jumps by %i ms', (jumpMs) => {
   const { world, last } = running();
   world.clock.wallOffsetMs += jumpMs;

@@ -1,20 +1,24 @@
 /**
  * Graceful shutdown of an agent: stops or keeps its attempts, and waits a limited time for them and
- * for the master's acknowledgements.
+ * for the master's acknowledgements. The instances of services get as long as they need
+ * (instance-stopper.ts).
  */
 
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';
-import { getKillGraceMs } from '../model/attempt.ts';
+import { type Attempt, getInstance, getKillGraceMs } from '../model/attempt.ts';
 import type { AgentTiming, TasksAtStop } from '../model/options.ts';
 import type { Verdict } from '../model/status.ts';
 import type { StatusUpdateManager } from '../status-updates/status-update-manager.ts';
+import { InstanceStopper, type InstanceStopperDeps } from './instance-stopper.ts';
 import type { Registration } from './registration.ts';
 
 /** The numbers of attempts that the shutdown ended, and left running. */
 export interface ShutdownReport {
   readonly ended: number;
   readonly running: number;
+  /** The instances of services that needed SIGKILL, if any did. */
+  readonly killed?: readonly { readonly name: string; readonly graceSeconds: number }[];
 }
 
 const requeued: Verdict = {
@@ -23,7 +27,8 @@ const requeued: Verdict = {
   message: 'The agent was stopped, and its tasks cannot keep running without it',
 };
 
-export interface ShutdownDeps {
+export interface ShutdownDeps
+  extends Pick<InstanceStopperDeps, 'host' | 'injectedBugs' | 'asksMaster'> {
   readonly clock: Clock;
   readonly log: Logger;
   readonly timing: AgentTiming;
@@ -33,6 +38,8 @@ export interface ShutdownDeps {
 }
 
 export class Shutdown {
+  /** Undefined if the attempts keep running. */
+  instances: InstanceStopper | undefined;
   private readonly deps: ShutdownDeps;
   private readonly tasks: TasksAtStop;
   /** Undefined once the shutdown is complete. */
@@ -46,7 +53,9 @@ export class Shutdown {
   }
 
   get report(): ShutdownReport {
-    return { ended: this.ended, running: [...this.deps.attempts.live()].length };
+    const running = [...this.deps.attempts.live()].length;
+    const killed = this.instances?.listKilled() ?? [];
+    return { ended: this.ended, running, ...(killed.length > 0 && { killed }) };
   }
 
   /** Whether the master should expect the agent back. */
@@ -59,15 +68,23 @@ export class Shutdown {
     attempts.stopAdmitting();
     const live = [...attempts.live()];
     if (this.tasks !== 'keep') this.ended = live.filter(({ started }) => started).length;
+    const instances: Attempt[] = [];
     for (const attempt of live) {
       // An attempt that has not begun to launch is always released, so that it can run elsewhere.
-      if (this.tasks === 'keep' && !attempt.lifecycle.matches('checkpointing')) continue;
-      const graceMs = Math.min(timing.stopGraceMaxMs, getKillGraceMs(attempt));
-      const isRequeued = this.tasks === 'requeue' && !attempt.lifecycle.matches('checkpointing');
-      attempts.runner.stop(attempt, 'agentShutdown', graceMs, isRequeued ? requeued : undefined);
+      const hasBegun = !attempt.lifecycle.matches('checkpointing');
+      if (hasBegun && this.tasks === 'keep') continue;
+      if (hasBegun && getInstance(attempt) !== undefined) instances.push(attempt);
+      else this.stop(attempt, Math.min(timing.stopGraceMaxMs, getKillGraceMs(attempt)));
     }
     const forceMs = timing.stopGraceMaxMs + 2 * timing.stopAcknowledgeMs;
-    clock.after(forceMs, () => this.finish('timed out waiting for attempts'));
+    const onDone = () => clock.after(forceMs, () => this.finish('timed out waiting for attempts'));
+    if (this.tasks === 'keep') onDone();
+    else {
+      const stop = this.stop.bind(this);
+      const deps = { ...this.deps, hurriedGraceMs: timing.stopGraceMaxMs, stop, onDone };
+      this.instances = new InstanceStopper(deps, instances);
+      this.instances.run();
+    }
   }
 
   endTurn(): void {
@@ -92,6 +109,12 @@ export class Shutdown {
     const { waiting = [] } = this;
     this.waiting = undefined;
     for (const done of waiting) done();
+  }
+
+  private stop(attempt: Attempt, graceMs: number): void {
+    const isRequeued = this.tasks === 'requeue' && !attempt.lifecycle.matches('checkpointing');
+    const verdict = isRequeued ? requeued : undefined;
+    this.deps.attempts.runner.stop(attempt, 'agentShutdown', graceMs, verdict);
   }
 
   private finish(reason: string): void {

@@ -5,6 +5,7 @@ import type { SecretSource } from '../../../protocol/auth/keyring.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import type { ProxyMetrics } from '../../../protocol/services/catalog.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
+import type { HostShutdown } from '../../ports/host-shutdown.ts';
 import type { HttpSettings } from '../../shared/http/server.ts';
 import type { SingleMetric } from '../../shared/prometheus.ts';
 import type { HostGpus } from './gpus.ts';
@@ -57,6 +58,8 @@ export interface AgentOptions {
   readonly uptimeRecord?: UptimeRecord;
   /** Called at shutdown. Defaults to `keep`. */
   readonly tasksAtStop?: () => TasksAtStop;
+  /** Without it, a shutdown that has no master neither drains instances nor orders them. */
+  readonly hostShutdown?: HostShutdown;
   /** The agent was started only to kill the tasks of a previous run, and launches nothing. */
   readonly onlyCleansUp?: boolean;
   readonly injectedBugs?: InjectedBugs;
@@ -82,7 +85,7 @@ export interface AgentTiming {
   readonly sandboxRetentionMs: number;
   readonly sandboxesKept: number;
   readonly sandboxBytesMax: number;
-  /** At shutdown: caps the grace period between SIGTERM and SIGKILL. */
+  /** At shutdown: caps the grace period of batch tasks, and in a hurry that of instances. */
   readonly stopGraceMaxMs: number;
   /** At shutdown: how long to wait for the last updates to be acknowledged. */
   readonly stopAcknowledgeMs: number;

@@ -72,6 +72,8 @@ export interface ServiceListener {
   /** A drain leaves such an attempt to its service, which first starts a replacement. */
   isInstance(attemptId: string): boolean;
   listMetrics(): MetricFamily[];
+  /** The attempt's agent waits for it to end. Returns whether a service will retire it. */
+  onAgentShutdown(attemptId: string): boolean;
   onProxyReport(): void;
   onFilesReplaced(attemptId: string, revision: number, error: string | undefined): void;
 }

@@ -16,6 +16,7 @@ import { createServiceHandlers } from './api/service-handlers.ts';
 import { ServiceRegistry } from './discovery/registry.ts';
 import type { ServiceDeps } from './model/contract.ts';
 import { type Instance, isRetired, listInstances, type Service } from './model/records.ts';
+import { markForShutdown } from './rollout/agent-shutdown.ts';
 import { listAwaitedAgents } from './rollout/obstacles.ts';
 import { Reconciler } from './rollout/reconciler.ts';
 import { ServiceTimers } from './rollout/timers.ts';
@@ -110,6 +111,12 @@ export class ServicesFramework implements ServiceListener {
       listInstances(service).some(({ location }) => location?.agentId === agentId) ||
       listAwaitedAgents(service).includes(agentId);
     return [...this.store.services.values()].filter(isAffected).map(({ name }) => name);
+  }
+
+  onAgentShutdown(attemptId: string): boolean {
+    const instance = this.findInstance(attemptId);
+    if (instance !== undefined) markForShutdown({ ...this.deps, store: this.store }, instance);
+    return instance !== undefined;
   }
 
   onProxyReport(): void {

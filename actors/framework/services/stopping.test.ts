@@ -1,7 +1,7 @@
 /** How a real master stops instances: grace periods, and the order on agents that shut down. */
 import { beforeEach, expect, test } from 'vitest';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
-import { ServiceCluster } from './testing/service-cluster.ts';
+import { type FakeProcess, ServiceCluster } from './testing/service-cluster.ts';
 
 let world: ServiceCluster;
 beforeEach(() => {
@@ -34,4 +34,27 @@ test('a version with the default of 1.0 gets the new one, and its file is unchan
   expect(world.apply({ count: 1 }).changed).toBe(false);
   expect(stopService()).toEqual([30_000]);
   expect(world.started).toHaveLength(1);
+});
+
+test('agents that shut down have their instances retired, and dependents first', () => {
+  world.apply({ name: 'db', count: 1, command: 'db', listen: 8081 });
+  world.deploy({ count: 2, dependsOn: ['db'] });
+  const [db, ...webs] = world.running;
+  const isKilled = ({ agent, launch }: FakeProcess) => agent.killed.includes(launch.attemptId);
+  const announce = (seconds: number) => {
+    for (let second = 0; second < seconds; second++) {
+      for (const agent of world.agents)
+        agent.send({ type: 'draining', epoch: agent.epoch, instances: [...agent.attempts.keys()] });
+      world.run(1_000);
+    }
+  };
+  webs[0]!.agent.slowToKill = true;
+  announce(8);
+  expect(world.discovered).toEqual([]);
+  expect(db!.agent.catalog.get('db')!.endpoints).toHaveLength(1);
+
+  webs[0]!.agent.slowToKill = false;
+  announce(10);
+  expect([db!, ...webs].map(isKilled)).toEqual([true, true, true]);
+  expect(world.status.lastEnds).toMatchObject([{ cause: 'stop' }, { cause: 'stop' }]);
 });

@@ -143,8 +143,15 @@ function createHandlers(deps: AgentInboxDeps): RegisteredHandlers {
         messageType,
         agentEpoch: epoch,
       }),
-    draining: ({ epoch }, agent) => {
-      if (epoch === ours) liveness.onStopping(agent);
+    draining: ({ epoch, instances = [] }, agent) => {
+      if (epoch !== ours) return;
+      liveness.onStopping(agent);
+      const attemptIds = instances.filter(
+        (id) => agent.attempts.has(id) && deps.catalog.listener?.onAgentShutdown(id),
+      );
+      if (attemptIds.length === 0) return;
+      liveness.extendShutdown(agent);
+      deps.messenger.send(agent.id, { type: 'retiring', attemptIds });
     },
     message: (message) => deps.executors.forwardToFramework(message),
     amended: ({ attemptId, revision }, agent) => {

@@ -110,10 +110,17 @@ export class LivenessMonitor {
    * processed.
    */
   onStopping(agent: Agent, restarts = false): void {
-    this.deps.log.info('agent is stopping', { agentId: agent.id, attempts: agent.attempts.size });
-    if (!agent.chart.context.isStopping) agent.stopAnnouncedAtMs = this.deps.clock.monotonicMs();
+    if (!agent.chart.context.isStopping) {
+      this.deps.log.info('agent is stopping', { agentId: agent.id, attempts: agent.attempts.size });
+      this.extendShutdown(agent);
+    }
     this.deps.agents.send(agent, restarts ? 'RESTART_ANNOUNCED' : 'STOP_ANNOUNCED');
     this.withdraw(agent);
+  }
+
+  /** Keeps the shutdown notice from counting as stale, while the agent waits for instances. */
+  extendShutdown(agent: Agent): void {
+    agent.stopAnnouncedAtMs = this.deps.clock.monotonicMs();
   }
 
   /**

@@ -268,6 +268,8 @@ export class FakeAgent {
         });
         return;
       }
+      case 'retiring':
+        break;
       default:
         message satisfies never;
     }

@@ -47,6 +47,10 @@ export interface Scope {
   readonly cpuWeight: number;
   /** A unit that systemd stops before the scope at a shutdown. */
   readonly stopsAfter?: string | undefined;
+  /** Units that systemd stops only after the scope. */
+  readonly stopsBefore?: readonly string[];
+  /** The time between systemd's SIGTERM and SIGKILL. Default: that of the manager. */
+  readonly stopTimeoutSeconds?: number;
   /** The child cgroup that takes the processes if the scope exists already. */
   readonly leaf?: string;
 }
@@ -137,7 +141,7 @@ export async function enterScope(
 }
 
 async function startOrAttach(scope: Scope, pids: readonly number[]): Promise<void> {
-  const { name, stopsAfter, leaf = '' } = scope;
+  const { name, stopsAfter, stopsBefore, stopTimeoutSeconds, leaf = '' } = scope;
   const pidList = [pids.length, ...pids];
   const properties = [
     ['Description', 's', scope.description],
@@ -149,6 +153,8 @@ async function startOrAttach(scope: Scope, pids: readonly number[]): Promise<voi
     ['TasksMax', 't', 2n ** 64n - 1n],
     ['CollectMode', 's', 'inactive-or-failed'],
     ...(stopsAfter === undefined ? [] : [['Before', 'as', 1, stopsAfter]]),
+    ...(stopsBefore ? [['After', 'as', stopsBefore.length, ...stopsBefore]] : []),
+    ...(stopTimeoutSeconds ? [['TimeoutStopUSec', 't', stopTimeoutSeconds * 1e6]] : []),
   ];
   const start = ['ssa(sv)a(sa(sv))', name, 'fail', properties.length, ...properties.flat(), 0];
   // An existing scope may end between the two calls.

@@ -4,7 +4,15 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ShutdownReport } from '../../../actors/agent/master/shutdown.ts';
-import { integer, parseChecked, record } from '../../../protocol/core/checks.ts';
+import {
+  anyNumber,
+  anyText,
+  integer,
+  list,
+  optional,
+  parseChecked,
+  record,
+} from '../../../protocol/core/checks.ts';
 
 /**
  * Makes the agent end its tasks and stop. Mesos uses SIGUSR1, which Node reserves for its debugger.
@@ -12,9 +20,16 @@ import { integer, parseChecked, record } from '../../../protocol/core/checks.ts'
 export const END_TASKS_SIGNAL = 'SIGUSR2';
 /** Announces a host shutdown: the agent requeues its tasks and stops. */
 export const REQUEUE_TASKS_SIGNAL = 'SIGPWR';
+/** Makes an agent that shuts down signal its instances at once. Any other process ignores it. */
+export const HURRY_SIGNAL = 'SIGWINCH';
 
 const FILE = 'stopped.json';
-const storedReport = record({ ended: integer(), running: integer(), atMs: integer() });
+const storedReport = record({
+  ended: integer(),
+  running: integer(),
+  atMs: integer(),
+  killed: optional(list(record({ name: anyText, graceSeconds: anyNumber }))),
+});
 
 export interface StoredShutdownReport extends ShutdownReport {
   /** Wall-clock time. */

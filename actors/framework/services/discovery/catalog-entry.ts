@@ -4,10 +4,13 @@ import type {
   CatalogEntry,
   Endpoint,
   Listener,
+  StopSettings,
   UnlistedEndpoint,
 } from '../../../../protocol/services/catalog.ts';
 import { findSamePort, listProxiedPorts } from '../../../../protocol/services/ports.ts';
+import { getGraceSeconds } from '../../../../protocol/services/stop-policy.ts';
 import {
+  getTargetVersion,
   hasCanaries,
   type Instance,
   isReady,
@@ -45,6 +48,7 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
     ...(unlisted.length > 0 && { unlisted }),
     ...(expectsInstance(service) && { expectsInstance: true }),
     countsRequests: hasCanaries(service),
+    stop: toStopSettings(getTargetVersion(service)),
   };
 }
 
@@ -87,4 +91,10 @@ function buildListeners(service: Service, versions: readonly Version[]): Listene
       const listener = { port: port.listen, protocol: port.protocol };
       return hasNames ? { ...listener, portIndexes: Object.fromEntries(indexes) } : listener;
     });
+}
+
+function toStopSettings(version: Version): StopSettings {
+  const { dependsOn = [], shutdown } = version.settings;
+  const { delaySeconds, timeoutSeconds } = shutdown;
+  return { dependsOn, delaySeconds, timeoutSeconds, graceSeconds: getGraceSeconds(version) };
 }

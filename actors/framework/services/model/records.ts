@@ -104,6 +104,8 @@ export interface Instance {
     preferredAgent?: string;
     /** When a draining instance was first absent from the znodes, and the catalog's revision then. */
     withdrawn?: { readonly atMs: number; readonly revision: number };
+    /** When the agent of this task first and last announced that it waits for the task's end. */
+    shutdown?: { readonly taskId: string; readonly firstMs: number; readonly lastMs: number };
     filesSent?: { readonly atMs: number; readonly revision: number };
     filesError?: string;
     /** Its checks fail only by timing out. */

@@ -30,6 +30,7 @@ import {
   type Version,
 } from '../model/records.ts';
 import { confirmEnds } from '../placement/singleton.ts';
+import { retireForShutdown } from './agent-shutdown.ts';
 import { DeploymentController } from './deployments.ts';
 import { explainRetirement } from './ends.ts';
 import { InstanceController, type RolloutDeps } from './instances.ts';
@@ -61,6 +62,7 @@ export class Reconciler {
     const isPreparationTimed = advancePreparation(this.deps, service);
     service.volatile.stopsAfter = listStoppingDependents(this.deps, service);
     confirmEnds(this.deps, service);
+    retireForShutdown(this.deps, service);
     this.updateIndexes(service);
     const isComplete = this.stepAll(service);
     const startable = selectStartable(this.deps, service);

@@ -1,0 +1,157 @@
+/**
+ * Ends the instances of services on an agent that shuts down (decision 88). The master retires them,
+ * as in an update. Whatever no master takes care of, this class takes through the same steps with
+ * what the host knows: wait for dependents, leave the proxy, drain, and signal.
+ */
+import type { AttemptId } from '../../../protocol/core/ids.ts';
+import type { StopSettings } from '../../../protocol/services/catalog.ts';
+import {
+  findDependents,
+  SHUTDOWN_LEASE_MS,
+  SHUTDOWN_SKEW_MS,
+} from '../../../protocol/services/stop-policy.ts';
+import type { InjectedBugs } from '../../core/injected-bugs.ts';
+import type { Clock } from '../../ports/actor.ts';
+import type { HostShutdown, StoppingInstance } from '../../ports/host-shutdown.ts';
+import { type Attempt, getInstance, getKillGraceMs, isLive } from '../model/attempt.ts';
+import type { Registration } from './registration.ts';
+
+const POLL_MS = 200;
+/** For the catalog of a 1.0 master, or a lost one. */
+const DEFAULT_SETTINGS: StopSettings = {
+  dependsOn: [],
+  delaySeconds: 1,
+  timeoutSeconds: 30,
+  graceSeconds: 0,
+};
+
+export interface InstanceStopperDeps {
+  readonly clock: Clock;
+  readonly registration: Pick<Registration, 'currentMaster' | 'announceDraining'>;
+  readonly host: HostShutdown | undefined;
+  readonly injectedBugs: InjectedBugs;
+  /** An agent that only cleans up does not pass the master's catalog on to the proxy. */
+  readonly asksMaster: boolean;
+  readonly hurriedGraceMs: number;
+  stop(attempt: Attempt, graceMs: number): void;
+  /** Called once, when each instance has ended or been sent SIGKILL. */
+  onDone(): void;
+}
+
+/** Times are monotonic. */
+interface Entry extends Omit<StoppingInstance, 'status'> {
+  readonly attempt: Attempt;
+  /** The master retires the instance, as far as is known until then. */
+  leaseEndMs: number;
+  withdrawnAtMs?: number;
+}
+
+export class InstanceStopper {
+  private readonly deps: InstanceStopperDeps;
+  private readonly entries: readonly Entry[];
+  private readonly settings: ReadonlyMap<string, StopSettings | undefined>;
+  private readonly beganAtMs: number;
+  private announcedCount = 0;
+
+  constructor(deps: InstanceStopperDeps, attempts: readonly Attempt[]) {
+    this.deps = deps;
+    this.beganAtMs = deps.clock.monotonicMs();
+    const leaseEndMs = this.beganAtMs + (deps.asksMaster ? SHUTDOWN_LEASE_MS : 0);
+    this.entries = attempts.map((attempt) => ({ ...getInstance(attempt)!, attempt, leaseEndMs }));
+    const catalog = attempts.length > 0 ? deps.host?.readCatalog() : undefined;
+    this.settings = new Map(catalog?.map(({ name, stop }) => [name, stop]));
+  }
+
+  /** Returns the instances that the master is asked to retire. */
+  listForMaster(): AttemptId[] {
+    return this.deps.asksMaster ? this.listLive().map(({ attempt }) => attempt.attemptId) : [];
+  }
+
+  /** Returns the instances that needed SIGKILL. */
+  listKilled(): { name: string; graceSeconds: number }[] {
+    return this.entries.flatMap(({ service, index, attempt: { killedAfterMs } }) =>
+      killedAfterMs === undefined
+        ? []
+        : { name: `${service}[${index}]`, graceSeconds: killedAfterMs / 1000 },
+    );
+  }
+
+  onRetiring(attemptIds: readonly AttemptId[]): void {
+    for (const entry of this.entries)
+      if (attemptIds.includes(entry.attempt.attemptId))
+        entry.leaseEndMs = this.deps.clock.monotonicMs() + SHUTDOWN_LEASE_MS;
+  }
+
+  /** Takes the next step for each instance, and repeats that until all have ended. */
+  run(): void {
+    const { clock, host, registration } = this.deps;
+    const live = this.listLive();
+    if (live.length !== this.announcedCount) registration.announceDraining();
+    this.announcedCount = live.length;
+    const peers = live.length > 0 ? host?.readPeers() : undefined;
+    const mayMissPeers =
+      peers?.isComplete === false && clock.monotonicMs() - this.beganAtMs < SHUTDOWN_SKEW_MS;
+    const stopping = [...live, ...(peers?.instances ?? [])].map(({ service }) => service);
+    const candidates = mayMissPeers ? [...this.settings.keys()] : stopping;
+    const instances = live.map((entry) => {
+      const { service, index } = entry;
+      return { service, index, status: this.advance(entry, candidates) };
+    });
+    host?.publish(instances);
+    if (live.length > 0) clock.after(POLL_MS, () => this.run());
+    else this.deps.onDone();
+  }
+
+  /** Returns the instance's status. `candidates` are the services that may have to stop first. */
+  private advance(entry: Entry, candidates: readonly string[]): string {
+    const { host, injectedBugs, hurriedGraceMs } = this.deps;
+    const { attempt, service } = entry;
+    const settings = this.settings.get(service) ?? DEFAULT_SETTINGS;
+    // A change of the grace period may have reached only the catalog.
+    const graceMs = Math.max(getKillGraceMs(attempt), settings.graceSeconds * 1000);
+    if (host?.isHurried()) this.signal(entry, Math.min(graceMs, hurriedGraceMs));
+    else if (attempt.stopping === undefined) {
+      const dependents = injectedBugs.has('dependents-not-awaited')
+        ? []
+        : findDependents(service, candidates, (name) => this.settings.get(name)?.dependsOn);
+      // An instance that has not started yet has no clients.
+      if (attempt.started !== undefined) {
+        if (dependents.length > 0) return `stops after ${dependents.sort().join(', ')}`;
+        if (this.isLeftToMaster(entry) || !this.drain(entry, settings)) return 'draining';
+      }
+      this.signal(entry, injectedBugs.has('grace-period-capped') ? graceMs / 10 : graceMs);
+    }
+    return `has up to ${attempt.lifecycle.snapshot().context.graceMs / 1000} s to exit`;
+  }
+
+  private isLeftToMaster({ leaseEndMs, withdrawnAtMs }: Entry): boolean {
+    const { clock, registration } = this.deps;
+    const hasMaster = registration.currentMaster !== undefined;
+    return hasMaster && withdrawnAtMs === undefined && clock.monotonicMs() < leaseEndMs;
+  }
+
+  /** Returns whether the drain is over. */
+  private drain(entry: Entry, { delaySeconds, timeoutSeconds }: StopSettings): boolean {
+    const nowMs = this.deps.clock.monotonicMs();
+    entry.withdrawnAtMs ??= nowMs;
+    const isUnused = this.deps.host?.withdraw(getEndpointId(entry), 'draining') ?? true;
+    const seconds = (nowMs - entry.withdrawnAtMs) / 1000;
+    return seconds >= delaySeconds && (isUnused || seconds >= timeoutSeconds);
+  }
+
+  private signal(entry: Entry, graceMs: number): void {
+    this.deps.host?.withdraw(getEndpointId(entry), 'stopping');
+    this.deps.stop(entry.attempt, graceMs);
+  }
+
+  private listLive(): Entry[] {
+    return this.entries.filter(
+      ({ attempt }) => isLive(attempt) && !attempt.lifecycle.matches('killing'),
+    );
+  }
+}
+
+/** An endpoint has the id of its task, with which the id of an attempt begins. */
+function getEndpointId({ attempt }: Entry): string {
+  return attempt.attemptId.split('.')[0]!;
+}

@@ -1,0 +1,55 @@
+/**
+ * Retires the instances of agents that shut down, so that they stop as in an update. Among them,
+ * what others depend on is retired last (decision 88).
+ */
+import {
+  findDependents,
+  SHUTDOWN_LEASE_MS,
+  SHUTDOWN_SKEW_MS,
+} from '../../../../protocol/services/stop-policy.ts';
+import { getTargetVersion, type Instance, listInstances, type Service } from '../model/records.ts';
+import type { RolloutDeps } from './instances.ts';
+
+type Deps = Pick<RolloutDeps, 'ports' | 'store'>;
+
+/** The mark expires unless it is repeated, because the agent may be restarted instead. */
+export function markForShutdown(deps: Deps, instance: Instance): void {
+  const lastMs = deps.ports.clock.monotonicMs();
+  const firstMs = isMarked(deps, instance) ? instance.volatile.shutdown!.firstMs : lastMs;
+  instance.volatile.shutdown = { taskId: instance.taskId!, firstMs, lastMs };
+  deps.store.changed.add(deps.store.get(instance.service));
+}
+
+export function retireForShutdown(deps: RolloutDeps, service: Service): void {
+  const { store, timers, injectedBugs } = deps;
+  const marked = listInstances(service).filter(
+    (instance) => instance.chart.outerState === 'active' && isMarked(deps, instance),
+  );
+  if (marked.length === 0) return;
+  const dependents = injectedBugs.has('dependents-not-awaited')
+    ? []
+    : listDependents(deps, service);
+  if (dependents.some((instance) => isMarked(deps, instance))) return;
+  for (const instance of marked) {
+    // The agents of the dependents may be about to announce their shutdown too.
+    const dueMs = instance.volatile.shutdown!.firstMs + SHUTDOWN_SKEW_MS;
+    if (dependents.length === 0 || timers.isDue(service, dueMs))
+      store.retireInstance(instance, { cause: 'stop', message: 'its agent was stopped' });
+  }
+}
+
+/** Returns the running instances of the services that depend on `service`. */
+function listDependents({ store: { services } }: Deps, service: Service): Instance[] {
+  const getDependencies = (name: string) => {
+    const found = services.get(name);
+    return found && getTargetVersion(found).settings.dependsOn;
+  };
+  return findDependents(service.name, services.keys(), getDependencies)
+    .flatMap((name) => listInstances(services.get(name)!))
+    .filter(({ location }) => location !== undefined);
+}
+
+function isMarked({ ports }: Deps, { volatile: { shutdown }, taskId }: Instance): boolean {
+  if (shutdown === undefined || shutdown.taskId !== taskId) return false;
+  return ports.clock.monotonicMs() - shutdown.lastMs < SHUTDOWN_LEASE_MS;
+}

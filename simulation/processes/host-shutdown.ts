@@ -1,0 +1,36 @@
+/** Implements the HostShutdown port for simulated agents, as if they shared a host. */
+import type { HostShutdown, StoppingInstance } from '../../actors/ports/host-shutdown.ts';
+import type { SimulatedProxy } from './proxy.ts';
+
+export class SimulatedShutdown {
+  /** The names of the agents whose next stop ends their tasks. */
+  readonly agents = new Set<string>();
+  private readonly agentCount: number;
+  private readonly published = new Map<string, readonly StoppingInstance[]>();
+
+  constructor(agentCount: number) {
+    this.agentCount = agentCount;
+  }
+
+  /** Called at each start of an agent. */
+  attach(name: string, proxy: SimulatedProxy): HostShutdown {
+    this.published.delete(name);
+    proxy.withdrawn.clear();
+    return {
+      readCatalog: () => proxy.catalog.entries,
+      publish: (instances) => void this.published.set(name, instances),
+      readPeers: () => {
+        const others = [...this.published].filter(([other]) => other !== name);
+        return {
+          instances: others.flatMap(([, instances]) => instances),
+          isComplete: others.length + 1 === this.agentCount,
+        };
+      },
+      withdraw: (endpointId) => {
+        proxy.withdraw(endpointId);
+        return !proxy.uses(endpointId);
+      },
+      isHurried: () => false,
+    };
+  }
+}

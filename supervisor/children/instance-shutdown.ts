@@ -1,0 +1,84 @@
+/**
+ * Follows the agents of a data directory while they wait for the instances of services to stop.
+ * Nothing that stops a cluster may time out during that wait.
+ */
+import { readShutdownProgress } from '../../runtime/agent/host/host-shutdown.ts';
+import { HURRY_SIGNAL } from '../../runtime/agent/host/shutdown-report.ts';
+import { sendSignal } from '../../runtime/agent/linux/signals.ts';
+import type { DataDirectory } from '../config/data-directory.ts';
+import type { Reporter } from '../core/reporter.ts';
+
+const POLL_MS = 200;
+
+function listWaitingAgents(data: DataDirectory) {
+  return readShutdownProgress(data.resolve('proxy')).filter(
+    ({ instances }) => instances.length > 0,
+  );
+}
+
+export function areInstancesStopping(data: DataDirectory): boolean {
+  return listWaitingAgents(data).length > 0;
+}
+
+/**
+ * Resolves with `exited`. Calls `kill` if that takes `timeoutMs` longer than the last instance.
+ */
+export async function awaitExit(
+  data: DataDirectory,
+  exited: Promise<unknown>,
+  timeoutMs: number,
+  kill: () => void,
+): Promise<void> {
+  let deadlineMs = performance.now() + timeoutMs;
+  const timer = setInterval(() => {
+    if (areInstancesStopping(data)) deadlineMs = performance.now() + timeoutMs;
+    else if (performance.now() > deadlineMs) kill();
+  }, POLL_MS);
+  await exited.finally(() => clearInterval(timer));
+}
+
+/** Reports what the agents wait for, and tells them to hurry. */
+export class ShutdownFollower {
+  isHurried = false;
+  private readonly data: DataDirectory;
+  private readonly reporter: Reporter;
+  private readonly reported = new Set<string>();
+
+  constructor(data: DataDirectory, reporter: Reporter) {
+    this.data = data;
+    this.reporter = reporter;
+  }
+
+  get isWaiting(): boolean {
+    return areInstancesStopping(this.data);
+  }
+
+  /** Also affects agents that begin to wait later. */
+  hurry(): void {
+    this.isHurried = true;
+  }
+
+  /** `howToHurry` completes the sentence "… kills them within 3 s". */
+  async follow(stopped: Promise<void>, howToHurry: string): Promise<void> {
+    const timer = setInterval(() => this.poll(howToHurry), POLL_MS);
+    await stopped.finally(() => clearInterval(timer));
+  }
+
+  private poll(howToHurry: string): void {
+    const agents = listWaitingAgents(this.data);
+    if (agents.length === 0) return;
+    if (this.isHurried) for (const { pid } of agents) sendSignal(pid, HURRY_SIGNAL);
+    else if (this.reported.size === 0)
+      this.reporter.progress(`waiting for services to stop; ${howToHurry} kills them within 3 s`);
+    const changed = agents
+      .flatMap(({ instances }) => instances)
+      .filter(({ service, index, status }) => {
+        const key = `${service} ${index} ${status}`;
+        return !this.reported.has(key) && this.reported.add(key);
+      });
+    for (const group of Map.groupBy(changed, (one) => `${one.service} ${one.status}`).values()) {
+      const indexes = group.map(({ index }) => index).sort((a, b) => Number(a) - Number(b));
+      this.reporter.line(`    ${group[0]!.service}[${indexes}] ${group[0]!.status}`);
+    }
+  }
+}
