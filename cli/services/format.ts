@@ -157,7 +157,11 @@ function formatInstances(instances: readonly InstanceView[], nowMs: number, colo
       createStateColumn('STATE', ({ state }) => state, coloured),
       { title: 'FOR', align: 'right', value: ({ sinceMs }) => formatDuration(nowMs - sinceMs) },
       { title: 'RESTARTS', align: 'right', value: ({ restarts }) => restarts },
-      { title: 'AGENT', value: ({ agentId }) => agentId && getAgentName(agentId) },
+      {
+        title: 'AGENT',
+        value: ({ agentId, reservedOn }) =>
+          reservedOn ? `${getAgentName(reservedOn)} (reserved)` : agentId && getAgentName(agentId),
+      },
       { title: 'ADDRESS', value: formatAddress },
       { title: 'TASK', value: ({ taskId }) => taskId },
     ],

@@ -239,6 +239,10 @@ export const errorCatalogue = {
   NO_SPACE_FOR_VOLUME: { definite: true, meaning: 'no agent has enough free disk for the volume' },
   NO_EXECUTOR: { definite: true, meaning: 'the executor is not running on this agent' },
   NO_AGENT: { definite: true, meaning: 'the agent is unknown' },
+  NO_CAPACITY: {
+    definite: true,
+    meaning: 'the new instances of a service could not replace the running ones, which are kept',
+  },
   AGENT_GONE: {
     definite: true,
     meaning: 'the agent was marked as gone; its id cannot register again',

@@ -130,6 +130,8 @@ export interface InstanceView {
   readonly agentId?: string;
   readonly address?: string;
   readonly ports?: readonly number[];
+  /** While it has no running task: the agent on which resources are reserved for the next one. */
+  readonly reservedOn?: string;
   /** What the instance waits for, or why it has failed. */
   readonly message?: string;
 }

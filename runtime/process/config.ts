@@ -7,7 +7,7 @@ import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
 import { z } from 'zod';
 import { defaultTiming } from '../../actors/master/config/options.ts';
-import { defaultMinAllocatable } from '../../actors/master/scheduling/allocator/min-allocatable.ts';
+import { defaultMinAllocatable } from '../../actors/master/scheduling/placement/min-allocatable.ts';
 import { policyNames } from '../../actors/master/scheduling/policies/contract.ts';
 import { logLevels } from '../../protocol/cluster/log-api.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';

@@ -2,6 +2,7 @@
 
 import type { MasterMessages } from '../../../protocol/agents/messages.ts';
 import type { VolumeView } from '../../../protocol/cluster/volume-api.ts';
+import type { ResourcesRequest } from '../../../protocol/frameworks/framework-api.ts';
 import type { Constraint } from '../../../protocol/resources/constraints.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import type { CatalogEntry, ProxyReport } from '../../../protocol/services/catalog.ts';
@@ -62,8 +63,62 @@ export interface ServiceVolumes {
   checkGrowth(sizes: readonly VolumeSize[], owner: string): void;
 }
 
+/** What keeps an instance from starting now. */
+export type Obstacle =
+  | 'none'
+  /** It will fit when batch work has ended. */
+  | 'batchWork'
+  /** Other instances have the room, the quota or the allowed agents. */
+  | 'instances'
+  /** It fits on no open agent even if that is empty, or alone exceeds a quota. */
+  | 'size';
+
+export interface Assessment {
+  readonly obstacle: Obstacle;
+  /** A sentence about the obstacle, as `explain` has it. */
+  readonly summary: string;
+}
+
+/** The resources that a service wants for the next task of one index. */
+export interface PlaceDemand {
+  /** Changes whenever the request does. */
+  readonly key: string;
+  readonly getRequest: () => ResourcesRequest;
+  /** The running attempt whose resources the next task may count on. */
+  readonly predecessor?: string | undefined;
+  /** Where the last task ran. That agent is tried first. */
+  readonly lastAgentId?: string | undefined;
+}
+
+/**
+ * The resources that instances keep between their tasks (decision 90). A place's id begins with
+ * `<service>[`. When an instance's task ends, its place keeps the resources until `declare` omits it.
+ */
+export interface ServicePlaces {
+  /** Replaces all places of the service. One without a demand keeps what it has, and gets no more. */
+  declare(service: string, places: ReadonlyMap<string, PlaceDemand | undefined>): void;
+  /** Whether the place has all that this demand needs, once the predecessor has ended. */
+  isSecured(placeId: string, demand: PlaceDemand): boolean;
+  /** Returns what the place keeps unused, if anything. */
+  getKept(placeId: string): { readonly agentId: string; readonly resources: Resources } | undefined;
+  /** Returns what would keep this demand waiting. Changes nothing. */
+  findObstacle(placeId: string, demand: PlaceDemand): Obstacle;
+  /** Like `findObstacle`, with an explanation for which every agent is examined. */
+  assess(placeId: string, demand: PlaceDemand): Assessment;
+}
+
+export interface PlaceListener {
+  /** Returns the place of a task or attempt that a service has submitted and still waits for. */
+  findPlaceId(taskOrAttemptId: string): string | undefined;
+  onPlaceSecured(service: string): void;
+}
+
 /** The master's calls to the services. */
-export interface ServiceListener {
+export interface ServiceListener extends PlaceListener {
+  /** False while the last preempted instance stops, and for a while until it is replaced. */
+  mayPreempt(): boolean;
+  /** Retires the attempt's instance. Returns false if the attempt is not that of an instance. */
+  preempt(attemptId: string, message: string): boolean;
   listClaims(volume: string, owner: string): readonly VolumeClaim[];
   /** Returns the agents that must return, or be marked as gone, before a service can continue. */
   listAwaitedAgents(): readonly string[];
@@ -97,6 +152,11 @@ export interface ServiceCatalog {
 export interface ServiceHost {
   readonly catalog: ServiceCatalog;
   readonly volumes: ServiceVolumes;
+  readonly places: ServicePlaces;
+  /** Returns a number that changes when an agent begins or ceases to accept tasks. */
+  getAgentsVersion(): number;
+  /** Whether all known agents accept tasks, so that what fits on none of them needs a new one. */
+  areAllAgentsOpen(): boolean;
   /** Returns the finalized release, such as `1.1` (protocol/core/cluster-version.ts). */
   clusterVersion(): string;
   /** Whether the live agents have had time to register with this leader. */

@@ -132,7 +132,8 @@ test('after a failover, an update does not rely on an instance whose agent is mi
   world.running.find(({ index }) => index === 2)!.agent.silent = true;
   world.failOver();
   world.apply({ update, command: 'v2' });
-  world.run(1_000);
+  // Its successor gets room once the other agents have had time to register.
+  world.run(2_500);
   expect(world.status.instances.map(({ state }) => state)).toEqual([
     'available',
     'available',

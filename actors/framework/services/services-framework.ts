@@ -5,7 +5,7 @@
  * A change's path: api/service-handlers.ts → rollout/deployments.ts → rollout/reconciler.ts, which
  * asks rollout/planner.ts for the next step, and publishes the ready instances (discovery/).
  */
-
+import { PER_AGENT } from '../../../protocol/services/service-spec.ts';
 import type { ServiceListener, VolumeClaim } from '../../client/system/service-host.ts';
 import type { WeightedSteps } from '../../core/commit-slicer.ts';
 import type { MetricFamily } from '../../shared/prometheus.ts';
@@ -15,9 +15,16 @@ import { buildServiceMetrics } from './api/metrics.ts';
 import { createServiceHandlers } from './api/service-handlers.ts';
 import { ServiceRegistry } from './discovery/registry.ts';
 import type { ServiceDeps } from './model/contract.ts';
-import { type Instance, isRetired, listInstances, type Service } from './model/records.ts';
+import {
+  getPlaceId,
+  type Instance,
+  isRetired,
+  listInstances,
+  type Service,
+} from './model/records.ts';
 import { markForShutdown } from './rollout/agent-shutdown.ts';
 import { listAwaitedAgents } from './rollout/obstacles.ts';
+import { InstancePreemption } from './rollout/preemption.ts';
 import { Reconciler } from './rollout/reconciler.ts';
 import { ServiceTimers } from './rollout/timers.ts';
 import { ServiceStore } from './store/service-store.ts';
@@ -39,7 +46,10 @@ export class ServicesFramework implements ServiceListener {
   private readonly inTransition = new Set<Service>();
   /** The services that run `beforeDeploy`, by its task. */
   private readonly commandOwners = new Map<string, Service>();
+  private readonly preemption: InstancePreemption;
   private isStarted = false;
+  /** As of the last turn. */
+  private seen = { isSettled: false, agentsVersion: 0 };
 
   constructor(deps: ServiceDeps) {
     const { ports, client, acl, afterCommit } = deps;
@@ -50,6 +60,7 @@ export class ServicesFramework implements ServiceListener {
     this.registry = new ServiceRegistry({ ...ports, client, acl, afterCommit, onWritten });
     const shared = { ...deps, store: this.store, timers: this.timers, registry: this.registry };
     this.reconciler = new Reconciler(shared);
+    this.preemption = new InstancePreemption(shared);
     const handlerDeps = { ...shared, deployments: this.reconciler.deployments };
     this.handlers = { ...createServiceHandlers(handlerDeps), ...createConfigHandlers(handlerDeps) };
     deps.serviceHost.catalog.listener = this;
@@ -57,8 +68,28 @@ export class ServicesFramework implements ServiceListener {
 
   /** Reconciles the services that have changed. Called at the end of each turn, after recovery. */
   reconcile(): void {
+    this.observeAgents();
     if (this.store.changed.size > 0 || !this.isStarted)
       this.deps.slicer.runIfIdle(this, this.reconcileChanged());
+  }
+
+  /** Nothing may be allocated before the recovered services have asked for their places. */
+  get isCatchingUp(): boolean {
+    return !this.isStarted;
+  }
+
+  /** The instances that agents allow must be submitted before batch work takes those agents. */
+  private observeAgents(): void {
+    const { serviceHost } = this.deps;
+    const { isSettled, agentsVersion } = this.seen;
+    const hasSettled = !isSettled && serviceHost.isSettled();
+    if (!hasSettled && agentsVersion === serviceHost.getAgentsVersion()) return;
+    this.seen = {
+      isSettled: isSettled || hasSettled,
+      agentsVersion: serviceHost.getAgentsVersion(),
+    };
+    for (const service of this.store.services.values())
+      if (hasSettled || service.count === PER_AGENT) this.store.changed.add(service);
   }
 
   private *reconcileChanged(): WeightedSteps {
@@ -116,6 +147,29 @@ export class ServicesFramework implements ServiceListener {
   onAgentShutdown(attemptId: string): boolean {
     const instance = this.findInstance(attemptId);
     if (instance !== undefined) markForShutdown({ ...this.deps, store: this.store }, instance);
+    return instance !== undefined;
+  }
+
+  findPlaceId(taskOrAttemptId: string): string | undefined {
+    const preparing = this.commandOwners.get(taskOrAttemptId.split('.')[0]!);
+    if (preparing !== undefined) return `${preparing.name}[beforeDeploy]`;
+    const instance = this.findInstance(taskOrAttemptId);
+    // A user may retry the last task of an instance that waits. That is an ordinary task then.
+    if (instance === undefined || instance.chart.outerState === 'waiting') return undefined;
+    return getPlaceId(this.store.get(instance.service), instance);
+  }
+
+  onPlaceSecured(service: string): void {
+    this.store.changed.add(this.store.get(service));
+  }
+
+  mayPreempt(): boolean {
+    return this.preemption.mayPreempt();
+  }
+
+  preempt(attemptId: string, message: string): boolean {
+    const instance = this.findInstance(attemptId);
+    if (instance !== undefined) this.preemption.preempt(instance, message);
     return instance !== undefined;
   }
 

@@ -277,7 +277,9 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   }
 
   isCatchingUp(): boolean {
-    return this.requests.hasUnsent || this.lifecycle.leases.isCatchingUp;
+    return (
+      this.requests.hasUnsent || this.lifecycle.leases.isCatchingUp || this.services.isCatchingUp
+    );
   }
 
   takeChanges(): Iterable<WriteGroup> {

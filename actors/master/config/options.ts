@@ -10,7 +10,7 @@ import type { SingleMetric } from '../../shared/prometheus.ts';
 import {
   defaultMinAllocatable,
   type MinAllocatable,
-} from '../scheduling/allocator/min-allocatable.ts';
+} from '../scheduling/placement/min-allocatable.ts';
 import type { PolicyName } from '../scheduling/policies/contract.ts';
 
 export interface MasterOptions {

@@ -255,6 +255,7 @@ export function addFrameworkLayer(below: ReturnType<typeof addAgentLayer>) {
   });
   users.listener = frameworks;
   const rateLimiter = new RateLimiter(clock, frameworkStore);
+  const explain = new Explainer(below);
   const calls = new CallHandler({
     ...below,
     frameworks,
@@ -266,9 +267,9 @@ export function addFrameworkLayer(below: ReturnType<typeof addAgentLayer>) {
       launchHandler: new LaunchHandler(below),
     }),
     reconciler: new Reconciler(below),
-    explain: new Explainer(below),
+    explain,
   });
-  return { ...below, operations, frameworks, rateLimiter, calls };
+  return { ...below, operations, frameworks, rateLimiter, calls, explain };
 }
 
 /** Layer 7: operator actions and metrics. */

@@ -47,7 +47,7 @@ export interface LaunchLifecycleDeps {
   readonly clock: Clock;
   readonly launches: LaunchStore;
   readonly ledger: Ledger;
-  readonly allocator: Pick<Allocator, 'runTimes'>;
+  readonly allocator: Pick<Allocator, 'runTimes' | 'instances'>;
   readonly agents: AgentRegistry;
   readonly statuses: StatusSender;
   readonly injectedBugs: InjectedBugs;
@@ -211,10 +211,13 @@ export class LaunchLifecycle {
     // The time of the agent's status is not used, because its clock may differ from the master's.
     const runMs = this.deps.clock.wallMs() - launch.stagedAtMs;
     const isComplete = launch.chart.state === 'TASK_FINISHED';
-    if (isAlone) this.deps.allocator.runTimes.record(allocations[0]!, runMs, isComplete);
+    const { runTimes, instances } = this.deps.allocator;
+    // An instance has no run time to predict.
+    if (isAlone && !allocations[0]!.isInstance) runTimes.record(allocations[0]!, runMs, isComplete);
     launch.allocations = [];
     for (const allocation of allocations) {
-      if (injectedBugs.has('capacity-not-notified')) ledger.releaseSilently(allocation);
+      if (allocation.isInstance) instances.onTaskEnded(attemptId, allocation);
+      else if (injectedBugs.has('capacity-not-notified')) ledger.releaseSilently(allocation);
       else ledger.release(allocation);
       if (injectedBugs.has('resource-freed-twice')) ledger.releaseTwice(allocation);
     }

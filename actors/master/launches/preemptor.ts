@@ -1,6 +1,6 @@
 /**
  * Carries out preemption: rescinds the offers and kills the tasks that
- * scheduling/preemption/victims.ts selects as victims.
+ * scheduling/preemption/victims.ts selects as victims. An instance is stopped by its service.
  */
 import type { ServiceListener } from '../../client/system/service-host.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
@@ -8,6 +8,7 @@ import type { Launch } from '../model/launch.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import type { Allocation, Ledger } from '../scheduling/ledger/ledger.ts';
+import type { BlockedDemand } from '../scheduling/preemption/plan.ts';
 import { selectVictims } from '../scheduling/preemption/victims.ts';
 import type { LaunchStore } from '../state/launch-store.ts';
 import type { LaunchLifecycle } from './lifecycle.ts';
@@ -39,15 +40,29 @@ export class Preemptor {
     // Without demands only offers can be victims, so the launches need not be scanned.
     const byAllocation =
       demands.length === 0 ? new Map<Allocation, Launch>() : this.mapLaunchesByAllocation();
-    const ending: Allocation[] = [];
-    const instances = new Set<Allocation>();
+    // The place of an instance that stops for another reason keeps its allocation.
+    const ending = [...allocator.instances.places.preempted];
     for (const [allocation, launch] of byAllocation)
-      if (launch.chart.context.killRequested) ending.push(allocation);
-      else if (services?.isInstance(launch.attemptId)) instances.add(allocation);
-    for (const allocation of selectVictims({ ledger, policy, demands, ending, instances })) {
-      allocator.backfiller.onPreempted(allocation);
+      if (launch.chart.context.killRequested && !allocation.isInstance) ending.push(allocation);
+    let claimant: BlockedDemand | undefined;
+    const victims = selectVictims({
+      ledger,
+      policy,
+      demands,
+      ending,
+      mayTakeInstances: demands.length > 0 && services?.mayPreempt() === true,
+      onInstancesTaken: (demand) => (claimant = demand),
+    });
+    let hasStoppedInstance = false;
+    for (const allocation of victims) {
       const launch = byAllocation.get(allocation);
-      if (launch !== undefined) this.evict(launch);
+      if (allocation.isInstance && launch !== undefined && hasStoppedInstance) continue;
+      allocator.backfiller.onPreempted(allocation);
+      if (allocation.isInstance) {
+        allocator.instances.onPreempted(allocation, claimant!.role);
+        hasStoppedInstance ||= launch !== undefined;
+        if (launch && !services!.preempt(launch.attemptId, describe(claimant!))) this.evict(launch);
+      } else if (launch !== undefined) this.evict(launch);
       else offers.rescindAllocation(allocation);
     }
   }
@@ -71,4 +86,10 @@ export class Preemptor {
       message: 'preempted for a role that is below its guarantee',
     });
   }
+}
+
+function describe({ role, request }: BlockedDemand): string {
+  const { instance, requestId } = request!;
+  const claimant = instance ? `the instance ${instance.placeId}` : `the task ${requestId}`;
+  return `it was preempted for ${claimant} of the role ${role.name}, which was below its guarantee`;
 }

@@ -9,6 +9,12 @@ import { ALLOCATION_MS_PER_TURN, PLACEMENTS_PER_TURN } from '../scheduling/alloc
  */
 export function makeOffers(kernel: Kernel, isTickDue: boolean): boolean {
   const { clock } = kernel;
+  const { instances } = kernel.allocator;
+  if (!kernel.leader.isSettled()) {
+    instances.restore();
+    // The agent that a missing instance should have may be about to register.
+    if (instances.hasRequests) return false;
+  }
   const beganMs = clock.monotonicMs();
   const allocation = kernel.allocator.allocate({
     placedMax: PLACEMENTS_PER_TURN,

@@ -34,6 +34,7 @@ import { closeUnbalancedAgents, makeOffers } from './allocation.ts';
 import type { RecoveredLaunches } from './recovered-launches.ts';
 import { Recovery } from './recovery.ts';
 import { createServiceHost } from './service-host.ts';
+import { adoptInstances } from './service-places.ts';
 
 export interface LeadershipDeps extends KernelDeps {
   /** The warm standby's znode cache, which recovery consumes. */
@@ -118,7 +119,7 @@ export class Leadership implements ServingLeadership {
         getExpectedStartMs: (requestId) =>
           this.kernel.forecast.getExpectedStartMs(requestId as RequestId),
         directories,
-        serviceHost: createServiceHost(this.kernel, options),
+        serviceHost: createServiceHost(this.kernel, factory.id, options),
         injectedBugs,
       });
       return { framework, link };
@@ -334,6 +335,7 @@ export class Leadership implements ServingLeadership {
     this.deps.cache.clear();
     kernel.log.info('recovered', { launches: kernel.launches.size });
     kernel.leader.startServing();
+    adoptInstances(kernel);
     for (const { framework } of this.bundled)
       kernel.clusterMetrics.addPastAllocations(framework.pastAllocations());
     kernel.eventBus.recoveryMs = kernel.clock.wallMs() - this.sinceMs;

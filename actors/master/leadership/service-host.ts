@@ -1,6 +1,6 @@
 /** Gives services access to the kernel's agents, volumes and service catalog. */
 import { qualifyName } from '../../../protocol/auth/owned-names.ts';
-import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
+import type { AgentId, AttemptId, FrameworkId } from '../../../protocol/core/ids.ts';
 import type {
   AgentCondition,
   ServiceHost,
@@ -11,18 +11,26 @@ import type { MasterOptions } from '../config/options.ts';
 import type { Kernel } from '../kernel/kernel.ts';
 import type { Agent } from '../model/agent.ts';
 import { Constraints, getAttribute } from '../scheduling/placement/constraints.ts';
+import { KernelPlaces } from './service-places.ts';
 
 /** A restarted agent may register before it has noticed which of its processes are gone. */
 const RECONCILED_AFTER_MS = 2_000;
 
 export function createServiceHost(
   kernel: Kernel,
+  frameworkId: FrameworkId,
   { port: ownPort, reservedPorts = [] }: MasterOptions,
 ): ServiceHost {
   const { catalog, ledger, agents, users, writes, messenger } = kernel;
   return {
     catalog,
     volumes: createServiceVolumes(kernel),
+    places: new KernelPlaces(kernel, frameworkId),
+    getAgentsVersion: () => kernel.allocator.candidates.version,
+    areAllAgentsOpen: () =>
+      kernel.leader.isSettled() &&
+      agents.areAllActive() &&
+      agents.size === kernel.allocator.candidates.size,
     clusterVersion: () => kernel.clusterVersion.current,
     isSettled: () => kernel.leader.isSettled(),
     servingForMs: () => kernel.leader.servingForMs,

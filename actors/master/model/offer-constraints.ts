@@ -8,11 +8,11 @@ import type {
 import { compileMatcher } from '../../../protocol/resources/constraints.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import { normalizeRole } from '../../../protocol/resources/role-names.ts';
+import type { OpenAgent } from '../scheduling/ledger/ledger.ts';
 import {
   compileMinAllocatable,
   type IsAllocatable,
-} from '../scheduling/allocator/min-allocatable.ts';
-import type { OpenAgent } from '../scheduling/ledger/ledger.ts';
+} from '../scheduling/placement/min-allocatable.ts';
 
 type AgentDescription = Pick<OpenAgent, 'hostname' | 'attributes'>;
 type Test = (agent: AgentDescription) => boolean;

@@ -26,6 +26,7 @@ import {
 } from '../model/records.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
 import { assignAgentIndexes } from '../rollout/placement.ts';
+import { checkReplacements } from './capacity.ts';
 import {
   checkVolumeAgents,
   checkVolumeNames,
@@ -75,7 +76,17 @@ export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
     pins: deps.store.config.pin(settings.config),
     restartedBy: current?.restartedBy,
   };
-  return { service, owner, task, definition, count: spec.count ?? service?.count ?? 1 };
+  const count = spec.count ?? service?.count ?? 1;
+  const mayStopFirst = spec.update.maxUnavailable === undefined;
+  return { service, owner, task, definition, count, mayStopFirst };
+}
+
+export interface AdmissionOptions {
+  readonly mayStopFirst: boolean | undefined;
+  /** Default: `apply`. */
+  readonly cause?: Deployment['cause'];
+  /** Finds the services that the definition refers to. Default: those in the store. */
+  readonly lookUp?: ReturnType<typeof lookUpIn>;
 }
 
 /** Throws the first error of `listObstacles`. */
@@ -84,9 +95,9 @@ export function requireDeployable(
   definition: Definition,
   owner: string,
   count: InstanceCount,
-  cause: Deployment['cause'] = 'apply',
+  options: AdmissionOptions,
 ): void {
-  const [error] = listObstacles(deps, definition, owner, count, undefined, cause);
+  const [error] = listObstacles(deps, definition, owner, count, options);
   if (error !== undefined) throw error;
 }
 
@@ -96,8 +107,7 @@ export function listObstacles(
   definition: Definition,
   owner: string,
   count: InstanceCount,
-  lookUp = lookUpIn(deps.store),
-  cause: Deployment['cause'] = 'apply',
+  { mayStopFirst = false, cause = 'apply', lookUp = lookUpIn(deps.store) }: AdmissionOptions,
 ): MesozooError[] {
   const proposal = { definition, owner, count };
   const { name, config, volumes = [] } = definition.settings;
@@ -118,7 +128,10 @@ export function listObstacles(
       cause === 'apply' && deps.serviceHost.volumes.checkGrowth(listResized(deps, proposal), owner),
     ...config.map((mapping) => () => deps.store.config.resolve(mapping.key, definition.pins)),
   ];
-  return collectErrors(checks);
+  const errors = collectErrors(checks);
+  // The other checks name a more precise cause.
+  if (errors.length > 0) return errors;
+  return collectErrors([() => checkReplacements(deps, { definition, count, mayStopFirst })]);
 }
 
 export function collectErrors(checks: readonly (() => unknown)[]): MesozooError[] {

@@ -9,10 +9,11 @@ import {
 } from '../../../../protocol/resources/resources.ts';
 import { PER_AGENT, type ServiceSpec } from '../../../../protocol/services/service-spec.ts';
 import type { ServicePlan } from '../../../../protocol/services/service-views.ts';
+import type { Assessment } from '../../../client/system/service-host.ts';
 import type { Caller } from '../../../shared/auth/caller.ts';
 import { hashTask, listChanges } from '../model/definitions.ts';
 import {
-  type Definition,
+  getPlaceId,
   getTargetVersion,
   getVersion,
   type Instance,
@@ -22,6 +23,7 @@ import {
 import type { RolloutDeps } from '../rollout/instances.ts';
 import { assignAgentIndexes } from '../rollout/placement.ts';
 import { listObstacles, readSpec } from './admission.ts';
+import { assessReplacements, type ProposedVersion } from './capacity.ts';
 
 /** `obstacles` replace those of the service alone. Throws NOT_ALLOWED. */
 export function planService(
@@ -30,7 +32,7 @@ export function planService(
   caller: Caller,
   obstacles?: readonly Error[],
 ): ServicePlan {
-  const { service, owner, definition, count } = readSpec(deps, spec, caller);
+  const { service, owner, definition, count, mayStopFirst } = readSpec(deps, spec, caller);
   const indexes =
     count === PER_AGENT
       ? assignAgentIndexes(deps, definition, service, owner).indexes
@@ -58,18 +60,16 @@ export function planService(
     action: service === undefined ? 'create' : action,
     changes,
     instances,
-    ...checkCapacity(deps, { definition, owner, live, isPerAgent: count === PER_AGENT }, instances),
-    errors: (obstacles ?? listObstacles(deps, definition, owner, count)).map(
+    ...checkCapacity(deps, { definition, owner, live, count, mayStopFirst }, instances),
+    errors: (obstacles ?? listObstacles(deps, definition, owner, count, { mayStopFirst })).map(
       ({ message }) => message,
     ),
   };
 }
 
-interface Proposal {
-  readonly definition: Definition;
+interface Proposal extends ProposedVersion {
   readonly owner: string;
   readonly live: readonly Instance[];
-  readonly isPerAgent: boolean;
 }
 
 /** Checks the first step of the rollout and its end. The steps in between need no more than these. */
@@ -88,8 +88,21 @@ function checkCapacity(
   const roomAtEnd = countRoom(deps, proposal, [...stop, ...replace]);
   const quota = added + additional > 0 && deps.tasks.explainQuota(definition.request, owner);
   const remedy = 'request less, relax the constraints, or add agents';
+  const replacements = assessReplacements(deps, proposal);
+  const blocked = replacements.find(({ obstacle }) => obstacle !== 'none');
+  // Instances that stop, or that shrink, may make the room that other instances have now.
+  if (blocked !== undefined && (blocked.obstacle !== 'instances' || stop.length === 0))
+    return { fits: false, capacity: describeWait(blocked.index, blocked) };
   if (roomAtEnd < needed)
     return { fits: false, capacity: `only ${roomAtEnd} of ${needed} new instances fit: ${remedy}` };
+  const beside = additional > 0 && stop.length === 0 ? replacements[0]?.assessBeside() : undefined;
+  if (beside?.obstacle === 'batchWork')
+    return { fits: false, capacity: describeWait(replacements[0]!.index, beside) };
+  if (beside?.obstacle === 'instances' && proposal.mayStopFirst && canary === 0)
+    return {
+      fits: true,
+      capacity: 'the new instances fit only in place of the old ones, so each old one stops first',
+    };
   if (additional > 0 && countRoom(deps, proposal, stop) < added + additional)
     return {
       fits: false,
@@ -99,24 +112,34 @@ function checkCapacity(
   return { fits: true, capacity: `there is room for the new instances (${needed})` };
 }
 
+function describeWait(index: number, { obstacle, summary }: Assessment): string {
+  const until = obstacle === 'batchWork' ? 'batch work has ended' : 'it has room';
+  return `the new instance ${index} would wait until ${until}, while the old one serves: ${summary}`;
+}
+
 /** Counts the new instances that fit once those with the `released` indexes have stopped. */
 function countRoom(
-  { tasks, serviceHost }: RolloutDeps,
-  { definition, live, isPerAgent }: Proposal,
+  { tasks, serviceHost, store }: RolloutDeps,
+  { definition, live, count }: Proposal,
   released: readonly number[],
 ): number {
   const demand = tasks.getDemand(definition.request);
   const byAgent = Map.groupBy(live, ({ location }) => location?.agentId);
+  const kept = live.flatMap(
+    ({ service: name, index }) =>
+      serviceHost.places.getKept(getPlaceId(store.get(name), { index })) ?? [],
+  );
   const agents = serviceHost.listAgents(demand.constraints).map((agent) => {
     const own = byAgent.get(agent.agentId) ?? [];
     const leaving = own.filter(({ index }) => released.includes(index));
     const free = leaving
       .flatMap(({ taskId }) => tasks.get(taskId!)?.attempt?.resources ?? [])
+      .concat(kept.filter(({ agentId }) => agentId === agent.agentId).map((one) => one.resources))
       .reduce(addResources, agent.free);
     const room = countFitting(free, resolveDefaults(agent.total, demand));
     return {
       agent,
-      room: isPerAgent ? Math.min(1, room) : room,
+      room: count === PER_AGENT ? Math.min(1, room) : room,
       staying: own.length - leaving.length,
     };
   });

@@ -55,8 +55,8 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
   return {
     'service.apply': {
       handle(spec, { caller, respond, refuse }) {
-        const { task, owner, definition, count } = readSpec(deps, spec, caller);
-        requireDeployable(deps, definition, owner, count);
+        const { task, owner, definition, count, mayStopFirst } = readSpec(deps, spec, caller);
+        requireDeployable(deps, definition, owner, count, { mayStopFirst });
         const next = (template: TaskTemplate) => respond(apply(deps, spec, template, caller));
         deps.tasks.seal({ request: task, owner }, next, refuse);
       },
@@ -114,8 +114,8 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
 
 /** Repeats all checks, because other requests may have run while the secrets were being stored. */
 function apply(deps: HandlerDeps, spec: ServiceSpec, { payload }: TaskTemplate, caller: Caller) {
-  const { owner, count, definition } = readSpec(deps, spec, caller);
-  requireDeployable(deps, { ...definition, payload }, owner, count);
+  const { owner, count, definition, mayStopFirst } = readSpec(deps, spec, caller);
+  requireDeployable(deps, { ...definition, payload }, owner, count, { mayStopFirst });
   return deploy(deps, spec, payload, caller);
 }
 
@@ -140,11 +140,13 @@ function deploy(
   caller: Caller,
   after: readonly string[] = [],
 ): ServiceChangeReply {
-  const { service: existing, owner, count, definition: unsealed } = readSpec(deps, spec, caller);
-  const definition = { ...unsealed, payload };
+  const { service: existing, owner, count, mayStopFirst, ...read } = readSpec(deps, spec, caller);
+  const definition = { ...read.definition, payload };
   deps.serviceHost.volumes.grow(listResized(deps, { definition, owner, count }), owner);
-  if (existing && isApplied(existing, definition)) return scale(deps, existing, count, caller);
   const service = existing ?? deps.store.addService({ name: spec.name, owner, count });
+  if (service.mayStopFirst !== mayStopFirst) deps.store.saveService(service);
+  service.mayStopFirst = mayStopFirst;
+  if (existing && isApplied(existing, definition)) return scale(deps, existing, count, caller);
   deps.deployments.start(service, definition, {
     cause: 'apply',
     author: caller.name,
@@ -203,7 +205,8 @@ function deployOnce(
   if (earlier) return toReply(service, true, caller, earlier);
   const definition = getDefinition(service);
   deps.tasks.authorize(definition.request, service.owner);
-  requireDeployable(deps, definition, service.owner, service.count, request.cause);
+  const { mayStopFirst, owner, count } = service;
+  requireDeployable(deps, definition, owner, count, { mayStopFirst, cause: request.cause });
   deps.deployments.start(service, definition, { ...request, author: caller.name });
   return toReply(service, true, caller);
 }

@@ -18,6 +18,7 @@ import {
   countUpdated,
   type Deployment,
   getDeployment,
+  getPlaceId,
   getTargetVersion,
   hasCanaries,
   type Instance,
@@ -108,7 +109,11 @@ export function toStatus(
     update: { ...target.settings.update, minReadySeconds: getMinReadySeconds(target) },
     deployment: toDeploymentView(service, deployment, caller),
     waitingFor: isInspected ? explainServiceWait(deps, service) : undefined,
-    instances: instances.map((one) => ({ ...toInstanceView(one), message: explain(one) })),
+    instances: instances.map((one) => ({
+      ...toInstanceView(one),
+      reservedOn: findReservedAgent(deps, service, one),
+      message: explain(one),
+    })),
     lastEnds: [...service.volatile.lastEnds.values()]
       .sort((a, b) => a.index - b.index)
       .map((end) => (isInspected ? end : { ...end, message: undefined })),
@@ -133,6 +138,11 @@ function toInstanceView(instance: Instance): InstanceView {
   return { id, index, version, state: chart.value, sinceMs, restarts, taskId, ...location };
 }
 
+function findReservedAgent({ serviceHost }: RolloutDeps, service: Service, instance: Instance) {
+  if (instance.location !== undefined) return undefined;
+  return serviceHost.places.getKept(getPlaceId(service, instance))?.agentId;
+}
+
 function countRequests({ serviceHost }: RolloutDeps, service: Service): ServiceStatus['canary'] {
   const sums = { requests: 0, totalRequests: 0 };
   for (const report of serviceHost.catalog.listReports())
@@ -150,6 +160,7 @@ function* listWarnings({ serviceHost, registry, store }: RolloutDeps, service: S
   yield* registry.listErrors(service.name);
   const brokenLink = explainBrokenLink(store, getTargetVersion(service));
   if (brokenLink !== undefined) yield brokenLink;
+  if (service.volatile.roomWarning !== undefined) yield service.volatile.roomWarning;
   for (const { hostname, errors } of serviceHost.catalog.listReports())
     for (const { port, message } of errors)
       if (listProxiedPorts(settings).some(({ listen }) => listen === port))

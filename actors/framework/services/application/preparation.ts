@@ -8,6 +8,7 @@ import { formatExit } from '../../../../protocol/tasks/text/format-result.ts';
 import type { InstanceTask } from '../model/contract.ts';
 import { isSameDefinition } from '../model/definitions.ts';
 import {
+  type Definition,
   type Deployment,
   getDeployment,
   getTargetVersion,
@@ -32,6 +33,15 @@ export function isPrepared(service: Service, version: Version): boolean {
   return (service.preparedVersions ?? []).includes(version.number);
 }
 
+/** Whether `beforeDeploy` has succeeded for the definition. A restart makes a new version of it. */
+export function wasPrepared(service: Service, definition: Definition): boolean {
+  const { restartedBy } = definition;
+  return (service.preparedVersions ?? []).some((number) => {
+    const prepared = service.volatile.versions.get(number);
+    return prepared && isSameDefinition({ ...prepared, restartedBy }, definition);
+  });
+}
+
 /** Decides whether a new deployment runs `beforeDeploy`. */
 export function needsBeforeDeploy(
   service: Service,
@@ -39,12 +49,7 @@ export function needsBeforeDeploy(
   cause: Deployment['cause'],
 ): boolean {
   if (version.settings.beforeDeploy === undefined) return false;
-  // A restart makes a new version from the same definition.
-  const isKnown = (service.preparedVersions ?? []).some((number) => {
-    const prepared = service.volatile.versions.get(number);
-    return prepared && isSameDefinition({ ...prepared, restartedBy: version.restartedBy }, version);
-  });
-  if (!isKnown) return true;
+  if (!wasPrepared(service, version)) return true;
   markPrepared(service, version);
   return (cause === 'apply' || cause === 'config') && version.number !== service.stableVersion;
 }

@@ -1,5 +1,6 @@
 /** The dependencies of the services framework. Its instances run as tasks of the `tasks` framework. */
 import type { MesozooError } from '../../../../protocol/core/errors.ts';
+import type { ResourcesRequest } from '../../../../protocol/frameworks/framework-api.ts';
 import type { Constraint } from '../../../../protocol/resources/constraints.ts';
 import type { RequestedResources } from '../../../../protocol/resources/defaults.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
@@ -31,6 +32,7 @@ export interface InstanceTasks {
   ): void;
   /** Returns what the allocator would be asked for. */
   getDemand(request: TaskRequest): RequestedResources & { constraints: readonly Constraint[] };
+  toResourceRequest(request: TaskRequest, owner: string): ResourcesRequest;
   /** Returns the new task's id. Throws as `mz.task.submit` fails. */
   submit(template: TaskTemplate, owner: string): string;
   /** Restricts a queued task to one agent, or lifts that restriction. It is not persisted. */

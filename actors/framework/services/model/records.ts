@@ -108,6 +108,8 @@ export interface Instance {
     shutdown?: { readonly taskId: string; readonly firstMs: number; readonly lastMs: number };
     filesSent?: { readonly atMs: number; readonly revision: number };
     filesError?: string;
+    /** Returns why the instance, or its successor, has no room yet. */
+    explainWait?: () => string | undefined;
     /** Its checks fail only by timing out. */
     isBusy?: boolean;
     /** Why the pending instance is not submitted. */
@@ -140,6 +142,8 @@ export interface Service {
   beforeDeploy?: { readonly taskId: string; readonly deployment: number; isWithdrawn?: true };
   /** The versions whose `beforeDeploy` has succeeded. */
   preparedVersions?: number[];
+  /** The last `apply` left `update.maxUnavailable` to its default, which then yields to necessity. */
+  mayStopFirst?: boolean;
   /** With `count: per-agent`: each agent's instance index. */
   agentIndexes: [agentId: string, index: number][];
   /** The agents of the instances when all were last ready. A restarted cluster waits for them. */
@@ -164,6 +168,8 @@ export interface Service {
     crashes?: readonly { agentId: string; taskHash: string; weight: number; atMs: number }[];
     /** Set while instances are held back for lack of room (rollout/spreading.ts). */
     heldBack?: { roomSinceMs?: number };
+    /** A new instance has needed the room of an old one. Kept until the instances are complete. */
+    roomWarning?: string;
     /** The most updated instances that the deployment has had in its state, and since when. */
     progress?: { readonly updated: number; readonly atMs: number };
   };
@@ -214,6 +220,15 @@ export function isPreparing(service: Service): boolean {
 /** Whether the service belongs in discovery. */
 export function isServing({ chart, volatile }: Service): boolean {
   return chart.isActive || Boolean(volatile.stopsAfter?.length);
+}
+
+/** Names the place (rollout/places.ts) that an instance shares with its successors, but not with a canary. */
+export function getPlaceId(
+  service: Service,
+  { index, version }: { readonly index: number; readonly version?: number },
+): string {
+  const isCanary = hasCanaries(service) && version === getDeployment(service).version;
+  return `${service.name}[${index}]${isCanary ? ' (canary)' : ''}`;
 }
 
 export function isReady({ chart }: Instance): boolean {

@@ -214,7 +214,9 @@ export class DeploymentController {
       if (message) deployment.failure = { index: 0, isBeforeDeploy: true, message };
       return `beforeDeploy could not run for ${settings.update.deadlineSeconds} s`;
     }
-    const stuck = listInstances(service).find((one) => one.version === number && !isReady(one));
+    const stuck = listInstances(service).find((one) =>
+      one.version === number ? !isReady(one) : one.volatile.explainWait,
+    );
     if (stuck !== undefined) {
       const message = explainInstance(this.deps.tasks, stuck) ?? `it is ${stuck.chart.value}`;
       const taskId = stuck.location && stuck.taskId;
@@ -251,6 +253,8 @@ export class DeploymentController {
 
 /** Returns why an instance is not ready, if that is known. */
 export function explainInstance(tasks: InstanceTasks, instance: Instance): string | undefined {
+  const lackOfRoom = instance.volatile.explainWait?.();
+  if (lackOfRoom !== undefined) return lackOfRoom.slice(0, MESSAGE_MAX);
   if (isReady(instance) || isRetired(instance)) return undefined;
   const { chart, taskId, lastFailure, volatile } = instance;
   if (volatile.waitingFor !== undefined) return volatile.waitingFor;

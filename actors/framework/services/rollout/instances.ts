@@ -83,6 +83,8 @@ export class InstanceController {
       store.setTask(instance, taskId);
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
+      // Its volume is created where its place gets room (places.ts).
+      if (error.code === 'NO_AGENT') return;
       this.onCrash(service, instance, `it could not be started: ${error.message}`);
       return;
     }

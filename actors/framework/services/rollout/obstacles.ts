@@ -1,6 +1,7 @@
 /** Decides which instances must wait although they are wanted, and records why. */
 
 import {
+  getPlaceId,
   getVersion,
   type Instance,
   listInstances,
@@ -27,14 +28,13 @@ export function* selectSubmittable(
   const waitsForRoom = new Map<number, Obstacle | undefined>();
   for (const instance of pending) {
     const { version, volatile } = instance;
-    waitsForRoom.set(
-      version,
-      waitsForRoom.get(version) ?? findSpreadObstacle(deps, service, instance),
-    );
+    const hasRoom = deps.serviceHost.places.getKept(getPlaceId(service, instance)) !== undefined;
+    if (!hasRoom && waitsForRoom.get(version) === undefined)
+      waitsForRoom.set(version, findSpreadObstacle(deps, service, instance));
     volatile.obstacle =
       findSingletonObstacle(service, instance) ??
       findVolumeObstacle(deps, listOwnVolumes(deps, service, instance), service.owner) ??
-      waitsForRoom.get(version);
+      (hasRoom ? undefined : waitsForRoom.get(version));
     if (volatile.obstacle === undefined) yield instance;
   }
 }

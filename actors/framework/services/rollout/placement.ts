@@ -2,10 +2,11 @@
 
 import { limits } from '../../../../protocol/core/limits.ts';
 import { resolveDefaults } from '../../../../protocol/resources/defaults.ts';
-import { fits } from '../../../../protocol/resources/resources.ts';
+import { addResources, fits } from '../../../../protocol/resources/resources.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import {
   type Definition,
+  getPlaceId,
   getVersion,
   type Instance,
   isRetired,
@@ -38,8 +39,14 @@ export function chooseSpreadAgent(
     ),
     ({ location, volatile }) => location?.agentId ?? volatile.preferredAgent,
   );
+  const kept = serviceHost.places.getKept(getPlaceId(service, instance));
   const agents = serviceHost
     .listAgents(demand.constraints)
+    .map((one) =>
+      one.agentId === kept?.agentId
+        ? { ...one, free: addResources(one.free, kept.resources) }
+        : one,
+    )
     .map((agent) => ({ ...agent, peers: peers.get(agent.agentId)?.length ?? 0 }));
   const onHost = new Map<string, number>();
   for (const agent of agents)

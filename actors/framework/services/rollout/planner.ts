@@ -40,13 +40,14 @@ export interface RolloutStep<Instance> {
   readonly isComplete: boolean;
 }
 
-/** `instances` are ordered oldest first. */
+/** `instances` are ordered oldest first. `mayRetire` can postpone each retirement that is due. */
 export function planStep<Instance extends PlannedInstance>(
   goal: RolloutGoal,
   instances: readonly Instance[],
+  mayRetire: (instance: Instance) => boolean = () => true,
 ): RolloutStep<Instance> {
   const kept = chooseKept(goal, instances);
-  const retire = chooseRetired(goal, instances, kept);
+  const retire = chooseRetired(goal, instances, kept).filter(mayRetire);
   return {
     retire,
     // The caller plans again after retiring, which may free an index at once.

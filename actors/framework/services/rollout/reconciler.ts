@@ -36,7 +36,8 @@ import { explainRetirement } from './ends.ts';
 import { InstanceController, type RolloutDeps } from './instances.ts';
 import { selectSubmittable } from './obstacles.ts';
 import { assignAgentIndexes, chooseSpreadAgent } from './placement.ts';
-import { countReachable, type PlannedInstance, planStep } from './planner.ts';
+import { PlacePlan } from './places.ts';
+import { countReachable, type PlannedInstance } from './planner.ts';
 import { haveAgentsRegistered, recordKnownAgents } from './spreading.ts';
 
 /** Keeps a turn short when a large service starts. */
@@ -46,6 +47,8 @@ export class Reconciler {
   readonly deployments: DeploymentController;
   private readonly deps: RolloutDeps;
   private readonly instances: InstanceController;
+  /** Of the current pass. */
+  private places!: PlacePlan;
 
   constructor(deps: RolloutDeps) {
     this.deps = deps;
@@ -64,6 +67,7 @@ export class Reconciler {
     confirmEnds(this.deps, service);
     retireForShutdown(this.deps, service);
     this.updateIndexes(service);
+    this.places = new PlacePlan(this.deps, service);
     const isComplete = this.stepAll(service);
     const startable = selectStartable(this.deps, service);
     const isWaiting = listInstances(service).some(({ volatile }) => volatile.waitingFor);
@@ -76,6 +80,7 @@ export class Reconciler {
     for (const instance of submittable.take(SUBMISSIONS_PER_PASS))
       this.instances.submit(service, instance);
     recordKnownAgents(this.deps, service);
+    this.places.declare();
     const revision = this.publish(service);
     for (const instance of listInState(service, 'draining'))
       this.instances.awaitDrain(service, instance, revision);
@@ -150,8 +155,9 @@ export class Reconciler {
     const { store } = this.deps;
     const { settings } = version;
     for (const instance of instances) this.adopt(service, instance, version);
-    const { start, retire, isComplete } = planStep(
+    const { start, retire, isComplete } = this.places.planStep(
       { ...settings.update, indexes, usedSurge, isExclusive: isExclusive(settings) },
+      version,
       instances.map((instance) => ({ instance, ...this.assess(service, instance, version) })),
     );
     for (const { instance } of retire)

@@ -1,7 +1,10 @@
 /** Runs the instances of services as tasks. */
 import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
-import type { CallReplies } from '../../../../protocol/frameworks/framework-api.ts';
+import type {
+  CallReplies,
+  ResourcesRequest,
+} from '../../../../protocol/frameworks/framework-api.ts';
 import { fromMesos } from '../../../../protocol/resources/mesos-resources.ts';
 import type { ResourceRequest } from '../../../../protocol/resources/resources.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
@@ -32,6 +35,8 @@ export function createInstanceTasks(
       const { unnamed, constraints = [] } = demand;
       return { resources: resources as ResourceRequest, unnamed, constraints };
     },
+    toResourceRequest: (request, owner) =>
+      toResourceRequest({ request, owner }) as ResourcesRequest,
     submit: (template, owner) => submit({ ...template, owner }).id,
     restrictTo(taskId, agentId) {
       if (requests.taskIds.has(taskId as TaskId)) requests.enqueue(find(taskId)!, agentId);

@@ -61,6 +61,9 @@ export interface CallHandlerDeps {
   readonly users: UserStore;
 }
 
+/** It cannot collide: ids of submitted tasks contain no space, and other request ids contain a slash. */
+const DRY_RUN_ID = 'not made' as RequestId;
+
 type CallOf<Type extends MutatingCall['type']> = Extract<MutatingCall, { type: Type }>;
 
 export class CallHandler {
@@ -106,7 +109,7 @@ export class CallHandler {
                 ...explain.explain(framework, call.explain),
                 ...(call.explain.request_id !== undefined && offerBackoff.explain(framework)),
               }
-            : explain.dryRun(this.createDryRunRequest(framework, call.explain.request)),
+            : explain.dryRun(this.createRequest(framework, DRY_RUN_ID, call.explain.request)),
         );
         return;
       case 'SUBSCRIBE':
@@ -264,13 +267,10 @@ export class CallHandler {
       if (framework.requests.has(requestId)) allocator.dequeue(requestId);
       const order = framework.isBundled ? (requested.order ?? 0) : this.lastOrder + 1;
       this.lastOrder = Math.max(this.lastOrder, order);
-      const waiting = toPendingRequest(
-        this.deps,
-        framework,
-        requestId,
-        this.pinToVolumes(framework, requested),
-        order,
-      );
+      let waiting = this.createRequest(framework, requestId, requested, order);
+      // No field of a call makes a request that of an instance.
+      const placeId = framework.isBundled && allocator.instances.listener?.findPlaceId(requestId);
+      if (placeId) waiting = { ...waiting, instance: { placeId, isTask: true } };
       framework.requests.set(requestId, waiting);
       allocator.enqueue(waiting);
     }
@@ -303,16 +303,15 @@ export class CallHandler {
     return { ...requested, constraints: [...requested.constraints, ...more] };
   }
 
-  private createDryRunRequest(framework: Framework, requested: ResourcesRequest): PendingRequest {
-    // This id cannot collide: ids of submitted tasks contain no space, and other request ids
-    // contain a slash.
-    return toPendingRequest(
-      this.deps,
-      framework,
-      'not made' as RequestId,
-      this.pinToVolumes(framework, requested),
-      this.lastOrder + 1,
-    );
+  /** Converts a request without queueing it. By default it comes after all earlier ones. */
+  createRequest(
+    framework: Framework,
+    requestId: RequestId,
+    requested: ResourcesRequest,
+    order = this.lastOrder + 1,
+  ): PendingRequest {
+    const pinned = this.pinToVolumes(framework, requested);
+    return toPendingRequest(this.deps, framework, requestId, pinned, order);
   }
 }
 

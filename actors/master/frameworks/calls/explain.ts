@@ -147,7 +147,7 @@ export class Explainer {
     );
   }
 
-  private explainCause(id: RequestId, request: PendingRequest, ahead?: number): Explanation {
+  explainCause(id: RequestId, request: PendingRequest, ahead?: number): Explanation {
     const violation = this.deps.allocator.queries.explainQuota(id);
     return violation === undefined
       ? this.explainCapacity(id, request, ahead)
@@ -157,7 +157,7 @@ export class Explainer {
   /** Returns the request's shortfalls on each open agent. */
   private evaluateAgents(request: PendingRequest): readonly EvaluatedAgent[] {
     const { allocator, ledger } = this.deps;
-    const findShortfalls = createShortfallFinder(request, ledger);
+    const findShortfalls = createShortfallFinder(request, ledger, allocator.instances.places);
     const { reservations } = allocator;
     return Array.from(ledger.openAgents(), (pool) => {
       const lacks = findShortfalls(pool);

@@ -5,7 +5,8 @@
  * gains free resources.
  *
  * Smaller requests may overtake one that does not fit. So that they do not delay it, it gets a
- * backfill reservation as soon as it would be overtaken (backfiller.ts).
+ * backfill reservation as soon as it would be overtaken (backfiller.ts). The instances of services
+ * go before all of this (instance-scheduler.ts).
  */
 
 import { assert } from '../../../../protocol/core/errors.ts';
@@ -16,19 +17,22 @@ import { RunTimePredictor } from '../backfill/run-times.ts';
 import type { FairShare } from '../fair-share/fair-share.ts';
 import type { Allocation, Ledger, LedgerListener, ResourcePool } from '../ledger/ledger.ts';
 import { SINGLE_RANK } from '../placement/gang.ts';
+import {
+  compileMinAllocatable,
+  defaultMinAllocatable,
+  type IsAllocatable,
+} from '../placement/min-allocatable.ts';
 import { OfferableAgents } from '../placement/offerable-agents.ts';
+import { Places } from '../placement/places.ts';
 import type { OfferConsumer, PendingRequest, Placement } from '../placement/request.ts';
+import { isReservedFor, ReservedPoolIndex } from '../placement/reserved-resources.ts';
 import { Candidates } from '../placement/search.ts';
 import { isBefore, type Policy, type PolicyName } from '../policies/contract.ts';
 import type { Role } from '../roles/role.ts';
 import { Backfiller } from './backfiller.ts';
 import type { EquivalenceClass } from './equivalence-class.ts';
 import { Headroom } from './headroom.ts';
-import {
-  compileMinAllocatable,
-  defaultMinAllocatable,
-  type IsAllocatable,
-} from './min-allocatable.ts';
+import { InstanceScheduler } from './instance-scheduler.ts';
 import { OfferQueue } from './offer-queue.ts';
 import { getQueueKey, PendingRequests } from './pending-requests.ts';
 import { AllocatorQueries } from './queries.ts';
@@ -36,7 +40,6 @@ import { isServedBefore } from './queue-position.ts';
 import { QueueSorter } from './queue-sorter.ts';
 import { QuotaEnforcer } from './quota.ts';
 import type { QueueEntry, RequestGroup, RequestQueue } from './request-queue.ts';
-import { isReservedFor, ReservedPoolIndex } from './reserved-resources.ts';
 
 /**
  * Limits one turn of the master's loop to about 10 ms, as measured by `npm run bench -- scheduler`.
@@ -66,13 +69,14 @@ export class Allocator implements LedgerListener {
   readonly reservations: BackfillReservations;
   readonly backfiller: Backfiller;
   readonly queries: AllocatorQueries;
+  readonly instances: InstanceScheduler;
   /** Incremented when the pending requests or the free resources change. */
   version = 0;
   private readonly nowMs: () => number;
   private readonly ledger: Ledger;
   private policy: Policy;
   private readonly isAllocatable: IsAllocatable;
-  private readonly candidates = new Candidates();
+  readonly candidates = new Candidates();
   private readonly offerableAgents: OfferableAgents;
   private readonly reserved = new ReservedPoolIndex();
   private readonly pending: PendingRequests;
@@ -102,7 +106,9 @@ export class Allocator implements LedgerListener {
     this.policy = policy;
     this.headroom = new Headroom(ledger.roles, () => this.policy.keepsHeadroom === true);
     this.quotas = new QuotaEnforcer(ledger, this.headroom);
+    const forInstances = { places: new Places(ledger), reclaimed: new Map<ResourcePool, Role>() };
     this.pending = new PendingRequests({
+      ...forInstances,
       ledger,
       candidates: this.candidates,
       getAvailable: this.getAvailable,
@@ -139,6 +145,17 @@ export class Allocator implements LedgerListener {
       quotas: this.quotas,
       policy: () => this.policy,
       isActive: (queue) => this.isActive(queue),
+    });
+    this.instances = new InstanceScheduler({
+      ...forInstances,
+      ledger,
+      pending: this.pending,
+      quotas: this.quotas,
+      reservations: this.reservations,
+      nowMs,
+      policy: () => this.policy,
+      injectedBugs: options.injectedBugs,
+      allocator: this,
     });
     this.isAllocatable = compileMinAllocatable(minAllocatable);
     this.offerableAgents = new OfferableAgents(this.isAllocatable);
@@ -283,6 +300,8 @@ export class Allocator implements LedgerListener {
     // Each round sorts again, because under `lrf` a long-waiting request may have moved to the
     // front.
     while (more && placements.length < placedMax) {
+      if (!this.instances.serve(placements, () => placements.length >= placedMax || isOutOfTime()))
+        break;
       this.backfiller.serveReservations(placements);
       if (this.isHeadBlocked()) return { placements, more: false };
       const most = Math.min(placedMax, placements.length + PLACEMENTS_PER_TURN);
@@ -386,7 +405,7 @@ export class Allocator implements LedgerListener {
   }
 
   /** Finds reserved resources for the request. Gangs and exclusive requests do not use them. */
-  private findReserved({ requestClass, queue }: RequestGroup): ResourcePool | undefined {
+  findReserved({ requestClass, queue }: RequestGroup): ResourcePool | undefined {
     if (requestClass.gang !== SINGLE_RANK || requestClass.isExclusive) return undefined;
     return this.reserved.find(
       queue.account.role,
@@ -501,6 +520,7 @@ export class Allocator implements LedgerListener {
   onReleased(allocation: Allocation): void {
     const { account, kind, pool } = allocation;
     this.reservations.onReleased(allocation);
+    if (allocation.isInstance) this.instances.places.onReleased(allocation);
     this.invalidateHeadroom(pool);
     for (const role of account.role.path) {
       this.unblockRole(role);
@@ -529,7 +549,7 @@ export class Allocator implements LedgerListener {
       if (isReservedFor(offerQueue.account.role, pool)) offerQueue.mayUseReserved = true;
   }
 
-  private restartSearch(requestClass: EquivalenceClass): void {
+  restartSearch(requestClass: EquivalenceClass): void {
     requestClass.search.reset();
     this.backfiller.requestPass();
     if (requestClass.isExhausted) this.reactivateClass(requestClass);
@@ -583,7 +603,7 @@ export class Allocator implements LedgerListener {
       if (above.settings.userLimit !== undefined) this.unblockRole(above);
   }
 
-  private unblockRole(role: Role): void {
+  unblockRole(role: Role): void {
     for (const group of this.quotas.unblock(role)) {
       this.backfiller.requestPass();
       group.queue.refresh(group);

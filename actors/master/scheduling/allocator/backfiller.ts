@@ -159,6 +159,7 @@ export class Backfiller {
     );
     if (reservations.replan()) this.isPassDue = true;
     for (const { request } of reservations.all) {
+      if (request.instance !== undefined) continue;
       const entry = pending.get(request.requestId)!;
       const pools = this.findPlacement(entry);
       if (pools === undefined || quotas.findBlockingRole(entry) !== undefined) continue;
@@ -188,7 +189,8 @@ export class Backfiller {
   /** Under a strict policy, the blocked head of the queue has the only reservation. */
   reserveForHead({ request, group }: QueueEntry): void {
     const { reservations } = this.deps;
-    if (reservations.find(request) !== undefined) return;
+    // The reservation of an instance is the head.
+    if (reservations.find(request) ?? reservations.all[0]?.request.instance) return;
     reservations.remove(() => true);
     reservations.add(request, group.requestClass);
   }
@@ -281,7 +283,7 @@ export class Backfiller {
   }
 
   private isEligible(group: RequestGroup): boolean {
-    return group.blockedBy === undefined && this.deps.isActive(group);
+    return !group.isForInstances && group.blockedBy === undefined && this.deps.isActive(group);
   }
 
   /** Returns the first request that lacks only free resources, and competes with no reservation. */
@@ -308,7 +310,8 @@ export class Backfiller {
       const isResumed =
         entry !== undefined &&
         isActive(entry.group) &&
-        (reservations.find(entry.request) !== undefined ||
+        (entry.group.isForInstances ||
+          reservations.find(entry.request) !== undefined ||
           reservations.add(entry.request, entry.group.requestClass, agentIds));
       if (isResumed) this.isPassDue = true;
       if (isResumed || Math.abs(nowMs() - sinceMs) > SUSPENDED_MS_MAX)

@@ -23,11 +23,14 @@ import {
 } from '../../../../protocol/resources/resources.ts';
 import type { Gang } from '../../../../protocol/tasks/task-request.ts';
 import { type Demand, getFreeFraction } from '../backfill/plan.ts';
+import type { QuotaUse } from '../ledger/instance-allocations.ts';
 import { attemptsPerAgentMax, type Ledger, type ResourcePool } from '../ledger/ledger.ts';
+import type { Spread } from '../ledger/totals.ts';
 import { Constraints } from '../placement/constraints.ts';
 import { placeGang, SINGLE_RANK } from '../placement/gang.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import type { Candidates, PlacementPredicate, Search } from '../placement/search.ts';
+import type { Role } from '../roles/role.ts';
 import type { RequestGroup } from './request-queue.ts';
 
 /** Returns the part of a pool's free resources that backfill reservations leave to a request. */
@@ -41,7 +44,7 @@ type Demands = Pick<
 >;
 
 /** The resources of one rank on agents of one size. */
-interface RankResources {
+export interface RankResources {
   readonly resources: ResourceRequest;
   readonly quantities: FullQuantities;
   /** Cached allocation, which is always the same if no ports are requested. */
@@ -69,7 +72,7 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
   isExhausted = false;
   readonly score: PlacementPredicate['score'];
   private readonly demands: Demands;
-  private readonly candidates: Candidates;
+  protected readonly candidates: Candidates;
   private readonly requested: Quantities;
   private largest: { readonly version: number; readonly quantities: Quantities } | undefined;
   private readonly rankResources: RankResources;
@@ -89,7 +92,7 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
     | { readonly near: object; readonly changes: number; readonly version: number; answer: boolean }
     | undefined;
   private readonly constraints: Constraints;
-  private readonly ledger: Ledger;
+  protected readonly ledger: Ledger;
   /** For a request of any duration. */
   private readonly getAvailable: GetAvailable;
 
@@ -125,7 +128,7 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
       let ranksPerAgent = this.isExclusive ? this.gang.perAgent : 1;
       for (const pool of this.candidates) {
         if (!this.fitsIfEmpty(pool)) continue;
-        const got = this.isExclusive ? pool.agent!.total : this.getRankResources(pool).resources;
+        const got = this.isExclusive ? pool.agent!.total : this.getFullResources(pool).resources;
         most.cpus = Math.max(most.cpus, got.cpus);
         most.mem = Math.max(most.mem, got.mem);
         ranksPerAgent = Math.min(ranksPerAgent, this.countIfEmpty(pool));
@@ -244,7 +247,17 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
     return placement.length === this.gang.ranks ? placement : undefined;
   }
 
-  getRankResources({ agent }: ResourcePool): RankResources {
+  /** Returns what one rank lacks in the pool. */
+  getRankResources(pool: ResourcePool): RankResources {
+    return this.getFullResources(pool);
+  }
+
+  /** Returns the part of the role's allocation that the request would replace. */
+  getOwnUse(_role: Role): QuotaUse | undefined {
+    return undefined;
+  }
+
+  protected getFullResources({ agent }: ResourcePool): RankResources {
     if (this.demands.unnamed === undefined || agent === undefined) return this.rankResources;
     const { cpus, mem } = agent.total;
     const byCpus = this.rankResourcesBySize.get(mem) ?? new Map<number, RankResources>();
@@ -257,7 +270,7 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
 
   /** Returns the concrete resources of one rank in a pool where it fits. */
   pickResources(pool: ResourcePool): Resources {
-    const rank = this.getRankResources(pool);
+    const rank = this.getFullResources(pool);
     const taken = rank.taken ?? takeRequested(pool.free, rank.resources)!;
     if (rank.resources.ports === 0) rank.taken = taken;
     return taken;
@@ -319,7 +332,7 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
   }
 
   /** Where tasks of the same kind run, if a spread constraint applies. */
-  private get near() {
+  protected get near(): Spread | undefined {
     return this.kind === undefined ? undefined : this.ledger.getSpread(this.kind);
   }
 
@@ -338,7 +351,7 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
     const { agent } = pool;
     return (
       agent !== undefined &&
-      fits(agent.total, this.getRankResources(pool).resources) &&
+      fits(agent.total, this.getFullResources(pool).resources) &&
       canRunAs(agent.account, this.demands.account) &&
       this.constraints.allow(agent)
     );

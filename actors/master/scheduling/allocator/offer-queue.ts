@@ -11,6 +11,7 @@ import {
 } from '../../../../protocol/resources/resources.ts';
 import { toFilterResources } from '../ledger/by-reservation.ts';
 import type { ResourcePool } from '../ledger/ledger.ts';
+import type { IsAllocatable } from '../placement/min-allocatable.ts';
 import { type OfferableAgents, OfferCursor } from '../placement/offerable-agents.ts';
 import type { OfferConsumer } from '../placement/request.ts';
 import type { Queued } from '../policies/contract.ts';
@@ -18,7 +19,6 @@ import type { Account, Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
 import type { GetAvailable } from './equivalence-class.ts';
 import type { Headroom } from './headroom.ts';
-import type { IsAllocatable } from './min-allocatable.ts';
 
 export interface OfferQueueDeps {
   readonly offerableAgents: OfferableAgents;

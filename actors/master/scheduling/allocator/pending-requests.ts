@@ -4,21 +4,20 @@
  */
 import { assert } from '../../../../protocol/core/errors.ts';
 import type { FrameworkId, RequestId } from '../../../../protocol/core/ids.ts';
-import type { Ledger } from '../ledger/ledger.ts';
+import type { Places } from '../placement/places.ts';
 import type { PendingRequest } from '../placement/request.ts';
-import type { Candidates } from '../placement/search.ts';
 import type { Policy } from '../policies/contract.ts';
 import type { Role } from '../roles/role.ts';
 import { EquivalenceClass, type GetAvailable, getClassKey } from './equivalence-class.ts';
+import { getInstanceClassKey, InstanceClass, type InstanceClassDeps } from './instance-class.ts';
 import { QueueEntry, RequestGroup, RequestQueue } from './request-queue.ts';
 import { RoleUsers, UserQueue } from './user-queues.ts';
 
 /** Above every priority that a request can have. */
 const NOMINATED_PRIORITY = 2_000_000;
 
-export interface PendingRequestsDeps {
-  readonly ledger: Ledger;
-  readonly candidates: Candidates;
+export interface PendingRequestsDeps extends InstanceClassDeps {
+  readonly places: Places;
   readonly getAvailable: GetAvailable;
   readonly policy: () => Policy;
   /**
@@ -32,6 +31,8 @@ export interface PendingRequestsDeps {
 export class PendingRequests {
   readonly queues = new Map<string, RequestQueue>();
   readonly classes = new Map<string, EquivalenceClass>();
+  readonly instanceGroups = new Set<RequestGroup>();
+  private readonly byPlace = new Map<string, readonly PendingRequest[]>();
   private readonly deps: PendingRequestsDeps;
   private readonly usersByRole = new Map<Role, RoleUsers>();
   private readonly entries = new Map<RequestId, QueueEntry>();
@@ -48,6 +49,10 @@ export class PendingRequests {
     return this.entries.get(requestId);
   }
 
+  listForPlace(placeId: string): readonly PendingRequest[] {
+    return this.byPlace.get(placeId) ?? [];
+  }
+
   add(request: PendingRequest): QueueEntry {
     const { requestId, frameworkId, role, user } = request;
     assert(!this.entries.has(requestId), `request ${requestId} is already pending`);
@@ -57,6 +62,11 @@ export class PendingRequests {
     this.entries.set(requestId, entry);
     group.add(entry);
     if (group.first === entry) queue.refresh(group);
+    if (request.instance !== undefined) {
+      const { placeId } = request.instance;
+      this.byPlace.set(placeId, [...this.listForPlace(placeId), request]);
+      this.instanceGroups.add(group);
+    }
     return entry;
   }
 
@@ -65,6 +75,7 @@ export class PendingRequests {
     const { queue, requestClass } = group;
     this.entries.delete(request.requestId);
     group.remove(entry);
+    if (request.instance !== undefined) this.removeInstance(entry, request.instance.placeId);
     if (group.size > 0) {
       queue.refresh(group);
       return;
@@ -119,6 +130,13 @@ export class PendingRequests {
     assert(waiting === this.entries.size, 'every pending request must be in exactly one queue');
   }
 
+  private removeInstance({ request, group }: QueueEntry, placeId: string): void {
+    const others = this.listForPlace(placeId).filter((one) => one !== request);
+    if (others.length > 0) this.byPlace.set(placeId, others);
+    else this.byPlace.delete(placeId);
+    if (group.size === 0) this.instanceGroups.delete(group);
+  }
+
   private getOrCreateQueue(frameworkId: FrameworkId, role: string): RequestQueue {
     const key = getQueueKey(frameworkId, role);
     let queue = this.queues.get(key);
@@ -134,11 +152,14 @@ export class PendingRequests {
   }
 
   private getOrCreateClass(request: PendingRequest): EquivalenceClass {
-    const key = getClassKey(request);
+    const owned = request.instance && this.deps.places.listOwned(request.instance);
+    const key = owned ? getInstanceClassKey(request, owned) : getClassKey(request);
     let requestClass = this.classes.get(key);
     if (requestClass === undefined) {
       const { candidates, ledger, getAvailable } = this.deps;
-      requestClass = new EquivalenceClass(request, candidates, ledger, getAvailable);
+      requestClass = owned
+        ? new InstanceClass(request, owned, this.deps)
+        : new EquivalenceClass(request, candidates, ledger, getAvailable);
       this.classes.set(key, requestClass);
     }
     return requestClass;

@@ -5,7 +5,7 @@
 import type { RequestId } from '../../../../protocol/core/ids.ts';
 import type { BackfillReservations } from '../backfill/reservations.ts';
 import type { ResourcePool } from '../ledger/ledger.ts';
-import type { Policy } from '../policies/contract.ts';
+import { byPriority, type Policy } from '../policies/contract.ts';
 import type { BlockedDemand } from '../preemption/plan.ts';
 import type { Role } from '../roles/role.ts';
 import type { Backfiller } from './backfiller.ts';
@@ -15,6 +15,7 @@ import type { PendingRequests } from './pending-requests.ts';
 import {
   computeQueuePosition,
   isServedBefore,
+  LISTED_MAX,
   listInOrder,
   type QueuePosition,
 } from './queue-position.ts';
@@ -46,9 +47,14 @@ export class AllocatorQueries {
   }
 
   private hasEligibleGroup(requestClass: EquivalenceClass): boolean {
-    for (const { queue, blockedBy } of requestClass.groups)
-      if (blockedBy === undefined && this.deps.isActive(queue)) return true;
+    for (const group of requestClass.groups)
+      if (group.blockedBy === undefined && this.isActive(group)) return true;
     return false;
+  }
+
+  /** A place gets its room without an offer, so also while its framework suppresses offers. */
+  private isActive({ isForInstances, queue }: RequestGroup): boolean {
+    return isForInstances || this.deps.isActive(queue);
   }
 
   /**
@@ -69,29 +75,51 @@ export class AllocatorQueries {
    * count as ahead of it.
    */
   getQueuePosition(requestId: RequestId): QueuePosition {
+    const entry = this.deps.pending.get(requestId)!;
+    const instances = this.listInstances().filter(
+      (other) => other !== entry && isServedBefore(this.deps.policy(), other, entry),
+    );
+    const others = entry.group.isForInstances ? undefined : this.getPositionInPolicy(entry);
+    const first = [...instances.map(({ request }) => request), ...(others?.first ?? [])];
+    return { count: instances.length + (others?.count ?? 0), first: first.slice(0, LISTED_MAX) };
+  }
+
+  /** Lists the requests of instances that lack only free resources, in order. */
+  private listInstances(): QueueEntry[] {
+    return [...this.deps.pending.instanceGroups]
+      .filter((group) => this.lacksOnlyCapacity(group))
+      .flatMap((group) => [...group.entries()])
+      .sort((a, b) => (byPriority(a, b) ? -1 : 1));
+  }
+
+  private getPositionInPolicy(entry: QueueEntry): QueuePosition {
     return computeQueuePosition(
-      this.deps.pending.get(requestId)!,
+      entry,
       this.deps.policy(),
       this.deps.pending.queues.values(),
-      (group) => this.lacksOnlyCapacity(group),
+      (group) => !group.isForInstances && this.lacksOnlyCapacity(group),
     );
   }
 
   /**
-   * Yields the requests that lack only free resources: first those with a backfill reservation, then
-   * the others in the policy's current order.
+   * Yields the requests that lack only free resources: first those of instances, then those with a
+   * backfill reservation, then the others in the policy's current order.
    */
   *listInServiceOrder(): Generator<QueueEntry> {
+    yield* this.listInstances();
     for (const { request } of this.deps.reservations.all)
-      yield this.deps.pending.get(request.requestId)!;
-    const groups = this.listPendingGroups().filter((group) => this.lacksOnlyCapacity(group));
+      if (request.instance === undefined) yield this.deps.pending.get(request.requestId)!;
+    const groups = this.listPendingGroups().filter(
+      (group) => !group.isForInstances && this.lacksOnlyCapacity(group),
+    );
     for (const entry of listInOrder(groups, this.deps.policy()))
       if (this.deps.reservations.find(entry.request) === undefined) yield entry;
   }
 
-  private lacksOnlyCapacity({ queue, requestClass, first }: RequestGroup): boolean {
+  private lacksOnlyCapacity(group: RequestGroup): boolean {
+    const { requestClass, first } = group;
     return (
-      this.deps.isActive(queue) &&
+      this.isActive(group) &&
       requestClass.lacksOnlyCapacity &&
       this.deps.quotas.findBlockingRole(first!) === undefined
     );
@@ -127,6 +155,7 @@ export class AllocatorQueries {
    */
   findPlacement(requestId: RequestId): readonly ResourcePool[] | undefined {
     const entry = this.deps.pending.get(requestId);
+    if (entry?.group.isForInstances) return entry.group.requestClass.findPlacement();
     return entry && this.deps.backfiller.findPlacement(entry);
   }
 
@@ -136,13 +165,13 @@ export class AllocatorQueries {
   *listBlockedDemands(): Generator<BlockedDemand> {
     for (const requestClass of this.deps.pending.classes.values()) {
       // Exclusive requests never trigger preemption.
-      if (requestClass.isExclusive) continue;
+      if (requestClass.isExclusive || !requestClass.isPossible) continue;
       if (!requestClass.isExhausted && requestClass.findPlacement() !== undefined) continue;
       for (const group of requestClass.groups) {
         const { queue, first, size } = group;
         if (
           first === undefined ||
-          !this.deps.isActive(queue) ||
+          !this.isActive(group) ||
           this.deps.quotas.findBlockingRole(first) !== undefined
         )
           continue;
@@ -154,7 +183,9 @@ export class AllocatorQueries {
         // at a time.
         const count = requestClass.kind === undefined ? size : 1;
         const nominate = (requests: number) => this.deps.pending.nominate(group, requests);
-        yield { role: queue.account.role, request: first.request, count, isFeasible, nominate };
+        const getNeed = (pool: ResourcePool) => requestClass.getRankResources(pool).quantities;
+        const { role } = queue.account;
+        yield { role, request: first.request, count, isFeasible, getNeed, nominate };
       }
     }
     for (const queue of this.deps.offerQueues.values()) {

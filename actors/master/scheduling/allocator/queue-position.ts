@@ -1,12 +1,12 @@
 /** The order of pending requests across queues, and the queue position of one, for `explain`. */
 
 import type { PendingRequest } from '../placement/request.ts';
-import { isBefore, isLess, type Policy, type Queued } from '../policies/contract.ts';
+import { byPriority, isBefore, isLess, type Policy, type Queued } from '../policies/contract.ts';
 import { Heap } from './heap.ts';
 import type { QueueEntry, RequestGroup, RequestQueue } from './request-queue.ts';
 import { isFairer, type ProjectedEntry, projectOrder } from './user-queues.ts';
 
-const LISTED_MAX = 5;
+export const LISTED_MAX = 5;
 
 export interface QueuePosition {
   readonly count: number;
@@ -15,6 +15,8 @@ export interface QueuePosition {
 }
 
 export function isServedBefore(policy: Policy, a: QueueEntry, b: QueueEntry): boolean {
+  if (a.group.isForInstances !== b.group.isForInstances) return a.group.isForInstances;
+  if (a.group.isForInstances) return byPriority(a, b);
   const [ofA, ofB] = [a.group.queue, b.group.queue];
   if (getScope(policy, ofA) !== getScope(policy, ofB))
     return isBefore(policy, [ofA.account, a], [ofB.account, b]);

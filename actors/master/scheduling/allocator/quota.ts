@@ -2,7 +2,8 @@
  * Enforces the quotas of roles and of the users in them, and explains which quota blocks a request.
  */
 
-import { findExceeded, inUnits } from '../../../../protocol/resources/quantities.ts';
+import { add, findExceeded, inUnits, subtract } from '../../../../protocol/resources/quantities.ts';
+import { type QuotaUse, sumQuotaUse } from '../ledger/instance-allocations.ts';
 import type { Ledger } from '../ledger/ledger.ts';
 import type { Role } from '../roles/role.ts';
 import { isOverLimit } from '../roles/user-limit.ts';
@@ -19,11 +20,18 @@ export interface QuotaViolation {
   readonly isTooLarge: boolean;
 }
 
+interface Use extends QuotaUse {
+  /** The tasks of the request's user. */
+  readonly userTasks: number;
+}
+
 export class QuotaEnforcer {
   private readonly ledger: Ledger;
   private readonly headroom: Headroom;
   /** Blocked request groups, by the role whose quota blocks them. */
   private readonly blocked = new Map<Role, Set<RequestGroup>>();
+  /** For each role with a limit: the first instance that waits for batch work to end. */
+  private awaited = new Map<Role, QueueEntry>();
 
   constructor(ledger: Ledger, headroom: Headroom) {
     this.headroom = headroom;
@@ -34,37 +42,86 @@ export class QuotaEnforcer {
    * Returns the first role on the request's path whose quota it would exceed, or the root if it
    * would use other roles' headroom.
    */
-  findBlockingRole({ request, group }: QueueEntry): Role | undefined {
+  findBlockingRole(entry: QueueEntry): Role | undefined {
     const { roles } = this.ledger;
-    const { requestClass } = group;
-    const { gang } = requestClass;
+    const { request, group } = entry;
     for (const role of group.queue.account.role.path) {
-      const { tasksMax, tasksPerUserMax, userLimit } = role.settings;
-      if (tasksMax !== undefined && role.tasks + gang.ranks > tasksMax) return role;
-      if (
-        tasksPerUserMax !== undefined &&
-        countUserTasks(role, request.user) + gang.ranks > tasksPerUserMax
-      )
+      if (hasLimit(role) && this.findExceededLimit(role, entry, this.sumUse(role, entry)))
         return role;
-      const maximum = roles.getMaximum(role);
-      if (
-        maximum !== undefined &&
-        findExceeded(role.allocated.quantities, requestClass.quantities, maximum)
-      )
-        return role;
-      if (userLimit === undefined) continue;
+      const { userLimit } = role.settings;
+      if (userLimit === undefined || group.requestClass.getOwnUse(role)?.tasks) continue;
       const allocated = this.ledger.getTotalsByUser(role);
       if (isOverLimit(userLimit, roles, role, allocated, request.user)) return role;
     }
     return this.findHeadroomConflict(group) === undefined ? undefined : roles.root;
   }
 
+  get isAwaited(): boolean {
+    return this.awaited.size > 0;
+  }
+
+  /**
+   * Leaves a part of their quotas to the first of these instances. Otherwise small tasks would take
+   * whatever becomes free. Returns the roles whose other requests may no longer be blocked.
+   */
+  setAwaited(instances: readonly QueueEntry[]): readonly Role[] {
+    const before = this.awaited;
+    this.awaited = new Map();
+    for (const entry of instances)
+      for (const role of entry.group.queue.account.role.path)
+        if (hasLimit(role) && !this.awaited.has(role)) this.awaited.set(role, entry);
+    return [...before.keys()].filter((role) => before.get(role) !== this.awaited.get(role));
+  }
+
+  /** Whether the quotas would allow the instance if no batch work ran. */
+  fitsBesideInstances(entry: QueueEntry): boolean {
+    const { request, group } = entry;
+    return group.queue.account.role.path.filter(hasLimit).every((role) => {
+      const all = this.ledger.instances.listAll();
+      const ofUser = all.filter(({ user }) => user === request.user);
+      const use = { ...sumQuotaUse(all, role), userTasks: sumQuotaUse(ofUser, role).tasks };
+      return this.findExceededLimit(role, entry, use) === undefined;
+    });
+  }
+
+  /** Returns what counts against a request: the role's allocation, and what an instance waits for. */
+  private sumUse(role: Role, { request, group }: QueueEntry): Use {
+    const { quantities } = role.allocated;
+    const use = { quantities, tasks: role.tasks, userTasks: countUserTasks(role, request.user) };
+    const awaited = group.isForInstances ? undefined : this.awaited.get(role);
+    if (awaited === undefined || awaited.isRemoved) return use;
+    const { requestClass } = awaited.group;
+    const own = requestClass.getOwnUse(role)!;
+    const sum = { ...quantities };
+    for (const [name, amount] of Object.entries(requestClass.quantities))
+      add(sum, { [name]: Math.max(0, amount - (own.quantities[name] ?? 0)) });
+    const tasks = own.tasks > 0 ? 0 : 1;
+    const userTasks = use.userTasks + (awaited.request.user === request.user ? tasks : 0);
+    return { quantities: sum, tasks: use.tasks + tasks, userTasks };
+  }
+
+  private findExceededLimit(role: Role, { group }: QueueEntry, use: Use) {
+    const { tasksMax, tasksPerUserMax } = role.settings;
+    const { requestClass } = group;
+    const own = requestClass.getOwnUse(role);
+    const tasks = requestClass.gang.ranks - (own?.tasks ?? 0);
+    if (tasksMax !== undefined && use.tasks + tasks > tasksMax) return 'tasksMax';
+    if (tasksPerUserMax !== undefined && use.userTasks + tasks > tasksPerUserMax)
+      return 'tasksPerUserMax';
+    const maximum = this.ledger.roles.getMaximum(role);
+    if (maximum === undefined) return undefined;
+    const others = { ...use.quantities };
+    subtract(others, own?.quantities ?? {});
+    return findExceeded(others, requestClass.quantities, maximum) ? 'maximum' : undefined;
+  }
+
   /** Returns the name of the resource of which the request would use other roles' headroom. */
   private findHeadroomConflict({ queue, requestClass }: RequestGroup): string | undefined {
     const left = this.headroom.getAvailableTo(queue.account.role);
-    return left && requestClass.isPossible
-      ? findExceeded({}, requestClass.quantities, left)
-      : undefined;
+    if (left === undefined || !requestClass.isPossible) return undefined;
+    const missing = { ...requestClass.quantities };
+    subtract(missing, requestClass.getOwnUse(queue.account.role.path[0]!)?.quantities ?? {});
+    return findExceeded({}, missing, left);
   }
 
   /** Describes the quota that blocks the request. */
@@ -91,32 +148,38 @@ export class QuotaEnforcer {
       setting,
       isTooLarge,
     });
-    if (tasksMax !== undefined && role.tasks + ranks > tasksMax)
+    const use = this.sumUse(role, entry);
+    const setting = this.findExceededLimit(role, entry, use);
+    const awaited = entry.group.isForInstances
+      ? undefined
+      : this.awaited.get(role)?.request.instance;
+    const kept = awaited === undefined ? '' : `; the instance ${awaited.placeId} goes first`;
+    if (setting === undefined)
+      return describe('userLimit', false, `reached the user limit for ${user}`);
+    if (setting === 'tasksMax')
       return describe(
         'tasksMax',
-        ranks > tasksMax,
-        `${formatTaskCount(role.tasks)}, and may run ${tasksMax}${gangSuffix}`,
+        ranks > tasksMax!,
+        `${formatTaskCount(role.tasks)}, and may run ${tasksMax}${gangSuffix}${kept}`,
       );
     const ofUser = countUserTasks(role, user);
-    if (tasksPerUserMax !== undefined && ofUser + ranks > tasksPerUserMax)
+    if (setting === 'tasksPerUserMax')
       return describe(
         'tasksPerUserMax',
-        ranks > tasksPerUserMax,
-        `${formatTaskCount(ofUser)} of ${user}, who may run ${tasksPerUserMax} there${gangSuffix}`,
+        ranks > tasksPerUserMax!,
+        `${formatTaskCount(ofUser)} of ${user}, who may run ${tasksPerUserMax} there${gangSuffix}${kept}`,
       );
     const maximum = this.ledger.roles.getMaximum(role) ?? {};
     const { quantities } = entry.group.requestClass;
     const tooLargeIn = findExceeded({}, quantities, maximum);
-    const name = tooLargeIn ?? findExceeded(role.allocated.quantities, quantities, maximum);
-    if (name === undefined)
-      return describe('userLimit', false, `reached the user limit for ${user}`);
+    const name = tooLargeIn ?? findExceeded(use.quantities, quantities, maximum)!;
     const [most, allocated, requested] = [maximum, role.allocated.quantities, quantities].map(
       (some) => inUnits(some[name] ?? 0),
     );
     return describe(
       'maximum',
       tooLargeIn !== undefined,
-      `a maximum of ${name}=${most} and holds ${allocated}; this one needs ${requested}`,
+      `a maximum of ${name}=${most} and holds ${allocated}; this one needs ${requested}${kept}`,
     );
   }
 
@@ -146,6 +209,10 @@ export class QuotaEnforcer {
   roles(): readonly Role[] {
     return [...this.blocked.keys()];
   }
+}
+
+function hasLimit({ settings }: Role): boolean {
+  return (settings.tasksMax ?? settings.tasksPerUserMax ?? settings.maximum) !== undefined;
 }
 
 function formatTaskCount(count: number): string {

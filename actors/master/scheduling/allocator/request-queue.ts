@@ -11,6 +11,7 @@ import { byPriority } from '../policies/contract.ts';
 import type { Account, Role } from '../roles/role.ts';
 import type { EquivalenceClass } from './equivalence-class.ts';
 import { Heap } from './heap.ts';
+import { InstanceClass } from './instance-class.ts';
 import type { RoleUsers, UserQueue } from './user-queues.ts';
 
 export class QueueEntry implements Queued {
@@ -50,6 +51,8 @@ export class RequestGroup {
   /** Unique within the queue. */
   readonly key: string;
   readonly user: string;
+  /** instance-scheduler.ts serves these requests, outside the policy's order. */
+  readonly isForInstances: boolean;
   /** Number of pending requests. */
   size = 0;
   /** Resources reserved for the role may fit. They are tried before unreserved ones. */
@@ -65,6 +68,7 @@ export class RequestGroup {
     this.userQueue = userQueue;
     this.requestClass = requestClass;
     this.key = key;
+    this.isForInstances = requestClass instanceof InstanceClass;
     this.user = userQueue.usage.user;
   }
 
@@ -75,8 +79,9 @@ export class RequestGroup {
     return heap.first;
   }
 
-  /** Whether the group is not known to be blocked. */
+  /** Whether the policy serves the group, and it is not known to be blocked. */
   get isReady(): boolean {
+    if (this.isForInstances) return false;
     return (this.mayUseReserved || !this.requestClass.isExhausted) && this.blockedBy === undefined;
   }
 

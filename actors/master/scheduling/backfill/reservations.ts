@@ -3,6 +3,9 @@
  * free resources that its request will need at its start, and only from requests that would still
  * run then. As in EASY backfilling (Lifka 1995), one request of those that wait for the same
  * resources has a reservation. One that waits for other resources or agents gets its own.
+ *
+ * The reservation of a service's instance withholds all that it needs, from tasks of any length. Tasks
+ * usually end before their time limits, and the instance must start then.
  */
 import type { AgentId } from '../../../../protocol/core/ids.ts';
 import { inUnits, type Quantities } from '../../../../protocol/resources/quantities.ts';
@@ -23,6 +26,8 @@ import { type Demand, findPlan, holdWholeAgents, type Plan, UNKNOWN_TIME } from 
 import { getLimitEndMs, getLimitMs, type RunTimePredictor } from './run-times.ts';
 
 export const RESERVATIONS_MAX = 8;
+/** Instances leave the other half to batch work. */
+const INSTANCE_RESERVATIONS_MAX = RESERVATIONS_MAX / 2;
 /** Maximum number of agents that are compared, beyond one for each rank. */
 export const COMPARED_MAX = 256;
 /** Plans age, because predictions expire and tasks on other agents end early. */
@@ -74,7 +79,7 @@ export interface BackfillReservationsDeps {
 
 export class BackfillReservations {
   private readonly deps: BackfillReservationsDeps;
-  /** Oldest first. A reservation's request must not delay the earlier ones. */
+  /** Those of instances first, then the oldest. A reservation's request must not delay the earlier ones. */
   private reservations: Reservation[] = [];
   private byPool = new Map<ResourcePool, Reservation[]>();
   /** Demands that get no reservation beside the current plans. Every placement would ask again. */
@@ -113,9 +118,10 @@ export class BackfillReservations {
     const taken: ResourceRequest = { cpus: 0, mem: 0, disk: 0, gpus: 0, ports: 0 };
     const blocking = this.listBlocking(pool, request);
     if (blocking.length === 0) return pool.free;
-    for (const { plan } of blocking) {
+    for (const { plan, request: holder } of blocking) {
       if (injectedBugs?.has('reservation-withholds-agent')) return NOTHING;
-      const { withheld } = plan.claims.get(pool)!;
+      const claim = plan.claims.get(pool)!;
+      const withheld = holder.instance === undefined ? claim.withheld : claim.needed;
       for (const name in withheld) {
         const free = name === 'ports' ? countPorts(pool.free.ports) : getAmount(pool.free, name);
         taken[name] = Math.max(taken[name] ?? 0, Math.min(free, inUnits(withheld[name]!)));
@@ -135,6 +141,7 @@ export class BackfillReservations {
     return inPool.filter((reservation) => {
       if (own >= 0 && this.reservations.indexOf(reservation) >= own) return false;
       if (this.yieldsTo(reservation, request)) return false;
+      if (reservation.request.instance !== undefined) return true;
       if (this.deps.injectedBugs?.has('backfill-ignores-time-limits')) return true;
       const runMs = trustsPredictions(reservation)
         ? this.deps.runTimes.estimateMs(request)
@@ -148,7 +155,7 @@ export class BackfillReservations {
    * guarantee from a role that has not.
    */
   yieldsTo({ request: holder }: Reservation, request: PendingRequest): boolean {
-    if (outranks(request, holder)) return true;
+    if (request.instance !== undefined || outranks(request, holder)) return true;
     const { role } = request;
     const { isBelowGuarantee } = this.deps;
     return holder.role !== role && isBelowGuarantee(role) && !isBelowGuarantee(holder.role);
@@ -175,6 +182,20 @@ export class BackfillReservations {
     return false;
   }
 
+  /** Reserves for an instance, ahead of all batch work, unless one with the same demand waits. */
+  addForInstance(request: PendingRequest, demand: Demand): void {
+    const earlier = this.listEarlier(request);
+    if (earlier.length >= INSTANCE_RESERVATIONS_MAX || this.refused.has(demand)) return;
+    if (earlier.some((one) => one.demand === demand)) return;
+    // The later reservations must plan with what this one needs.
+    if (this.add(request, demand)) this.isStale = true;
+  }
+
+  private listEarlier({ instance }: PendingRequest): readonly Reservation[] {
+    const { reservations } = this;
+    return instance ? reservations.filter(({ request }) => request.instance) : reservations;
+  }
+
   /**
    * Returns false if the request cannot start even after all running tasks have ended. `agentIds`
    * are the agents that an earlier leader had reserved.
@@ -192,13 +213,14 @@ export class BackfillReservations {
       awaited: agentIds.length === 0 ? undefined : { agentIds, sinceMs: this.deps.nowMs() },
       tried: undefined,
     };
-    const plan = this.improvePlan(reservation, this.reservations, false);
+    const earlier = this.listEarlier(request);
+    const plan = this.improvePlan(reservation, earlier, false);
     if (plan === undefined) {
       if (this.reservations.length > 0) this.refused.add(demand);
       return false;
     }
     reservation.plan = plan;
-    this.reservations = [...this.reservations, reservation];
+    this.reservations = this.reservations.toSpliced(earlier.length, 0, reservation);
     this.index();
     return true;
   }
@@ -308,7 +330,8 @@ export class BackfillReservations {
   ): Plan | undefined {
     const nowMs = this.deps.nowMs();
     const getEndMs = (allocation: Allocation) =>
-      trustsPredictions(reservation) || allocation.order <= reservation.sinceOrder
+      reservation.request.instance === undefined &&
+      (trustsPredictions(reservation) || allocation.order <= reservation.sinceOrder)
         ? this.deps.runTimes.estimateEndMs(allocation, nowMs)
         : getLimitEndMs(allocation, nowMs);
     const getEarlierNeeds = (pool: ResourcePool): Quantities =>
@@ -373,9 +396,10 @@ function hasStalled({ plan, overtakes, overtakesMax }: Reservation): boolean {
   return plan.startMs === UNKNOWN_TIME && overtakes >= overtakesMax;
 }
 
-/** Priorities are comparable only within a queue. */
+/** Priorities are comparable only within a queue, and no priority goes before an instance. */
 export function outranks(request: PendingRequest, holder: PendingRequest): boolean {
   return (
+    holder.instance === undefined &&
     request.priority > holder.priority &&
     request.role === holder.role &&
     request.frameworkId === holder.frameworkId

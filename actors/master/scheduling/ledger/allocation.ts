@@ -66,6 +66,8 @@ export interface Allocation {
   /** The wall time at which the task was placed; 0 for an unsolicited offer. */
   readonly startedAtMs: number;
   readonly timeLimitMs: number | undefined;
+  /** It belongs to a service's instance, whether a task uses it or not. */
+  readonly isInstance?: true;
 }
 
 /**

@@ -36,6 +36,7 @@ import {
   type ResourcePool,
   subtractOrNothing,
 } from './allocation.ts';
+import { InstanceAllocations } from './instance-allocations.ts';
 import { Reservations } from './reservations.ts';
 import { AllocationTotals, type Spread } from './totals.ts';
 
@@ -66,6 +67,7 @@ export class Ledger {
   readonly roles: Roles;
   readonly fairShare: FairShare;
   readonly reservations = new Reservations();
+  readonly instances = new InstanceAllocations();
   listener: LedgerListener | undefined;
   /** Keyed by agent id for unreserved resources, and by agent id and reservation otherwise. */
   private readonly pools = new Map<string, MutablePool>();
@@ -314,6 +316,7 @@ export class Ledger {
     pool.allocated = subtractResources(pool.allocated, allocation.resources);
     pool.attempts -= allocation.attempts;
     this.totals.count(allocation, -1);
+    if (allocation.isInstance) this.instances.delete(allocation);
     this.updateFree(pool);
     if (pool.agent !== undefined) this.listener?.onCapacityIncreased(pool);
     this.listener?.onReleased(allocation);

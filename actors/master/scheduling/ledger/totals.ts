@@ -17,6 +17,15 @@ export type Spread = ReadonlyMap<ResourcePool, number> & {
   readonly changes: number;
 };
 
+/** Returns the spread without the tasks of these allocations. */
+export function omitFromSpread(all: Spread, omitted: readonly Allocation[]): Spread {
+  if (omitted.length === 0) return all;
+  const others = Object.assign(new Map(all), { changes: all.changes });
+  for (const { pool, attempts } of omitted)
+    if (others.has(pool)) others.set(pool, others.get(pool)! - attempts);
+  return others;
+}
+
 class MutableSpread extends Map<ResourcePool, number> {
   changes = 0;
 }

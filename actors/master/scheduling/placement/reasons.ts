@@ -4,14 +4,18 @@ import { canRunAs } from '../../../../protocol/auth/accounts.ts';
 import { EVERYWHERE } from '../../../../protocol/resources/constraints.ts';
 import { resolveDefaults } from '../../../../protocol/resources/defaults.ts';
 import {
+  addResources,
   countPorts,
   getAmount,
   listCustomNames,
   type Resources,
   scalarNames,
 } from '../../../../protocol/resources/resources.ts';
+import { sumResources } from '../ledger/instance-allocations.ts';
 import { attemptsPerAgentMax, type Ledger, type ResourcePool } from '../ledger/ledger.ts';
+import { omitFromSpread } from '../ledger/totals.ts';
 import { Constraints, explainViolation } from './constraints.ts';
+import type { Places } from './places.ts';
 import type { PendingRequest } from './request.ts';
 
 export interface Shortfall {
@@ -24,7 +28,7 @@ export interface Shortfall {
 
 type Demands = Pick<
   PendingRequest,
-  'resources' | 'unnamed' | 'account' | 'constraints' | 'kind' | 'exclusive'
+  'resources' | 'unnamed' | 'account' | 'constraints' | 'kind' | 'exclusive' | 'instance'
 >;
 
 /** Prefix of the reason for a violated spread constraint. */
@@ -36,13 +40,22 @@ export const OTHER_ACCOUNT = 'not allowed: it runs neither as';
 /** Returns a function that lists the request's shortfalls on an agent. */
 export function createShortfallFinder(
   demands: Demands,
-  ledger: Pick<Ledger, 'getSpread'>,
+  ledger: Pick<Ledger, 'getSpread' | 'instances'>,
+  places?: Places,
 ): (pool: ResourcePool) => readonly Shortfall[] {
   const constraints = new Constraints(demands.constraints);
-  const near = demands.kind === undefined ? undefined : ledger.getSpread(demands.kind);
+  const owned = (demands.instance && places?.listOwned(demands.instance)) ?? [];
+  const all = demands.kind === undefined ? undefined : ledger.getSpread(demands.kind);
+  const near = all && omitFromSpread(all, owned);
   const names = [...scalarNames, 'ports', ...listCustomNames(demands.resources)];
-  return ({ agent, free, attempts, allocations }) => {
+  return (pool) => {
+    const { agent, attempts, allocations } = pool;
     if (agent === undefined) return [];
+    const own = owned.filter((one) => one.pool === pool);
+    const free = own.length === 0 ? pool.free : addResources(pool.free, sumResources(own));
+    const kept = ledger.instances
+      .listIn(pool)
+      .filter((one) => places?.findKeeper(one) && !own.includes(one));
     const shortfalls: Shortfall[] = [];
     const broken = constraints.findViolated(agent);
     if (broken !== undefined) {
@@ -70,16 +83,20 @@ export function createShortfallFinder(
       const taken =
         agent.externallyUsed === undefined ? 0 : getAmountOrPorts(agent.externallyUsed, name);
       const outside = taken === 0 ? '' : `, ${taken} taken by programs outside the cluster`;
+      const keeper = kept.find(({ resources }) => getAmountOrPorts(resources, name) > 0);
+      const reserved = keeper
+        ? `, ${getAmountOrPorts(sumResources(kept), name)} reserved for instances such as ${places!.findKeeper(keeper)!.id}`
+        : '';
       const isTooSmall = total + taken < requested;
       shortfalls.push({
         reason: isTooSmall ? `too few ${name} in total` : `too few ${name} free`,
         description: isTooSmall
           ? `${name}: ${requested} wanted, ${total + taken} in total`
-          : `${name}: ${requested} wanted, ${left} available${outside}`,
+          : `${name}: ${requested} wanted, ${left} available${reserved}${outside}`,
         missing: (requested - (isTooSmall ? total : left)) / requested,
       });
     }
-    if (demands.exclusive === true && allocations.size > 0)
+    if (demands.exclusive === true && allocations.size > own.length)
       shortfalls.push({
         reason: 'not empty',
         description: 'not empty: the task is exclusive',

@@ -30,6 +30,17 @@ export interface PendingRequest extends RequestedResources {
   readonly gang?: Gang | undefined;
   /** The task ends after this time at the latest, which lets it backfill. */
   readonly timeLimitMs?: number | undefined;
+  /** Set by the master alone, for the requests of services. They go before all others. */
+  readonly instance?: InstanceRequest | undefined;
+}
+
+export interface InstanceRequest {
+  /** The place (places.ts) whose allocations the request may use. */
+  readonly placeId: string;
+  /** Otherwise no offer is made, and the place keeps the allocation. */
+  readonly isTask: boolean;
+  /** Where the place's last task ran, if it has no task now. */
+  readonly lastAgentId?: AgentId | undefined;
 }
 
 /** A framework that is offered any free resources, as in Mesos, instead of making requests. */

@@ -4,6 +4,8 @@
  * wholly within an explicit guarantee is *entitled* to more: to any allocation of a role that holds
  * more than its guarantee, or that has no explicit one. The victim cannot retaliate, because what
  * lies within a guarantee is never revoked.
+ *
+ * Instances of services are victims only if batch work does not suffice in either way.
  */
 
 import { resolveDefaults } from '../../../../protocol/resources/defaults.ts';
@@ -33,6 +35,8 @@ export interface BlockedDemand {
   readonly count: number;
   /** Whether the request could run on the agent if enough were free. */
   readonly isFeasible: (pool: ResourcePool) => boolean;
+  /** Returns what one rank lacks in the pool. Default: all that it requests. */
+  readonly getNeed?: (pool: ResourcePool) => Quantities;
   /** Lets this many of the requests go before all others of their queue. */
   readonly nominate?: (count: number) => void;
 }
@@ -48,12 +52,14 @@ interface PlannedRank {
 export class PreemptionPlan {
   /** See `Roles.reclaiming`. */
   readonly reclaiming = new Set<AllocationTotal>();
-  /** Number of allocations examined, which bounds the cost of one call. */
+  /** Whether instances may still become victims. One demand at a time gets that far. */
+  mayTakeInstances: boolean;
+  /** Number of pools and allocations examined, which bounds the cost of one call. */
   private examined = 0;
   private isLastResort = false;
+  private takesInstances = false;
   private readonly ledger: Ledger;
   private readonly guarantees: Guarantees;
-  private readonly instances: ReadonlySet<Allocation> | undefined;
   private readonly ended = new Set<Allocation>();
   /** Copy-on-write: only the roles and pools that the plan changes. */
   private readonly allocated = new Map<Role, Tally>();
@@ -61,10 +67,10 @@ export class PreemptionPlan {
   /** Pools with confirmed victims, which may free more than was needed. */
   private readonly changed = new Set<ResourcePool>();
 
-  constructor(ledger: Ledger, guarantees: Guarantees, instances?: ReadonlySet<Allocation>) {
+  constructor(ledger: Ledger, guarantees: Guarantees, mayTakeInstances = true) {
     this.ledger = ledger;
     this.guarantees = guarantees;
-    this.instances = instances;
+    this.mayTakeInstances = mayTakeInstances;
   }
 
   /** The last resort has a budget of its own, since the first search may use up all of its. */
@@ -104,15 +110,28 @@ export class PreemptionPlan {
    * fit.
    */
   serve(demand: BlockedDemand): readonly Allocation[] | undefined {
+    let victims = this.serveByEitherRule(demand);
+    const hasInstances = !this.guarantees.onlyOffers && this.ledger.instances.changes > 0;
+    // A search that has run out of budget may have missed batch work.
+    if (victims === undefined && hasInstances && this.mayTakeInstances && !this.isOverBudget) {
+      this.takesInstances = true;
+      victims = this.serveByEitherRule(demand);
+      this.takesInstances = false;
+      if (victims?.some(({ isInstance }) => isInstance)) this.mayTakeInstances = false;
+    }
+    if (victims === undefined) return undefined;
+    this.reclaiming.add(demand.role.own);
+    for (const { allocated } of demand.role.path) this.reclaiming.add(allocated);
+    return victims;
+  }
+
+  private serveByEitherRule(demand: BlockedDemand): readonly Allocation[] | undefined {
     let victims = this.serveRanks(demand);
     if (victims === undefined && this.isEntitled(demand)) {
       this.isLastResort = true;
       victims = this.serveRanks(demand);
       this.isLastResort = false;
     }
-    if (victims === undefined) return undefined;
-    this.reclaiming.add(demand.role.own);
-    for (const { allocated } of demand.role.path) this.reclaiming.add(allocated);
     return victims;
   }
 
@@ -142,9 +161,11 @@ export class PreemptionPlan {
 
   private serveRank(demand: BlockedDemand): PlannedRank | undefined {
     const { role, request } = demand;
-    const needOn = ({ agent }: ResourcePool) =>
-      request && toQuantities(resolveDefaults(agent!.total, request));
+    const needOn = (pool: ResourcePool) =>
+      demand.getNeed?.(pool) ??
+      (request && toQuantities(resolveDefaults(pool.agent!.total, request)));
     for (const pool of this.changed) {
+      this.examined += SKIPPED_POOL_COST;
       const need = demand.isFeasible(pool) ? needOn(pool) : undefined;
       if (need === undefined || !this.fits(pool, role, need)) continue;
       this.place(pool, role, need, 1);
@@ -153,6 +174,7 @@ export class PreemptionPlan {
     const found: { pool: ResourcePool; victims: readonly Allocation[]; rank: Rank }[] = [];
     for (const pool of this.ledger.all()) {
       if (this.isOverBudget || found.length === COMPARED_MAX) break;
+      this.examined += SKIPPED_POOL_COST;
       if (!demand.isFeasible(pool)) continue;
       const victims = this.findVictims(pool, role, needOn(pool));
       if (victims !== undefined) found.push({ pool, victims, rank: this.rankVictims(victims) });
@@ -190,6 +212,7 @@ export class PreemptionPlan {
     this.examined += 1 + pool.allocations.size;
     const { onlyOffers } = this.guarantees;
     const candidates = [...pool.allocations]
+      .filter(({ isInstance }) => this.takesInstances || !isInstance)
       .filter((allocation) => isOffer(allocation) || (!onlyOffers && need !== undefined))
       .filter(
         (allocation) => !this.ended.has(allocation) && this.isPreemptible(allocation, role, need),
@@ -305,15 +328,8 @@ export class PreemptionPlan {
     const { account, priority, order } = allocation;
     const { role } = account;
     const use = this.guarantees.getUsage(role, this.getAllocated(role));
-    const ofRole = [isOffer(allocation) ? 0 : 1, role.settings.priority];
-    return [
-      ...ofRole,
-      this.instances?.has(allocation) ? 1 : 0,
-      -use,
-      priority,
-      -account.order,
-      -order,
-    ];
+    const kind = allocation.isInstance ? 2 : isOffer(allocation) ? 0 : 1;
+    return [kind, role.settings.priority, -use, priority, -account.order, -order];
   }
 
   /** Prefers fewer service instances, then fewer tasks, and then the first in the victim order. */
@@ -321,8 +337,8 @@ export class PreemptionPlan {
     const tasks = victims.filter((allocation) => !isOffer(allocation));
     const priority = Math.max(...tasks.map(({ account }) => account.role.settings.priority));
     return [
+      tasks.filter(({ isInstance }) => isInstance).length,
       priority,
-      tasks.filter((one) => this.instances?.has(one)).length,
       tasks.length,
       victims.length,
       ...victims.flatMap((one) => this.rankVictim(one)),
@@ -382,13 +398,15 @@ export class PreemptionPlan {
 const COMPARED_MAX = 64;
 /** Maximum number of allocations that one call examines, which takes a few milliseconds. */
 const EXAMINED_MAX = 20_000;
+/** A pool that is only tested for feasibility counts as this much of an allocation. */
+const SKIPPED_POOL_COST = 0.1;
 
 function hasExplicitGuarantee({ settings }: Role): boolean {
   return settings.guarantee !== undefined;
 }
 
-export function isOffer({ attempts }: Allocation): boolean {
-  return attempts === 0;
+export function isOffer({ attempts, isInstance }: Allocation): boolean {
+  return attempts === 0 && !isInstance;
 }
 
 export function findMin<Item>(

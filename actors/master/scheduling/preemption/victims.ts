@@ -1,8 +1,8 @@
 /**
  * Preemption: selects the allocations to revoke so that a request of a role below its guarantee can
  * run. Outstanding offers are revoked first, then tasks of roles above their guarantee, ordered by
- * lowest role priority, other tasks before service instances, largest excess, lowest request
- * priority, newest framework and newest task.
+ * lowest role priority, largest excess, lowest request priority, newest framework and newest task,
+ * and last the instances of services.
  * Only as much is revoked as lets the request run. plan.ts decides what may be revoked.
  *
  * Under DRF, as in Mesos, only offers are revoked, and only for explicit guarantees. `fcfs` and
@@ -17,7 +17,7 @@ import {
   toQuantities,
 } from '../../../../protocol/resources/quantities.ts';
 import type { Allocation, Ledger } from '../ledger/ledger.ts';
-import type { PolicyName } from '../policies/contract.ts';
+import { isLess, type PolicyName } from '../policies/contract.ts';
 import { guaranteesByPolicy } from '../policies/guarantees.ts';
 import type { Role } from '../roles/role.ts';
 import { type BlockedDemand, findMin, isOffer, PreemptionPlan } from './plan.ts';
@@ -28,8 +28,10 @@ export interface PreemptionInput {
   readonly demands: Iterable<BlockedDemand>;
   /** Allocations of tasks that are already being killed. They count as free. */
   readonly ending?: Iterable<Allocation>;
-  /** Allocations of service instances, which are revoked after other tasks. */
-  readonly instances?: ReadonlySet<Allocation>;
+  /** Default: true. */
+  readonly mayTakeInstances?: boolean;
+  /** Called for the one demand, if any, for which instances are among the victims. */
+  readonly onInstancesTaken?: (demand: BlockedDemand) => void;
 }
 
 /**
@@ -41,20 +43,29 @@ export function selectVictims({
   policy,
   demands,
   ending = [],
-  instances,
+  mayTakeInstances,
+  onInstancesTaken,
 }: PreemptionInput): readonly Allocation[] {
   const guarantees = guaranteesByPolicy[policy]?.(ledger.roles);
   if (guarantees === undefined) return [];
-  const plan = new PreemptionPlan(ledger, guarantees, instances);
+  const plan = new PreemptionPlan(ledger, guarantees, mayTakeInstances);
   for (const allocation of ending) plan.confirmVictim(allocation);
   const found: Allocation[] = [];
   const waiting = [...demands]
     .filter((demand) => plan.hasClaim(demand))
     .map((demand) => ({ demand, left: demand.count, served: 0 }));
+  // The order within a role is fixed, so each step compares only the roles' next demands.
+  const byRole = [...Map.groupBy(waiting, ({ demand }) => demand.role).values()].map((own) =>
+    own
+      .map((one) => ({ one, rank: plan.rankDemand(one.demand) }))
+      .sort((a, b) => Number(isLess(b.rank, a.rank)) - Number(isLess(a.rank, b.rank)))
+      .map(({ one }) => one),
+  );
   while (!plan.isOverBudget) {
-    const next = findMin(waiting, ({ demand, left }) =>
-      left > 0 && plan.hasClaim(demand) ? plan.rankDemand(demand) : undefined,
+    const heads = byRole.flatMap(
+      (own) => own.find(({ demand, left }) => left > 0 && plan.hasClaim(demand)) ?? [],
     );
+    const next = findMin(heads, ({ demand }) => plan.rankDemand(demand));
     if (next === undefined) break;
     const victims = plan.serve(next.demand);
     if (victims === undefined) next.left = 0;
@@ -62,6 +73,7 @@ export function selectVictims({
       next.left -= 1;
       next.served += 1;
       found.push(...victims);
+      if (victims.some(({ isInstance }) => isInstance)) onInstancesTaken?.(next.demand);
     }
   }
   // Another request of the same role could otherwise take or reserve the room.

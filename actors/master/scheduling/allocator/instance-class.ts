@@ -1,0 +1,131 @@
+/**
+ * The equivalence class of requests for service instances. Such a request lacks only what its place
+ * (placement/places.ts) does not own yet, and never waits for another instance to end.
+ */
+import { inUnits, subtract, toQuantities } from '../../../../protocol/resources/quantities.ts';
+import {
+  fits,
+  type Resources,
+  subtractResources,
+} from '../../../../protocol/resources/resources.ts';
+import { subtractOrNothing } from '../ledger/allocation.ts';
+import { type QuotaUse, sumQuotaUse, sumResources } from '../ledger/instance-allocations.ts';
+import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';
+import { omitFromSpread, type Spread } from '../ledger/totals.ts';
+import type { PendingRequest } from '../placement/request.ts';
+import type { Candidates } from '../placement/search.ts';
+import type { Role } from '../roles/role.ts';
+import { EquivalenceClass, getClassKey, type RankResources } from './equivalence-class.ts';
+
+export interface InstanceClassDeps {
+  readonly candidates: Candidates;
+  readonly ledger: Ledger;
+  /** The pools in which instances were preempted for a role that still needs them. */
+  readonly reclaimed: ReadonlyMap<ResourcePool, Role>;
+}
+
+export function getInstanceClassKey(request: PendingRequest, owned: readonly Allocation[]): string {
+  return `${getClassKey(request)} instance ${request.role} ${owned.map(({ order }) => order)}`;
+}
+
+export class InstanceClass extends EquivalenceClass {
+  override readonly key: string;
+  readonly owned: readonly Allocation[];
+  private readonly role: Role;
+  private readonly reclaimed: InstanceClassDeps['reclaimed'];
+  private roomCache: { readonly versions: string; readonly hasRoom: boolean } | undefined;
+  private nearCache: { readonly all: Spread; readonly others: Spread } | undefined;
+
+  constructor(request: PendingRequest, owned: readonly Allocation[], deps: InstanceClassDeps) {
+    // No backfill reservation withholds anything from an instance.
+    super(request, deps.candidates, deps.ledger, ({ free }) => free);
+    this.key = getInstanceClassKey(request, owned);
+    this.owned = owned;
+    this.role = deps.ledger.roles.getOrCreate(request.role);
+    this.reclaimed = deps.reclaimed;
+  }
+
+  /** A default amount is that of the agent where the instance has its place. */
+  override get quantities() {
+    const pool = this.findOwnPool();
+    return pool === undefined ? super.quantities : this.getFullResources(pool).quantities;
+  }
+
+  /** Whether the instance would fit once all batch work has ended. */
+  override get lacksOnlyCapacity(): boolean {
+    const { candidates, ledger } = this;
+    const versions = `${candidates.version} ${ledger.instances.changes} ${this.near?.changes}`;
+    if (this.roomCache?.versions !== versions) {
+      const hasRoom = candidates[Symbol.iterator]().some((pool) => this.fitsWhenFree(pool));
+      this.roomCache = { versions, hasRoom };
+    }
+    return this.roomCache.hasRoom;
+  }
+
+  override getOwnUse(role: Role): QuotaUse {
+    return sumQuotaUse(this.owned, role);
+  }
+
+  /** Returns the pool in which the instance fits now, with what it owns there. */
+  findOwnPool(): ResourcePool | undefined {
+    return this.owned.find(({ pool }) => this.fitsOn(pool))?.pool;
+  }
+
+  override findPlacement(): readonly ResourcePool[] | undefined {
+    const pool = this.findOwnPool();
+    return pool === undefined ? super.findPlacement() : [pool];
+  }
+
+  /** Returns what the instance needs in the pool beyond what it owns there. */
+  override getRankResources(pool: ResourcePool): RankResources {
+    const full = this.getFullResources(pool);
+    const owned = this.listOwned(pool);
+    if (owned.length === 0) return full;
+    const missing = { ...full.quantities };
+    subtract(missing, toQuantities(sumResources(owned)));
+    const resources = { ...full.resources };
+    for (const name in resources) resources[name] = inUnits(Math.max(0, missing[name]!));
+    return { resources, quantities: toQuantities(resources) };
+  }
+
+  override fitsOn(pool: ResourcePool, available = pool.free): boolean {
+    const owned = this.listOwned(pool);
+    if (owned.length === 0) return super.fitsOn(pool, available);
+    if (!this.isFeasible(pool)) return false;
+    if (this.isExclusive && pool.allocations.size > owned.length) return false;
+    // What is owned does not suffice on an agent that has returned with fewer resources.
+    return this.fitsBeside(pool, subtractResources(pool.allocated, sumResources(owned)));
+  }
+
+  override isFeasible(pool: ResourcePool): boolean {
+    return super.isFeasible(pool) && !this.isReclaimed(pool);
+  }
+
+  override fitsWhenFree(pool: ResourcePool): boolean {
+    if (!super.fitsWhenFree(pool) || this.isReclaimed(pool)) return false;
+    const others = this.ledger.instances.listIn(pool).filter((one) => !this.owned.includes(one));
+    return this.isExclusive ? others.length === 0 : this.fitsBeside(pool, sumResources(others));
+  }
+
+  /** The instance's own allocations do not count against its spread constraints. */
+  protected override get near(): Spread | undefined {
+    const all = super.near;
+    if (all === undefined) return undefined;
+    if (this.nearCache?.all !== all || this.nearCache.others.changes !== all.changes)
+      this.nearCache = { all, others: omitFromSpread(all, this.owned) };
+    return this.nearCache.others;
+  }
+
+  listOwned(pool: ResourcePool): readonly Allocation[] {
+    return this.owned.filter((allocation) => allocation.pool === pool);
+  }
+
+  private fitsBeside(pool: ResourcePool, others: Resources): boolean {
+    const room = subtractOrNothing(pool.agent!.total, others);
+    return fits(room, this.getFullResources(pool).resources);
+  }
+
+  private isReclaimed(pool: ResourcePool): boolean {
+    return (this.reclaimed.get(pool) ?? this.role) !== this.role;
+  }
+}

@@ -1,0 +1,258 @@
+/**
+ * Serves the requests of service instances, before the policy serves any other (decision 90). A
+ * request is either for a task, or for the room that a place keeps for its next task.
+ */
+import type { RequestId } from '../../../../protocol/core/ids.ts';
+import {
+  contains,
+  countPorts,
+  isNothing,
+  NOTHING,
+  type Resources,
+  takeRequested,
+} from '../../../../protocol/resources/resources.ts';
+import type { Obstacle, PlaceListener } from '../../../client/system/service-host.ts';
+import type { InjectedBugs } from '../../../core/injected-bugs.ts';
+import type { BackfillReservations } from '../backfill/reservations.ts';
+import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';
+import { getServiceName, type Place, type Places } from '../placement/places.ts';
+import type { PendingRequest, Placement } from '../placement/request.ts';
+import { byPriority, type Policy } from '../policies/contract.ts';
+import type { Role } from '../roles/role.ts';
+import type { InstanceClass } from './instance-class.ts';
+import type { PendingRequests } from './pending-requests.ts';
+import type { QuotaEnforcer } from './quota.ts';
+import type { QueueEntry, RequestGroup } from './request-queue.ts';
+
+export interface InstanceSchedulerDeps {
+  readonly ledger: Ledger;
+  readonly pending: PendingRequests;
+  readonly quotas: QuotaEnforcer;
+  readonly reservations: BackfillReservations;
+  readonly places: Places;
+  /** The active entries of `claimants`, which the instances' classes read. */
+  readonly reclaimed: Map<ResourcePool, Role>;
+  readonly nowMs: () => number;
+  readonly policy: () => Policy;
+  readonly injectedBugs: InjectedBugs | undefined;
+  readonly allocator: {
+    enqueue(request: PendingRequest): void;
+    dequeue(requestId: RequestId): boolean;
+    findReserved(group: RequestGroup): ResourcePool | undefined;
+    restartSearch(requestClass: RequestGroup['requestClass']): void;
+    unblockRole(role: Role): void;
+  };
+}
+
+export class InstanceScheduler {
+  readonly places: Places;
+  listener: PlaceListener | undefined;
+  private readonly deps: InstanceSchedulerDeps;
+  /** The roles for which instances were preempted in these pools, while they have requests. */
+  private readonly claimants = new Map<ResourcePool, Role>();
+
+  constructor(deps: InstanceSchedulerDeps) {
+    this.deps = deps;
+    this.places = deps.places;
+  }
+
+  get hasRequests(): boolean {
+    return this.deps.pending.instanceGroups.size > 0;
+  }
+
+  /** Places all instances that fit, and reserves for the others. Returns false if `mustStop` ended it. */
+  serve(placements: Placement[], mustStop: () => boolean): boolean {
+    const { pending, quotas, allocator } = this.deps;
+    this.refreshChanged();
+    this.updateReclaimed();
+    // Each round takes one request of each group, and a placement may change the other groups.
+    for (let hasPlaced = this.hasRequests; hasPlaced; ) {
+      hasPlaced = false;
+      for (const entry of this.listHeads()) {
+        const pool = entry.isRemoved ? undefined : this.findPool(entry);
+        if (pool !== undefined) this.place(entry, pool, placements);
+        hasPlaced ||= pool !== undefined;
+        if (pool !== undefined && mustStop()) return false;
+      }
+    }
+    if (pending.instanceGroups.size === 0 && !quotas.isAwaited) return true;
+    const waiting = this.listHeads().filter((entry) => this.waitsForBatchWork(entry));
+    for (const role of quotas.setAwaited(waiting)) allocator.unblockRole(role);
+    for (const entry of waiting) this.reserve(entry);
+    return true;
+  }
+
+  /**
+   * For a new leader, while agents are still registering: returns to places the room on their last
+   * agents, before any other instance can take it.
+   */
+  restore(): void {
+    const { pending, quotas } = this.deps;
+    this.refreshChanged();
+    for (const entry of [...pending.instanceGroups].flatMap((group) => [...group.entries()])) {
+      if (entry.isRemoved || entry.request.instance!.isTask) continue;
+      const pool = this.findFormerPool(entry);
+      if (pool && quotas.findBlockingRole(entry) === undefined) this.place(entry, pool, []);
+    }
+  }
+
+  /** Returns what keeps a pending request waiting. */
+  findObstacle(requestId: RequestId): Obstacle {
+    const { pending, quotas } = this.deps;
+    const entry = pending.get(requestId)!;
+    const { requestClass } = entry.group;
+    if (quotas.findBlockingRole(entry) === undefined && requestClass.findPlacement()) return 'none';
+    if (!requestClass.isPossible || quotas.explain(entry)?.isTooLarge) return 'size';
+    return this.waitsForBatchWork(entry) ? 'batchWork' : 'instances';
+  }
+
+  /** Passes the allocation of an instance's task to its place, or releases it. */
+  onTaskEnded(attemptId: string, allocation: Allocation): void {
+    const placeId = this.listener?.findPlaceId(attemptId);
+    if (placeId === undefined) this.deps.ledger.release(allocation);
+    else this.places.onTaskEnded(placeId, attemptId, allocation);
+  }
+
+  /**
+   * Keeps instances of other roles out of the pool while the claimant is below its guarantee.
+   * Otherwise the victim would take the room back, and be preempted for each of the claimant's tasks.
+   */
+  onPreempted(allocation: Allocation, claimant: Role): void {
+    const keeper = this.places.findKeeper(allocation);
+    this.claimants.set(allocation.pool, claimant);
+    if (keeper === undefined) this.places.preempted.add(allocation);
+    else this.places.release(keeper);
+  }
+
+  /** Queues the requests of changed places again, in the classes that match what they own now. */
+  private refreshChanged(): void {
+    const { pending, allocator } = this.deps;
+    const { changed } = this.places;
+    for (const placeId of changed)
+      for (const request of pending.listForPlace(placeId)) {
+        allocator.dequeue(request.requestId);
+        allocator.enqueue(request);
+      }
+    changed.clear();
+  }
+
+  /** Withdraws the place's request for room, if it has one. */
+  withdraw(place: Place): void {
+    place.securedIn = place.demandKey = undefined;
+    for (const { requestId, instance } of this.deps.pending.listForPlace(place.id))
+      if (!instance!.isTask) this.deps.allocator.dequeue(requestId);
+  }
+
+  private listHeads(): QueueEntry[] {
+    return [...this.deps.pending.instanceGroups]
+      .map(({ first }) => first!)
+      .sort((a, b) => (byPriority(a, b) ? -1 : 1));
+  }
+
+  private findPool(entry: QueueEntry): ResourcePool | undefined {
+    const { quotas, allocator } = this.deps;
+    const { group } = entry;
+    const { requestClass } = group;
+    if (quotas.findBlockingRole(entry) !== undefined) return undefined;
+    const pool =
+      this.findFormerPool(entry) ??
+      (group.mayUseReserved ? allocator.findReserved(group) : undefined);
+    if (pool !== undefined) return pool;
+    group.mayUseReserved = false;
+    const found = requestClass.isExhausted ? undefined : requestClass.search.next();
+    requestClass.isExhausted = found === undefined;
+    return found;
+  }
+
+  private findFormerPool({ request, group }: QueueEntry): ResourcePool | undefined {
+    const requestClass = group.requestClass as InstanceClass;
+    const { lastAgentId } = request.instance!;
+    const last = lastAgentId && this.deps.ledger.get(lastAgentId);
+    return requestClass.findOwnPool() ?? (last && requestClass.fitsOn(last) ? last : undefined);
+  }
+
+  private place(entry: QueueEntry, pool: ResourcePool, placements: Placement[]): void {
+    const { reservations, places, allocator } = this.deps;
+    const { request, group } = entry;
+    const { placeId, isTask } = request.instance!;
+    if (pool.reservation === undefined) group.requestClass.search.markUsed(pool);
+    if (isTask) {
+      const place = places.find(placeId);
+      const allocate = (kept: Resources) => this.allocateTask(entry, pool, kept);
+      const allocation = place ? places.handOver(place, pool, allocate) : allocate(NOTHING);
+      placements.push({ frameworkId: request.frameworkId, request, allocation, rank: 0 });
+      if (place !== undefined) this.withdraw(place);
+    } else this.secure(entry, pool, places.getOrCreate(placeId));
+    allocator.dequeue(request.requestId);
+    reservations.onPlaced(pool);
+    this.refreshChanged();
+  }
+
+  /** The task gets the kept ports again, if there are as many as it needs. */
+  private allocateTask({ request, group }: QueueEntry, pool: ResourcePool, kept: Resources) {
+    const { ledger, nowMs } = this.deps;
+    const { requestClass, queue } = group;
+    const picked = requestClass.isExclusive
+      ? requestClass.pickAllResources(pool, 0)
+      : requestClass.pickResources(pool);
+    const withKeptPorts = { ...picked, ports: kept.ports };
+    const mayKeepPorts =
+      countPorts(kept.ports) === countPorts(picked.ports) && contains(pool.free, withKeptPorts);
+    const resources = mayKeepPorts ? withKeptPorts : picked;
+    const allocation = ledger.allocateTo(queue.account, pool, request, resources, 1);
+    ledger.setRunTime(allocation, nowMs(), request.timeLimitMs);
+    ledger.instances.add(allocation);
+    return allocation;
+  }
+
+  /** Allocates what the place lacks in the pool. */
+  private secure({ request, group }: QueueEntry, pool: ResourcePool, place: Place): void {
+    const { ledger, places } = this.deps;
+    const requestClass = group.requestClass as InstanceClass;
+    const { demandKey } = place;
+    const missing = takeRequested(pool.free, requestClass.getRankResources(pool).resources)!;
+    const { cpus, mem } = requestClass.isExclusive ? pool.free : missing;
+    const resources = { ...missing, cpus, mem };
+    const attempts = requestClass.listOwned(pool).some((one) => one.attempts > 0) ? 0 : 1;
+    if (place.kept[0]?.pool !== pool) places.release(place);
+    if (attempts > 0 || !isNothing(resources))
+      places.keep(
+        place,
+        ledger.allocateTo(group.queue.account, pool, request, resources, attempts),
+      );
+    Object.assign(place, { securedIn: pool, demandKey });
+    this.listener?.onPlaceSecured(getServiceName(place.id));
+  }
+
+  private waitsForBatchWork(entry: QueueEntry): boolean {
+    return (
+      entry.group.requestClass.lacksOnlyCapacity && this.deps.quotas.fitsBesideInstances(entry)
+    );
+  }
+
+  private reserve(entry: QueueEntry): void {
+    const { reservations, quotas, injectedBugs } = this.deps;
+    const { request, group } = entry;
+    if (injectedBugs?.has('instance-gets-no-reservation')) return;
+    if (quotas.findBlockingRole(entry) === undefined)
+      reservations.addForInstance(request, group.requestClass);
+  }
+
+  private updateReclaimed(): void {
+    const { pending, reclaimed, policy, ledger, allocator } = this.deps;
+    for (const [pool, role] of this.claimants) {
+      const isWanted = pending.queues
+        .values()
+        .filter(({ account }) => account.role === role)
+        .flatMap(({ groups }) => groups.values())
+        .some(({ requestClass }) => requestClass.fitsIfEmpty(pool));
+      if (!isWanted) this.claimants.delete(pool);
+      const isActive = isWanted && role.path.some((one) => policy().isBelowGuarantee?.(one));
+      if (reclaimed.get(pool) === (isActive ? role : undefined)) continue;
+      if (isActive) reclaimed.set(pool, role);
+      else reclaimed.delete(pool);
+      ledger.instances.changes += 1;
+      for (const { requestClass } of pending.instanceGroups) allocator.restartSearch(requestClass);
+    }
+  }
+}
