@@ -68,7 +68,11 @@ test('every kind of task reaches its dependency, and listens where the proxy exp
   };
   const [file, envFile] = [join(directory, 'app.json'), join(directory, 'env')];
   writeFileSync(file, JSON.stringify({ services }));
-  writeFileSync(envFile, `PASSWORD=\`${PASSWORD}\`\n`);
+  writeFileSync(envFile, `PASSWORD=${PASSWORD}\n`);
+  // Node itself would exit with 9.
+  await expect(mesozoo('service', 'plan', file, '--env-file', 'missing')).rejects.toMatchObject({
+    code: 2,
+  });
   await mesozoo('config', 'set', 'motto', 'a;  b > c');
   await mesozoo('service', 'apply', file, '--env-file', envFile);
   for (const port of [8001, 8002, 8003, 8004])

@@ -1,7 +1,12 @@
 /** Finds the field and the advice for what is wrong with a service of a file. */
 import type { z } from 'zod';
 import { getTextKind, listStrings } from '../../../protocol/services/interpolation/fields.ts';
-import { OPENING, toLinkName } from '../../../protocol/services/interpolation/syntax.ts';
+import {
+  listPlaceholders,
+  OPENING,
+  parseText,
+  toLinkName,
+} from '../../../protocol/services/interpolation/syntax.ts';
 import { listReferences } from '../../../protocol/services/references.ts';
 import { serviceFields } from '../../../protocol/services/service-file.ts';
 import type { ServiceInput, ServiceSpec } from '../../../protocol/services/service-spec.ts';
@@ -72,7 +77,17 @@ export function* findLiteralReferences(
   service: ServiceInput,
   isInterpolated: boolean,
 ): Generator<FieldIssue> {
-  const { command, argv, env } = service;
+  const { command, argv, env, files = [] } = service;
+  for (const [index, { data = '', template }] of files.entries())
+    if (
+      isInterpolated &&
+      !template &&
+      listPlaceholders(parseText(data)).some(({ kind }) => kind !== 'unknown')
+    )
+      yield {
+        path: ['files', index],
+        message: 'its references stay as they are: set template: true',
+      };
   for (const { path, text } of listStrings({ command, argv, env })) {
     const variable = getTextKind(service, path) === 'text' && SHELL_VARIABLE.exec(text);
     const enable = isInterpolated ? '' : ', and set interpolate: true';

@@ -81,7 +81,7 @@ test('fills in variables, and leaves the other references to the agent', async (
   writeFileSync(join(directory, '.env'), '# comment\nTAG=overridden\nN=3\nPASSWORD="p w"\nX=1\n');
   writeFileSync(join(directory, 'conf'), '${{ var.V }} ${{ index }} ${home}');
   const options = ['--env-file', join(directory, '.env'), '--var', 'TAG=v2'];
-  const { sent } = await apply(
+  const { sent, stderr } = await apply(
     `variables: {TAG: v1, N: null, V: 1.10, ODD: "a; \${{ index }}$"}
 x-base: &base {count: "\${{ var.N }}", env: {N: "\${{ var.N }}"}}
 services:
@@ -109,6 +109,7 @@ services:
     ],
   });
   expect(sent).toEqual([{ services: [db, web] }]);
+  expect(stderr).toMatch(/warning: .*services.web.files.1: .*set template: true/);
 });
 
 test.each([
@@ -119,7 +120,8 @@ test.each([
   ['env: {A: "${{ index"}', /:6: services.web.env.A: .*expected var.NAME/],
   ['env: {A: "${{ port.http }}"}', /:6: services.web.env.A: .*no such port/],
   ['env: {A: "${{ secret.A }}"}', /:6: services.web.env.A: .*add A to secrets/],
-  ['env: {A: "${{ var.TOKEN }}"}\n    secrets: [TOKEN]', /:6: .*write \$\{\{ secret.TOKEN/],
+  ['env: {A: "${{ var.TOKEN }}"}\n  other: {secrets: [TOKEN]}', /:6: .*use secret.TOKEN/],
+  ['labels: &cycle {a: *cycle}', /:6: services.web.labels.a: /],
   ['cwd: /${{ index }}', /:6: services.web.cwd: .*only var.NAME/],
   ['env: {A: ${{ index }}}', /in quotes/],
   ['files: [{path: a, template: true, data: "${{ x }}"}]', /:6: services.web.files.0.data: /],

@@ -81,6 +81,10 @@ export class ServiceFile {
   /** Secrets come from the environment files, or else from `env`. */
   readServices(env: Platform['env']): ServiceInput[] {
     const { variables } = this;
+    // `NAME=@FILE` matches no variable, and its value has another source.
+    for (const { fields } of this.entries)
+      for (const name of [getField(fields, ['secrets'])].flat())
+        if (typeof name === 'string') variables.secretNames.add(name);
     this.services = this.entries.map(({ prefix, fields, isInterpolated }) => {
       const addPrefix = ({ path, message }: FieldIssue) => ({
         path: [...prefix, ...path],

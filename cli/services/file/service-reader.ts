@@ -28,6 +28,8 @@ export interface ReaderOptions {
 }
 
 const CHECK_PORT = /^(healthCheck|readinessCheck),(http|tcp),port$/;
+/** No valid field is nested deeper. YAML aliases can form a cycle. */
+const DEPTH_MAX = 6;
 const SCALAR = /^(-?(0|[1-9]\d*)(\.\d+)?|true|false)$/;
 
 /** Throws the result of `createError`. */
@@ -47,7 +49,6 @@ export function readService(written: unknown, options: ReaderOptions): ServiceIn
     }
   };
 
-  variables?.uses.clear();
   const fields = variables ? fillFields(written, variables) : written;
   validate(serviceFields, fields);
   const { secrets, files, ...rest } = fields as z.input<typeof serviceFields>;
@@ -67,11 +68,6 @@ export function readService(written: unknown, options: ReaderOptions): ServiceIn
   // Without a reference, the service is the same version as in a file of its own.
   if (variables && needsAgent(request)) request.interpolate = true;
   validate(serviceSpec, request);
-  for (const [name, path] of variables?.uses ?? [])
-    if (Object.hasOwn(request.secrets ?? {}, name)) {
-      const message = `a variable is stored unencrypted, but ${name} is a secret: write \${{ secret.${name} }}`;
-      throw createError([{ path, message }]);
-    }
   return request;
 }
 
@@ -79,6 +75,7 @@ export function readService(written: unknown, options: ReaderOptions): ServiceIn
 function fillFields(service: unknown, variables: Variables): unknown {
   const wholeValues: FieldPath[] = [];
   const fill = (value: unknown, path: FieldPath): unknown => {
+    if (path.length > DEPTH_MAX) return value;
     if (Array.isArray(value)) return value.map((item, index) => fill(item, [...path, index]));
     if (typeof value === 'object' && value !== null)
       return Object.fromEntries(

@@ -1,5 +1,4 @@
 /** Fills in `${{ var.NAME }}`, and leaves the other references to the agent. */
-import { parseEnv } from 'node:util';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { FieldPath, TextKind } from '../../../protocol/services/interpolation/fields.ts';
 import { isPlainWord } from '../../../protocol/services/interpolation/shell.ts';
@@ -11,7 +10,8 @@ import {
   quoteText,
 } from '../../../protocol/services/interpolation/syntax.ts';
 import { UNKNOWN_REFERENCE } from '../../../protocol/services/references.ts';
-import { type FieldIssue, readText } from '../../tasks/jobs/document.ts';
+import type { FieldIssue } from '../../tasks/jobs/document.ts';
+import { readEnvFile } from './env-file.ts';
 
 export interface VariableOptions {
   /** Each is `NAME=VALUE`. */
@@ -23,17 +23,17 @@ export class Variables {
   /** The entries of the environment files, of which a later one overrides an earlier one. */
   readonly fromFiles: Readonly<Record<string, string | undefined>>;
   readonly issues: FieldIssue[] = [];
-  /** A field that has used each variable, since this was last cleared. */
-  readonly uses = new Map<string, FieldPath>();
+  /** The names of the file's secrets, which must not be used as variables. */
+  readonly secretNames = new Set<string>();
   private readonly usedNames = new Set<string>();
   private readonly defaults: ReadonlyMap<string, string | null>;
   private readonly fromOptions: ReadonlyMap<string, string>;
 
   /** Throws BAD_ARGUMENT for an invalid option, or a file that cannot be read. */
   constructor(defaults: Variables['defaults'], options: VariableOptions) {
-    const files = (options.envFile ?? []).map((path) => parseEnv(readText(path)));
+    const entries = (options.envFile ?? []).flatMap(readEnvFile);
     this.defaults = defaults;
-    this.fromFiles = Object.assign(Object.create(null), ...files);
+    this.fromFiles = Object.assign(Object.create(null), Object.fromEntries(entries));
     this.fromOptions = new Map((options.var ?? []).map(parseAssignment));
   }
 
@@ -70,7 +70,8 @@ export class Variables {
         : refuse('only var.NAME works outside command, argv, env, and files with template: true');
     const { name } = placeholder;
     const value = this.fromOptions.get(name) ?? this.fromFiles[name] ?? this.defaults.get(name);
-    this.uses.set(name, path);
+    if (this.secretNames.has(name))
+      return refuse(`${name} is a secret, and variables are not encrypted: use secret.${name}`);
     this.usedNames.add(name);
     if (typeof value === 'string') return value;
     const remedy = `pass --var ${name}=VALUE, or set it in an --env-file`;

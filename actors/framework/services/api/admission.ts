@@ -21,7 +21,7 @@ import {
   getTargetVersion,
   isReady,
   listInstances,
-  listLiveVersions,
+  listListeningVersions,
   type Service,
 } from '../model/records.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
@@ -216,7 +216,7 @@ export function formatListenField({ name, index }: ServicePort): string {
 function checkPort({ store, serviceHost }: RolloutDeps, name: string, port: ServicePort): void {
   const [listen, field] = [port.listen!, formatListenField(port)];
   const holder = [...store.services.values()].find((service) =>
-    listLiveVersions(service).some((version) => hasListen(version, listen)),
+    listListeningVersions(service).some((version) => hasListen(version, listen)),
   );
   if (holder?.name === name) return;
   if (holder !== undefined)

@@ -2,12 +2,14 @@
 
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
+import { addResources, NOTHING } from '../../../../protocol/resources/resources.ts';
 import {
   collectDependencies,
   sortByDependencies,
 } from '../../../../protocol/services/dependency-order.ts';
 import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
 import { type ServiceSpec, splitSpec } from '../../../../protocol/services/service-spec.ts';
+import type { ServicePlan } from '../../../../protocol/services/service-views.ts';
 import type { Caller } from '../../../shared/auth/caller.ts';
 import { lookUpIn, type SettingsLookup } from '../application/links.ts';
 import type { TaskTemplate } from '../model/contract.ts';
@@ -68,6 +70,31 @@ export class Application {
     return collectErrors([
       () => checkVolumesTogether(this.deps, earlier, { definition, owner, count }),
     ]);
+  }
+
+  /** Marks each plan whose added instances fit alone, but not beside those of the plans before it. */
+  addUpCapacity(plans: readonly ServicePlan[]): ServicePlan[] {
+    const { serviceHost, tasks } = this.deps;
+    // What stops, or is replaced by something smaller, may make the room.
+    if (plans.some(({ instances }) => instances.stop.length + instances.replace.length > 0))
+      return [...plans];
+    const free = {
+      ...serviceHost
+        .listAgents([])
+        .map((agent) => agent.free)
+        .reduce(addResources, NOTHING),
+    };
+    return plans.map((plan, at) => {
+      const { resources } = tasks.getDemand(splitSpec(this.specs[at]!).task);
+      const { length } = plan.instances.start;
+      const names = ['cpus', 'mem', 'disk', 'gpus'] as const;
+      for (const name of names) free[name] -= length * (resources[name] ?? 0);
+      // Amounts have three decimals.
+      const missing = names.find((name) => resources[name] && free[name] < -0.0005);
+      if (!plan.fits || length === 0 || missing === undefined) return plan;
+      const capacity = `the services of the file together need more ${missing} than is free: request less, or add agents`;
+      return { ...plan, fits: false, capacity };
+    });
   }
 
   /** Encrypts the services one after another, and calls `next`, now or later. */

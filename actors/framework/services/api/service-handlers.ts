@@ -77,7 +77,7 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
         forService(spec.name, () =>
           planService(deps, spec, caller, application.listObstacles(spec)),
         );
-      return { services: application.specs.map(plan) };
+      return { services: application.addUpCapacity(application.specs.map(plan)) };
     },
     'service.list': () => ({
       services: [...store.services.keys()].sort().map((name) => toSummary(store.get(name))),

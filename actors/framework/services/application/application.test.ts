@@ -36,6 +36,15 @@ describe('an application', () => {
     expect(c.call('service.list').services).toEqual([]);
   });
 
+  test('is planned with the sum of its services', () => {
+    const resources = { cpus: 2, mem: 1, ports: 1 };
+    const services = [app, db].map((one) => ({ ...one, count: 4, resources }));
+    expect(c.cluster.ask('service.planAll', { services }).services).toMatchObject([
+      { name: 'db', fits: true, errors: [] },
+      { name: 'web', fits: false, errors: [], capacity: expect.stringMatching(/together/) },
+    ]);
+  });
+
   test('is deployed in the order of its dependencies, also across a failover', () => {
     applyAll(app, db);
     expect(c.finish().state).toBe('succeeded');
@@ -76,10 +85,15 @@ describe('an application', () => {
     applyAll(db, client);
     c.finish();
     const before = find('v1');
+    const listPorts = () => c.agents[0]!.catalog.get('db')!.listeners.map(({ port }) => port);
     c.apply({ ...db, listen: 5433 });
     c.run(1_500);
+    expect(c.call('service.status', { name: 'db' }).deployment.state).toBe('succeeded');
+    expect(listPorts()).toEqual([5433, 5432]);
     expect(c.finish()).toMatchObject({ number: 2, version: 1, state: 'succeeded' });
     expect(c.running).not.toContain(before);
+    c.run(1_500);
+    expect(listPorts()).toEqual([5433]);
     c.apply({ ...db, listen: undefined });
     c.run(5_000);
     expect(c.status).toMatchObject({ ready: 1, warnings: [expect.stringMatching(/service.db/)] });
@@ -90,6 +104,17 @@ describe('an application', () => {
     c.deploy({ count: 1, interpolate: true, env: { A: '${{ config.a }}' } });
     c.call('config.set', { key: 'a', value: '2' });
     expect(c.finish()).toMatchObject({ cause: 'config', version: 2, state: 'succeeded' });
+  });
+});
+
+test('a one-off command runs with the last good version, and takes its arguments literally', () => {
+  c.deploy({ count: 1, interpolate: true, env: { A: 'old' } });
+  c.apply({ count: 1, command: 'never-ready', env: { A: 'new' } });
+  c.call('service.run', { argv: ['echo', '${{ index }}'] });
+  c.run(1_000);
+  expect(find('echo').launch.info.command).toMatchObject({
+    arguments: ['echo', '$${{ index }}'],
+    environment: { variables: expect.arrayContaining([{ name: 'A', value: 'old' }]) },
   });
 });
 

@@ -7,7 +7,15 @@ import type { Constraint } from '../../../../protocol/resources/constraints.ts';
 import { PROXY_ATTRIBUTE } from '../../../../protocol/services/catalog.ts';
 import { listProxiedPorts, type PortSettings } from '../../../../protocol/services/ports.ts';
 import { getNetwork } from '../../../../protocol/tasks/spec/container-request.ts';
-import { type Definition, getTargetVersion, type Instance } from '../model/records.ts';
+import {
+  type Definition,
+  getTargetVersion,
+  type Instance,
+  isRetired,
+  listInstances,
+  type Service,
+  type Version,
+} from '../model/records.ts';
 import type { ServiceStore } from '../store/service-store.ts';
 
 /** Returns the settings of a service, or undefined if it does not exist. */
@@ -59,6 +67,26 @@ export function hasStaleLinks(store: ServiceStore, { links, chart }: Instance): 
   if (links === undefined || !chart.isActive) return false;
   const ports = Object.keys(links).map((link) => resolveLink(lookUpIn(store), link));
   return ports.every(Number.isInteger) && `${ports}` !== `${Object.values(links)}`;
+}
+
+/** Returns the previous version while instances of the same owner await their move off its ports. */
+export function findLinkedVersion(store: ServiceStore, service: Service): Version | undefined {
+  const previous = service.volatile.versions.get(service.previousVersion ?? 0);
+  if (previous === undefined) return undefined;
+  const listPorts = ({ settings }: Version) =>
+    listProxiedPorts(settings).map(({ listen }) => listen);
+  const current = listPorts(getTargetVersion(service));
+  const former = listPorts(previous).filter((port) => !current.includes(port));
+  if (former.length === 0) return undefined;
+  const usesFormer = (instance: Instance) =>
+    Object.entries(instance.links ?? {}).some(
+      ([link, port]) => link.split('.')[0] === service.name && former.includes(port),
+    ) &&
+    (isRetired(instance) || hasStaleLinks(store, instance));
+  const isLinked = store.services
+    .values()
+    .some((other) => other.owner === service.owner && listInstances(other).some(usesFormer));
+  return isLinked ? previous : undefined;
 }
 
 /** A container with a network of its own cannot reach a proxy that listens only on loopback. */

@@ -17,7 +17,7 @@ import {
   isRetired,
   isServing,
   listInstances,
-  listLiveVersions,
+  listListeningVersions,
   listPlacedVersions,
   type Service,
   type Version,
@@ -80,7 +80,7 @@ function toEndpoint({ taskId, index, version, location }: Instance): Endpoint {
 /** Until a deployment succeeds, each `listen` of the last good version keeps its meaning. */
 function buildListeners(service: Service, versions: readonly Version[]): Listener[] {
   const hasNames = versions.some(({ settings }) => settings.ports !== undefined);
-  return listLiveVersions(service)
+  return listListeningVersions(service)
     .flatMap(({ settings }) => listProxiedPorts(settings))
     .filter((port, at, all) => all.findIndex(({ listen }) => listen === port.listen) === at)
     .map((port) => {

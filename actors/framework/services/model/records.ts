@@ -162,6 +162,8 @@ export interface Service {
     indexes: readonly number[];
     /** What the deployment waits for in its first two states. */
     waitingFor?: string;
+    /** An earlier version whose `listen` ports other instances still use. */
+    linkedVersion?: Version;
     /** The dependents that are still stopping. Until they have, the service keeps serving. */
     stopsAfter?: readonly string[];
     /** The latest crashes, oldest first (placement/suspects.ts). */
@@ -200,6 +202,11 @@ export function listPlacedVersions(service: Service): Version[] {
   const placed = listInstances(service).filter(({ location }) => location !== undefined);
   const versions = placed.map(({ version }) => getVersion(service, version));
   return [...new Set([...listLiveVersions(service), ...versions])];
+}
+
+/** Returns the versions whose `listen` ports the service holds. */
+export function listListeningVersions(service: Service): Version[] {
+  return listLiveVersions(service).concat(service.volatile.linkedVersion ?? []);
 }
 
 export function listInstances(service: Service): Instance[] {

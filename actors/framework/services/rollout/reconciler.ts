@@ -8,7 +8,7 @@ import {
   listStoppingDependents,
   selectStartable,
 } from '../application/dependencies.ts';
-import { hasStaleLinks } from '../application/links.ts';
+import { findLinkedVersion, hasStaleLinks } from '../application/links.ts';
 import { advancePreparation, isPrepared } from '../application/preparation.ts';
 import { buildCatalogEntry } from '../discovery/catalog-entry.ts';
 import { buildTraefikRoute } from '../discovery/traefik.ts';
@@ -209,6 +209,7 @@ export class Reconciler {
   /** Returns the catalog's revision. */
   private publish(service: Service): number {
     const { registry, serviceHost } = this.deps;
+    service.volatile.linkedVersion = findLinkedVersion(this.deps.store, service);
     const entry = buildCatalogEntry(service);
     if (service.chart.value === 'removing' && !isServing(service)) registry.withdraw(service.name);
     else registry.publish(entry, buildTraefikRoute(service));
