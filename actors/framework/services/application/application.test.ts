@@ -151,10 +151,12 @@ describe('dependsOn', () => {
     applyAll(db, app);
     c.finish();
     const [dependency, dependent] = [find('db'), find('v1')];
-    // Neither process exists any more, but the new leader hears only of one at first.
-    dependency.agent.attempts.delete(dependency.launch.attemptId);
-    c.failOver();
+    // The agent registers again before it has noticed that the dependency's process is gone.
+    dependency.agent.restart();
+    c.run(200);
     c.crash(dependent);
+    c.run(1_600);
+    c.crash(dependency);
     c.run(20_000);
     expect(c.started.map(({ command }) => command)).toEqual(['db', 'v1', 'db', 'v1']);
   });
