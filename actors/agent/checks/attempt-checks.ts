@@ -140,9 +140,13 @@ export class AttemptChecks {
     const { failures } = this.results;
     const times = failures === 1 ? 'once' : `${failures} times in a row`;
     const message = `The health check has failed ${times}: ${description}`;
-    this.messages.health = failures ? message : undefined;
+    const isFatal = this.health!.matches('failed');
+    // A task that is being killed must not pass for one that is merely busy.
+    this.messages.health = failures
+      ? `${message}${isFatal ? '; the task is stopped' : ''}`
+      : undefined;
     this.report();
-    if (!this.health!.matches('failed')) return;
+    if (!isFatal) return;
     deps.log.info('killing unhealthy attempt', { attemptId: attempt.attemptId, failures });
     const advice =
       "If the task is only slow, raise the check's gracePeriodSeconds or timeoutSeconds (with submit: --health-grace, --health-timeout)";

@@ -195,3 +195,14 @@ it('a readiness check with thresholds ignores single failures, and tells a timeo
   run(2000);
   expect(last().message).toContain('ECONNREFUSED');
 });
+
+it('a task whose health check has timed out for the last time is no longer reported as busy', () => {
+  const health_check = { ...http, ...quick, timeout_seconds: 1 };
+  const { world, processes, run } = started({ health_check });
+  processes.onProbe = () => undefined;
+  run(10_000);
+  const running = world
+    .updates('a.1')
+    .filter(({ state, checks }) => state === 'TASK_RUNNING' && checks?.failures);
+  expect(running.map(({ message }) => isCheckTimeout(message))).toEqual([true, true, false]);
+});

@@ -11,8 +11,8 @@ import {
 } from '../../../protocol/tasks/spec/health.ts';
 import type { TaskInfoInput } from './scheduler.ts';
 
-/** One slow request can make a server miss one check. */
-const TIMEOUTS_DEFAULT = 2;
+/** One slow request can make a server miss a check with a shorter timeout, so it takes two of those. */
+const LONG_TIMEOUT_SECONDS = 20;
 
 /** Throws BAD_REQUEST if a check refers to a port that is not in `ports`. */
 export function toMesosChecks(
@@ -20,6 +20,8 @@ export function toMesosChecks(
   { ports }: Resources,
 ): Pick<TaskInfoInput, 'health_check' | 'check'> {
   const readiness = readinessCheck && toCommonFields(readinessCheck, ports);
+  const isLongTimeout =
+    (readinessCheck?.timeoutSeconds ?? LONG_TIMEOUT_SECONDS) >= LONG_TIMEOUT_SECONDS;
   const failures = readinessCheck?.consecutiveFailures;
   return {
     ...(health && {
@@ -34,7 +36,7 @@ export function toMesosChecks(
       check: {
         ...readiness,
         command: readiness.command && { command: readiness.command },
-        thresholds: { failures: failures ?? 1, timeouts: failures ?? TIMEOUTS_DEFAULT },
+        thresholds: { failures: failures ?? 1, timeouts: failures ?? (isLongTimeout ? 1 : 2) },
       },
     }),
   };

@@ -120,7 +120,7 @@ const readinessFields = {
     .max(1_000_000)
     .optional()
     .describe(
-      'The failures in a row that make a ready task unready; default: 1, or 2 for timeouts',
+      'The failures in a row that make a ready task unready; default: 1, or 2 for timeouts below 20 s',
     ),
 };
 export const readinessRequest = z.strictObject(readinessFields).refine(hasOneKind, ONE_KIND);

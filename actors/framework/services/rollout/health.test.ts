@@ -123,6 +123,16 @@ test('a health check allows the deadline for a start, unless the file sets a gra
   expect(getLaunched('v2', 10)).toMatchObject({ grace_period_seconds: 10, delay_seconds: 15 });
 });
 
+test.each([
+  [{}, { failures: 1, timeouts: 2 }],
+  [{ timeoutSeconds: 20 }, { failures: 1, timeouts: 1 }],
+  [{ consecutiveFailures: 4 }, { failures: 4, timeouts: 4 }],
+])('a readiness check with %j has the thresholds %j', (fields, thresholds) => {
+  const http = { headers: { Host: 'shop.example' } };
+  world.deploy({ count: 1, readinessCheck: { http, ...fields } });
+  expect(world.running[0]!.launch.info.check).toMatchObject({ http, thresholds });
+});
+
 test('a file with the default settings is the same version as under 1.0', () => {
   const spec = { name: 'web', command: 'v1', healthCheck: { command: 'true' } };
   const { task, settings } = splitSpec(serviceSpec.parse(spec));
