@@ -66,7 +66,7 @@ export const benchmarks: readonly Benchmark[] = [
   {
     name: 'services',
     file: 'services/main.ts',
-    measures: 'a service through updates and failures, beside Nomad',
+    measures: 'a service through updates and failures, beside Nomad and release 1.0.0',
   },
   { name: 'mesos', file: 'mesos/main.ts', measures: "the cost of Mesos' HTTP API" },
   { name: 'mpi', file: 'mpi/main.ts', measures: 'an MPI job, beside Slurm' },

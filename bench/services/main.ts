@@ -1,7 +1,8 @@
 /**
  * `npm run bench -- services`: runs one service on mesozoo, and on Nomad with Traefik, through
- * planned changes and faults. The systems take turns, with a new cluster in each round. The method
- * is in docs/guides/services-and-nomad.md.
+ * planned changes and faults. The scenarios with open connections compare it with release 1.0.0
+ * instead. The systems take turns, with a new cluster in each round. The method is in
+ * docs/guides/services-and-nomad.md.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -9,38 +10,49 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { registerInterruptCleanup } from '../../tests/cluster/interrupt-cleanup.ts';
+import { buildFirstRelease } from '../../tests/operations/releases/build.ts';
 import { requirePrerequisites } from '../../tests/prerequisites/install.ts';
 import { median } from '../load/histogram.ts';
 import { readOptions } from '../options.ts';
 import { formatMedianAndRange, printTable } from '../report.ts';
 import { runProgram } from '../tasks/contenders/run-command.ts';
+import { connectionScenarios } from './connection-scenarios.ts';
 import { startNomad } from './nomad.ts';
 import { startOurs } from './ours.ts';
+import { startRelease } from './release-cluster.ts';
 import { firstRelease, type Sample, scenarios, waitUntilSettled } from './scenarios.ts';
 
-const systems = { mesozoo: startOurs, nomad: startNomad };
+const systems = { mesozoo: 'mesozoo', nomad: 'Nomad with Traefik', '1.0.0': 'mesozoo 1.0.0' };
 type System = keyof typeof systems;
+const scenarioNames = [...Object.keys(scenarios), ...Object.keys(connectionScenarios)];
 
 const options = readOptions({
   rounds: { type: 'string', default: '3' },
-  only: { type: 'string', multiple: true, default: Object.keys(scenarios) },
+  only: { type: 'string', multiple: true, default: scenarioNames },
   system: { type: 'string', multiple: true, default: Object.keys(systems) },
 });
 const rounds = Number(options.rounds);
 const only = options.only.flatMap((names) => names.split(','));
 if (
   !(Number.isInteger(rounds) && rounds >= 1) ||
-  !only.every((name) => Object.hasOwn(scenarios, name)) ||
+  !only.every((name) => scenarioNames.includes(name)) ||
   !options.system.every((name) => Object.hasOwn(systems, name))
 ) {
   console.error(
-    `usage: npm run bench -- services [--rounds N] [--only ${Object.keys(scenarios).join()}]`,
+    `usage: npm run bench -- services [--rounds N] [--only ${scenarioNames.join()}]`,
     `[--system ${Object.keys(systems).join('|')}]`,
   );
   process.exit(2);
 }
 
-await requirePrerequisites('load generators');
+const selectScenarios = <Scenario>(all: Readonly<Record<string, Scenario>>) =>
+  Object.entries(all).flatMap(([name, run]) => (only.includes(name) ? [run] : []));
+const [besideNomad, besideRelease] = [
+  selectScenarios(scenarios),
+  selectScenarios(connectionScenarios),
+];
+if (besideNomad.length > 0) await requirePrerequisites('load generators');
+if (only.includes('postgres')) await requirePrerequisites('example stack');
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-bench-'));
 const removeDirectory = registerInterruptCleanup(async () =>
   rmSync(directory, { recursive: true }),
@@ -49,11 +61,11 @@ const backendPath = join(directory, 'backend');
 const samples: (Sample & { readonly system: System })[] = [];
 try {
   const sourcePath = fileURLToPath(new URL('backend.go', import.meta.url));
-  await runProgram(['go', 'build', '-o', backendPath, sourcePath], { CGO_ENABLED: '0' });
+  if (besideNomad.length > 0)
+    await runProgram(['go', 'build', '-o', backendPath, sourcePath], { CGO_ENABLED: '0' });
   for (let round = 1; round <= rounds; round++)
     for (const system of options.system as System[]) {
-      console.error(`round ${round} of ${rounds}: ${system}`);
-      await runRound(system).catch((error) => {
+      await runRound(round, system).catch((error) => {
         console.error(error);
         process.exitCode = 1;
       });
@@ -64,27 +76,52 @@ try {
 printResults();
 process.exit();
 
-async function runRound(system: System): Promise<void> {
-  const contender = await systems[system](backendPath);
+async function runRound(round: number, system: System): Promise<void> {
+  const parts = [
+    ...(system !== '1.0.0' && besideNomad.length > 0 ? [runBesideNomad] : []),
+    ...(system !== 'nomad' && besideRelease.length > 0 ? [runBesideRelease] : []),
+  ];
+  if (parts.length > 0) console.error(`round ${round} of ${rounds}: ${system}`);
+  for (const run of parts) await run(system);
+}
+
+async function runBesideRelease(system: System): Promise<void> {
+  const isCheckout = system === 'mesozoo';
+  const cluster = await startRelease(
+    isCheckout ? join(import.meta.dirname, '../..') : (await buildFirstRelease()).installation,
+  );
+  try {
+    for (const run of besideRelease) record(system, await run(cluster, isCheckout));
+  } finally {
+    await cluster.stop();
+  }
+}
+
+async function runBesideNomad(system: System): Promise<void> {
+  const contender = await (system === 'nomad' ? startNomad : startOurs)(backendPath);
   try {
     await contender.setGreeting('hello');
     assert.ifError(await contender.deploy(firstRelease));
     const state = { release: firstRelease };
-    for (const [name, run] of Object.entries(scenarios)) {
-      if (!only.includes(name)) continue;
+    for (const run of besideNomad) {
       await waitUntilSettled(contender);
-      for (const sample of await run(contender, state)) {
-        const { what, value, unit, detail = '' } = sample;
-        console.error(`  ${what} ${Number(value.toFixed(2))} ${unit} ${detail}`.trimEnd());
-        samples.push({ ...sample, system });
-      }
+      record(system, await run(contender, state));
     }
   } finally {
     await contender.stop();
   }
 }
 
+function record(system: System, measured: readonly Sample[]): void {
+  for (const sample of measured) {
+    const { what, value, unit, detail = '' } = sample;
+    console.error(`  ${what} ${Number(value.toFixed(2))} ${unit} ${detail}`.trimEnd());
+    samples.push({ ...sample, system });
+  }
+}
+
 function printResults(): void {
+  const columns = [...new Set(samples.map(({ system }) => system))];
   const rows = [...Map.groupBy(samples, ({ what }) => what)].map(([what, group]) => {
     const { unit, target } = group[0]!;
     const listValues = (name: System) =>
@@ -94,11 +131,12 @@ function printResults(): void {
       const text = unit === 'requests' ? values.join(', ') : formatMedianAndRange(values, unit);
       return values.length < rounds ? `${text}; ${values.length} of ${rounds} rounds` : text;
     };
-    const [ours, theirs] = [listValues('mesozoo'), listValues('nomad')];
-    return [what, format(ours), format(theirs), formatTarget(target, ours, theirs)];
+    const theirs = [...listValues('nomad'), ...listValues('1.0.0')];
+    const cells = columns.map((system) => format(listValues(system)));
+    return [what, ...cells, formatTarget(target, listValues('mesozoo'), theirs)];
   });
   console.log('\nFailed requests of each round; otherwise the median (range) of the rounds.\n');
-  printTable([['what', 'mesozoo', 'Nomad with Traefik', 'target'], ...rows]);
+  printTable([['what', ...columns.map((system) => systems[system]), 'target'], ...rows]);
 }
 
 function formatTarget(target: Sample['target'], ours: number[], theirs: number[]): string {

@@ -9,7 +9,7 @@ export interface Sample {
   readonly what: string;
   readonly value: number;
   readonly unit: string;
-  /** `none`: zero in every round. A ratio is our median divided by Nomad's or Traefik's. */
+  /** `none`: zero in every round. A ratio is our median divided by the other system's. */
   readonly target?: 'none' | { readonly ratioMax: number } | { readonly ratioMin: number };
   /** For the progress output. */
   readonly detail?: string;

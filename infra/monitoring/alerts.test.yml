@@ -168,6 +168,16 @@ tests:
         eval_time: 155m
         exp_samples:
           - { labels: '{service="web",alertstate="firing"}', value: 1 }
+  - name: MesozooProxyRejecting
+    interval: 1m
+    input_series:
+      - { series: 'mesozoo_proxy_rejected_total{job="mesozoo",instance="a",service="web",reason="overflow"}', values: 0x119 0+5x60 }
+      - { series: 'mesozoo_proxy_rejected_total{job="mesozoo",instance="a",service="once",reason="timeout"}', values: 0x152 9x27 }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertname="MesozooProxyRejecting"}', eval_time: 119m, exp_samples: [] }
+      - expr: count by (service) (ALERTS{alertname="MesozooProxyRejecting",alertstate="firing"})
+        eval_time: 155m
+        exp_samples: [{ labels: '{service="web"}', value: 1 }]
   - name: MesozooDiskFilling
     interval: 1m
     input_series:

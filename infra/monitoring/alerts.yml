@@ -113,6 +113,13 @@ groups:
         annotations:
           summary: A service's latest deployment has failed in the last hour.
           runbook: docs/guides/monitoring.md#mesozoodeploymentfailed
+      - alert: MesozooProxyRejecting
+        expr: sum by (job, service, reason) (rate(mesozoo_proxy_rejected_total[3m])) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A proxy keeps rejecting the clients of a service.
+          runbook: docs/guides/monitoring.md#mesozooproxyrejecting
       - alert: MesozooDiskFilling
         expr: mesozoo_disk_available_bytes / mesozoo_disk_size_bytes < 0.1
         for: 5m

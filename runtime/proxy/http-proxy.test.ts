@@ -4,9 +4,13 @@ import { connect, createServer as createTcpServer } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
+import { limits } from '../../protocol/core/limits.ts';
 import { reservePort } from '../../tests/support/nats-server.ts';
+import { Balancer } from './balancer.ts';
 import { connectUpstream } from './forwarding/sockets.ts';
-import { fetchText, host, listen, startProxy } from './testing/fixture.ts';
+import { Traffic } from './forwarding/traffic.ts';
+import { createHttpProxy } from './http-proxy.ts';
+import { buildEntry, fetchText, host, listen, silentLog, startProxy } from './testing/fixture.ts';
 
 const serve = (handler: RequestListener) => listen(createServer(handler));
 const serveText = (body: string) => serve((_, response) => response.end(body));
@@ -185,6 +189,20 @@ it('closes a connection that pipelines requests without end', async () => {
   const client = sendRaw(proxy.port, 'GET / HTTP/1.1\nHost: x\n\n'.repeat(200));
   await new Promise((resolve) => client.on('error', resolve).on('close', resolve).resume());
   expect(proxy.getMetrics().rejected.overflow).toBe(1);
+});
+
+it('answers 503 while too many requests await their response', async () => {
+  const [instance, traffic] = [createServer(), new Traffic('web', silentLog)];
+  const balancer = new Balancer(traffic, () => undefined);
+  balancer.update(buildEntry([], [await listen(instance)]));
+  const url = `http://${host}:${await listen(createHttpProxy(balancer))}`;
+  traffic.waitingCount = limits.proxyWaitingRequests - 1;
+  const last = fetchText(url);
+  const [, response] = await once(instance, 'request');
+  expect(await fetchText(url)).toContain('too many');
+  response.end('ok');
+  expect(await last).toBe('ok');
+  expect(traffic.waitingCount).toBe(limits.proxyWaitingRequests - 1);
 });
 
 it('does not complete a response that the instance has cut off', async () => {

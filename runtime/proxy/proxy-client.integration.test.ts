@@ -74,6 +74,8 @@ it('runs only while a service exists, and serves the newest catalog of its agent
   expect(await get()).toBe('new');
   first.client.requestStatus();
   await first.expectStatus({ report: { requests: [{ service: 'web', version: 1, count: 2 }] } });
+  await expect.poll(() => first.client.metrics).toMatchObject([{ responses: { '2xx': 2 } }]);
+  expect(second.client.metrics).toEqual([]);
   const pid = readPid();
   first.apply(2, 2);
   await first.expectStatus({ revision: 2 });

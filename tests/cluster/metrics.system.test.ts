@@ -10,6 +10,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { version } from '../../runtime/process/version.ts';
 import { alerts, listMetricNames, panelQueries } from '../operations/monitoring.ts';
 import { createAuthority, type Keys, storePassword } from '../support/certificates.ts';
+import { reservePort } from '../support/nats-server.ts';
 import { parsePrometheus } from '../support/prometheus.ts';
 import { longMasterSessionEnv, requestJson, startCluster, type TestCluster } from './harness.ts';
 
@@ -78,8 +79,10 @@ test("each master reports whether it leads, and the leader reports the cluster's
 test('every metric in the alert rules and the dashboard is served', async () => {
   const queries = [...alerts.map(({ expr }) => expr), ...panelQueries];
   const names = [...new Set(queries.flatMap(listMetricNames))];
-  const ports = [getCoordPort('coord-1'), ...cluster.httpPorts.masters];
-  const unused = { name: 'unused', count: 0, command: 'true' };
+  const { masters, agents } = cluster.httpPorts;
+  const ports = [getCoordPort('coord-1'), ...masters, ...agents];
+  const proxied = { listen: await reservePort(), resources: { ports: 1 } };
+  const unused = { name: 'unused', count: 0, command: 'true', ...proxied };
   await requestJson(await cluster.client(), 'mz.service.apply', unused);
   const listMissing = async () => {
     const pages = await Promise.all(ports.map((port) => probe(port, '/metrics')));

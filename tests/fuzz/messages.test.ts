@@ -25,6 +25,8 @@ import {
 } from '../../protocol/mesos/codec/codec.ts';
 import { RecordReader, toRecord } from '../../protocol/mesos/codec/recordio.ts';
 import { DnsZone } from '../../runtime/proxy/dns-zone.ts';
+import { ProtocolDetector } from '../../runtime/proxy/observers/detector.ts';
+import type { Observer } from '../../runtime/proxy/observers/observer.ts';
 import { buildEntry } from '../../runtime/proxy/testing/fixture.ts';
 import { parseWatchRequest } from '../../web/server/inspector/event-hub.ts';
 import { Relay, type RelayDeps } from '../../web/server/relay.ts';
@@ -145,6 +147,25 @@ fuzz({
       socket.emit('message', bytes);
       // An error would be an unhandled rejection, which fails the run.
       return setImmediate();
+    },
+  },
+  'connections that the proxy observes': {
+    // "|" separates the turns of client and server.
+    samples: [
+      'GET / HTTP/1.1\r\n\r\n|HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n',
+      'GET / HTTP/1.1\r\n\r\n|HTTP/1.1 101 OK\r\nUpgrade: websocket\r\n\r\n\x81\x7e\0\x01x\x82\x7f',
+      'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x01\x04\0\0\0\x01|\0\0\x05\0\0\0\0\0\x01\0\0\0\0\0',
+      '\0\0\0\x08\x04\xd2\x16\x2f|N|\0\0\0\x09\0\x03\0\0\0|Z\0\0\0\x05I|Q\0\0\0\x05\0|C\0\0\0\x05x',
+      '\x16\x03\x01\0\x03\x02h2|\x17\x03\x03\0\x01x|\x17\x03\x03\0\x01x|\x17\x03\x03\0\x01x',
+    ].map((sample) => Buffer.from(sample, 'latin1')),
+    parse(bytes) {
+      let observer: Observer = new ProtocolDetector((next) => {
+        observer = next;
+      });
+      for (const [turn, text] of bytes.toString('latin1').split('|').filter(Boolean).entries()) {
+        observer[turn % 2 === 0 ? 'onClientData' : 'onServerData'](Buffer.from(text, 'latin1'));
+        observer.getActivity(0);
+      }
     },
   },
   DNS: {

@@ -32,7 +32,7 @@ const readProxyPid = () => Number(readFileSync(join(cluster.directory, 'proxy/pr
 const post = () =>
   fetch(`http://127.0.0.1:${listen}`, { method: 'POST', body: 'x' }).then((reply) => reply.text());
 
-async function deploy(version: number): Promise<void> {
+async function deploy(version: number, changes: object = {}): Promise<void> {
   const reply = await requestJson(client, 'mz.service.apply', {
     name: 'web',
     command: `${process.execPath} -e '${SERVER}'; exit 1`,
@@ -44,6 +44,7 @@ async function deploy(version: number): Promise<void> {
     config: [{ key: 'greeting', file: 'etc/greeting', onChange: 'signal' }],
     update: { minReadySeconds: 1 },
     shutdown: { delaySeconds: 0 },
+    ...changes,
   });
   expect(reply).toMatchObject({ changed: true });
   await eventually(getStatus).toMatchObject({ version, deploymentState: 'succeeded' });
@@ -65,7 +66,7 @@ async function underLoad(action: () => Promise<void>): Promise<string[]> {
 }
 
 beforeAll(async () => {
-  const taskPorts = await reservePortRange(16);
+  const taskPorts = [await reservePortRange(8), await reservePortRange(8)];
   cluster = await startCluster({ coords: 1, masters: 1, agents: 2, taskPorts });
   [client, listen] = [await cluster.client(), await reservePort()];
 });
@@ -83,6 +84,11 @@ it('loses no request in a rolling update', async () => {
   expect(await underLoad(() => deploy(2))).toEqual(['hello1', 'hello2']);
 });
 
+it('holds requests while all instances restart', async () => {
+  const update = { maxSurge: 0, maxUnavailable: 2, minReadySeconds: 0 };
+  expect(await underLoad(() => deploy(3, { update }))).toEqual(['hello2', 'hello3']);
+});
+
 it('loses no request when the agents are killed, and reloads a file afterwards', async () => {
   const seen = await underLoad(async () => {
     for (const name of ['agent-1', 'agent-2']) await cluster.kill(name);
@@ -92,9 +98,9 @@ it('loses no request when the agents are killed, and reloads a file afterwards',
       const { instances } = (await getStatus()) as { instances: { ports: number[] }[] };
       const replies = instances.map(({ ports }) => fetch(`http://127.0.0.1:${ports[0]}`));
       return Promise.all(replies.map(async (reply) => (await reply).text()));
-    }).toEqual(['bye2', 'bye2']);
+    }).toEqual(['bye3', 'bye3']);
   });
-  expect(seen).toEqual(['hello2', 'bye2']);
+  expect(seen).toEqual(['hello3', 'bye3']);
   await eventually(getStatus).toMatchObject({
     ready: 2,
     instances: [{ restarts: 0 }, { restarts: 0 }],
@@ -106,11 +112,11 @@ it('serves without master, quorum and NATS, even after its own restart', async (
     for (const name of ['master-1', 'coord-1', 'nats', 'agent-1', 'agent-2'])
       await cluster.kill(name);
   });
-  expect(seen).toEqual(['bye2']);
+  expect(seen).toEqual(['bye3']);
   process.kill(readProxyPid(), 'SIGKILL');
   await expect(post()).rejects.toThrow();
   cluster.start('agent-1');
-  await eventually(post).toBe('bye2');
+  await eventually(post).toBe('bye3');
   const resolver = new Resolver();
   resolver.setServers([`127.0.0.1:${cluster.dnsPort}`]);
   await expect.poll(() => resolver.resolve4('web.service.mesozoo')).toEqual(['127.0.0.1']);

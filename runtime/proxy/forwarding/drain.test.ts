@@ -1,4 +1,4 @@
-/** Drains with Node's own clients and servers. tests/services/stack/ has PostgreSQL, Redis and TLS. */
+/** Drains with Node's own clients and servers. tests/services/stack/ has PostgreSQL and TLS. */
 import { once } from 'node:events';
 import { Agent, createServer, get, type IncomingMessage } from 'node:http';
 import {
@@ -160,14 +160,18 @@ describe('an unknown protocol', () => {
     await once(client, 'end');
   });
 
-  it('stays open while its instance only fails a check', async () => {
-    const { instance, proxy, skip, ask, answer } = await startSession();
-    await answer();
-    for (let count = 0; count < 3; count++) {
-      await proxy.update([], { unlisted: [{ id: String(instance), state: 'unready' }] });
-      skip(10_000);
-    }
-    await ask();
-    await answer();
-  });
+  it.each(['fails a check', 'has a master of 1.0'])(
+    'stays open if the instance %s',
+    async (why) => {
+      const { instance, proxy, skip, ask, answer } = await startSession();
+      await answer();
+      for (let count = 0; count < 3; count++) {
+        const unlisted = [{ id: String(instance), state: 'unready' } as const];
+        await proxy.update([], { unlisted: why === 'fails a check' ? unlisted : undefined });
+        skip(10_000);
+      }
+      await ask();
+      await answer();
+    },
+  );
 });

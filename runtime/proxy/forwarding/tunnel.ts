@@ -1,5 +1,6 @@
 /** Copies both directions of a connection with backpressure, and passes on a half-close or a reset. */
 import type { Socket } from 'node:net';
+import { finished } from 'node:stream';
 import { ProtocolDetector } from '../observers/detector.ts';
 import type { Activity, Observer } from '../observers/observer.ts';
 import type { Drain, Flow } from './drain.ts';
@@ -154,6 +155,9 @@ export class Tunnel {
 
 /** Discards what the client still sends, because closing with unread bytes would reset it. */
 export function closeGracefully(client: Socket): void {
-  client.end().resume();
-  client.setTimeout(DETACHED_MS, () => client.destroy());
+  client.resume().end();
+  finished(client, { readable: false }, () => {
+    const timer = setTimeout(() => client.destroy(), DETACHED_MS).unref();
+    client.once('close', () => clearTimeout(timer));
+  });
 }

@@ -21,7 +21,8 @@ export function isEndlessResponse(method: string | undefined, contentType = ''):
 }
 
 export class Http1Observer implements Observer {
-  readonly isStateless = true;
+  /** False once the client expects the connection to end, and may be waiting for that. */
+  isStateless = true;
   private readonly switchTo: SwitchObserver;
   private readonly requests = new MessageReader((head) => this.readRequest(head));
   private readonly responses = new MessageReader((head, rest) => this.readResponse(head, rest));
@@ -50,6 +51,7 @@ export class Http1Observer implements Observer {
     const method = REQUEST_LINE.exec(head)?.[1];
     if (method === undefined || this.methods.push(method) > PIPELINED_MAX)
       return this.giveUp('onClientData');
+    this.isStateless &&= isKeptAlive(head);
     return getBodyLength(head) ?? 0;
   }
 
@@ -64,6 +66,7 @@ export class Http1Observer implements Observer {
     if (status < 200) return 0;
     const method = this.methods.shift();
     if (Number.isNaN(status) || method === 'CONNECT') return this.giveUp('onServerData');
+    this.isStateless &&= isKeptAlive(head);
     const hasBody = method !== 'HEAD' && status !== 204 && status !== 304;
     const length = hasBody ? (getBodyLength(head) ?? Infinity) : 0;
     this.isEndless =
@@ -116,6 +119,12 @@ class MessageReader {
     this.readHead('', bytes);
     return Infinity;
   }
+}
+
+function isKeptAlive(head: string): boolean {
+  const isHttp10 = head.slice(0, head.indexOf('\r\n')).includes('HTTP/1.0');
+  const connection = getHeader(head, 'connection') ?? (isHttp10 ? 'close' : '');
+  return !/close/i.test(connection);
 }
 
 function getBodyLength(head: string): BodyLength | undefined {

@@ -49,7 +49,8 @@ it.each<[string, Transcript, Activity]>([
   ['HTTP: h2c', [GET, '<HTTP/1.1 101 OK\r\nUpgrade: h2c\r\n\r\n'], 'busy'],
   ['PostgreSQL: logged in', LOGIN, 'idle'],
   ['PostgreSQL: a notice', [...LOGIN, QUERY, '<N\0\0\0\x05\0'], 'busy'],
-  ['PostgreSQL: a transaction', [...LOGIN, QUERY, '<Z\0\0\0\x05T'], 'busy'],
+  ['PostgreSQL: an open SELECT', [...LOGIN, QUERY, '<C\0\0\0\x0bSELECT\0Z\0\0\0\x05T'], 'idle'],
+  ['PostgreSQL: an open INSERT', [...LOGIN, QUERY, '<C\0\0\0\x0bINSERT\0Z\0\0\0\x05T'], 'busy'],
   ['PostgreSQL: pipelined', [...LOGIN, QUERY, QUERY, '<Z\0\0\0\x05I'], 'busy'],
   ['PostgreSQL: before Sync', [...LOGIN, '>E\0\0\0\x04'], 'busy'],
   ['Redis: a script', ['>*1\r\n$4\r\nEVAL\r\n'], 'busy'],
@@ -67,6 +68,22 @@ it.each<[string, Transcript, Activity]>([
   const observers = [1, 7, 1e6].map((chunkBytes) => observe(transcript, chunkBytes));
   skip(20_000);
   for (const observer of observers) expect(observer.getActivity(performance.now())).toBe(activity);
+});
+
+it('awaits the first query after a login, and the COMMIT after a slow query', () => {
+  const skip = controlClock();
+  const observer = observe(LOGIN, 1e6);
+  expect(observer.getActivity(0)).toBe('busy');
+  for (const [durationMs, status, activity] of [
+    [1000, 'T', 'busy'],
+    [20_000, 'T', 'busy'],
+    [0, 'I', 'idle'],
+  ] as const) {
+    observer.onClientData(Buffer.from(QUERY.slice(1)));
+    skip(durationMs);
+    observer.onServerData(Buffer.from(`Z\0\0\0\x05${status}`));
+    expect(observer.getActivity(0)).toBe(activity);
+  }
 });
 
 it('replays the login to a PostgreSQL that is still starting', () => {

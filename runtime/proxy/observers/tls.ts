@@ -13,8 +13,10 @@ const TLS_12_OVERHEAD_BYTES = 24;
 const TLS_13_OVERHEAD_BYTES = 17;
 /** A SETTINGS acknowledgement (9), a WINDOW_UPDATE (13), a PING (17), or two of them. */
 const HTTP2_CONTROL_BYTES = new Set([9, 13, 17, 22, 26, 30]);
-/** With up to eight settings. */
-const HTTP2_SETTINGS_BYTES_MAX = 9 + 8 * 6;
+/** Eight settings, and two other control frames in the same record. */
+const HTTP2_SETTINGS_BYTES_MAX = 9 + 8 * 6 + 30;
+/** OpenSSL sends two of equal length, and other libraries at most one. */
+const TICKETS_MAX = 2;
 
 export function isTls(firstChunk: Buffer): boolean {
   return firstChunk[0] === HANDSHAKE && firstChunk[1] === 3;
@@ -29,6 +31,7 @@ export class TlsObserver implements Observer {
   private isTls13 = false;
   private hasClientEncrypted = false;
   private expects: 'ticket' | 'settings' | 'data' = 'settings';
+  private ticketCount = 0;
   private ticketBytes: number | undefined;
 
   onClientData(chunk: Buffer): void {
@@ -67,7 +70,7 @@ export class TlsObserver implements Observer {
     if (this.expects === 'ticket') {
       // A reply that is mistaken for a ticket only prolongs a drain.
       this.ticketBytes ??= length;
-      if (length === this.ticketBytes) return;
+      if (length === this.ticketBytes && ++this.ticketCount <= TICKETS_MAX) return;
       this.expects = 'settings';
     }
     if (this.isControl(length)) return;
@@ -80,9 +83,8 @@ export class TlsObserver implements Observer {
     return this.offersHttp2 === true && HTTP2_CONTROL_BYTES.has(this.getPlainBytes(length));
   }
 
-  /** The server's first SETTINGS may share its record with other control frames. */
   private mayBeSettings(length: number): boolean {
-    return this.offersHttp2 === true && this.getPlainBytes(length) <= HTTP2_SETTINGS_BYTES_MAX + 30;
+    return this.offersHttp2 === true && this.getPlainBytes(length) <= HTTP2_SETTINGS_BYTES_MAX;
   }
 
   private getPlainBytes(length: number): number {

@@ -26,7 +26,7 @@ export function buildEntry(listeners: CatalogEntry['listeners'], ports: number[]
     address: host,
     ports: [port],
   }));
-  return { name: 'web', listeners, endpoints, countsRequests: true };
+  return { name: 'web', listeners, endpoints, unlisted: [], countsRequests: true };
 }
 
 export function createProxyServer(): ProxyServer {

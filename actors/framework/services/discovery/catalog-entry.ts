@@ -33,7 +33,6 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
         ({ chart: { value }, volatile }) =>
           value === 'unreachable' || (value === 'unready' && volatile.isBusy),
       );
-  const unlisted = instances.flatMap(toUnlisted);
   const unready = listUnready(instances, listed);
   const versions = listPlacedVersions(service);
   const portNames = versions.flatMap(({ number, settings: { ports } }) =>
@@ -45,7 +44,7 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
     endpoints: listed.map(toEndpoint),
     ...(unready.length > 0 && { unreadyPeers: unready.map(toEndpoint) }),
     ...(portNames.length > 0 && { portNames: Object.fromEntries(portNames) }),
-    ...(unlisted.length > 0 && { unlisted }),
+    unlisted: instances.flatMap(toUnlisted),
     ...(expectsInstance(service) && { expectsInstance: true }),
     countsRequests: hasCanaries(service),
     stop: toStopSettings(getTargetVersion(service)),
