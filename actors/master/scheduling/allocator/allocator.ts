@@ -17,24 +17,19 @@ import { RunTimePredictor } from '../backfill/run-times.ts';
 import type { FairShare } from '../fair-share/fair-share.ts';
 import type { Allocation, Ledger, LedgerListener, ResourcePool } from '../ledger/ledger.ts';
 import { SINGLE_RANK } from '../placement/gang.ts';
-import {
-  compileMinAllocatable,
-  defaultMinAllocatable,
-  type IsAllocatable,
-} from '../placement/min-allocatable.ts';
-import { OfferableAgents } from '../placement/offerable-agents.ts';
+import { compileMinAllocatable, defaultMinAllocatable } from '../placement/min-allocatable.ts';
 import { Places } from '../placement/places.ts';
 import type { OfferConsumer, PendingRequest, Placement } from '../placement/request.ts';
 import { isReservedFor, ReservedPoolIndex } from '../placement/reserved-resources.ts';
 import { Candidates } from '../placement/search.ts';
-import { isBefore, type Policy, type PolicyName } from '../policies/contract.ts';
+import type { Policy, PolicyName } from '../policies/contract.ts';
 import type { Role } from '../roles/role.ts';
 import { Backfiller } from './backfiller.ts';
 import type { EquivalenceClass } from './equivalence-class.ts';
 import { Headroom } from './headroom.ts';
 import { InstanceScheduler } from './instance-scheduler.ts';
-import { OfferQueue } from './offer-queue.ts';
-import { getQueueKey, PendingRequests } from './pending-requests.ts';
+import { OfferQueue, OfferQueues } from './offer-queue.ts';
+import { PendingRequests } from './pending-requests.ts';
 import { AllocatorQueries } from './queries.ts';
 import { isServedBefore } from './queue-position.ts';
 import { QueueSorter } from './queue-sorter.ts';
@@ -75,12 +70,10 @@ export class Allocator implements LedgerListener {
   private readonly nowMs: () => number;
   private readonly ledger: Ledger;
   private policy: Policy;
-  private readonly isAllocatable: IsAllocatable;
   readonly candidates = new Candidates();
-  private readonly offerableAgents: OfferableAgents;
   private readonly reserved = new ReservedPoolIndex();
   private readonly pending: PendingRequests;
-  private readonly offerQueues = new Map<string, OfferQueue>();
+  private readonly offerQueues: OfferQueues;
   private readonly active = new Set<FrameworkId>();
   /** Queues that may have a request that can be placed. */
   private readonly activeQueues = new Set<RequestQueue>();
@@ -94,10 +87,8 @@ export class Allocator implements LedgerListener {
    */
   private sorter: QueueSorter<RequestQueue | OfferQueue> | undefined;
   private isInRound = false;
-  private lastOrder = 0;
   /** The version of the role tree for which the queues were sorted. */
   private orderedFor = -1;
-  private readonly getAvailable = (pool: ResourcePool) => this.reservations.getAvailable(pool);
 
   constructor(ledger: Ledger, policy: Policy, options: AllocatorOptions = {}) {
     const { nowMs = () => 0, minAllocatable = defaultMinAllocatable } = options;
@@ -111,7 +102,7 @@ export class Allocator implements LedgerListener {
       ...forInstances,
       ledger,
       candidates: this.candidates,
-      getAvailable: this.getAvailable,
+      getAvailable: (pool) => this.reservations.getAvailable(pool),
       policy: () => this.policy,
       onUsersChanged: (role) => this.recheckUserLimits(role),
       onGroupRemoved: (group) => this.quotas.forget(group),
@@ -137,6 +128,16 @@ export class Allocator implements LedgerListener {
       isActive: ({ queue }) => this.isActive(queue),
       place: (entry, pools, placements) => this.place(entry, pools, placements),
     });
+    this.offerQueues = new OfferQueues({
+      ledger,
+      headroom: this.headroom,
+      candidates: this.candidates,
+      reserved: this.reserved,
+      reservations: this.reservations,
+      backfiller: this.backfiller,
+      isAllocatable: compileMinAllocatable(minAllocatable),
+      policy: () => this.policy,
+    });
     this.queries = new AllocatorQueries({
       pending: this.pending,
       offerQueues: this.offerQueues,
@@ -157,8 +158,6 @@ export class Allocator implements LedgerListener {
       injectedBugs: options.injectedBugs,
       allocator: this,
     });
-    this.isAllocatable = compileMinAllocatable(minAllocatable);
-    this.offerableAgents = new OfferableAgents(this.isAllocatable);
     ledger.listener = this;
     ledger.fairShare.start(nowMs);
   }
@@ -193,7 +192,7 @@ export class Allocator implements LedgerListener {
   settingsChanged(): void {
     this.backfiller.requestPass();
     for (const role of this.quotas.roles()) this.unblockRole(role);
-    for (const offerQueue of this.offerQueues.values()) offerQueue.resetSearch();
+    this.offerQueues.resetSearches(() => true);
     for (const queue of this.pending.queues.values()) this.activateQueue(queue);
   }
 
@@ -221,27 +220,11 @@ export class Allocator implements LedgerListener {
 
   /** Starts offering the framework any free resources in this role. */
   addOfferConsumer(frameworkId: FrameworkId, role: string, offerConsumer: OfferConsumer): void {
-    this.removeOfferConsumer(frameworkId, role);
-    const account = this.ledger.acquireAccount(frameworkId, role);
-    const { offerableAgents, ledger, headroom, getAvailable, isAllocatable } = this;
-    const entry = this.createOfferEntry();
-    const { roles } = ledger;
-    const queue = new OfferQueue(account, offerConsumer, entry, {
-      offerableAgents,
-      roles,
-      headroom,
-      getAvailable,
-      isAllocatable,
-    });
-    this.offerQueues.set(getQueueKey(frameworkId, role), queue);
+    this.offerQueues.add(frameworkId, role, offerConsumer);
   }
 
   removeOfferConsumer(frameworkId: FrameworkId, role: string): void {
-    const key = getQueueKey(frameworkId, role);
-    const queue = this.offerQueues.get(key);
-    if (queue === undefined) return;
-    this.offerQueues.delete(key);
-    this.ledger.releaseAccount(queue.account);
+    this.offerQueues.remove(frameworkId, role);
   }
 
   /**
@@ -249,13 +232,12 @@ export class Allocator implements LedgerListener {
    * expired.
    */
   resetOfferSearch(frameworkId: FrameworkId): void {
-    for (const offerQueue of this.offerQueues.values())
-      if (offerQueue.account.frameworkId === frameworkId) offerQueue.resetSearch();
+    this.offerQueues.resetSearches((account) => account.frameworkId === frameworkId);
   }
 
   /** The request stays pending until it is placed or dequeued. */
   enqueue(request: PendingRequest): void {
-    this.lastOrder = Math.max(this.lastOrder, request.order);
+    this.offerQueues.onEnqueued(request);
     this.version += 1;
     const entry = this.pending.add(request);
     this.activateQueue(entry.group.queue);
@@ -341,7 +323,7 @@ export class Allocator implements LedgerListener {
     for (; queue !== undefined && placements.length < placedMax; queue = this.nextQueue(sorter)) {
       const mayOvertake =
         queue instanceof OfferQueue
-          ? this.serveOfferQueue(queue, placements)
+          ? this.offerQueues.serve(queue, placements)
           : this.serve(queue.first!, placements);
       if (!mayOvertake && this.policy.isStrict) {
         queue = undefined;
@@ -360,7 +342,7 @@ export class Allocator implements LedgerListener {
    */
   private nextQueue(sorter: QueueSorter<RequestQueue | OfferQueue>) {
     const isOver =
-      this.activeQueues.size === 0 && this.offerableAgents.isEmpty && this.reserved.isEmpty;
+      this.activeQueues.size === 0 && this.offerQueues.agents.isEmpty && this.reserved.isEmpty;
     return isOver ? undefined : sorter.next();
   }
 
@@ -446,26 +428,6 @@ export class Allocator implements LedgerListener {
     this.policy.onServed(entry);
   }
 
-  /** Returns false if an earlier request waits for resources. */
-  private serveOfferQueue(queue: OfferQueue, placements: Placement[]): boolean {
-    const { account } = queue;
-    const reserved = queue.mayUseReserved
-      ? this.reserved.find(account.role, (one) => queue.accepts(one))
-      : undefined;
-    if (reserved === undefined) queue.mayUseReserved = false;
-    const pool = reserved ?? queue.search.next();
-    if (pool === undefined) return true;
-    const isEarlier = (first: QueueEntry) =>
-      isBefore(this.policy, [first.group.queue.account, first], [account, queue.next]);
-    if (reserved === undefined && this.backfiller.reserveForEarlier(isEarlier)) return false;
-    const resources = queue.getOfferable(pool);
-    const allocation = this.ledger.allocateTo(account, pool, { user: '' }, resources, 0);
-    queue.next = this.createOfferEntry();
-    placements.push({ frameworkId: account.frameworkId, request: undefined, allocation, rank: 0 });
-    this.reservations.onPlaced(pool);
-    return true;
-  }
-
   // ── Ledger events ───────────────────────────────────────────────────────────────────────────────────────────
 
   onOpened(pool: ResourcePool): void {
@@ -496,7 +458,7 @@ export class Allocator implements LedgerListener {
       return;
     }
     this.candidates.remove(pool);
-    this.offerableAgents.forget(pool);
+    this.offerQueues.agents.forget(pool);
     // A request whose size was estimated from this agent may now be within its quota.
     for (const role of this.quotas.roles()) this.unblockRole(role);
     this.reservations.onChanged(pool);
@@ -514,7 +476,7 @@ export class Allocator implements LedgerListener {
       // Only a gang can backfill because of an agent that has no reservation.
       if (requestClass.gang !== SINGLE_RANK) this.backfiller.requestPass();
     }
-    this.offerableAgents.onCapacityIncreased(pool);
+    this.offerQueues.agents.onCapacityIncreased(pool);
   }
 
   onReleased(allocation: Allocation): void {
@@ -568,8 +530,7 @@ export class Allocator implements LedgerListener {
    * offerable to it.
    */
   private resetOfferQueues(role: Role): void {
-    for (const offerQueue of this.offerQueues.values())
-      if (offerQueue.account.role.path.includes(role)) offerQueue.resetSearch();
+    this.offerQueues.resetSearches((account) => account.role.path.includes(role));
   }
 
   private isActive({ account }: OfferQueue | RequestQueue): boolean {
@@ -581,15 +542,6 @@ export class Allocator implements LedgerListener {
     this.activeQueues.add(queue);
     queue.setActive(true);
     if (this.isInRound) this.sorter!.add(queue);
-  }
-
-  private createOfferEntry() {
-    // Sorts after all requests so far, and before the next one.
-    return {
-      priority: 0,
-      order: this.lastOrder + 0.5,
-      share: 1 / Math.max(1, this.candidates.size),
-    };
   }
 
   // ── Quotas ──────────────────────────────────────────────────────────────────────────────────────────────────

@@ -3,22 +3,29 @@
  * request for all free resources of an agent.
  */
 
+import type { FrameworkId } from '../../../../protocol/core/ids.ts';
 import { type Quantities, toAmounts } from '../../../../protocol/resources/quantities.ts';
 import {
   isNothing,
   type Resources,
   scalarNames,
 } from '../../../../protocol/resources/resources.ts';
+import type { BackfillReservations } from '../backfill/reservations.ts';
 import { toFilterResources } from '../ledger/by-reservation.ts';
-import type { ResourcePool } from '../ledger/ledger.ts';
+import type { Ledger, ResourcePool } from '../ledger/ledger.ts';
 import type { IsAllocatable } from '../placement/min-allocatable.ts';
-import { type OfferableAgents, OfferCursor } from '../placement/offerable-agents.ts';
-import type { OfferConsumer } from '../placement/request.ts';
-import type { Queued } from '../policies/contract.ts';
+import { OfferableAgents, OfferCursor } from '../placement/offerable-agents.ts';
+import type { OfferConsumer, PendingRequest, Placement } from '../placement/request.ts';
+import type { ReservedPoolIndex } from '../placement/reserved-resources.ts';
+import type { Candidates } from '../placement/search.ts';
+import { isBefore, type Policy, type Queued } from '../policies/contract.ts';
 import type { Account, Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
+import type { Backfiller } from './backfiller.ts';
 import type { GetAvailable } from './equivalence-class.ts';
 import type { Headroom } from './headroom.ts';
+import { getQueueKey } from './pending-requests.ts';
+import type { QueueEntry } from './request-queue.ts';
 
 export interface OfferQueueDeps {
   readonly offerableAgents: OfferableAgents;
@@ -102,6 +109,91 @@ export class OfferQueue {
       reservation === undefined ? this.headroom.getAvailableTo(this.account.role) : undefined;
     const available = left === undefined ? free : cap(free, {}, left);
     return capToMaxima(this.roles, this.account.role, available);
+  }
+}
+
+export interface OfferQueuesDeps {
+  readonly ledger: Ledger;
+  readonly headroom: Headroom;
+  readonly candidates: Candidates;
+  readonly reserved: ReservedPoolIndex;
+  readonly reservations: BackfillReservations;
+  readonly backfiller: Backfiller;
+  readonly isAllocatable: IsAllocatable;
+  readonly policy: () => Policy;
+}
+
+/** The queues of all offer-based frameworks. */
+export class OfferQueues {
+  readonly agents: OfferableAgents;
+  private readonly deps: OfferQueuesDeps;
+  private readonly queues = new Map<string, OfferQueue>();
+  /** The highest order of any request so far. */
+  private lastOrder = 0;
+
+  constructor(deps: OfferQueuesDeps) {
+    this.deps = deps;
+    this.agents = new OfferableAgents(deps.isAllocatable);
+  }
+
+  values(): Iterable<OfferQueue> {
+    return this.queues.values();
+  }
+
+  add(frameworkId: FrameworkId, role: string, offerConsumer: OfferConsumer): void {
+    const { ledger, headroom, reservations, isAllocatable } = this.deps;
+    this.remove(frameworkId, role);
+    const account = ledger.acquireAccount(frameworkId, role);
+    const queue = new OfferQueue(account, offerConsumer, this.createEntry(), {
+      offerableAgents: this.agents,
+      roles: ledger.roles,
+      headroom,
+      getAvailable: (pool) => reservations.getAvailable(pool),
+      isAllocatable,
+    });
+    this.queues.set(getQueueKey(frameworkId, role), queue);
+  }
+
+  remove(frameworkId: FrameworkId, role: string): void {
+    const key = getQueueKey(frameworkId, role);
+    const queue = this.queues.get(key);
+    if (queue === undefined) return;
+    this.queues.delete(key);
+    this.deps.ledger.releaseAccount(queue.account);
+  }
+
+  resetSearches(matches: (account: Account) => boolean): void {
+    for (const queue of this.queues.values()) if (matches(queue.account)) queue.resetSearch();
+  }
+
+  onEnqueued({ order }: PendingRequest): void {
+    this.lastOrder = Math.max(this.lastOrder, order);
+  }
+
+  /** Allocates one offer. Returns false if an earlier request waits for resources. */
+  serve(queue: OfferQueue, placements: Placement[]): boolean {
+    const { ledger, backfiller, reservations, policy } = this.deps;
+    const { account } = queue;
+    const reserved = queue.mayUseReserved
+      ? this.deps.reserved.find(account.role, (one) => queue.accepts(one))
+      : undefined;
+    if (reserved === undefined) queue.mayUseReserved = false;
+    const pool = reserved ?? queue.search.next();
+    if (pool === undefined) return true;
+    const isEarlier = (first: QueueEntry) =>
+      isBefore(policy(), [first.group.queue.account, first], [account, queue.next]);
+    if (reserved === undefined && backfiller.reserveForEarlier(isEarlier)) return false;
+    const allocation = ledger.allocateTo(account, pool, { user: '' }, queue.getOfferable(pool), 0);
+    queue.next = this.createEntry();
+    placements.push({ frameworkId: account.frameworkId, request: undefined, allocation, rank: 0 });
+    reservations.onPlaced(pool);
+    return true;
+  }
+
+  /** The entry sorts after all requests so far, and before the next one. */
+  private createEntry(): Queued {
+    const share = 1 / Math.max(1, this.deps.candidates.size);
+    return { priority: 0, order: this.lastOrder + 0.5, share };
   }
 }
 

@@ -10,7 +10,7 @@ import type { BlockedDemand } from '../preemption/plan.ts';
 import type { Role } from '../roles/role.ts';
 import type { Backfiller } from './backfiller.ts';
 import type { EquivalenceClass } from './equivalence-class.ts';
-import type { OfferQueue } from './offer-queue.ts';
+import type { OfferQueue, OfferQueues } from './offer-queue.ts';
 import type { PendingRequests } from './pending-requests.ts';
 import {
   computeQueuePosition,
@@ -24,7 +24,7 @@ import type { QueueEntry, RequestGroup, RequestQueue } from './request-queue.ts'
 
 export interface AllocatorQueriesDeps {
   readonly pending: PendingRequests;
-  readonly offerQueues: ReadonlyMap<string, OfferQueue>;
+  readonly offerQueues: OfferQueues;
   readonly reservations: BackfillReservations;
   readonly backfiller: Backfiller;
   readonly quotas: QuotaEnforcer;
