@@ -72,6 +72,20 @@ class World extends SmallMaster {
 
 const halves = { a: part(0.5), b: part(0.5) };
 
+test('planning stops after a bounded number of agents, also if none of them is feasible', () => {
+  const { ledger, roles } = new World('capacity', halves, 1000);
+  let tested = 0;
+  const demands = Array.from({ length: 1000 }, (_, at) => ({
+    role: roles.getOrCreate('b'),
+    request: createRequest(`b${at}`),
+    count: 1,
+    isFeasible: () => ++tested < 0,
+  }));
+  selectVictims({ ledger, policy: 'capacity', demands });
+  expect(tested).toBeGreaterThan(0);
+  expect(tested).toBeLessThan(500_000);
+});
+
 describe('capacity', () => {
   test('a role that has less than its guarantee gets it back, the newest tasks first', () => {
     const world = new World('capacity', halves, 2);

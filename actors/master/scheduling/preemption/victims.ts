@@ -54,17 +54,20 @@ export function selectVictims({
   const waiting = [...demands]
     .filter((demand) => plan.hasClaim(demand))
     .map((demand) => ({ demand, left: demand.count, served: 0 }));
-  // The order within a role is fixed, so each step compares only the roles' next demands.
+  // The order within a role is fixed, so each step compares only the roles' next demands. The lists
+  // are reversed, so that the next demand is the last.
   const byRole = [...Map.groupBy(waiting, ({ demand }) => demand.role).values()].map((own) =>
     own
       .map((one) => ({ one, rank: plan.rankDemand(one.demand) }))
       .sort((a, b) => Number(isLess(b.rank, a.rank)) - Number(isLess(a.rank, b.rank)))
-      .map(({ one }) => one),
+      .map(({ one }) => one)
+      .reverse(),
   );
   while (!plan.isOverBudget) {
-    const heads = byRole.flatMap(
-      (own) => own.find(({ demand, left }) => left > 0 && plan.hasClaim(demand)) ?? [],
-    );
+    const heads = byRole.flatMap((own) => {
+      own.length = own.findLastIndex(({ demand, left }) => left > 0 && plan.hasClaim(demand)) + 1;
+      return own.at(-1) ?? [];
+    });
     const next = findMin(heads, ({ demand }) => plan.rankDemand(demand));
     if (next === undefined) break;
     const victims = plan.serve(next.demand);
