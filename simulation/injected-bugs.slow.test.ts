@@ -243,6 +243,27 @@ const rows: readonly Row[] = [
     knownSeed: 12,
     checker: 'service-convergence',
   },
+  {
+    bug: 'instance-loses-place',
+    profile: 'full-queue',
+    seeds: 20,
+    knownSeed: 1,
+    checker: 'instance-keeps-place',
+  },
+  {
+    bug: 'instance-gets-no-reservation',
+    profile: 'full-queue',
+    seeds: 20,
+    knownSeed: 2,
+    checker: 'instance-before-batch',
+  },
+  {
+    bug: 'successor-needs-no-room',
+    profile: 'full-queue',
+    seeds: 20,
+    knownSeed: 1,
+    checker: 'successor-has-room',
+  },
 ];
 
 async function findBug(row: Row): Promise<RunResult | undefined> {

@@ -20,6 +20,7 @@ import { LogOracle } from './oracles/log-oracle.ts';
 import { BackfillWorkload } from './workload/backfill.ts';
 import { FrameworkWorkload } from './workload/frameworks/frameworks.ts';
 import { OperatorsWorkload } from './workload/operators.ts';
+import { FullQueueWorkload } from './workload/services/full-queue.ts';
 import { ServiceWorkload } from './workload/services/services.ts';
 import { ShutdownWorkload } from './workload/services/shutdown.ts';
 import { AGENT, TaskWorkload } from './workload/tasks.ts';
@@ -177,12 +178,16 @@ class Simulation {
     if (operators !== undefined) this.workloads.push(operators);
     const backfill = profile.backfill && new BackfillWorkload(world, profile, injectedBugs);
     if (backfill) this.workloads.push(backfill);
+    const fullQueue =
+      profile.fullQueue && new FullQueueWorkload(world, this.logOracle, profile, injectedBugs);
+    if (fullQueue) this.workloads.push(fullQueue);
     this.nodes = [
       ...this.coords,
       ...this.znodes.nodes,
       ...(locks?.nodes ?? []),
       ...(scheduling?.nodes ?? []),
       ...(backfill ? backfill.nodes : []),
+      ...(fullQueue ? fullQueue.nodes : []),
       ...(framework?.nodes ?? []),
       ...(services === undefined ? [] : [services.node]),
       ...(operators === undefined ? [] : [operators.node]),

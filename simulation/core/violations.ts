@@ -40,6 +40,12 @@ export type CheckerName =
   /** No planned change takes a service below `count - maxUnavailable` serving instances. */
   | 'service-availability'
   | 'service-surge'
+  /** No task starts in the room of an instance that is between two of its tasks. */
+  | 'instance-keeps-place'
+  /** A missing instance waits only for the batch tasks that already run. */
+  | 'instance-before-batch'
+  /** An update stops a serving instance first only if its successor then fits. */
+  | 'successor-has-room'
   /** An instance is signalled only after it has left discovery and its connections have ended. */
   | 'drained-before-signal'
   /** On agents that shut down, an instance is signalled only after those that depend on it. */

@@ -211,6 +211,22 @@ export const clusterProfiles = {
     kindChance: 0.4,
     network: goodNetwork,
   },
+  'full-queue': {
+    name: 'full-queue',
+    description:
+      'large services crash and are updated beside a full batch queue, while masters crash',
+    coords: [1],
+    masters: 2,
+    agents: 3,
+    znodeClients: 0,
+    taskClients: 0,
+    fullQueue: true,
+    faultPhaseMs: [20_000, 30_000],
+    recoveryMs: 60_000,
+    everyMs: { crashMaster: 15_000 },
+    kindChance: 0.6,
+    network: goodNetwork,
+  },
   busy: {
     name: 'busy',
     description: 'a busy host pauses many processes, while masters crash and are partitioned',

@@ -52,6 +52,8 @@ export interface Profile {
   readonly bursts?: boolean;
   /** Instead of task clients, one user submits tasks with time limits, gangs and GPUs. */
   readonly backfill?: boolean;
+  /** Adds masters and agents of its own, with large services beside a full batch queue. */
+  readonly fullQueue?: boolean;
   /** Adds an external framework. */
   readonly framework?: boolean;
   /** Adds users who deploy and change services, or services whose agents shut down. */
@@ -98,4 +100,5 @@ export type ProfileName =
   | 'long-sessions'
   | 'busy'
   | 'backfill'
+  | 'full-queue'
   | 'day';
