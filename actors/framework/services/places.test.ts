@@ -57,6 +57,19 @@ test("a waiting instance does not get another's resources through a failover", (
   expect([world.status.ready, world.call('service.status', { name: 'api' }).ready]).toEqual([1, 2]);
 });
 
+test('an instance in a backoff leaves a drained agent, and is the first on one that returns', () => {
+  world.deploy({ count: 1, ...sized(4) });
+  batch.submit(30);
+  const { agent } = batch.instances[0]!;
+  world.crash(batch.instances[0]!);
+  world.call('cluster.drain', { agentId: agent.agentId });
+  world.run(2_000);
+  expect(world.status.instances[0]!.reservedOn).toBeUndefined();
+  world.call('cluster.undrain', { agentId: agent.agentId });
+  world.run(1_000);
+  expect([listCommands(), batch.started.length]).toEqual([['v1'], 8]);
+});
+
 describe('an update that stops first', () => {
   test('collects what it needs more while the old instance serves', () => {
     world.deploy(database);
