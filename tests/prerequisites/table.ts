@@ -58,6 +58,7 @@ const table = {
       'tests/limits/',
       'tests/operations/unusual-hosts.',
       'tests/guest/',
+      'tests/services/etcd/',
     ],
     explainMissing: () => (process.getuid?.() === 0 ? undefined : 'run the command as root'),
   },
@@ -185,6 +186,11 @@ const table = {
     suites: ['tests/services/discovery/'],
     explainMissing: () => explainMissingProgram('traefik'),
     download: ['Traefik from conda-forge', () => ensureCondaProgram('traefik')],
+  },
+  etcd: {
+    suites: ['tests/services/etcd/'],
+    packages: { iproute2: 'ip' },
+    unpacked: { 'etcd-server': 'etcd', 'etcd-client': 'etcdctl' },
   },
   'example stack': {
     suites: ['tests/services/stack/'],

@@ -113,6 +113,13 @@ export interface PlaceListener {
   onPlaceSecured(service: string): void;
 }
 
+/** The ports that the instance of a place gets again on this agent, in ascending order. */
+export interface PortClaim {
+  readonly placeId: string;
+  readonly agentId: string;
+  readonly ports: readonly number[];
+}
+
 /** The master's calls to the services. */
 export interface ServiceListener extends PlaceListener {
   /** False while the last preempted instance stops, and for a while until it is replaced. */
@@ -169,6 +176,8 @@ export interface ServiceHost {
   getAgent(agentId: string): AgentCondition | undefined;
   /** Whether the agent is connected, and has had time to report the tasks that ended in its absence. */
   isAgentReconciled(agentId: string): boolean;
+  /** Replaces the service's claims, which the master does not store. Never change a passed list. */
+  claimPorts(service: string, claims: readonly PortClaim[] | undefined): void;
   /** Whether one of the cluster's own servers is known to listen on the port. */
   isClusterPort(port: number): boolean;
   /** Whether the user may submit tasks in at least one role. */

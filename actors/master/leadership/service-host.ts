@@ -54,6 +54,7 @@ export function createServiceHost(
       const registeredForMs = Math.abs(kernel.clock.wallMs() - agent.registeredAtMs!);
       return agent.missing.size === 0 && registeredForMs >= RECONCILED_AFTER_MS;
     },
+    claimPorts: (service, claims) => ledger.stablePorts.declare(service, claims),
     isClusterPort: (port) =>
       port === ownPort ||
       reservedPorts.includes(port) ||

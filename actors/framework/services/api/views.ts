@@ -14,6 +14,7 @@ import type {
 import { type Caller, mayManage } from '../../../shared/auth/caller.ts';
 import { explainBrokenLink } from '../application/links.ts';
 import { explainPreparation } from '../application/preparation.ts';
+import { listPortWarnings } from '../discovery/stable-ports.ts';
 import {
   countUpdated,
   type Deployment,
@@ -158,6 +159,7 @@ function* listWarnings({ serviceHost, registry, store }: RolloutDeps, service: S
   const { settings } = getTargetVersion(service);
   const { singleton, volumes = [] } = settings;
   yield* registry.listErrors(service.name);
+  yield* listPortWarnings(service);
   const brokenLink = explainBrokenLink(store, getTargetVersion(service));
   if (brokenLink !== undefined) yield brokenLink;
   if (service.volatile.roomWarning !== undefined) yield service.volatile.roomWarning;

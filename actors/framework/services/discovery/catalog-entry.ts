@@ -33,7 +33,10 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
         ({ chart: { value }, volatile }) =>
           value === 'unreachable' || (value === 'unready' && volatile.isBusy),
       );
-  const unready = listUnready(instances, listed);
+  const unready = [
+    ...listUnready(instances, listed).map(toEndpoint),
+    ...listAbsent(service, instances),
+  ];
   const versions = listPlacedVersions(service);
   const portNames = versions.flatMap(({ number, settings: { ports } }) =>
     ports ? [[number, ports.map(({ name }) => name!)] as const] : [],
@@ -42,7 +45,7 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
     name: service.name,
     listeners: isServing(service) ? buildListeners(service, versions) : [],
     endpoints: listed.map(toEndpoint),
-    ...(unready.length > 0 && { unreadyPeers: unready.map(toEndpoint) }),
+    ...(unready.length > 0 && { unreadyPeers: unready }),
     ...(portNames.length > 0 && { portNames: Object.fromEntries(portNames) }),
     unlisted: instances.flatMap(toUnlisted),
     ...(expectsInstance(service) && { expectsInstance: true }),
@@ -70,6 +73,23 @@ function listUnready(placed: readonly Instance[], listed: readonly Instance[]): 
   return [...new Set(placed).difference(new Set(listed))].filter(
     (one) => !(isRetired(one) && succeeded.has(one.index)),
   );
+}
+
+/** An index with a volume keeps its name between its tasks, because it returns to the same ports. */
+function listAbsent(service: Service, placed: readonly Instance[]): Endpoint[] {
+  const { name, stableLocations, volatile } = service;
+  if (stableLocations === undefined) return [];
+  const absent = new Set(volatile.indexes).difference(new Set(placed.map(({ index }) => index)));
+  const version = getTargetVersion(service).number;
+  return stableLocations
+    .filter(({ index }) => absent.has(index))
+    .map(({ index, address, ports }) => ({
+      id: `${name}[${index}]`,
+      index,
+      version,
+      address,
+      ports,
+    }));
 }
 
 function toEndpoint({ taskId, index, version, location }: Instance): Endpoint {

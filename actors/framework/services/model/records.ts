@@ -121,6 +121,9 @@ export interface Instance {
   };
 }
 
+/** Where an index with a volume has last run, with the ports that it gets again. */
+export type StableLocation = NonNullable<Instance['location']> & { readonly index: number };
+
 export interface Service {
   readonly name: string;
   readonly owner: string;
@@ -146,6 +149,8 @@ export interface Service {
   mayStopFirst?: boolean;
   /** With `count: per-agent`: each agent's instance index. */
   agentIndexes: [agentId: string, index: number][];
+  /** Never empty, and replaced as a whole (discovery/stable-ports.ts). */
+  stableLocations?: readonly StableLocation[];
   /** The agents of the instances when all were last ready. A restarted cluster waits for them. */
   knownAgents?: string[];
   /** A singleton's lost attempts, whose processes may still run. Never empty. */

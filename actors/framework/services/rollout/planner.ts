@@ -17,6 +17,8 @@ export interface PlannedInstance {
    */
   readonly intent: 'keep' | 'replace' | 'move' | 'retired';
   readonly health: (typeof healthOrder)[number];
+  /** It is down, but its replacement counts against `maxUnavailable` as if it were available. */
+  readonly mayLackPeer?: boolean;
 }
 
 /** From worst to best. */
@@ -95,11 +97,14 @@ function chooseRetired<Instance extends PlannedInstance>(
       (a, b) =>
         compareHealth(a, b) || Number(isRedundant(b)) - Number(isRedundant(a)) || a.index - b.index,
     );
-  const available = live.filter(({ health }) => health === 'available').length;
-  let spare = available - (indexes.length - maxUnavailable);
-  return candidates.filter(({ health }) => {
-    if (health === 'available') spare -= 1;
-    return spare >= 0 || health === 'down' || health === 'unreachable';
+  const isCounted = (one: Instance) =>
+    one.health === 'available' ||
+    (one.mayLackPeer === true && one.intent === 'replace' && !isRedundant(one));
+  let spare = live.filter(isCounted).length - (indexes.length - maxUnavailable);
+  return candidates.filter((one) => {
+    if (isCounted(one)) spare -= 1;
+    else if (one.health !== 'ready') return true;
+    return spare >= 0;
   });
 }
 

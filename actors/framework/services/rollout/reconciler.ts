@@ -11,6 +11,7 @@ import {
 import { findLinkedVersion, hasStaleLinks } from '../application/links.ts';
 import { advancePreparation, isPrepared } from '../application/preparation.ts';
 import { buildCatalogEntry } from '../discovery/catalog-entry.ts';
+import { updateStablePorts } from '../discovery/stable-ports.ts';
 import { buildTraefikRoute } from '../discovery/traefik.ts';
 import { type ServiceEvent, serviceChart } from '../model/charts.ts';
 import {
@@ -67,6 +68,7 @@ export class Reconciler {
     confirmEnds(this.deps, service);
     retireForShutdown(this.deps, service);
     this.updateIndexes(service);
+    updateStablePorts(this.deps, service);
     this.places = new PlacePlan(this.deps, service);
     const isComplete = this.stepAll(service);
     const startable = selectStartable(this.deps, service);
@@ -91,7 +93,9 @@ export class Reconciler {
     if (!service.chart.isActive && (hasTasks || service.unconfirmed || !isPublished())) return;
     const event = toServiceEvent(service);
     if (event && serviceChart.canHandle(service.chart, event)) store.sendToService(service, event);
-    if (service.chart.isFinal) serviceHost.catalog.withdraw(service.name);
+    if (!service.chart.isFinal) return;
+    serviceHost.catalog.withdraw(service.name);
+    serviceHost.claimPorts(service.name, undefined);
   }
 
   private updateIndexes(service: Service): void {
@@ -203,7 +207,7 @@ export class Reconciler {
     // A singleton stops first, and so only when another agent has room for it.
     else if (agent === 'draining' && isMovable && chooseSpreadAgent(this.deps, service, instance))
       intent = 'replace';
-    return { index, health, intent };
+    return { index, health, intent, mayLackPeer: mayLackPeer(service, instance, version) };
   }
 
   /** Returns the catalog's revision. */
@@ -219,6 +223,17 @@ export class Reconciler {
 
 function listInState(service: Service, state: Instance['chart']['value']): Instance[] {
   return listInstances(service).filter(({ chart }) => chart.value === state);
+}
+
+/** A member of a replicated store may fail its check only because the update has stopped a peer. */
+function mayLackPeer(service: Service, { chart, sinceMs }: Instance, next: Version): boolean {
+  const deployment = getDeployment(service);
+  return (
+    chart.value === 'unready' &&
+    next.settings.update.maxSurge === 0 &&
+    deployment.chart.value === 'rolling' &&
+    sinceMs > deployment.sinceMs
+  );
 }
 
 /** A deployment that fails without a rollback leaves its ready instances, and scaling keeps them. */

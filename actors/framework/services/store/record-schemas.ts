@@ -1,6 +1,7 @@
 /** The structure that a stored record must have to be recovered. Other fields are not checked. */
 import { z } from 'zod';
 import { instanceCount } from '../../../../protocol/services/service-spec.ts';
+import { portNumber } from '../../../../protocol/tasks/spec/container-info.ts';
 import { storedRequest } from '../../../../protocol/znodes/stored-records.ts';
 import { deploymentChart, instanceChart, serviceChart } from '../model/charts.ts';
 
@@ -52,6 +53,16 @@ export const serviceRecord = z.object({
   lastInstance: z.int(),
   configSequence: z.int(),
   agentIndexes: z.array(z.tuple([z.string(), z.int()])),
+  stableLocations: z
+    .array(
+      z.object({
+        index: z.int().min(0),
+        agentId: z.string(),
+        address: z.string().max(256),
+        ports: z.array(portNumber),
+      }),
+    )
+    .optional(),
   knownAgents: z.array(z.string()).optional(),
   unconfirmed: z
     .array(z.object({ agentId: z.string(), attemptId: z.string() }))

@@ -19,7 +19,6 @@ import {
   type ResourceRequest,
   type Resources,
   subtractResources,
-  takeRequested,
 } from '../../../../protocol/resources/resources.ts';
 import type { Gang } from '../../../../protocol/tasks/task-request.ts';
 import { type Demand, getFreeFraction } from '../backfill/plan.ts';
@@ -271,7 +270,7 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
   /** Returns the concrete resources of one rank in a pool where it fits. */
   pickResources(pool: ResourcePool): Resources {
     const rank = this.getFullResources(pool);
-    const taken = rank.taken ?? takeRequested(pool.free, rank.resources)!;
+    const taken = rank.taken ?? this.ledger.stablePorts.take(pool, rank.resources);
     if (rank.resources.ports === 0) rank.taken = taken;
     return taken;
   }

@@ -9,7 +9,6 @@ import {
   isNothing,
   NOTHING,
   type Resources,
-  takeRequested,
 } from '../../../../protocol/resources/resources.ts';
 import type { Obstacle, PlaceListener } from '../../../client/system/service-host.ts';
 import type { InjectedBugs } from '../../../core/injected-bugs.ts';
@@ -188,17 +187,25 @@ export class InstanceScheduler {
     this.refreshChanged();
   }
 
-  /** The task gets the kept ports again, if there are as many as it needs. */
+  /** The task gets its stable ports, or else the kept ones, if there are as many as it needs. */
   private allocateTask({ request, group }: QueueEntry, pool: ResourcePool, kept: Resources) {
     const { ledger, nowMs } = this.deps;
     const { requestClass, queue } = group;
     const picked = requestClass.isExclusive
       ? requestClass.pickAllResources(pool, 0)
       : requestClass.pickResources(pool);
+    const { placeId } = request.instance!;
     const withKeptPorts = { ...picked, ports: kept.ports };
     const mayKeepPorts =
-      countPorts(kept.ports) === countPorts(picked.ports) && contains(pool.free, withKeptPorts);
-    const resources = mayKeepPorts ? withKeptPorts : picked;
+      countPorts(kept.ports) === countPorts(picked.ports) &&
+      contains(pool.free, withKeptPorts) &&
+      ledger.stablePorts.mayReuse(pool, placeId, kept);
+    const { ports } = ledger.stablePorts.take(
+      pool,
+      { ...NOTHING, ports: request.resources.ports },
+      placeId,
+    );
+    const resources = mayKeepPorts ? withKeptPorts : { ...picked, ports };
     const allocation = ledger.allocateTo(queue.account, pool, request, resources, 1);
     ledger.setRunTime(allocation, nowMs(), request.timeLimitMs);
     ledger.instances.add(allocation);
@@ -210,7 +217,11 @@ export class InstanceScheduler {
     const { ledger, places } = this.deps;
     const requestClass = group.requestClass as InstanceClass;
     const { demandKey } = place;
-    const missing = takeRequested(pool.free, requestClass.getRankResources(pool).resources)!;
+    const missing = ledger.stablePorts.take(
+      pool,
+      requestClass.getRankResources(pool).resources,
+      place.id,
+    );
     const { cpus, mem } = requestClass.isExclusive ? pool.free : missing;
     const resources = { ...missing, cpus, mem };
     const attempts = requestClass.listOwned(pool).some((one) => one.attempts > 0) ? 0 : 1;

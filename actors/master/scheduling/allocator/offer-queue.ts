@@ -148,7 +148,7 @@ export class OfferQueues {
       offerableAgents: this.agents,
       roles: ledger.roles,
       headroom,
-      getAvailable: (pool) => reservations.getAvailable(pool),
+      getAvailable: (pool) => ledger.stablePorts.omitClaimed(pool, reservations.getAvailable(pool)),
       isAllocatable,
     });
     this.queues.set(getQueueKey(frameworkId, role), queue);

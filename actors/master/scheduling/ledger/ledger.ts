@@ -38,6 +38,7 @@ import {
 } from './allocation.ts';
 import { InstanceAllocations } from './instance-allocations.ts';
 import { Reservations } from './reservations.ts';
+import { StablePorts } from './stable-ports.ts';
 import { AllocationTotals, type Spread } from './totals.ts';
 
 export {
@@ -68,6 +69,7 @@ export class Ledger {
   readonly fairShare: FairShare;
   readonly reservations = new Reservations();
   readonly instances = new InstanceAllocations();
+  readonly stablePorts = new StablePorts();
   listener: LedgerListener | undefined;
   /** Keyed by agent id for unreserved resources, and by agent id and reservation otherwise. */
   private readonly pools = new Map<string, MutablePool>();

@@ -1,0 +1,71 @@
+/**
+ * Remembers the ports of each index that has a volume, because a replicated store keeps the
+ * addresses of its members in its data (decision 94).
+ */
+import { isExclusive, listVolumes } from '../../../../protocol/services/service-spec.ts';
+import type { PortClaim, ServiceHost } from '../../../client/system/service-host.ts';
+import {
+  getPlaceId,
+  listInstances,
+  listLiveVersions,
+  type Service,
+  type StableLocation,
+} from '../model/records.ts';
+import type { ServiceStore } from '../store/service-store.ts';
+
+/** The allocator recognizes unchanged claims by their identity. */
+const claimsByLocations = new WeakMap<readonly StableLocation[], PortClaim[]>();
+
+/** Records the ports of new instances, and tells the allocator. An index loses them with its volume. */
+export function updateStablePorts(
+  { serviceHost, store }: { serviceHost: ServiceHost; store: ServiceStore },
+  service: Service,
+): void {
+  const locations = listStableLocations(serviceHost, service);
+  if (JSON.stringify(locations) !== JSON.stringify(service.stableLocations ?? [])) {
+    service.stableLocations = locations.length > 0 ? locations : undefined;
+    store.saveService(service);
+  }
+  const { name, stableLocations: stored } = service;
+  if (stored !== undefined && !claimsByLocations.has(stored))
+    claimsByLocations.set(
+      stored,
+      stored.map((one) => ({ ...one, placeId: getPlaceId(service, one) })),
+    );
+  serviceHost.claimPorts(name, stored && claimsByLocations.get(stored));
+}
+
+/** Yields a warning for each instance that could not get its ports. */
+export function* listPortWarnings(service: Service): Generator<string> {
+  const byIndex = new Map(service.stableLocations?.map((one) => [one.index, one.ports]));
+  for (const { index, location } of listInstances(service)) {
+    const own = byIndex.get(index);
+    if (own && location && !startsWith(own, location.ports))
+      yield `instance ${index} has other ports than before, because one of ${own.join(', ')} was in use: if its peers need them, free them and restart the service`;
+  }
+}
+
+function listStableLocations(host: ServiceHost, service: Service): StableLocation[] {
+  const versions = listLiveVersions(service).filter(
+    ({ settings }) => settings.volumes?.length && isExclusive(settings),
+  );
+  if (versions.length === 0) return [];
+  const byIndex = new Map(service.stableLocations?.map((one) => [one.index, one]));
+  for (const { index, location } of listInstances(service)) {
+    if (location === undefined || location.ports.length === 0) continue;
+    const { agentId, address, ports } = location;
+    const known = byIndex.get(index);
+    // An instance that has fewer ports, or had to take others, keeps its claim.
+    const isKept = known?.agentId === agentId && !startsWith(ports, known.ports);
+    byIndex.set(index, { index, agentId, address, ports: isKept ? known.ports : ports });
+  }
+  return [...byIndex.values()].filter(({ index, agentId }) =>
+    versions
+      .flatMap(({ settings }) => listVolumes(settings, index)!)
+      .some(({ name }) => host.volumes.find(name, service.owner)?.agentId === agentId),
+  );
+}
+
+function startsWith(ports: readonly number[], first: readonly number[]): boolean {
+  return first.every((port, at) => port === ports[at]);
+}
