@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
-import { buffer } from 'node:stream/consumers';
+import { buffer, text } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
 import { reservePort } from '../../tests/support/nats-server.ts';
-import { host, listen, startProxy } from './testing/fixture.ts';
+import { buildEntry, createProxyServer, host, listen, startProxy } from './testing/fixture.ts';
 
 it.each([0, 4e6])('retries a connect, and passes on a half-close after %i bytes', async (bytes) => {
   const instance = createServer({ allowHalfOpen: true }, (socket) => {
@@ -33,4 +33,22 @@ it.each(['client', 'instance'])('drains a connection until the %s resets it', as
 
 it('resets a connection if no instance is ready', async () => {
   await expect(buffer(connect((await startProxy('tcp')).port, host))).rejects.toThrow('ECONNRESET');
+});
+
+it('forwards each listen port to its own port of each version that has it', async () => {
+  const serve = (name: string) => listen(createServer((socket) => socket.end(name)));
+  const [api, admin] = [await reservePort(), await reservePort()];
+  const entry = buildEntry(
+    [
+      { port: api, protocol: 'tcp', portIndexes: { 1: 0, 2: 1 } },
+      { port: admin, protocol: 'tcp', portIndexes: { 2: 0 } },
+    ],
+    [await serve('old api')],
+  );
+  const ports = [await serve('new admin'), await serve('new api')];
+  const endpoints = [...entry.endpoints, { id: 'new', index: 0, version: 2, address: host, ports }];
+  await createProxyServer().apply([{ ...entry, endpoints }], { host, dnsPort: 0 });
+  const answers = [];
+  for (const port of [api, api, admin, admin]) answers.push(await text(connect(port, host)));
+  expect(answers).toEqual(['old api', 'new api', 'new admin', 'new admin']);
 });
