@@ -59,6 +59,21 @@ export function getHealthCheck({ request, settings }: Definition): TaskRequest['
   };
 }
 
+/** Returns the fields that have a stored default, as the file has given them. */
+export function omitHealthDefaults({ request: { healthCheck }, settings }: Definition): object {
+  const given = (field: Field, value: number) => ({
+    [field]: isDefault(settings, field, value) ? undefined : value,
+  });
+  return {
+    explicit: undefined,
+    update: { ...settings.update, ...given('minReadySeconds', settings.update.minReadySeconds) },
+    healthCheck: healthCheck && {
+      ...healthCheck,
+      ...given('gracePeriodSeconds', healthCheck.gracePeriodSeconds),
+    },
+  };
+}
+
 /** The result leaves half of a short deadline for the start. */
 function extendMinReady(settings: HealthSettings, seconds: number): number {
   const { minReadySeconds, deadlineSeconds } = settings.update;

@@ -84,7 +84,7 @@ test('a version that does not fit fails its plan, and its deployment says why', 
   const large = { resources: { cpus: 1000 }, update: { deadlineSeconds: 3 } };
   expect(await run('service plan -', large)).toMatchObject({
     exitCode: 1,
-    stdout: expect.stringContaining('only 0 of 2'),
+    stdout: expect.stringMatching(/update.minReadySeconds: 1 → unset.*more than any agent has/s),
   });
   expect((await run('service apply -', large)).stderr).toMatch(/^instance 0: it asks for more/m);
   expect(await run('service plan -', { config: [{ key: 'none', env: 'A' }] })).toMatchObject({

@@ -1,5 +1,6 @@
 /** Builds and compares the definitions of a service's versions. */
 import { createHash } from 'node:crypto';
+import { omitHealthDefaults } from '../../../../protocol/services/health-defaults.ts';
 import type { InstanceCount } from '../../../../protocol/services/service-spec.ts';
 import type { FieldChange } from '../../../../protocol/services/service-views.ts';
 import { getGraceSeconds, withOldDefaultGrace } from '../../../../protocol/services/stop-policy.ts';
@@ -54,6 +55,7 @@ export function listChanges(from: Counted, to: Counted): FieldChange[] {
     ...request,
     ...settings,
     killGraceSeconds: getGraceSeconds({ request, settings }),
+    ...omitHealthDefaults({ request, settings }),
     interpolation: undefined,
     interpolate: settings.interpolation && true,
     templates: settings.interpolation?.templates.join() || undefined,
