@@ -86,7 +86,8 @@ test('a version that does not fit fails its plan, and its deployment says why', 
     exitCode: 1,
     stdout: expect.stringMatching(/update.minReadySeconds: 1 → unset.*more than any agent has/s),
   });
-  expect((await run('service apply -', large)).stderr).toMatch(/^instance 0: it asks for more/m);
+  const first = await run('service apply -', { ...large, name: 'large' });
+  expect(first.stderr).toMatch(/^instance 0: it asks for more/m);
   expect(await run('service plan -', { config: [{ key: 'none', env: 'A' }] })).toMatchObject({
     exitCode: 1,
     stderr: expect.stringContaining('no configuration key none'),
