@@ -264,6 +264,27 @@ const rows: readonly Row[] = [
     knownSeed: 1,
     checker: 'successor-has-room',
   },
+  {
+    bug: 'volume-not-grown',
+    profile: 'stateful',
+    seeds: 20,
+    knownSeed: 1,
+    checker: 'volume-size-applied',
+  },
+  {
+    bug: 'lost-volume-replaced',
+    profile: 'stateful',
+    seeds: 20,
+    knownSeed: 1,
+    checker: 'volume-data-kept',
+  },
+  {
+    bug: 'lost-singleton-replaced',
+    profile: 'stateful',
+    seeds: 20,
+    knownSeed: 1,
+    checker: 'single-process',
+  },
 ];
 
 async function findBug(row: Row): Promise<RunResult | undefined> {

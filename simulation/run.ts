@@ -23,6 +23,7 @@ import { OperatorsWorkload } from './workload/operators.ts';
 import { FullQueueWorkload } from './workload/services/full-queue.ts';
 import { ServiceWorkload } from './workload/services/services.ts';
 import { ShutdownWorkload } from './workload/services/shutdown.ts';
+import { StatefulWorkload } from './workload/services/stateful.ts';
 import { AGENT, TaskWorkload } from './workload/tasks.ts';
 import type { Workload } from './workload/workload.ts';
 import { LocksWorkload } from './workload/znodes/locks.ts';
@@ -52,6 +53,12 @@ export interface RunResult {
   readonly launches: number;
   readonly faults: Readonly<Record<string, number>>;
 }
+
+const serviceWorkloads = {
+  true: ServiceWorkload,
+  shutdown: ShutdownWorkload,
+  stateful: StatefulWorkload,
+};
 
 /** Interval at which the recovery phase polls for completion. */
 const POLL_MS = 50;
@@ -159,11 +166,7 @@ class Simulation {
     const services =
       scheduling === undefined || profile.services === undefined
         ? undefined
-        : new (profile.services === 'shutdown' ? ShutdownWorkload : ServiceWorkload)(
-            world,
-            this.logOracle,
-            scheduling,
-          );
+        : new serviceWorkloads[`${profile.services}`](world, this.logOracle, scheduling);
     if (services !== undefined) this.workloads.push(services);
     const operators =
       scheduling === undefined || profile.day === undefined

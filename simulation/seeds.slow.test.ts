@@ -28,7 +28,8 @@ test(`${SEEDS} seeds find nothing`, async () => {
 
 /**
  * Lock violations have narrow time windows and need more seeds than the rotation gives them. `day`,
- * `restarts`, `busy`, `backfill`, `full-queue`, `shutdown` and `bursts` are not in the rotation.
+ * `restarts`, `busy`, `backfill`, `full-queue`, `shutdown`, `stateful` and `bursts` are not in the
+ * rotation.
  */
 test.each([
   { profile: 'locks', seeds: isLong ? 200 : 60 },
@@ -39,6 +40,7 @@ test.each([
   { profile: 'backfill', seeds: isLong ? 4 : 2 },
   { profile: 'shutdown', seeds: isLong ? 20 : 4 },
   { profile: 'full-queue', seeds: isLong ? 12 : 3 },
+  { profile: 'stateful', seeds: isLong ? 20 : 3 },
   { profile: 'bursts', seeds: isLong ? 3 : 1 },
 ] as const)('$seeds seeds of $profile find nothing', ({ profile, seeds }) => {
   // No campaign, because each of its processes spends seconds on compiling the actors again.

@@ -36,6 +36,7 @@ export type InjectedBug =
   | 'grace-period-capped'
   | 'readiness-ignored'
   | 'config-files-not-replaced'
+  | 'volume-not-grown'
   | 'lost-volume-replaced'
   | 'lost-singleton-replaced'
   | 'event-after-answer'

@@ -188,6 +188,25 @@ tests:
       - expr: count by (job, alertstate) (ALERTS{alertname="MesozooDiskFilling"})
         eval_time: 155m
         exp_samples: [{ labels: '{job="mesozoo",alertstate="firing"}', value: 1 }]
+  - name: MesozooVolumeFilling
+    interval: 1m
+    input_series:
+      - { series: 'mesozoo_volume_size_bytes{job="mesozoo",instance="a"}', values: 100x180 }
+      - { series: 'mesozoo_volume_used_bytes{job="mesozoo",instance="a"}', values: 79x119 80x60 }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertname="MesozooVolumeFilling"}', eval_time: 119m, exp_samples: [] }
+      - expr: count by (job, alertstate) (ALERTS{alertname="MesozooVolumeFilling"})
+        eval_time: 155m
+        exp_samples: [{ labels: '{job="mesozoo",alertstate="firing"}', value: 1 }]
+  - name: MesozooVolumeLost
+    interval: 1m
+    input_series:
+      - { series: 'mesozoo_volumes_lost{job="mesozoo",instance="a"}', values: 0x119 1x60 }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertname="MesozooVolumeLost"}', eval_time: 119m, exp_samples: [] }
+      - expr: count by (job, alertstate) (ALERTS{alertname="MesozooVolumeLost"})
+        eval_time: 155m
+        exp_samples: [{ labels: '{job="mesozoo",alertstate="firing"}', value: 1 }]
   - name: MesozooCertificateExpiring
     interval: 1m
     input_series:

@@ -127,6 +127,19 @@ groups:
         annotations:
           summary: Less than 10 % of a data disk is free.
           runbook: docs/guides/monitoring.md#mesozoodiskfilling
+      - alert: MesozooVolumeFilling
+        expr: mesozoo_volume_used_bytes / mesozoo_volume_size_bytes >= 0.8
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: A volume is at least 80 % full.
+          runbook: docs/guides/monitoring.md#mesozoovolumefilling
+      - alert: MesozooVolumeLost
+        expr: max by (job) (mesozoo_volumes_lost) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: A service has lost a volume, and waits for its owner.
+          runbook: docs/guides/monitoring.md#mesozoovolumelost
       - alert: MesozooCertificateExpiring
         expr: mesozoo_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }

@@ -56,6 +56,12 @@ export type CheckerName =
   | 'discovery-accurate'
   /** Without faults, the processes and discovery become what the user has asked for. */
   | 'service-convergence'
+  /** An instance starts without the data of its index only after its owner has accepted the loss. */
+  | 'volume-data-kept'
+  /** A deployment succeeds only if the volumes have the size that its version asks for. */
+  | 'volume-size-applied'
+  /** No two processes of a singleton, or of one volume, run at once. */
+  | 'single-process'
   | 'liveness'
   /** An actor stopped with an exception that no fault explains, such as a failed assertion. */
   | 'actor-crash';

@@ -196,6 +196,36 @@ export const clusterProfiles = {
     kindChance: 1,
     network: goodNetwork,
   },
+  stateful: {
+    name: 'stateful',
+    description:
+      'a database and a singleton lose volumes and agents, under long pauses and partitions',
+    coords: [1],
+    masters: 2,
+    agents: 3,
+    znodeClients: 0,
+    taskClients: 1,
+    services: 'stateful',
+    // The master gives up the tasks of an agent that is silent for 3 s.
+    masterTiming: {
+      pingTimeoutMs: 2000,
+      agentRemoveTimeoutMs: 1000,
+      agentReregisterTimeoutMs: 3000,
+    },
+    faultPhaseMs: [30_000, 45_000],
+    recoveryMs: 150_000,
+    everyMs: {
+      crashProcess: 8000,
+      crashMaster: 10_000,
+      crashMachine: 12_000,
+      crashInTurn: 10_000,
+      stopAgent: 8000,
+      pause: 3000,
+      partition: 4000,
+    },
+    kindChance: 0.7,
+    network: roughNetwork,
+  },
   backfill: {
     name: 'backfill',
     description: 'a long queue of tasks with time limits, gangs and GPUs, while masters crash',

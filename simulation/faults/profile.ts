@@ -56,8 +56,8 @@ export interface Profile {
   readonly fullQueue?: boolean;
   /** Adds an external framework. */
   readonly framework?: boolean;
-  /** Adds users who deploy and change services, or services whose agents shut down. */
-  readonly services?: true | 'shutdown';
+  /** Adds users who deploy and change services, services whose agents shut down, or ones with state. */
+  readonly services?: true | 'shutdown' | 'stateful';
   /** Adds clients that contend for one lock, with these session timeouts. */
   readonly locks?: { readonly clients: number; readonly timeoutsMs: readonly number[] };
   /** Adds an operator and varied tasks, and alternates busy and quiet periods. */
@@ -94,6 +94,7 @@ export type ProfileName =
   | 'frameworks'
   | 'services'
   | 'shutdown'
+  | 'stateful'
   | 'zookeeper'
   | 'observers'
   | 'locks'

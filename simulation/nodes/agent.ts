@@ -2,6 +2,7 @@
  * A simulated agent with its host. Task processes survive a crash of the agent, but not of the
  * host.
  */
+
 import { AgentActor } from '../../actors/agent/agent.ts';
 import type { InjectedBugs } from '../../actors/core/injected-bugs.ts';
 import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
@@ -9,6 +10,7 @@ import type { Resources } from '../../protocol/resources/resources.ts';
 import type { SimulatedShutdown } from '../processes/host-shutdown.ts';
 import { HostProcesses, type VirtualProcess } from '../processes/processes.ts';
 import { SimulatedProxy } from '../processes/proxy.ts';
+import { SimulatedVolumes } from '../processes/volumes.ts';
 import { SimulatedDisk } from '../world/disk.ts';
 import { isDiskFailure, SimulatedProcess } from '../world/process.ts';
 import type { World } from '../world/world.ts';
@@ -28,6 +30,7 @@ export interface AgentNodeOptions {
 export interface AgentNode extends ClusterNode<AgentActor> {
   readonly taskProcesses: HostProcesses;
   readonly proxy: SimulatedProxy;
+  readonly volumes: SimulatedVolumes;
   readonly attributes: Readonly<Record<string, string>>;
 }
 
@@ -44,6 +47,7 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
     onEnd,
   });
   const proxy = new SimulatedProxy(world.scheduler, world.random.fork(`proxy ${name}`));
+  const volumes = new SimulatedVolumes(world.scheduler, () => world.nowMs);
   const attributes = { number: String(number), rack: `r${number % 2}` };
   return {
     kind: 'agent',
@@ -52,6 +56,7 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
     disk,
     taskProcesses,
     proxy,
+    volumes,
     process: new SimulatedProcess<AgentActor>({
       world,
       name,
@@ -59,6 +64,7 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
       disk,
       processes: taskProcesses,
       proxy,
+      volumes,
       clockError: drawClockError(world, name),
       isExpectedFailure: isDiskFailure,
       create: (ports) =>

@@ -1,5 +1,7 @@
 /** Oracle for services: their committed records, their discovery znodes and their real processes. */
+
 import type { Instance, Service, Version } from '../../actors/framework/services/model/records.ts';
+import type { Volume } from '../../actors/master/scheduling/ledger/reservations.ts';
 import { SERVICES_PATH } from '../../protocol/services/instance-znode.ts';
 import { isFinal, type TaskState } from '../../protocol/tasks/task-states.ts';
 import { baseName, parentPath, treePaths } from '../../protocol/znodes/paths.ts';
@@ -49,6 +51,13 @@ export class ServiceOracle {
 
   getVersion(name: string, number: number): Version {
     return this.read(treePaths.serviceVersions, `${name}-${number}`)!;
+  }
+
+  listVolumes(kind: 'volumes' | 'lost'): Volume[] {
+    return this.listChildren(treePaths.reservations).flatMap(
+      (agentId) =>
+        this.read<Record<string, Volume[]>>(treePaths.reservations, agentId)?.[kind] ?? [],
+    );
   }
 
   listInstanceIds(name: string): string[] {

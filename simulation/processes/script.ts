@@ -22,8 +22,9 @@ export interface Script {
 export function readScript(argv: readonly string[]): Script {
   const [program, option, command] = argv;
   const shell = /(^|\/)(sh|bash)$/.test(program ?? '') && option === '-c';
-  // Unwrap the command line with which the agent starts a custom executor.
-  if (shell && /^export .*\nexec "\$@"$/.test(command ?? '')) return readScript(argv.slice(4));
+  // Unwrap the command line with which the agent starts a custom executor, or links volumes.
+  if (shell && /^(export .*|\[ -d .*(\ncommand -p mkdir .*)+)\nexec "\$@"$/.test(command ?? ''))
+    return readScript(argv.slice(4));
   if (shell) return readCommands((command ?? '').split(/;|&&/));
   const script = readCommands([argv.join(' ')]);
   return script.exitCode === 127 ? { ...script, steps: [{ kind: 'notFound' }] } : script;

@@ -14,6 +14,7 @@ import type { SeededRandom } from '../core/random.ts';
 import { SimulatedConnection } from '../network/connection.ts';
 import type { HostProcesses } from '../processes/processes.ts';
 import type { SimulatedProxy } from '../processes/proxy.ts';
+import type { SimulatedVolumes } from '../processes/volumes.ts';
 import type { SimulatedDisk } from './disk.ts';
 import type { World } from './world.ts';
 
@@ -31,6 +32,7 @@ export interface ProcessOptions<A extends Actor> {
   readonly disk?: SimulatedDisk;
   readonly processes?: HostProcesses;
   readonly proxy?: SimulatedProxy;
+  readonly volumes?: SimulatedVolumes;
   /** Adds a second connection for bulk transfers. */
   readonly bulk?: boolean;
   /** Adds the TCP and HTTP ports. */
@@ -178,7 +180,7 @@ export class SimulatedProcess<A extends Actor = Actor> {
   }
 
   private makePorts(lifetime: Lifetime): HostedPorts {
-    const { world, disk, processes, proxy, inboxPrefix } = this.options;
+    const { world, disk, processes, proxy, volumes, inboxPrefix } = this.options;
     const connect = (kind: string) => {
       const connection = new SimulatedConnection(world.server, lifetime, {
         node: this.name,
@@ -205,6 +207,7 @@ export class SimulatedProcess<A extends Actor = Actor> {
       ...(disk !== undefined && { storage: disk.attach(lifetime) }),
       ...(processes !== undefined && { processes: processes.attach(lifetime) }),
       ...(proxy !== undefined && { proxy: proxy.attach(lifetime) }),
+      ...(volumes !== undefined && { volumes: volumes.attach(lifetime) }),
     };
   }
 

@@ -84,6 +84,10 @@ test('every metric in the alert rules and the dashboard is served', async () => 
   const proxied = { listen: await reservePort(), resources: { ports: 1 } };
   const unused = { name: 'unused', count: 0, command: 'true', ...proxied };
   await requestJson(await cluster.client(), 'mz.service.apply', unused);
+  const client = await cluster.client();
+  // The agent may not have registered yet.
+  const createVolume = () => requestJson(client, 'mz.volume.create', { name: 'v', sizeMiB: 1 });
+  await expect.poll(createVolume, PATIENT).toMatchObject({ name: 'v' });
   const listMissing = async () => {
     const pages = await Promise.all(ports.map((port) => probe(port, '/metrics')));
     return names.filter((name) => !new RegExp(`^${name}[ {]`, 'm').test(pages.join('\n')));

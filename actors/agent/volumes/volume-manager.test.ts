@@ -20,10 +20,10 @@ function started(failure?: string) {
   };
   world.tree.lead('m1', 10);
   world.restart();
-  const runWithVolume = (attemptId: string) => {
+  const runWithVolume = (attemptId: string, mustExist = false) => {
     world.sendFromMaster({
       ...launchMessage(attemptId),
-      volumes: [{ id, name: 'v', path: 'v', sizeMiB: 1 }],
+      volumes: [{ id, name: 'v', path: 'v', sizeMiB: 1, mustExist }],
     });
     world.run(12_000);
     return world.updates(attemptId).at(-1);
@@ -58,4 +58,31 @@ test('a restart removes unused shared directories; a volume is removed on reques
   world.run(50);
   world.sendFromMaster({ type: 'removeVolume', volumeId: id });
   expect([bytes.size, world.messages('volumeRemoved').length]).toEqual([0, 1]);
+});
+
+test('a ping raises the size of a volume in use, also after a restart, and its pong has the usage', () => {
+  const { world, bytes, runWithVolume } = started();
+  const ping = () => world.sendFromMaster({ type: 'ping', volumeSizesMiB: { [id]: 8 } });
+  runWithVolume('a.1');
+  ping();
+  bytes.set(id, 2 ** 21);
+  world.run(6_000);
+  world.restart();
+  bytes.set(id, 2 ** 22);
+  world.run(6_000);
+  ping();
+  expect(world.messages('pong').at(-1)).toMatchObject({ volumeUsageMiB: { [id]: 4 } });
+  expect(world.states('a.1').at(-1)).toBe('TASK_RUNNING');
+  bytes.set(id, 2 ** 24);
+  world.run(6_000);
+  expect(world.updates('a.1').at(-1)?.message).toContain(
+    'is full: it has grown to 16 MiB, and its size is 8 MiB',
+  );
+});
+
+test("the missing directory of a service's volume is reported, and not created", () => {
+  const { bytes, runWithVolume } = started();
+  expect(runWithVolume('a.1', true)?.state).toBe('TASK_RUNNING');
+  bytes.delete(id);
+  expect(runWithVolume('b.1', true)).toMatchObject({ state: 'TASK_FAILED', missingVolumes: [id] });
 });

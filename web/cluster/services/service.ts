@@ -1,5 +1,9 @@
 /** The detail view of one service: its deployment, instances, settings, history and actions. */
+
 import type { VNode } from 'preact';
+import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
+import type { VolumeView } from '../../../protocol/cluster/volume-api.ts';
+import { formatMebibytes } from '../../../protocol/core/format.ts';
 import { listProxiedPorts } from '../../../protocol/services/ports.ts';
 import type { ServiceStatus } from '../../../protocol/services/service-views.ts';
 import { html } from '../../ui/html.ts';
@@ -15,6 +19,8 @@ import { History, Rollout } from './deployments.ts';
 import { Instances } from './instances.ts';
 import { LastEnds } from './last-ends.ts';
 import { serviceStates } from './states.ts';
+
+const VOLUMES_MAX = 10;
 
 export function Service({ name }: { name: string }): VNode {
   const result = useRequest<ServiceStatus>('service.status', { name }, { everyMs: 1_000 });
@@ -33,7 +39,7 @@ export function Service({ name }: { name: string }): VNode {
         <${Instances} service=${service} />
         ${service.lastEnds?.[0] && html`<${LastEnds} ends=${service.lastEnds} />`}
       </div>
-      <div class="column"><${Settings} service=${service} /><${History} service=${service} /></div>
+      <div class="column"><${Settings} service=${service} />${!!service.volumes?.length && html`<${Volumes} volumes=${service.volumes} />`}<${History} service=${service} /></div>
     </div>`;
 }
 
@@ -58,6 +64,24 @@ function Warnings({ warnings }: Pick<ServiceStatus, 'warnings'>): VNode {
   return html`<${Panel} title="Warnings">
     <ul class="pad service-details">
       ${warnings.map((text) => html`<li><${StatusIcon} kind="warn" /> ${toSentence(text)}</li>`)}
+    </ul>
+  <//>`;
+}
+
+/** Lost volumes and the fullest ones come first. */
+function Volumes({ volumes }: { volumes: readonly VolumeView[] }): VNode {
+  const rank = ({ state, usedMiB = 0, sizeMiB }: VolumeView) =>
+    state === 'lost' ? Number.MAX_VALUE : usedMiB / sizeMiB;
+  const shown = volumes.toSorted((a, b) => rank(b) - rank(a)).slice(0, VOLUMES_MAX);
+  const describe = ({ state, usedMiB, sizeMiB, agentId }: VolumeView) => {
+    const used = usedMiB === undefined ? '' : `${formatMebibytes(usedMiB)} of `;
+    return `${state === 'lost' ? 'lost' : used + formatMebibytes(sizeMiB)}, on ${getAgentName(agentId)}`;
+  };
+  const rest = volumes.length - shown.length;
+  return html`<${Panel} title="Volumes">
+    <ul class="pad service-details">
+      ${shown.map((one) => html`<li key=${one.id}>${one.name}: ${describe(one)}</li>`)}
+      ${rest > 0 && html`<li>and ${formatNumber(rest)} more</li>`}
     </ul>
   <//>`;
 }

@@ -142,7 +142,8 @@ function deploy(
 ): ServiceChangeReply {
   const { service: existing, owner, count, mayStopFirst, ...read } = readSpec(deps, spec, caller);
   const definition = { ...read.definition, payload };
-  deps.serviceHost.volumes.grow(listResized(deps, { definition, owner, count }), owner);
+  if (!deps.injectedBugs.has('volume-not-grown'))
+    deps.serviceHost.volumes.grow(listResized(deps, { definition, owner, count }), owner);
   const service = existing ?? deps.store.addService({ name: spec.name, owner, count });
   if (service.mayStopFirst !== mayStopFirst) deps.store.saveService(service);
   service.mayStopFirst = mayStopFirst;

@@ -70,11 +70,24 @@ export function advancePreparation(deps: ApplicationDeps, service: Service): boo
   }
   const version = getTargetVersion(service);
   if (service.beforeDeploy !== undefined) return explainCommand(deps, service);
-  const reason = explainWait(deps, version);
+  const reason = explainWait(deps, version) ?? explainLostVolume(deps, service, version);
   service.volatile.waitingFor = reason && `beforeDeploy cannot start: ${reason}`;
   if (!reason && deps.serviceHost.isSettled() && areDependenciesPublished(deps, version))
     startCommand(deps, service, version);
   return awaitsDeployment(deps, service);
+}
+
+/** A migration must not run on a shared volume that is still being restored. */
+function explainLostVolume(
+  { serviceHost }: ApplicationDeps,
+  { owner }: Service,
+  { settings }: Version,
+) {
+  return settings.volumes
+    ?.map(({ name, sizeMiB }) =>
+      sizeMiB ? undefined : serviceHost.volumes.explainLoss(name, owner),
+    )
+    .find(Boolean);
 }
 
 /** Submits a task with the version's settings, but without its checks and the instances' volumes. */
