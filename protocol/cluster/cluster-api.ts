@@ -46,6 +46,8 @@ export interface ClusterState {
   readonly frameworks: readonly FrameworkView[];
   /** Conditions that need an operator's attention. */
   readonly warnings?: readonly string[];
+  /** Volumes that are lost or nearly full. They concern their owners, not the cluster's health. */
+  readonly volumeWarnings?: readonly string[];
   /** Submitted tasks by state. */
   readonly tasks: Readonly<Record<TaskState, number>>;
   readonly coords: readonly {

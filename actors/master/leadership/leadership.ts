@@ -236,7 +236,8 @@ export class Leadership implements ServingLeadership {
       leader: this.leader,
       agents: this.kernel.agents.listViews(),
       frameworks: this.kernel.frameworks.listViews(),
-      warnings: [...this.warnings(), ...this.kernel.volumeController.listWarnings()],
+      warnings: this.warnings(),
+      volumeWarnings: this.kernel.volumeController.listWarnings(),
       tasks: this.taskFramework().countByState(),
     };
   }

@@ -21,7 +21,7 @@ import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { createAgentFormatter, formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatNumber, formatPairs, formatPercent, formatTable } from '../../format/table.ts';
-import { formatState as formatServiceState } from '../../services/format.ts';
+import { formatMessage, formatState as formatServiceState } from '../../services/format.ts';
 import { listServiceAlerts } from '../../services/health.ts';
 import { send } from '../../services/requests.ts';
 import { formatLogFailure, queryProcesses } from './process-query.ts';
@@ -46,7 +46,7 @@ RAR is allocated ÷ total resources, and RU is used ÷ total. TSD is run time ÷
 the delay from submission to start. TSR is finished ÷ ended tasks.
 
 Exits with 0 if the cluster is healthy, 4 if it is degraded, 1 if it is unavailable, and 3 without a connection.
-Services that lack instances are named, but do not change the exit code.
+Services that lack instances, and lost or nearly full volumes, are named, but do not change the exit code.
 
 Examples:
   mesozoo status
@@ -78,6 +78,8 @@ Examples:
       // A service's state is its owner's concern, and does not change the cluster's health.
       for (const line of listServiceAlerts(status.services ?? [], nowMs))
         context.report(`mesozoo: ${line}`);
+      for (const line of state?.volumeWarnings ?? [])
+        context.report(`mesozoo: ${formatMessage(line)}`);
       const pending = describePendingFinalization(status);
       if (pending !== undefined) context.report(`mesozoo: ${sanitize(pending)}`);
       for (const reply of (await failingLogs) ?? [])

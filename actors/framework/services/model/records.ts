@@ -72,6 +72,7 @@ export interface Obstacle {
   readonly message: string;
   /** The agent that must return, or be marked as gone. */
   readonly agentId?: string;
+  readonly isAboutRoom?: true;
 }
 
 export interface Instance {

@@ -253,12 +253,15 @@ export class DeploymentController {
 
 /** Returns why an instance is not ready, if that is known. */
 export function explainInstance(tasks: InstanceTasks, instance: Instance): string | undefined {
+  const { obstacle } = instance.volatile;
+  // More room would not help an instance that waits for its volume or its predecessor.
+  if (obstacle !== undefined && !obstacle.isAboutRoom) return obstacle.message;
   const lackOfRoom = instance.volatile.explainWait?.();
   if (lackOfRoom !== undefined) return lackOfRoom.slice(0, MESSAGE_MAX);
   if (isReady(instance) || isRetired(instance)) return undefined;
   const { chart, taskId, lastFailure, volatile } = instance;
   if (volatile.waitingFor !== undefined) return volatile.waitingFor;
-  if (volatile.obstacle !== undefined) return volatile.obstacle.message;
+  if (obstacle !== undefined) return obstacle.message;
   const task = chart.isActive ? tasks.get(taskId!) : undefined;
   const current =
     task?.state === 'TASK_QUEUED' ? tasks.explain(taskId!) : task?.attempt?.checkMessage;

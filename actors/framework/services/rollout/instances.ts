@@ -32,6 +32,7 @@ import {
 } from './health.ts';
 import { submitInstanceTask } from './launcher.ts';
 import { hasLostVolume } from './obstacles.ts';
+import { reviewPreference } from './spreading.ts';
 import type { ServiceTimers } from './timers.ts';
 
 export interface RolloutDeps extends ServiceDeps {
@@ -42,8 +43,6 @@ export interface RolloutDeps extends ServiceDeps {
 
 /** Doubles with each consecutive crash, up to 64 s. */
 const BACKOFF_MIN_MS = 500;
-/** How long a task waits for the agent that spreads the service best, before it takes any. */
-const PREFERENCE_MS = 500;
 /** A signal would kill a process that has not installed its handler yet. */
 const SIGNAL_STARTING_AFTER_MS = 30_000;
 const FILES_RESEND_MS = 2_000;
@@ -120,10 +119,7 @@ export class InstanceController {
     }
     this.recordLocation(instance, task);
     volatile.isBusy = isBusy(task);
-    if (volatile.preferredAgent && this.hasLasted(service, instance, PREFERENCE_MS)) {
-      volatile.preferredAgent = undefined;
-      tasks.restrictTo(instance.taskId!, undefined);
-    }
+    reviewPreference(this.deps, service, instance);
     const event = this.deps.injectedBugs.has('readiness-ignored')
       ? 'CHECKS_PASSED'
       : toCheckEvent(task, getVersion(service, instance.version));

@@ -16,6 +16,9 @@ import { weighSuspects } from '../placement/suspects.ts';
 import type { RolloutDeps } from './instances.ts';
 import { chooseSpreadAgent } from './placement.ts';
 
+/** A queued task chooses its agent again after the first time, and takes any after the second. */
+const PREFERENCE_MS = 500;
+const PREFERENCE_MAX_MS = 3000;
 /** Room often appears on several agents in short succession, as when batch work is killed. */
 const MORE_ROOM_MS = 1500;
 /** How long a new leader waits for the agents on which the service has run. */
@@ -58,15 +61,30 @@ export function findSpreadObstacle(
   const hasRoom = chooseSpreadAgent(deps, service, instance) !== undefined;
   if (queued !== undefined && !hasRoom) {
     volatile.heldBack = {};
-    return { message: `it waits for room, after instance ${queued.index}` };
+    return { message: `it waits for room, after instance ${queued.index}`, isAboutRoom: true };
   }
   if (volatile.heldBack !== undefined && hasRoom) {
     volatile.heldBack.roomSinceMs ??= ports.clock.monotonicMs();
     if (!timers.isDue(service, volatile.heldBack.roomSinceMs + MORE_ROOM_MS))
-      return { message: 'it waits briefly for room on other agents' };
+      return { message: 'it waits briefly for room on other agents', isAboutRoom: true };
   }
   volatile.heldBack = undefined;
   return undefined;
+}
+
+/**
+ * Lifts the restriction of a task to its preferred agent once no agent has room. Time alone says
+ * little: on a busy host, the allocator may not have seen the task yet.
+ */
+export function reviewPreference(deps: RolloutDeps, service: Service, instance: Instance): void {
+  const { volatile, location, taskId } = instance;
+  const hasLasted = (ms: number) => deps.timers.isDue(service, volatile.enteredAtMs + ms);
+  if (volatile.preferredAgent === undefined || !hasLasted(PREFERENCE_MS)) return;
+  const isOver = location !== undefined || !maySpread(service) || hasLasted(PREFERENCE_MAX_MS);
+  const agentId = isOver ? undefined : chooseSpreadAgent(deps, service, instance);
+  if (agentId === volatile.preferredAgent) return;
+  volatile.preferredAgent = agentId;
+  deps.tasks.restrictTo(taskId!, agentId);
 }
 
 /** Names the agents on which the version keeps crashing, and an agent that has all instances. */

@@ -71,6 +71,7 @@ test('usage is listed, and a nearly full volume is a warning until it has grown'
   const warnings = [expect.stringContaining('web-data-0 is 85 % full')];
   expect(world.status.warnings).toEqual(warnings);
   expect(world.call('cluster.overview').warnings).toEqual(warnings);
+  expect(world.call('cluster.state')).toMatchObject({ warnings: [], volumeWarnings: warnings });
   world.call('volume.grow', { name: 'web-data-0', sizeMiB: 20 });
   expect(world.status.warnings).toEqual([]);
 });
