@@ -1,4 +1,5 @@
 /** Refuses the changes that a service's volumes would make impossible, or that would abandon its data. */
+
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { resolveDefaults } from '../../../../protocol/resources/defaults.ts';
 import { fits } from '../../../../protocol/resources/resources.ts';
@@ -8,6 +9,7 @@ import {
   PER_AGENT,
 } from '../../../../protocol/services/service-spec.ts';
 import type { VolumeSize } from '../../../client/system/service-host.ts';
+import { hashTask } from '../model/definitions.ts';
 import {
   type Definition,
   getTargetVersion,
@@ -61,6 +63,7 @@ export function checkVolumesKept(deps: RolloutDeps, proposal: Proposal): void {
   if (service.stableVersion === undefined && !listInstances(service).some(isReady)) return;
   const current = listLiveVersions(service)[0]!;
   if (!current.settings.volumes?.length) return;
+  checkPathsKept(current, definition);
   // Even without instances, the next `scale` would start them.
   for (const index of new Set([0, ...listIndexes(deps, proposal)])) {
     const next = listInstanceVolumes(deps, definition, owner, index);
@@ -74,6 +77,26 @@ export function checkVolumesKept(deps: RolloutDeps, proposal: Proposal): void {
         `volumes: instance ${index} would start without its data in ${name}: keep that volume${copy}. To start afresh, run "mesozoo service rm ${service.name}" first, which deletes no volume`,
       );
     }
+  }
+}
+
+/** A program that is started as before would look for its data at the old path, and find none. */
+function checkPathsKept(current: Definition, next: Definition): void {
+  const { volumes = [] } = current.settings;
+  const unmoved = {
+    ...next,
+    restartedBy: current.restartedBy,
+    settings: { ...next.settings, volumes },
+  };
+  if (hashTask(unmoved) !== hashTask(current)) return;
+  for (const { name, path = name } of volumes) {
+    const paths = (next.settings.volumes ?? []).flatMap((one) =>
+      one.name === name ? (one.path ?? name) : [],
+    );
+    if (paths.length > 0 && !paths.includes(path))
+      throw refuse(
+        `volumes: ${name} would move from ${path} to ${paths[0]}, but nothing tells the program: keep the path, or change the command or a variable too`,
+      );
   }
 }
 

@@ -195,6 +195,11 @@ describe('loss', () => {
 describe('changes', () => {
   test.each<[string, object, string]>([
     ['a renamed volume', withSize(10, 'other'), 'without its data in web-data-0'],
+    [
+      'a new path alone',
+      { volumes: [{ name: 'data', path: 'x', sizeMiB: 10 }] },
+      'nothing tells the program',
+    ],
     ['a removed volume', { volumes: undefined }, 'without its data in web-data-0'],
     ['other constraints', { constraints: [{ attribute: 'agentId', equals: 'a3' }] }, 'must run on'],
     ['too many resources', { resources: { cpus: 5, ports: 1 } }, 'request less'],
