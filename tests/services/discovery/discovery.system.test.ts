@@ -205,12 +205,18 @@ describe('Curator, Prometheus and Traefik', { timeout: 180_000 }, () => {
     };
     const domains = [{ main: 'example.org', sans: ['a.example.org', 'b.example.org'] }];
     const tls = { certResolver: 'acme', options: 'default', domains };
-    await apply({ tls, priority: 7, sticky: { cookie: { name: 'server', httpOnly: true } } });
+    const settings = { name: 'server', httpOnly: true, secure: true, sameSite: 'lax', maxAge: 60 };
+    await apply({
+      tls,
+      priority: 7,
+      sticky: { cookie: settings },
+      serversTransport: 'default@internal',
+    });
     await expect.poll(() => collect(), patiently).toEqual(['http 0', 'http 1']);
     const router = await fetch(`${traefikApiUrl}/http/routers/shop@zookeeper`);
     expect(await router.json()).toMatchObject({ tls, priority: 7 });
     const { body, cookie } = await askTraefikSecurely();
-    expect(cookie).toMatch(/^server=.*HttpOnly/);
+    expect(cookie).toMatch(/^server=.*Max-Age=60; HttpOnly; Secure; SameSite=Lax/);
     expect(await collect(cookie.split(';')[0])).toEqual([body]);
 
     await apply({ tls: {}, sticky: { cookie: {} }, port: 'grpc', scheme: 'h2c' });

@@ -89,7 +89,7 @@ describe('a three-member etcd', { timeout: 240_000 }, () => {
 
   test('starts and answers as its README shows', async () => {
     const steps = listGuideSteps(readFileSync(join(example, 'README.md'), 'utf8'));
-    expect(steps).toHaveLength(5);
+    expect(steps).toHaveLength(6);
     for (const { command, pattern } of steps) {
       let output = '';
       const step = async () => {
