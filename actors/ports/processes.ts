@@ -62,6 +62,8 @@ export interface LaunchSpec extends ProcessSettings {
    */
   readonly env: Readonly<Record<string, string>>;
   readonly user?: string;
+  /** Set for an instance of a service, for the case that a container's engine stops it. */
+  readonly graceMs?: number;
   /**
    * The sandbox belongs to `user`, but the command runs as the agent's account. Used for a
    * container's relay.

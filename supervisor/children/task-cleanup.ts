@@ -118,6 +118,7 @@ export function reportStopped(
     const report = readShutdownReport(data.resolve(name));
     return report !== undefined && report.atMs >= sinceMs ? (report.killed ?? []) : [];
   });
+  killed.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
   for (const { name, graceSeconds } of killed)
     reporter.error(`${name} was ${formatForcedKill(graceSeconds)}`);
   const names = killed.map(({ name }) => name).join(', ');

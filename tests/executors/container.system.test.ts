@@ -84,6 +84,19 @@ describe('the container executor', () => {
     }
   });
 
+  it('tells the engine how to stop the container of an instance', async () => {
+    const running = await at.start(WAIT, {
+      env: { MESOZOO_SERVICE: 'db', MESOZOO_INSTANCE: '0' },
+      killSignal: 'SIGINT',
+      killGraceSeconds: 45,
+    });
+    const { id } = (running.handle as ProcessIdentity).container!;
+    const format = '{{.Config.StopSignal}} {{json .Config.StopTimeout}}';
+    expect(await engine.docker('inspect', '--format', format, id!)).toBe('SIGINT 45\n');
+    at.release(running);
+    await running.ended;
+  });
+
   it('aborts a pull when the task is killed', async () => {
     const task = at.task('true', { image: '127.0.0.1:5000/slow' });
     const launched = at.agent.launch(task);

@@ -16,6 +16,7 @@ import { fromMesosRlimits } from '../../../protocol/tasks/spec/task-limits.ts';
 import { SECRET_NAMES_VARIABLE } from '../../../protocol/tasks/spec/task-secrets.ts';
 import type { LaunchSpec } from '../../ports/processes.ts';
 import type { Seal, TaskPayload } from '../../shared/auth/seal.ts';
+import { getInstance, getKillGraceMs } from '../model/attempt.ts';
 import { withGpus } from '../model/gpus.ts';
 import type { AssignedTask } from '../model/task.ts';
 import { toCgroupLimits } from './cgroup-limits.ts';
@@ -59,6 +60,7 @@ export function buildLaunchSpec(task: AssignedTask, hostname: string, seal: Seal
     ...(user !== undefined && { user }),
     ...(directory !== undefined && { directory }),
     ...pickProcessSettings(info.command!),
+    ...(getInstance({ task }) && { graceMs: getKillGraceMs({ task }) }),
     ...(payload !== undefined && payload.files.length > 0 && { files: decodeFiles(payload) }),
     cgroupLimits: toCgroupLimits(info),
     ...(rlimits !== undefined && { limits: rlimits }),

@@ -90,7 +90,9 @@ export function getKillGraceMs({ task }: Pick<Attempt, 'task'>): number {
 }
 
 /** Returns undefined unless the attempt is an instance of a service. */
-export function getInstance({ task }: Attempt): { service: string; index: string } | undefined {
+export function getInstance({
+  task,
+}: Pick<Attempt, 'task'>): { service: string; index: string } | undefined {
   const variables = task?.info.command?.environment?.variables;
   const read = (wanted: string) => variables?.find(({ name }) => name === wanted)?.value;
   const [service, index] = [read('MESOZOO_SERVICE'), read('MESOZOO_INSTANCE')];

@@ -47,6 +47,9 @@ export function createBody(spec: LaunchSpec, container: ImageSpec, resolved: Res
     WorkingDir: parameters.last('workdir') ?? spec.directory ?? (imageDirectory || SANDBOX),
     Hostname: parameters.last('hostname') ?? container.hostname,
     Labels: { ...parameters.pairs('label'), ...resolved.labels, 'mesozoo.attempt': spec.sandbox },
+    // These apply when the engine itself shuts down before the agent.
+    StopSignal: spec.killSignal,
+    StopTimeout: spec.graceMs && Math.ceil(spec.graceMs / 1000),
     Tty: typeof spec.input === 'object',
     OpenStdin: hasInput,
     StdinOnce: spec.input === 'stream',
