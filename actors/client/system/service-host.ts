@@ -124,6 +124,8 @@ export interface PortClaim {
 export interface ServiceListener extends PlaceListener {
   /** False while the last preempted instance stops, and for a while until it is replaced. */
   mayPreempt(): boolean;
+  /** Returns a number from 1. Of two instances, the one with the lower number is preempted first. */
+  getPreemptionCost(attemptId: string): number;
   /** Retires the attempt's instance. Returns false if the attempt is not that of an instance. */
   preempt(attemptId: string, message: string): boolean;
   listClaims(volume: string, owner: string): readonly VolumeClaim[];

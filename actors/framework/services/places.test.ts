@@ -296,6 +296,16 @@ describe('preemption', () => {
     expect([world.status.lastEnds, batch.running.length]).toEqual([[], 9]);
   });
 
+  test('takes a service before the one that it depends on', () => {
+    world.apply({ name: 'db', count: 1, listen: 8081, ...sized(4) });
+    world.deploy({ count: 4, ...sized(2), dependsOn: ['db'] });
+    batch.submit(2, { queue: 'hi', resources: { cpus: 4 } });
+    world.run(12_000);
+    expect([world.call('service.status', { name: 'db' }).ready, batch.running.length]).toEqual([
+      1, 2,
+    ]);
+  });
+
   test('drains one instance at a time, says why, and does not repeat for each task', () => {
     world.deploy({ count: 6, ...sized(1) });
     batch.submit(9, { queue: 'hi', name: 'owed', resources: { cpus: 4 } });
@@ -308,7 +318,7 @@ describe('preemption', () => {
     expect([Math.max(...leaving), batch.running.length]).toEqual([1, 3]);
     expect(world.status.lastEnds![0]).toMatchObject({
       cause: 'preemption',
-      message: expect.stringMatching(/preempted for the task owed.* of the role hi/),
+      message: expect.stringMatching(/preempted for the task 7 of the role hi/),
     });
     const started = world.started.length;
     for (let count = 0; count < 6; count++) batch.finishOne();

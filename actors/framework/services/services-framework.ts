@@ -167,6 +167,14 @@ export class ServicesFramework implements ServiceListener {
     return this.preemption.mayPreempt();
   }
 
+  getPreemptionCost(attemptId: string): number {
+    const instance = this.findInstance(attemptId);
+    // Half a migration is worse than any stopped instance.
+    return instance === undefined
+      ? Number.MAX_SAFE_INTEGER
+      : this.preemption.getCost(instance.service);
+  }
+
   preempt(attemptId: string, message: string): boolean {
     const instance = this.findInstance(attemptId);
     if (instance !== undefined) this.preemption.preempt(instance, message);

@@ -42,6 +42,7 @@ export class Preemptor {
       demands.length === 0 ? new Map<Allocation, Launch>() : this.mapLaunchesByAllocation();
     // The place of an instance that stops for another reason keeps its allocation.
     const ending = [...allocator.instances.places.preempted];
+    const isInstanceEnding = ending.some(({ pool }) => pool.agent !== undefined);
     for (const [allocation, launch] of byAllocation)
       if (launch.chart.context.killRequested && !allocation.isInstance) ending.push(allocation);
     let claimant: BlockedDemand | undefined;
@@ -50,7 +51,11 @@ export class Preemptor {
       policy,
       demands,
       ending,
-      mayTakeInstances: demands.length > 0 && services?.mayPreempt() === true,
+      mayTakeInstances: demands.length > 0 && services?.mayPreempt() === true && !isInstanceEnding,
+      getInstanceCost: (allocation) => {
+        const launch = byAllocation.get(allocation);
+        return launch === undefined ? 0 : services!.getPreemptionCost(launch.attemptId);
+      },
       onInstancesTaken: (demand) => (claimant = demand),
     });
     let hasStoppedInstance = false;
@@ -89,7 +94,11 @@ export class Preemptor {
 }
 
 function describe({ role, request }: BlockedDemand): string {
-  const { instance, requestId } = request!;
-  const claimant = instance ? `the instance ${instance.placeId}` : `the task ${requestId}`;
+  const { instance, requestId, frameworkId, order } = request!;
+  // The order of a submitted task is its number, and only other frameworks' ids have a prefix.
+  let claimant = requestId.startsWith(`${frameworkId}/`)
+    ? `the framework ${frameworkId}`
+    : `the task ${Math.floor(order)}`;
+  if (instance !== undefined) claimant = `the instance ${instance.placeId}`;
   return `it was preempted for ${claimant} of the role ${role.name}, which was below its guarantee`;
 }

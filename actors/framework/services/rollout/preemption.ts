@@ -1,5 +1,13 @@
 /** Stops preempted instances like any other, and one at a time in the whole cluster. */
-import { type Instance, isRetired, listInstances, type Service } from '../model/records.ts';
+import { findDependents } from '../../../../protocol/services/stop-policy.ts';
+import { getDependencies } from '../application/dependencies.ts';
+import {
+  getTargetVersion,
+  type Instance,
+  isRetired,
+  listInstances,
+  type Service,
+} from '../model/records.ts';
 import type { RolloutDeps } from './instances.ts';
 
 /** How long the next preemption waits for a replacement that has started to become available. */
@@ -9,11 +17,16 @@ export class InstancePreemption {
   private readonly deps: RolloutDeps;
   private last: { readonly service: Service; readonly index: number; atMs: number } | undefined;
 
+  /** By service, for one round of preemption. */
+  private readonly costs = new Map<string, number>();
+
   constructor(deps: RolloutDeps) {
     this.deps = deps;
   }
 
+  /** Begins a round. */
   mayPreempt(): boolean {
+    this.costs.clear();
     const { store, tasks, ports } = this.deps;
     const { last } = this;
     const nowMs = ports.clock.monotonicMs();
@@ -30,6 +43,19 @@ export class InstancePreemption {
       chart.value !== 'available' &&
       tasks.get(taskId!)?.attempt !== undefined;
     return !listInstances(last.service).some(isStarting);
+  }
+
+  /** What others depend on goes last, and before that what cannot move because of its volumes. */
+  getCost(name: string): number {
+    const { store } = this.deps;
+    if (!this.costs.has(name)) {
+      const dependents = findDependents(name, store.services.keys(), (one) =>
+        getDependencies(store, one),
+      );
+      const { volumes = [] } = getTargetVersion(store.get(name)).settings;
+      this.costs.set(name, 1 + 2 * dependents.length + Math.min(1, volumes.length));
+    }
+    return this.costs.get(name)!;
   }
 
   preempt(instance: Instance, message: string): void {

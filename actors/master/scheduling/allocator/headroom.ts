@@ -4,16 +4,20 @@
  */
 import {
   add,
+  findExceeded,
   type Quantities,
   subtract,
   type Tally,
   toQuantities,
 } from '../../../../protocol/resources/quantities.ts';
-import type { ResourcePool } from '../ledger/ledger.ts';
+import { sumQuotaUse } from '../ledger/instance-allocations.ts';
+import type { Allocation, ResourcePool } from '../ledger/ledger.ts';
 import type { Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
 
 export class Headroom {
+  /** What an instance of a service waits for. Other work must leave it free too. */
+  awaited: Quantities | undefined;
   private readonly roles: Roles;
   private readonly isEnabled: () => boolean;
   /** Closed pools that still have allocations, which are not part of the cluster's total. */
@@ -50,14 +54,14 @@ export class Headroom {
    * Returns how much more the role may allocate of the resources that have headroom; undefined if
    * none has.
    */
-  getAvailableTo(role: Role): Quantities | undefined {
+  getAvailableTo(role: Role, isInstance = false): Quantities | undefined {
     if (!this.isEnforced) return undefined;
     const left: Tally = {};
     let free: Quantities | undefined;
     for (const name in this.roles.clusterTotal) {
       const reserved = this.findUnmetRoles(role, name).reduce(
         (sum, other) => sum + this.getShortfall(other, name),
-        0,
+        isInstance ? 0 : (this.awaited?.[name] ?? 0),
       );
       if (reserved === 0) continue;
       free ??= this.free();
@@ -65,6 +69,19 @@ export class Headroom {
       left[name] = Math.max(free[name]! - reserved, this.getShortfall(role.path[0]!, name));
     }
     return free && left;
+  }
+
+  /** Whether `needed` would be available to the role if only these allocations remained. */
+  allowsBeside({ path }: Role, needed: Quantities, remaining: readonly Allocation[]): boolean {
+    const left: Tally = { ...this.roles.clusterTotal };
+    const others = this.guaranteed.filter((role) => role !== path[0]);
+    for (const { quantities } of remaining) subtract(left, quantities);
+    for (const role of others) {
+      const used = sumQuotaUse(remaining, role).quantities;
+      for (const [name, amount] of Object.entries(this.roles.getGuarantee(role)))
+        subtract(left, { [name]: Math.max(0, Math.floor(amount) - (used[name] ?? 0)) });
+    }
+    return findExceeded({}, needed, left) === undefined;
   }
 
   private getShortfall(role: Role, name: string): number {

@@ -1,5 +1,7 @@
 /** The places of instances against offer-based frameworks and backfill. See also services/places.test.ts. */
 import { expect, test } from 'vitest';
+import { fromAmounts } from '../../../../protocol/resources/quantities.ts';
+import { DEFAULT_SETTINGS } from '../roles/role.ts';
 import { createAgent, createRequest, SmallMaster } from './testing/small-master.ts';
 
 const instance = { placeId: 'db[0]', isTask: true };
@@ -41,3 +43,24 @@ test('no task is backfilled into what an instance waits for, however short its l
   master.end('b');
   expect(master.placed()).toEqual(['db']);
 });
+
+test.each([
+  [2, [], ['db']],
+  [3, ['c'], ['d']],
+])(
+  "an instance of %i cpus collects what other roles' guarantees leave, if that suffices",
+  (cpus, first, second) => {
+    const master = start();
+    master.roles.set('idle', {
+      ...DEFAULT_SETTINGS,
+      guarantee: { amounts: fromAmounts({ cpus: 2 }) },
+    });
+    master.enqueue(...['a', 'b', 'c', 'd'].map((id) => createRequest(id)));
+    expect(master.placed()).toEqual(['a', 'b']);
+    master.enqueue(createRequest('db', { cpus }, { instance }));
+    master.end('a');
+    expect(master.placed()).toEqual(first);
+    master.end('b');
+    expect(master.placed()).toEqual(second);
+  },
+);

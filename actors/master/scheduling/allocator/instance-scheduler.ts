@@ -23,6 +23,9 @@ import type { PendingRequests } from './pending-requests.ts';
 import type { QuotaEnforcer } from './quota.ts';
 import type { QueueEntry, RequestGroup } from './request-queue.ts';
 
+/** Finding out whether a demand waits only for batch work may examine every agent. */
+const EXAMINED_MAX = 64;
+
 export interface InstanceSchedulerDeps {
   readonly ledger: Ledger;
   readonly pending: PendingRequests;
@@ -75,7 +78,10 @@ export class InstanceScheduler {
       }
     }
     if (pending.instanceGroups.size === 0 && !quotas.isAwaited) return true;
-    const waiting = this.listHeads().filter((entry) => this.waitsForBatchWork(entry));
+    const waiting = this.listHeads()
+      .filter(({ group }) => group.requestClass.isPossible)
+      .slice(0, EXAMINED_MAX)
+      .filter((entry) => this.waitsForBatchWork(entry));
     for (const role of quotas.setAwaited(waiting)) allocator.unblockRole(role);
     for (const entry of waiting) this.reserve(entry);
     return true;

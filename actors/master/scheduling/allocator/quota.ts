@@ -2,7 +2,13 @@
  * Enforces the quotas of roles and of the users in them, and explains which quota blocks a request.
  */
 
-import { add, findExceeded, inUnits, subtract } from '../../../../protocol/resources/quantities.ts';
+import {
+  add,
+  findExceeded,
+  inUnits,
+  type Quantities,
+  subtract,
+} from '../../../../protocol/resources/quantities.ts';
 import { type QuotaUse, sumQuotaUse } from '../ledger/instance-allocations.ts';
 import type { Ledger } from '../ledger/ledger.ts';
 import type { Role } from '../roles/role.ts';
@@ -70,13 +76,23 @@ export class QuotaEnforcer {
     for (const entry of instances)
       for (const role of entry.group.queue.account.role.path)
         if (hasLimit(role) && !this.awaited.has(role)) this.awaited.set(role, entry);
+    const inHeadroom = instances.find(({ group }) => this.findHeadroomConflict(group));
+    this.headroom.awaited = inHeadroom && getMissing(inHeadroom.group);
+    if (inHeadroom) this.awaited.set(this.ledger.roles.root, inHeadroom);
     return [...before.keys()].filter((role) => before.get(role) !== this.awaited.get(role));
   }
 
   /** Whether the quotas would allow the instance if no batch work ran. */
   fitsBesideInstances(entry: QueueEntry): boolean {
     const { request, group } = entry;
-    return group.queue.account.role.path.filter(hasLimit).every((role) => {
+    const own = group.queue.account.role;
+    const { headroom, ledger } = this;
+    if (
+      this.findHeadroomConflict(group) &&
+      !headroom.allowsBeside(own, getMissing(group), ledger.instances.listAll())
+    )
+      return false;
+    return own.path.filter(hasLimit).every((role) => {
       const all = this.ledger.instances.listAll();
       const ofUser = all.filter(({ user }) => user === request.user);
       const use = { ...sumQuotaUse(all, role), userTasks: sumQuotaUse(ofUser, role).tasks };
@@ -91,11 +107,9 @@ export class QuotaEnforcer {
     const awaited = group.isForInstances ? undefined : this.awaited.get(role);
     if (awaited === undefined || awaited.isRemoved) return use;
     const { requestClass } = awaited.group;
-    const own = requestClass.getOwnUse(role)!;
     const sum = { ...quantities };
-    for (const [name, amount] of Object.entries(requestClass.quantities))
-      add(sum, { [name]: Math.max(0, amount - (own.quantities[name] ?? 0)) });
-    const tasks = own.tasks > 0 ? 0 : 1;
+    add(sum, getMissing(awaited.group, role));
+    const tasks = requestClass.getOwnUse(role)!.tasks > 0 ? 0 : 1;
     const userTasks = use.userTasks + (awaited.request.user === request.user ? tasks : 0);
     return { quantities: sum, tasks: use.tasks + tasks, userTasks };
   }
@@ -116,12 +130,11 @@ export class QuotaEnforcer {
   }
 
   /** Returns the name of the resource of which the request would use other roles' headroom. */
-  private findHeadroomConflict({ queue, requestClass }: RequestGroup): string | undefined {
-    const left = this.headroom.getAvailableTo(queue.account.role);
+  private findHeadroomConflict(group: RequestGroup): string | undefined {
+    const { queue, requestClass, isForInstances } = group;
+    const left = this.headroom.getAvailableTo(queue.account.role, isForInstances);
     if (left === undefined || !requestClass.isPossible) return undefined;
-    const missing = { ...requestClass.quantities };
-    subtract(missing, requestClass.getOwnUse(queue.account.role.path[0]!)?.quantities ?? {});
-    return findExceeded({}, missing, left);
+    return findExceeded({}, getMissing(group), left);
   }
 
   /** Describes the quota that blocks the request. */
@@ -131,8 +144,13 @@ export class QuotaEnforcer {
     if (role.parent === undefined) {
       const name = this.findHeadroomConflict(entry.group)!;
       const [other] = this.headroom.findUnmetRoles(entry.group.queue.account.role, name);
-      const description = `an unused guarantee of ${name}, which is kept free for it`;
-      return { role: other!.name, description, setting: 'guarantee', isTooLarge: false };
+      const awaited = this.awaited.get(role);
+      // Without an unmet guarantee of this resource, only the waiting instance is in the way.
+      const description = other
+        ? `an unused guarantee of ${name}, which is kept free for it`
+        : `the instance ${awaited!.request.instance!.placeId}, which goes first`;
+      const { name: owner } = other ?? awaited!.group.queue.account.role;
+      return { role: owner, description, setting: 'guarantee', isTooLarge: false };
     }
     const { tasksMax, tasksPerUserMax } = role.settings;
     const { user } = entry.request;
@@ -209,6 +227,19 @@ export class QuotaEnforcer {
   roles(): readonly Role[] {
     return [...this.blocked.keys()];
   }
+}
+
+/** Returns what a request of the group would add to the allocation of the role. */
+function getMissing(
+  { queue, requestClass }: RequestGroup,
+  role = queue.account.role.path[0]!,
+): Quantities {
+  const own = requestClass.getOwnUse(role)?.quantities;
+  if (own === undefined) return requestClass.quantities;
+  const amounts = Object.entries(requestClass.quantities);
+  return Object.fromEntries(
+    amounts.map(([name, all]) => [name, Math.max(0, all - (own[name] ?? 0))]),
+  );
 }
 
 function hasLimit({ settings }: Role): boolean {

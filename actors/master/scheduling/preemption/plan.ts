@@ -41,6 +41,13 @@ export interface BlockedDemand {
   readonly nominate?: (count: number) => void;
 }
 
+export interface InstanceRules {
+  /** Whether instances of services may be victims now. Default: true. */
+  readonly mayTakeInstances?: boolean;
+  /** Instances with a higher cost, which is 0 or more, are preempted later. */
+  readonly getInstanceCost?: (allocation: Allocation) => number;
+}
+
 /** The planned placement of one rank, and its victims. */
 interface PlannedRank {
   readonly victims: readonly Allocation[];
@@ -60,6 +67,7 @@ export class PreemptionPlan {
   private takesInstances = false;
   private readonly ledger: Ledger;
   private readonly guarantees: Guarantees;
+  private readonly getInstanceCost: (allocation: Allocation) => number;
   private readonly ended = new Set<Allocation>();
   /** Copy-on-write: only the roles and pools that the plan changes. */
   private readonly allocated = new Map<Role, Tally>();
@@ -67,10 +75,15 @@ export class PreemptionPlan {
   /** Pools with confirmed victims, which may free more than was needed. */
   private readonly changed = new Set<ResourcePool>();
 
-  constructor(ledger: Ledger, guarantees: Guarantees, mayTakeInstances = true) {
+  constructor(
+    ledger: Ledger,
+    guarantees: Guarantees,
+    { mayTakeInstances = true, getInstanceCost = () => 0 }: InstanceRules = {},
+  ) {
     this.ledger = ledger;
     this.guarantees = guarantees;
     this.mayTakeInstances = mayTakeInstances;
+    this.getInstanceCost = getInstanceCost;
   }
 
   /** The last resort has a budget of its own, since the first search may use up all of its. */
@@ -328,16 +341,22 @@ export class PreemptionPlan {
     const { account, priority, order } = allocation;
     const { role } = account;
     const use = this.guarantees.getUsage(role, this.getAllocated(role));
-    const kind = allocation.isInstance ? 2 : isOffer(allocation) ? 0 : 1;
+    const kind = allocation.isInstance
+      ? 2 + this.getInstanceCost(allocation)
+      : isOffer(allocation)
+        ? 0
+        : 1;
     return [kind, role.settings.priority, -use, priority, -account.order, -order];
   }
 
-  /** Prefers fewer service instances, then fewer tasks, and then the first in the victim order. */
+  /** Prefers cheaper and fewer service instances, then fewer tasks, and then the first in the victim order. */
   private rankVictims(victims: readonly Allocation[]): Rank {
     const tasks = victims.filter((allocation) => !isOffer(allocation));
     const priority = Math.max(...tasks.map(({ account }) => account.role.settings.priority));
+    const costs = tasks.filter(({ isInstance }) => isInstance).map(this.getInstanceCost);
     return [
-      tasks.filter(({ isInstance }) => isInstance).length,
+      Math.max(0, ...costs),
+      costs.length,
       priority,
       tasks.length,
       victims.length,

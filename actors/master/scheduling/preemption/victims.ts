@@ -20,16 +20,20 @@ import type { Allocation, Ledger } from '../ledger/ledger.ts';
 import { isLess, type PolicyName } from '../policies/contract.ts';
 import { guaranteesByPolicy } from '../policies/guarantees.ts';
 import type { Role } from '../roles/role.ts';
-import { type BlockedDemand, findMin, isOffer, PreemptionPlan } from './plan.ts';
+import {
+  type BlockedDemand,
+  findMin,
+  type InstanceRules,
+  isOffer,
+  PreemptionPlan,
+} from './plan.ts';
 
-export interface PreemptionInput {
+export interface PreemptionInput extends InstanceRules {
   readonly ledger: Ledger;
   readonly policy: PolicyName;
   readonly demands: Iterable<BlockedDemand>;
   /** Allocations of tasks that are already being killed. They count as free. */
   readonly ending?: Iterable<Allocation>;
-  /** Default: true. */
-  readonly mayTakeInstances?: boolean;
   /** Called for the one demand, if any, for which instances are among the victims. */
   readonly onInstancesTaken?: (demand: BlockedDemand) => void;
 }
@@ -43,12 +47,12 @@ export function selectVictims({
   policy,
   demands,
   ending = [],
-  mayTakeInstances,
   onInstancesTaken,
+  ...instanceRules
 }: PreemptionInput): readonly Allocation[] {
   const guarantees = guaranteesByPolicy[policy]?.(ledger.roles);
   if (guarantees === undefined) return [];
-  const plan = new PreemptionPlan(ledger, guarantees, mayTakeInstances);
+  const plan = new PreemptionPlan(ledger, guarantees, instanceRules);
   for (const allocation of ending) plan.confirmVictim(allocation);
   const found: Allocation[] = [];
   const waiting = [...demands]
