@@ -29,6 +29,7 @@ import type { Launch } from '../model/launch.ts';
 import type { LaunchEventType } from '../model/launch-chart.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
 import type { WriteBatcher } from '../persistence/write-batcher.ts';
+import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
@@ -43,6 +44,7 @@ export interface RegistrationHandlerDeps {
   readonly epoch: Epoch;
   readonly agents: AgentRegistry;
   readonly ledger: Ledger;
+  readonly allocator: Pick<Allocator, 'instances'>;
   readonly offers: OfferManager;
   readonly eventBus: EventBus;
   readonly launchLifecycle: LaunchLifecycle;
@@ -155,11 +157,13 @@ export class RegistrationHandler {
       const launch = agent.attempts.get(report.attemptId);
       if (launch === undefined) {
         abandon.push(report.attemptId);
-        if (report.state === 'TASK_STAGING' || !isFinal(report.state))
-          agent.orphans.set(
-            report.attemptId,
-            this.deps.ledger.allocate(agent.id, ORPHAN_OWNER, report.resources, 1),
-          );
+        if (report.state !== 'TASK_STAGING' && isFinal(report.state)) continue;
+        // The place of a lost instance may still keep the very ports that its process has.
+        this.deps.allocator.instances.places.releaseOn(agent.id);
+        agent.orphans.set(
+          report.attemptId,
+          this.deps.ledger.allocate(agent.id, ORPHAN_OWNER, report.resources, 1),
+        );
         continue;
       }
       this.markReachable(launch, report);

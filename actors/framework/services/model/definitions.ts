@@ -54,6 +54,8 @@ export function listChanges(from: Counted, to: Counted): FieldChange[] {
     count,
     ...request,
     ...settings,
+    // The task has a field of this name too, which would show where a stored version omits it.
+    dependsOn: settings.dependsOn,
     killGraceSeconds: getGraceSeconds({ request, settings }),
     ...omitHealthDefaults({ request, settings }),
     interpolation: undefined,

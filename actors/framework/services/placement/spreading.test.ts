@@ -1,5 +1,7 @@
 /** The choice of agents for instances that crash or wait, and bulk actions, on a real master. */
+
 import { beforeEach, expect, test } from 'vitest';
+import type { AttemptId } from '../../../../protocol/core/ids.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 
 let world: ServiceCluster;
@@ -102,4 +104,23 @@ test('a bulk kill reaches an instance by its number, and a bulk retry does not r
     count: 0,
     sparedServices: ['web'],
   });
+});
+
+test('an agent that returns with a lost process on a reserved port does not get that port twice', () => {
+  world.deploy({ count: 1, volumes: [{ name: 'data', sizeMiB: 1 }] });
+  const { agent, launch } = world.running[0]!;
+  world.crash(world.running[0]!);
+  world.run(100);
+  const message = { ...launch, attemptId: `lost.${launch.epoch}.1` as AttemptId };
+  agent.attempts.set(message.attemptId, {
+    message,
+    state: 'TASK_RUNNING',
+    number: 2,
+    unacknowledged: [],
+  });
+  agent.slowToAbandon = true;
+  agent.register();
+  world.run(5_000);
+  const { ports } = world.status.instances[0]!;
+  expect([world.status.ready, ports]).toEqual([1, [31_001]]);
 });

@@ -21,6 +21,7 @@ describe('growth', () => {
     world.failOver();
     world.run(5_000);
     expect([listSizes(), world.started.length]).toEqual([[600, 600], 2]);
+    expect(world.call('service.plan', { ...web, ...withSize(600) }).changes).toEqual([]);
     const { agent, launch } = findProcess(0)!;
     expect(agent.volumeSizesMiB).toEqual({ [launch.volumes![0]!.id]: 600 });
     const other = { name: 'other', sizeMiB: 401, agentId: agent.agentId };

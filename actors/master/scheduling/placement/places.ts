@@ -139,6 +139,12 @@ export class Places {
     }
   }
 
+  /** Releases what is kept on the agent. The services then ask again. */
+  releaseOn(agentId: string): void {
+    for (const [{ pool }, place] of [...this.byAllocation])
+      if (pool.agentId === agentId) this.release(place);
+  }
+
   delete(place: Place): void {
     const service = getServiceName(place.id);
     const places = this.byService.get(service)!;
