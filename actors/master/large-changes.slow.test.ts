@@ -4,6 +4,7 @@ import { LOCAL_USER } from '../../protocol/auth/owners.ts';
 import { SLICE_WORK_MAX } from '../core/commit-slicer.ts';
 import { Scheduler } from '../framework/sdk/scheduler.ts';
 import { deriveTaskId } from '../framework/tasks/model/identity.ts';
+import { CYCLE_SEARCH_STEPS_MAX } from '../framework/tasks/store/dependencies.ts';
 import { TestFramework } from '../framework/testing/test-framework.ts';
 import { Allocator } from './scheduling/allocator/allocator.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
@@ -93,6 +94,23 @@ test('tasks with one begin time and one deadline start, end and are retried', ()
   expectSliced(() => undefined, 1000);
   expectSliced(() => expect(cluster.ask('task.bulk', { do: 'retry' }).count).toBe(COUNT));
   expect(count()).toMatchObject({ TASK_KILLED: COUNT, TASK_QUEUED: COUNT });
+});
+
+test('the search for a cycle visits an array once, and refuses a graph that is too large', () => {
+  const { cluster, addAgents } = createWorld();
+  addAgents();
+  const resources = { cpus: 1, mem: 1 };
+  const array = cluster.submit({ name: 'a', array: { indices: `1-${COUNT}` }, resources });
+  cluster.run(500);
+  const taskId = cluster.submit({ name: 'changed', held: true });
+  const dependOnMany = (select: (index: number) => string) => {
+    const dependsOn = Array.from({ length: CYCLE_SEARCH_STEPS_MAX / COUNT + 5 }, (_, index) =>
+      cluster.submit({ name: 'b', dependsOn: [{ taskId: array, elements: select(index) }] }),
+    );
+    return cluster.ask('task.change', { taskId, changes: { dependsOn } });
+  };
+  expect(dependOnMany(() => '1-9')).toMatchObject({ state: 'TASK_BLOCKED' });
+  expect(dependOnMany((index) => `${index + 1}`).error).toMatchObject({ code: 'BAD_REQUEST' });
 });
 
 test('a bulk kill of queued tasks spares one that starts between its slices', () => {

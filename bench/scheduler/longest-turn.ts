@@ -11,6 +11,7 @@ import { parseArgs } from 'node:util';
 import { HISTORY_FILE, HistoryDatabase } from '../../runtime/storage/history/database.ts';
 import { SqliteHistory } from '../../runtime/storage/history/store.ts';
 import { MeasuredCluster } from './measured-cluster.ts';
+import { printLongestTurns } from './turn-recorder.ts';
 
 const { values } = parseArgs({
   options: {
@@ -61,7 +62,9 @@ const scenarios: Record<string, () => void> = {
   },
   arrays() {
     const cluster = new MeasuredCluster();
-    cluster.submitMany(tasks / 500, () => ({ held: true, array: { indices: '0-999999' } }));
+    const array = { indices: '0-999999' };
+    const taskId = cluster.submitMany(tasks / 500, () => ({ held: true, array }));
+    cluster.ask('kill selected elements', 'task.kill', { taskId, elements: '0-499999' });
     cluster.ask('release arrays', 'task.bulk', { do: 'release' });
     cluster.ask('kill arrays', 'task.bulk', { do: 'kill' });
     cluster.ask('retry arrays', 'task.bulk', { do: 'retry' });
@@ -75,6 +78,10 @@ const scenarios: Record<string, () => void> = {
     const waiting = cluster.submitMany(tasks / 50, () => ({ resources, queue: 'other' }));
     cluster.ask('task.explain', 'task.explain', { taskId: waiting });
     for (const endpoint of QUERIES.split(/\s+/)) cluster.ask(endpoint, endpoint, {});
+    const first = cluster.submit({ name: 'first', held: true });
+    const last = cluster.submitMany(1000, (_, before = first) => ({ dependsOn: [before, taskId] }));
+    const changes = { dependsOn: [last] };
+    cluster.ask('look for a cycle beside an array', 'task.change', { taskId: first, changes });
     cluster.ask('change an array', 'task.change', { taskId, changes: { timeoutSeconds: 9000 } });
     cluster.measure('failover', () => cluster.replaceLeader());
     cluster.measure('lose all agents', () => cluster.silenceAgents(true));
@@ -134,4 +141,5 @@ if (values.help) {
 for (const name of values.only?.split(',') ?? Object.keys(scenarios)) {
   console.log(name);
   scenarios[name]!();
+  await printLongestTurns();
 }

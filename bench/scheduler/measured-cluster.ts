@@ -1,32 +1,14 @@
 /** The masters' test cluster, with a measurement of the leader's turns in cpu time. */
-import { Host } from '../../actors/core/host.ts';
 import { deriveTaskId } from '../../actors/framework/tasks/model/identity.ts';
 import type { FakeAgent } from '../../actors/master/testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from '../../actors/master/testing/small-cluster.ts';
 import type { HistoryStore } from '../../actors/ports/history-store.ts';
 import { LOCAL_USER } from '../../protocol/auth/owners.ts';
 import { encode } from '../../protocol/core/codec.ts';
-import { threadCpuMs } from '../load/cpu-time.ts';
+import { getTurnMs, recordTurns } from './turn-recorder.ts';
 
 /** The master is quiet once it has written nothing for this long, in virtual time. */
 const QUIET_MS = 600;
-/** One read from a socket returns a limited number of messages, and a turn follows. */
-const MESSAGES_PER_TURN = 1000;
-
-const turn = { ms: 0, longestMs: 0, inputs: 0, sinceMs: undefined as number | undefined };
-for (const method of ['drain', 'turn']) {
-  const prototype = Host.prototype as unknown as Record<string, (this: unknown) => void>;
-  const original = prototype[method]!;
-  prototype[method] = function measure() {
-    if (turn.sinceMs !== undefined) return original.call(this);
-    turn.sinceMs = threadCpuMs();
-    original.call(this);
-    turn.ms += threadCpuMs() - turn.sinceMs;
-    turn.sinceMs = undefined;
-    turn.longestMs = Math.max(turn.longestMs, turn.ms);
-    if (method === 'turn' || ++turn.inputs === MESSAGES_PER_TURN) turn.ms = turn.inputs = 0;
-  };
-}
 
 export class MeasuredCluster {
   private readonly cluster = new SmallCluster();
@@ -39,9 +21,7 @@ export class MeasuredCluster {
     const { world, coord } = this.cluster;
     const getPorts = world.ports.bind(world);
     // Time passes within a turn, so that time slices end as they do in production.
-    const monotonicMs = () =>
-      world.clock.monotonicMs() +
-      (turn.sinceMs === undefined ? 0 : turn.ms + threadCpuMs() - turn.sinceMs);
+    const monotonicMs = () => world.clock.monotonicMs() + getTurnMs();
     const { wallMs, after } = world.clock;
     world.ports = (name) => ({ ...getPorts(name), clock: { monotonicMs, wallMs, after } });
     coord.refuse = (name) => {
@@ -53,12 +33,12 @@ export class MeasuredCluster {
     this.run(5000);
   }
 
-  /** Prints the longest turn from the start of the action until the master is quiet. */
+  /** Records the turns from the start of the action until the master is quiet. */
   measure(title: string, action: () => void): void {
-    turn.longestMs = 0;
-    action();
-    this.settle();
-    console.log(`  ${turn.longestMs.toFixed(0).padStart(6)} ms  ${title}`);
+    recordTurns(title, () => {
+      action();
+      this.settle();
+    });
   }
 
   /** Sends `count` equal requests at once, and measures them. */
@@ -68,7 +48,7 @@ export class MeasuredCluster {
       const replies = Array.from({ length: count }, send);
       this.world.runUntil(() => replies.every(({ answer }) => answer !== undefined));
       const { error } = replies[0]!.answer as { error?: { code: string } };
-      if (error !== undefined) console.log(`             ${error.code}:`);
+      if (error !== undefined) console.log(`  ${title} is refused with ${error.code}`);
     });
   }
 

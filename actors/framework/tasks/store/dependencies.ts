@@ -71,24 +71,42 @@ export function validateDependencies(taskStore: TaskStore, request: TaskRequest)
   }
 }
 
-/** Throws DEPENDENCY_CYCLE if the task would wait for itself with the dependencies of `request`. */
+/** Bounds a turn: the dependencies and array elements that one search for a cycle may visit. */
+export const CYCLE_SEARCH_STEPS_MAX = 500_000;
+
+/**
+ * Throws DEPENDENCY_CYCLE if the task would wait for itself with the dependencies of `request`, and
+ * BAD_REQUEST if it would wait for too many others to find that out.
+ */
 export function validateAcyclic(taskStore: TaskStore, task: Task, request: TaskRequest): void {
   const requests = [request];
   const seen = new Set<Task>();
+  const seenSelections = new Set<string>();
+  let steps = 0;
+  const visit = (awaited: Task) => {
+    if (awaited === task)
+      throw new MesozooError('DEPENDENCY_CYCLE', `the task ${task.id} would depend on itself`);
+    if (!seen.has(awaited)) requests.push(awaited.request);
+    seen.add(awaited);
+  };
   for (const each of requests)
     for (const { taskId, elements = '' } of normalizeDependencies(each)) {
+      if (++steps > CYCLE_SEARCH_STEPS_MAX)
+        throw new MesozooError(
+          'BAD_REQUEST',
+          `dependsOn: task ${task.id} would wait for more than ${CYCLE_SEARCH_STEPS_MAX} dependencies and array elements, too many to rule out a cycle: submit a new task instead`,
+        );
       const on = taskStore.get(taskId as TaskId);
       if (on === undefined || on.chart.isFinal) continue;
+      visit(on);
+      if (on.element !== undefined) visit(on.element.array);
+      if (on.array === undefined || seenSelections.has(`${taskId} ${elements}`)) continue;
+      seenSelections.add(`${taskId} ${elements}`);
+      steps += on.array.live.size;
       const indices = parseIndices(elements);
-      const selected = [...(on.array?.live ?? [])].flatMap(([position, element]) =>
-        indices && indices.positionOf(on.array!.elements.at(position)) === undefined ? [] : element,
-      );
-      for (const awaited of [on, on.element?.array ?? on, ...selected]) {
-        if (awaited === task)
-          throw new MesozooError('DEPENDENCY_CYCLE', `the task ${task.id} would depend on itself`);
-        if (!seen.has(awaited)) requests.push(awaited.request);
-        seen.add(awaited);
-      }
+      for (const [position, element] of on.array.live)
+        if (!indices || indices.positionOf(on.array.elements.at(position)) !== undefined)
+          visit(element);
     }
 }
 
