@@ -12,6 +12,7 @@ import type {
 } from '../../../protocol/agents/messages.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import { decodeStored } from '../../../protocol/core/checks.ts';
+import { encodeRecord } from '../../../protocol/core/codec.ts';
 import { assert } from '../../../protocol/core/errors.ts';
 import type { AgentId, AttemptId, TaskId } from '../../../protocol/core/ids.ts';
 import type { ExecutorInfo } from '../../../protocol/frameworks/executor-api.ts';
@@ -138,8 +139,6 @@ export interface LaunchNode {
   readonly history?: readonly (readonly [PastStatus['state'], seconds: number])[] | undefined;
 }
 
-const textEncoder = new TextEncoder();
-
 export function encodeLaunch(launch: Launch): Uint8Array {
   const { info, agentId, resources, role, user, kind, priority, stagedAtMs, chart } = launch;
   const node: LaunchNode = {
@@ -166,7 +165,7 @@ export function encodeLaunch(launch: Launch): Uint8Array {
     pending: launch.pending,
     history: launch.history?.map(({ state, timestamp }) => [state, timestamp]),
   };
-  return textEncoder.encode(JSON.stringify(node));
+  return encodeRecord(node);
 }
 
 /**

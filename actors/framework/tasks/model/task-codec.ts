@@ -2,6 +2,7 @@
 
 import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
 import { decodeStored } from '../../../../protocol/core/checks.ts';
+import { encodeRecord } from '../../../../protocol/core/codec.ts';
 import type { AgentId, TaskId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { NotificationView } from '../../../../protocol/tasks/task-completion.ts';
@@ -64,10 +65,8 @@ export interface TaskStateNode {
   readonly task?: TaskNode;
 }
 
-const textEncoder = new TextEncoder();
-
 function encodeTaskNode(task: Task): Uint8Array {
-  return textEncoder.encode(JSON.stringify(toTaskNode(task)));
+  return encodeRecord(toTaskNode(task));
 }
 
 export function toTaskNode(task: Task): TaskNode {
@@ -81,10 +80,10 @@ export function toTaskNode(task: Task): TaskNode {
 
 function encodeTaskState(task: Task): Uint8Array {
   const state = toStateNode(task);
-  const bytes = textEncoder.encode(JSON.stringify(state));
+  const bytes = encodeRecord(state);
   if (state.task === undefined || bytes.length <= limits.taskRequestBytes) return bytes;
   // Two copies of a large request would not fit into one write.
-  return textEncoder.encode(JSON.stringify({ ...state, task: undefined }));
+  return encodeRecord({ ...state, task: undefined });
 }
 
 export function toStateNode(task: Task): TaskStateNode {
