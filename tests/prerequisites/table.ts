@@ -10,7 +10,12 @@ import { ensureMesosGo, ensureNpmClients, ensurePymesos } from '../mesos/clients
 import { findBrowser } from '../support/browser.ts';
 import { ensureCondaProgram, explainMissingProgram } from '../support/conda.ts';
 import { findGo } from '../support/go.ts';
-import { ensurePythonModule, findPython, findPython310 } from '../support/python.ts';
+import {
+  ensurePythonModule,
+  ensureStackPackages,
+  findPython,
+  findPython310,
+} from '../support/python.ts';
 import { ensureSpark } from '../workloads/spark/distribution.ts';
 import { findPostgresDirectory, UNPACKED_ROOT } from './debian.ts';
 import { hasStaticBusybox, prepareImages } from './docker.ts';
@@ -38,7 +43,11 @@ const jdk = { 'default-jdk-headless': 'javac' };
 const virtualenv = { 'python3-venv': () => findPython() !== undefined };
 const explainMissingGo = () => (findGo() ? undefined : 'install Go 1.24 or later');
 
-const COMPOSE_SUITES = ['tests/chaos/', 'tests/operations/compose.'];
+const COMPOSE_SUITES = [
+  'tests/chaos/',
+  'tests/operations/compose.',
+  'tests/services/stack/images.',
+];
 /** These run hosts in network namespaces. */
 const HOST_SUITES = [
   ...['tests/hosts/', 'tests/soak/', 'tests/workloads/tools/'],
@@ -192,14 +201,15 @@ const table = {
     packages: { iproute2: 'ip' },
     unpacked: { 'etcd-server': 'etcd', 'etcd-client': 'etcdctl' },
   },
+  "example stack's packages": {
+    suites: ['tests/services/stack/stack.', 'tests/services/stack/images.', 'tests/guest/stack.'],
+    packages: { 'python3-venv': '/usr/lib/python3*/ensurepip' },
+    download: ['Celery, Flask and gunicorn from PyPI', ensureStackPackages],
+  },
   'example stack': {
     suites: ['tests/services/stack/'],
     packages: {
-      celery: '/usr/bin/celery',
-      gunicorn: '/usr/bin/gunicorn',
-      'python3-flask': pythonModule('flask'),
       'python3-psycopg2': pythonModule('psycopg2'),
-      'python3-redis': pythonModule('redis'),
       'redis-tools': 'redis-cli',
       libxml2: library('libxml2'),
     },

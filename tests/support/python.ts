@@ -39,6 +39,13 @@ export function ensurePythonModule(): Promise<string> {
   return ensureVirtualenv('python-module', requirements);
 }
 
+/** Returns a directory for `PYTHONPATH` with the packages that examples/stack needs. */
+export async function ensureStackPackages(): Promise<string> {
+  const requirements = resolve(import.meta.dirname, '../../examples/stack/requirements.txt');
+  const bin = await ensureVirtualenv('stack', requirements, '/usr/bin/python3');
+  return globSync(join(bin, '../lib/python3*/site-packages'))[0]!;
+}
+
 /** pymesos needs http-parser, which does not compile with Python later than 3.10. */
 export function findPython310(): string | undefined {
   const pyenv = process.env.PYENV_ROOT ?? join(userInfo().homedir, '.pyenv');

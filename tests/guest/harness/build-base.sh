@@ -5,6 +5,8 @@ set -euo pipefail
 cd "$1"
 packages=systemd-sysv,udev,dbus,dbus-user-session,libpam-systemd,polkitd,openssh-server
 packages+=,procps,iproute2,curl,libstdc++6,libatomic1
+# For examples/stack/.
+packages+=,postgresql-15,redis-server,python3
 mmdebstrap --quiet --variant=minbase --include="$packages" --dpkgopt=force-unsafe-io \
   --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/locale/*' \
   bookworm root
@@ -22,7 +24,8 @@ printf '[Match]\nName=e*\n[Network]\nAddress=10.0.2.15/24\nLinkLocalAddressing=n
 chroot root systemctl --quiet enable systemd-networkd
 # These cost time at each boot or login, or start when a test sets the clock.
 chroot root systemctl --quiet mask apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer \
-  e2scrub_all.timer e2scrub_reap.service fstrim.timer getty.target
+  e2scrub_all.timer e2scrub_reap.service fstrim.timer getty.target \
+  postgresql.service postgresql@.service redis-server.service
 rm -f root/etc/update-motd.d/*
 
 # The second disk holds the checkout, Node and npm.
