@@ -2,7 +2,7 @@
  * Measures the turns of all actors in this process, in cpu time. The process also holds the virtual
  * quorum and agents, so its garbage collections are longer than a master's, and are shown separately.
  */
-import { PerformanceObserver } from 'node:perf_hooks';
+import { type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Host } from '../../actors/core/host.ts';
 import { threadCpuMs } from '../load/cpu-time.ts';
