@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { explainUnsafe, listContexts, renderScript } from './shell.ts';
+import { explainUnsafe, findScript, listContexts, renderScript } from './shell.ts';
 import { formatParts, listPlaceholders, parseText } from './syntax.ts';
 
 const X = '${{ config.x }}';
@@ -46,9 +46,24 @@ test.each([
 test.each([
   [`cat <<'E'\n${X}\nE`, /here-document/],
   [`echo $(( ${X} + 1 ))`, /evaluate/],
+  [`echo $(( "${X}" + 1 ))`, /evaluate/],
+  [`(( ${X} > 1 ))`, /evaluate/],
+  [`(( 1 > 0 )) && echo ${X}`, /^$/],
   ['echo $(( ${{ index }} + 1 ))', /^$/],
   ["cat <<'E'\n${{ port.0 }}\nE", /^$/],
 ])('judges %j', (script, reason) => {
   const parts = parseText(script);
   expect(explainUnsafe(listPlaceholders(parts)[0]!, listContexts(parts)[0]!) ?? '').toMatch(reason);
+});
+
+test.each([
+  ['sh -c SCRIPT', 2],
+  ['/bin/bash -Eeuc SCRIPT name -c', 2],
+  ['sh -c -e -- SCRIPT', 4],
+  ['bash --login -eo pipefail -c SCRIPT', 5],
+  ['bash -co pipefail SCRIPT', 3],
+  ['bash --norc start.sh -c app.conf', undefined],
+  ['redis-cli -c PING', undefined],
+])('the script of %j is at %s', (words, position) => {
+  expect(findScript(words.split(' '))).toBe(position);
 });

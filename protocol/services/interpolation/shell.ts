@@ -23,12 +23,20 @@ interface Scope {
 const MARK = '\0';
 const HERE_DOCUMENT = /^<<-?[ \t]*(['"\\]?)([\w.-]+)['"]?/;
 const HERE_DOCUMENT_OPERATOR_MAX = 100;
+const OPTION_WITH_VALUE = /^([-+]\w*o\w*|--rcfile|--init-file)$/i;
 
 /** Returns the position of the script in `[sh, -c, SCRIPT, …]`, or undefined for another program. */
 export function findScript(argv: readonly unknown[]): number | undefined {
   if (!/(^|\/)(ba|da|a|k|z)?sh$/.test(String(argv[0]))) return undefined;
-  const option = argv.findIndex((word) => /^-[a-z]*c[a-z]*$/.test(String(word)));
-  return option > 0 ? option + 1 : undefined;
+  // The script is the first operand, if -c is among the options before it.
+  let hasScript = false;
+  let at = 1;
+  for (; /^[-+][\w-]*$/.test(String(argv[at])); at++) {
+    const option = String(argv[at]);
+    hasScript ||= /^-\w*c/.test(option);
+    if (OPTION_WITH_VALUE.test(option)) at += 1;
+  }
+  return hasScript ? at : undefined;
 }
 
 /** `getVariable` returns the name of a variable that has the placeholder's value. */
@@ -92,7 +100,10 @@ export function listContexts(parts: readonly Part[]): ShellContext[] {
       scopes.push({ context: script[at + 1] === '(' ? 'arithmetic' : 'word', end: ')' });
     } else if (character === '`') scopes.push({ context: 'word', end: '`' });
     else if (context === 'doubleQuotes' || isHereDocument) continue;
-    else if (character === '(') scopes.push({ context, end: ')' });
+    else if (character === '(')
+      scopes.push({ context: script[at + 1] === '(' ? 'arithmetic' : context, end: ')' });
+    // Quotes do not keep bash from evaluating a value.
+    else if (context === 'arithmetic') continue;
     else if (character === '"') scopes.push({ context: 'doubleQuotes', end: '"' });
     else if (character === "'") scopes.push({ context: 'singleQuotes', end: "'" });
     else if (character === '#') isComment = /[\s;&|(]/.test(script[at - 1] ?? ' ');
