@@ -15,7 +15,7 @@ export const CLUSTER_VERSION_PATTERN = /^\d{1,4}\.\d{1,4}$/;
 /** What an earlier release would misread, with the cluster version from which it may be written. */
 const features = {
   largeRequests: { since: '1.1', name: 'a request above the default jute.maxbuffer' },
-  serviceFields: { since: '1.1', name: 'this field of a service' },
+  serviceFields: { since: '1.1', name: 'this setting' },
 } as const satisfies Record<string, { since: string; name: string }>;
 export type Feature = keyof typeof features;
 

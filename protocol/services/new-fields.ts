@@ -1,21 +1,25 @@
 /**
- * The fields of a service that release 1.0 lacks. After a rollback it would ignore them, and so run
- * a singleton twice or skip a migration. They are refused until the upgrade is finalized.
+ * The fields of a service or task that release 1.0 lacks. After a rollback it would ignore them, and
+ * so run a singleton twice or skip a migration. They are refused until the upgrade is finalized.
  */
 import { isFeatureEnabled, refuseFeature } from '../core/cluster-version.ts';
+import type { TaskRequest } from '../tasks/task-request.ts';
 import type { ServiceSpec } from './service-spec.ts';
 
 /** A path leads through lists. None of these fields has a default. */
-const NEW_FIELDS = [
+const TASK_FIELDS = [
+  'healthCheck.http.headers',
+  'killSignal',
+  'readinessCheck.consecutiveFailures',
+  'readinessCheck.http.headers',
+];
+const SERVICE_FIELDS = [
+  ...TASK_FIELDS,
   'beforeDeploy',
   'dependsOn',
   'files.template',
-  'healthCheck.http.headers',
   'interpolate',
-  'killSignal',
   'ports',
-  'readinessCheck.consecutiveFailures',
-  'readinessCheck.http.headers',
   'singleton',
   'traefik.priority',
   'traefik.scheme',
@@ -27,8 +31,26 @@ const NEW_FIELDS = [
 /** Throws NOT_FINALIZED, with the field's name, if the spec has a field that the cluster lacks. */
 export function requireSupportedFields(spec: ServiceSpec, clusterVersion: string): void {
   if (isFeatureEnabled('serviceFields', clusterVersion)) return;
-  const field = NEW_FIELDS.find((path) => isSet(spec, path.split('.')));
+  // Release 1.0 never starts a second instance beside one with a volume, so it would wait forever.
+  const overlap = (['maxSurge', 'canary'] as const).find(
+    (name) => spec.volumes?.length && spec.update[name],
+  );
+  const field = findField(spec, SERVICE_FIELDS) ?? (overlap && `update.${overlap}`);
+  refuseField(field, clusterVersion);
+}
+
+/** Like `requireSupportedFields`, for a task. */
+export function requireSupportedTaskFields(request: TaskRequest, clusterVersion: string): void {
+  if (!isFeatureEnabled('serviceFields', clusterVersion))
+    refuseField(findField(request, TASK_FIELDS), clusterVersion);
+}
+
+function refuseField(field: string | undefined, clusterVersion: string): void {
   if (field !== undefined) throw refuseFeature('serviceFields', clusterVersion, field);
+}
+
+function findField(request: object, paths: readonly string[]): string | undefined {
+  return paths.find((path) => isSet(request, path.split('.')));
 }
 
 function isSet(value: unknown, [key, ...rest]: readonly string[]): boolean {

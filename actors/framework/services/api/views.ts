@@ -29,7 +29,7 @@ import {
 } from '../model/records.ts';
 import { listSingletonWarnings } from '../placement/singleton.ts';
 import { explainInstance } from '../rollout/deployments.ts';
-import { explainDrain } from '../rollout/draining.ts';
+import { explainDrain, listProxyWarnings } from '../rollout/draining.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
 import { listPlacementWarnings } from '../rollout/spreading.ts';
 import { listVolumeViews } from '../volumes/status.ts';
@@ -104,6 +104,7 @@ export function toStatus(
     ...listWarnings(deps, service),
     ...listPlacementWarnings(deps, service),
     ...(volumes ?? []).flatMap((one) => warnIfFilling(one) ?? []),
+    ...listProxyWarnings(deps.serviceHost.catalog, service),
   ];
   return {
     ...toSummary(service),

@@ -1,6 +1,8 @@
 /** What a retired instance waits for before its signal. The proxies decide which work counts. */
+import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
 import type { ServiceCatalog } from '../../../client/system/service-host.ts';
 import {
+  getTargetVersion,
   getVersion,
   type Instance,
   isReady,
@@ -9,6 +11,7 @@ import {
 } from '../model/records.ts';
 
 const DEFAULT_DELAY_SECONDS = 1;
+const HOSTS_SHOWN_MAX = 3;
 
 /**
  * The default delay lets clients that bypass the proxy turn to another instance. Where there is
@@ -35,4 +38,16 @@ export function explainDrain(
   const { timeoutSeconds } = getVersion(service, version).settings.shutdown;
   const connections = count === 1 ? 'connection' : 'connections';
   return `it waits for ${count} busy ${connections}, for at most ${timeoutSeconds} s (shutdown.timeoutSeconds)`;
+}
+
+/** A proxy outlives upgrades, and only an operator can tell when its connections may break. */
+export function listProxyWarnings(catalog: ServiceCatalog, service: Service): string[] {
+  const outdated = catalog.listReports().filter(({ awaited }) => awaited === undefined);
+  const hosts = [...new Set(outdated.map(({ hostname }) => hostname))].sort();
+  if (hosts.length === 0 || listProxiedPorts(getTargetVersion(service).settings).length === 0)
+    return [];
+  const more = hosts.length > HOSTS_SHOWN_MAX ? ` and ${hosts.length - HOSTS_SHOWN_MAX} more` : '';
+  return [
+    `the proxy on ${hosts.slice(0, HOSTS_SHOWN_MAX).join(', ')}${more} is still that of release 1.0, which waits for idle connections and holds no clients: when its connections may break, run "kill $(cat proxy/proxy.pid)" in the data directory of each upgraded host`,
+  ];
 }

@@ -7,6 +7,7 @@ import { isRoot } from '../../../../protocol/auth/accounts.ts';
 import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
+import { requireSupportedTaskFields } from '../../../../protocol/services/new-fields.ts';
 import {
   normalizeDependencies,
   type TaskChanges,
@@ -54,13 +55,14 @@ export function requireProcessAccess(caller: Caller, task: Task): Task {
 
 /**
  * Authorizes a submission against the owner's current permissions, even if a schedule or a role
- * manager's retry triggers it. Throws NOT_ALLOWED.
+ * manager's retry triggers it. Throws NOT_ALLOWED or NOT_FINALIZED.
  */
 export function authorizeSubmission(
-  { getCaller, getAccount }: Pick<BundledDeps, 'getCaller' | 'getAccount'>,
+  { getCaller, getAccount, serviceHost }: BundledDeps,
   taskStore: TaskStore,
   { owner, request, priorityMax }: Owned & Pick<Task, 'priorityMax'>,
 ): void {
+  requireSupportedTaskFields(request, serviceHost.clusterVersion());
   if (owner === LOCAL_USER) return;
   const caller = getCaller(owner);
   requirePermission(caller, 'submit', request.queue);

@@ -1,0 +1,79 @@
+/** What a master refuses, and what it reports, while release 1.0 may still run. */
+import { beforeEach, expect, test } from 'vitest';
+import { LATEST_CLUSTER_VERSION } from '../../../../protocol/core/cluster-version.ts';
+import { treePaths } from '../../../../protocol/znodes/paths.ts';
+import { ServiceCluster, web } from '../testing/service-cluster.ts';
+
+let world: ServiceCluster;
+beforeEach(() => {
+  world = new ServiceCluster();
+});
+
+function setClusterVersion(data: string): void {
+  world.cluster.coord.write('set', { path: treePaths.root, data });
+  world.failOver();
+  world.run(5_000);
+}
+
+test('new settings of services and tasks are refused until the upgrade is finalized', () => {
+  const http = { headers: { Host: 'x' } };
+  const ofTasks = {
+    killSignal: { killSignal: 'SIGINT' },
+    'healthCheck.http.headers': { healthCheck: { http } },
+    'readinessCheck.http.headers': { readinessCheck: { http } },
+    'readinessCheck.consecutiveFailures': { readinessCheck: { tcp: {}, consecutiveFailures: 2 } },
+  };
+  const ofServices = {
+    ...ofTasks,
+    beforeDeploy: { beforeDeploy: { command: 'migrate' } },
+    dependsOn: { dependsOn: [] },
+    interpolate: { interpolate: true },
+    ports: { listen: undefined, ports: [{ name: 'http' }] },
+    singleton: { singleton: true, count: 1 },
+    'traefik.tls': { traefik: { tls: {} } },
+    'update.maxSurge': { volumes: [{ name: 'shared' }], update: { maxSurge: 1 } },
+    'update.canary': { volumes: [{ name: 'shared' }], update: { canary: 1 } },
+  };
+  const task = (fields: object) => ({
+    name: 'job',
+    command: 'job',
+    resources: { ports: 1 },
+    ...fields,
+  });
+  const requests = [
+    ...Object.entries(ofServices).flatMap(([field, fields]) => [
+      [field, 'service.apply', { ...web, ...fields }],
+      [field, 'service.applyAll', { services: [{ ...web, ...fields }] }],
+    ]),
+    ...Object.entries(ofTasks).flatMap(([field, fields]) => [
+      [field, 'task.submit', task(fields)],
+      [field, 'cron.add', { schedule: '@yearly', task: task(fields) }],
+    ]),
+  ] as [string, string, object][];
+  world.call('volume.create', { name: 'shared', sizeMiB: 1 });
+  setClusterVersion('1.0');
+  for (const [field, endpoint, request] of requests)
+    expect(world.cluster.ask(endpoint, request).error, endpoint).toMatchObject({
+      code: 'NOT_FINALIZED',
+      message: expect.stringContaining(`${field}: `),
+    });
+  expect(world.call('service.list').services).toEqual([]);
+  world.deploy({ volumes: [{ name: 'shared' }] });
+
+  setClusterVersion(LATEST_CLUSTER_VERSION);
+  world.apply(ofServices['update.maxSurge']);
+  world.call('task.submit', task(ofTasks.killSignal));
+});
+
+test('a service with a listen port names the hosts whose proxy is that of release 1.0', () => {
+  const agent = world.agents[1]!;
+  const current = agent.proxyReport;
+  agent.proxyReport = { ...current, awaited: undefined };
+  world.deploy({ listen: undefined });
+  expect(world.status.warnings).toEqual([]);
+  world.deploy();
+  expect(world.status.warnings).toEqual([expect.stringMatching(/a2.* release 1.0.*proxy.pid/)]);
+  agent.proxyReport = current;
+  world.deploy({ count: 2 });
+  expect(world.status.warnings).toEqual([]);
+});
