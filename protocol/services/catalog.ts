@@ -1,5 +1,6 @@
 /** The service catalog: the ready instances of each service, as discovery and the proxies see them. */
 import {
+  anyText,
   type Checked,
   flag,
   integer,
@@ -47,6 +48,7 @@ export type UnlistedEndpoint = Checked<typeof unlistedEndpoint>;
 
 /** What an agent needs to stop an instance without a master. */
 const stopSettings = record({
+  owner: optional(anyText),
   dependsOn: list(text(64)),
   delaySeconds: numberIn(0, 86_400),
   timeoutSeconds: numberIn(0, 86_400),

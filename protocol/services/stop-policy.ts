@@ -1,4 +1,5 @@
 /** How an instance of a service is stopped. Masters and agents share these rules (decision 88). */
+import { collectDependencies } from './dependency-order.ts';
 
 export const SERVICE_GRACE_SECONDS = 30;
 /** Release 1.0 stored this grace period in every version whose file had none. */
@@ -48,6 +49,12 @@ export const SHUTDOWN_LEASE_MS = 5_000;
 /** Agents that are stopped together may begin this far apart. */
 export const SHUTDOWN_SKEW_MS = 3_000;
 
+/**
+ * How long an instance on an agent that shuts down waits for dependents of other owners. Anybody may
+ * depend on a service, and could otherwise keep it from its signal until the host loses power.
+ */
+export const FOREIGN_DEPENDENTS_MS = 120_000;
+
 type GetDependencies = (service: string) => readonly string[] | undefined;
 
 /**
@@ -59,14 +66,16 @@ export function findDependents(
   candidates: Iterable<string>,
   getDependencies: GetDependencies,
 ): string[] {
-  const own = listReachable(service, getDependencies);
-  return [...new Set(candidates)].filter(
-    (other) => !own.has(other) && listReachable(other, getDependencies).has(service),
-  );
-}
-
-function listReachable(service: string, getDependencies: GetDependencies): Set<string> {
-  const reached = new Set([service]);
-  for (const name of reached) for (const next of getDependencies(name) ?? []) reached.add(next);
-  return reached;
+  const names = [...new Set(candidates)];
+  const reached = new Set(names);
+  const directDependents = new Map<string, string[]>();
+  for (const name of reached)
+    for (const dependency of getDependencies(name) ?? []) {
+      reached.add(dependency);
+      if (!directDependents.has(dependency)) directDependents.set(dependency, []);
+      directDependents.get(dependency)!.push(name);
+    }
+  const dependents = collectDependencies(service, (name) => directDependents.get(name) ?? []);
+  const own = collectDependencies(service, (name) => getDependencies(name) ?? []);
+  return names.filter((name) => dependents.has(name) && !own.has(name));
 }

@@ -6,6 +6,7 @@
 import type { AttemptId } from '../../../protocol/core/ids.ts';
 import type { StopSettings } from '../../../protocol/services/catalog.ts';
 import {
+  FOREIGN_DEPENDENTS_MS,
   findDependents,
   SHUTDOWN_LEASE_MS,
   SHUTDOWN_SKEW_MS,
@@ -113,7 +114,7 @@ export class InstanceStopper {
     else if (attempt.stopping === undefined) {
       const dependents = injectedBugs.has('dependents-not-awaited')
         ? []
-        : findDependents(service, candidates, (name) => this.settings.get(name)?.dependsOn);
+        : this.listAwaitedDependents(service, candidates);
       // An instance that has not started yet has no clients.
       if (attempt.started !== undefined) {
         if (dependents.length > 0) return `stops after ${dependents.sort().join(', ')}`;
@@ -122,6 +123,14 @@ export class InstanceStopper {
       this.signal(entry, injectedBugs.has('grace-period-capped') ? graceMs / 10 : graceMs);
     }
     return `has up to ${attempt.lifecycle.snapshot().context.graceMs / 1000} s to exit`;
+  }
+
+  private listAwaitedDependents(service: string, candidates: readonly string[]): string[] {
+    const { settings } = this;
+    const awaitsAll = this.deps.clock.monotonicMs() - this.beganAtMs < FOREIGN_DEPENDENTS_MS;
+    return findDependents(service, candidates, (name) => settings.get(name)?.dependsOn).filter(
+      (name) => awaitsAll || settings.get(name)?.owner === settings.get(service)?.owner,
+    );
   }
 
   private isLeftToMaster({ leaseEndMs, withdrawnAtMs }: Entry): boolean {

@@ -1,10 +1,16 @@
 /** Tests attempts across an agent shutdown, a host reboot and a change of the wall clock. */
 import { expect, it } from 'vitest';
+import type { HostShutdown } from '../../ports/host-shutdown.ts';
 import type { AgentOptions } from '../model/options.ts';
 import type { Uptime } from '../model/run-time.ts';
 import { AgentWorld, launchMessage } from '../testing/world.ts';
 
 const HOUR_MS = 3_600_000;
+const DB_VARIABLES = [
+  { name: 'MESOZOO_SERVICE', value: 'db' },
+  { name: 'MESOZOO_INSTANCE', value: '0' },
+];
+const DB_COMMAND = { shell: true, value: 'db', environment: { variables: DB_VARIABLES } };
 
 function running(options: Partial<AgentOptions> = {}) {
   const host = { bootId: 'first' };
@@ -42,12 +48,7 @@ it('a shutdown that requeues reports its tasks as lost with their host', () => {
 
 it('an instance that no master retires gets its full grace period, and a batch task 3 s', () => {
   const world = AgentWorld.registered({ tasksAtStop: () => 'end' });
-  const variables = [
-    { name: 'MESOZOO_SERVICE', value: 'db' },
-    { name: 'MESOZOO_INSTANCE', value: '0' },
-  ];
-  const command = { shell: true, value: 'db', environment: { variables } };
-  world.launch('db.1', { killGraceMs: 60_000, info: { command } });
+  world.launch('db.1', { killGraceMs: 60_000, info: { command: DB_COMMAND } });
   world.launch('batch.1', { killGraceMs: 60_000 });
   const { onSignal } = world.processes;
   world.processes.onSignal = (process, signal) => signal === 'SIGKILL' && onSignal(process, signal);
@@ -62,6 +63,34 @@ it('an instance that no master retires gets its full grace period, and a batch t
   expect(stopped.done).toBe(true);
   expect(world.updates('db.1').at(-1)?.message).toContain('after its grace period of 60 s');
   expect(world.agent.shutdownReport?.killed).toEqual([{ name: 'db[0]', graceSeconds: 60 }]);
+});
+
+it.each([
+  ['ada', 'TASK_RUNNING'],
+  ['eve', 'TASK_KILLED'],
+])("after two minutes, ada's service with a slow dependent of %s is in %s", (owner, state) => {
+  const times = { delaySeconds: 0, timeoutSeconds: 0, graceSeconds: 0 };
+  const entry = { listeners: [], endpoints: [], countsRequests: false };
+  const hostShutdown: HostShutdown = {
+    readCatalog: () => [
+      { ...entry, name: 'db', stop: { ...times, owner: 'ada', dependsOn: [] } },
+      { ...entry, name: 'web', stop: { ...times, owner, dependsOn: ['db'] } },
+    ],
+    readPeers: () => ({
+      instances: [{ service: 'web', index: '0', status: '' }],
+      isComplete: true,
+    }),
+    publish: () => undefined,
+    withdraw: () => true,
+    isHurried: () => false,
+  };
+  const world = AgentWorld.registered({ tasksAtStop: () => 'end', hostShutdown });
+  world.launch('db.1', { info: { command: DB_COMMAND } });
+  world.stop();
+  world.run(110_000);
+  expect(world.states('db.1').at(-1)).toBe('TASK_RUNNING');
+  world.run(20_000);
+  expect(world.states('db.1').at(-1)).toBe(state);
 });
 
 it.each([HOUR_MS, -HOUR_MS])('a timeout holds when the clock jumps by %i ms', (jumpMs) => {

@@ -14,6 +14,24 @@ function stopService(): number[] {
   return world.agents.flatMap(({ graces }) => graces);
 }
 
+/** Changes a record, and has a new leader read it. */
+function replaceStored(path: string, from: string, to: string): void {
+  const stored = new TextDecoder().decode(world.cluster.coord.nodes.get(path)!.data);
+  expect(stored).toContain(from);
+  const data = new TextEncoder().encode(stored.replace(from, to));
+  world.cluster.coord.write('set', { path, data });
+  world.failOver();
+  world.run(5_000);
+}
+
+function announceShutdown(seconds: number): void {
+  for (let second = 0; second < seconds; second++) {
+    for (const agent of world.agents)
+      agent.send({ type: 'draining', epoch: agent.epoch, instances: [...agent.attempts.keys()] });
+    world.run(1_000);
+  }
+}
+
 test.each([
   [undefined, 30_000],
   [3, 3_000],
@@ -24,13 +42,11 @@ test.each([
 
 test('a version with the default of 1.0 gets the new one, and its file is unchanged', () => {
   world.deploy({ count: 1 });
-  const path = `${treePaths.serviceVersions}/web-1`;
-  const stored = new TextDecoder().decode(world.cluster.coord.nodes.get(path)!.data);
-  const old = stored.replace('"killGraceSeconds":30', '"killGraceSeconds":3');
-  expect(old).not.toBe(stored);
-  world.cluster.coord.write('set', { path, data: new TextEncoder().encode(old) });
-  world.failOver();
-  world.run(5_000);
+  replaceStored(
+    `${treePaths.serviceVersions}/web-1`,
+    '"killGraceSeconds":30',
+    '"killGraceSeconds":3',
+  );
   expect(world.apply({ count: 1 }).changed).toBe(false);
   expect(stopService()).toEqual([30_000]);
   expect(world.started).toHaveLength(1);
@@ -41,20 +57,24 @@ test('agents that shut down have their instances retired, and dependents first',
   world.deploy({ count: 2, dependsOn: ['db'] });
   const [db, ...webs] = world.running;
   const isKilled = ({ agent, launch }: FakeProcess) => agent.killed.includes(launch.attemptId);
-  const announce = (seconds: number) => {
-    for (let second = 0; second < seconds; second++) {
-      for (const agent of world.agents)
-        agent.send({ type: 'draining', epoch: agent.epoch, instances: [...agent.attempts.keys()] });
-      world.run(1_000);
-    }
-  };
   webs[0]!.agent.slowToKill = true;
-  announce(8);
+  announceShutdown(8);
   expect(world.discovered).toEqual([]);
   expect(db!.agent.catalog.get('db')!.endpoints).toHaveLength(1);
 
   webs[0]!.agent.slowToKill = false;
-  announce(10);
+  announceShutdown(10);
   expect([db!, ...webs].map(isKilled)).toEqual([true, true, true]);
   expect(world.status.lastEnds).toMatchObject([{ cause: 'stop' }, { cause: 'stop' }]);
+});
+
+test("a shutdown waits for another owner's dependent only for two minutes", () => {
+  world.apply({ name: 'db', count: 1, command: 'db', listen: 8081 });
+  world.deploy({ count: 1, dependsOn: ['db'], shutdown: { delaySeconds: 3600 } });
+  replaceStored(`${treePaths.services}/web`, '"owner":"local"', '"owner":"eve"');
+  const [db] = world.running;
+  announceShutdown(110);
+  expect(db!.agent.killed).toEqual([]);
+  announceShutdown(20);
+  expect(db!.agent.killed).toContain(db!.launch.attemptId);
 });

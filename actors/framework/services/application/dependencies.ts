@@ -1,5 +1,5 @@
 /** Enforces `dependsOn`: when a service may start an instance, and when it may stop its instances. */
-import { collectDependencies } from '../../../../protocol/services/dependency-order.ts';
+import { findDependents } from '../../../../protocol/services/stop-policy.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import {
   type Definition,
@@ -80,7 +80,10 @@ export function awaitsDeployment(deps: ApplicationDeps, service: Service): boole
   });
 }
 
-/** Returns the services that must finish stopping before this one, which is being stopped, begins. */
+/**
+ * Returns the services that must finish stopping before this one, which is being stopped, begins.
+ * Those of other owners do not count, because they could keep it running against its owner's will.
+ */
 export function listStoppingDependents(deps: ApplicationDeps, service: Service): string[] {
   const { store, tasks } = deps;
   if (service.chart.isActive || !listInstances(service).some(isReady)) return [];
@@ -91,13 +94,11 @@ export function listStoppingDependents(deps: ApplicationDeps, service: Service):
   // An unreachable task may never be known to have ended.
   const isRunning = ({ taskId }: { taskId?: string }) =>
     taskId !== undefined && tasks.get(taskId)?.state !== 'TASK_UNREACHABLE';
-  // In a cycle, which two versions can form, each service would wait for the other.
-  const own = collectDependencies(service.name, listDirect);
-  return [...store.services.values()]
-    .filter((one) => !one.chart.isActive && !own.has(one.name))
+  const stopping = [...store.services.values()]
+    .filter((one) => !one.chart.isActive && one.owner === service.owner)
     .filter((one) => [...listInstances(one), one.beforeDeploy ?? {}].some(isRunning))
-    .map(({ name }) => name)
-    .filter((name) => collectDependencies(name, listDirect).has(service.name));
+    .map(({ name }) => name);
+  return findDependents(service.name, stopping, listDirect);
 }
 
 /** After a reboot, an instance is still stored as ready until its agent has reported its end. */

@@ -50,7 +50,7 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
     unlisted: instances.flatMap(toUnlisted),
     ...(expectsInstance(service) && { expectsInstance: true }),
     countsRequests: hasCanaries(service),
-    stop: toStopSettings(getTargetVersion(service)),
+    stop: toStopSettings(service),
   };
 }
 
@@ -112,8 +112,10 @@ function buildListeners(service: Service, versions: readonly Version[]): Listene
     });
 }
 
-function toStopSettings(version: Version): StopSettings {
+function toStopSettings(service: Service): StopSettings {
+  const version = getTargetVersion(service);
   const { dependsOn = [], shutdown } = version.settings;
   const { delaySeconds, timeoutSeconds } = shutdown;
-  return { dependsOn, delaySeconds, timeoutSeconds, graceSeconds: getGraceSeconds(version) };
+  const graceSeconds = getGraceSeconds(version);
+  return { owner: service.owner, dependsOn, delaySeconds, timeoutSeconds, graceSeconds };
 }

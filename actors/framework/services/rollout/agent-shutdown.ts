@@ -3,6 +3,7 @@
  * what others depend on is retired last (decision 88).
  */
 import {
+  FOREIGN_DEPENDENTS_MS,
   findDependents,
   SHUTDOWN_LEASE_MS,
   SHUTDOWN_SKEW_MS,
@@ -29,10 +30,12 @@ export function retireForShutdown(deps: RolloutDeps, service: Service): void {
   const dependents = injectedBugs.has('dependents-not-awaited')
     ? []
     : listDependents(deps, service);
-  if (dependents.some((instance) => isMarked(deps, instance))) return;
+  const ending = dependents.filter((instance) => isMarked(deps, instance));
+  if (ending.some((instance) => store.get(instance.service).owner === service.owner)) return;
+  // Dependents that are not ending may be on agents that are about to announce their shutdown too.
+  const waitMs = ending.length > 0 ? FOREIGN_DEPENDENTS_MS : SHUTDOWN_SKEW_MS;
   for (const instance of marked) {
-    // The agents of the dependents may be about to announce their shutdown too.
-    const dueMs = instance.volatile.shutdown!.firstMs + SHUTDOWN_SKEW_MS;
+    const dueMs = instance.volatile.shutdown!.firstMs + waitMs;
     if (dependents.length === 0 || timers.isDue(service, dueMs))
       store.retireInstance(instance, { cause: 'stop', message: 'its agent was stopped' });
   }
