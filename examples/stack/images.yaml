@@ -26,14 +26,14 @@ services:
     <<: *common
     argv: [sh, /app/postgres.sh]
     ports: [{ name: sql, containerPort: 5432, listen: '${{ var.DB_PORT }}' }]
-    volumes: [{ name: data, path: /app/data, sizeMiB: 1024 }]
+    volumes: [{ name: data, path: /app/data, sizeMiB: 256 }]
     readinessCheck: { command: grep -q ^ready /app/data/postgres/postmaster.pid }
 
   queue:
     <<: *common
     command: redis-server --dir /data --appendonly yes --requirepass "$PASSWORD"
     ports: [{ name: redis, containerPort: 6379, listen: '${{ var.QUEUE_PORT }}' }]
-    volumes: [{ name: data, path: /data, sizeMiB: 1024 }]
+    volumes: [{ name: data, path: /data, sizeMiB: 256 }]
 
   web:
     <<: *shop

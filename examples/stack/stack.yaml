@@ -33,7 +33,7 @@ services:
       PATH: ${{ var.PROGRAMS }}
       PGPORT: ${{ port.sql }}
     ports: [{ name: sql, listen: '${{ var.DB_PORT }}' }]
-    volumes: [{ name: data, sizeMiB: 1024 }]
+    volumes: [{ name: data, sizeMiB: 256 }]
     # The port opens before a recovery has finished.
     readinessCheck: { command: grep -q ^ready data/postgres/postmaster.pid }
 
@@ -51,7 +51,7 @@ services:
           dir data
           appendonly yes
     ports: [{ name: redis, listen: '${{ var.QUEUE_PORT }}' }]
-    volumes: [{ name: data, sizeMiB: 1024 }]
+    volumes: [{ name: data, sizeMiB: 256 }]
 
   web:
     <<: *shop

@@ -10,7 +10,7 @@ import {
 } from '../model/records.ts';
 import { findSingletonObstacle } from '../placement/singleton.ts';
 import { listInstanceVolumes } from '../volumes/claims.ts';
-import { findVolumeObstacle } from '../volumes/provisioning.ts';
+import { findDiskObstacle, findVolumeObstacle } from '../volumes/provisioning.ts';
 import type { RolloutDeps } from './instances.ts';
 import { findSpreadObstacle } from './spreading.ts';
 
@@ -31,9 +31,11 @@ export function* selectSubmittable(
     const hasRoom = deps.serviceHost.places.getKept(getPlaceId(service, instance)) !== undefined;
     if (!hasRoom && waitsForRoom.get(version) === undefined)
       waitsForRoom.set(version, findSpreadObstacle(deps, service, instance));
+    const volumes = listOwnVolumes(deps, service, instance);
     volatile.obstacle =
       findSingletonObstacle(service, instance) ??
-      findVolumeObstacle(deps, listOwnVolumes(deps, service, instance), service.owner) ??
+      findVolumeObstacle(deps, volumes, service.owner) ??
+      findDiskObstacle(deps, getVersion(service, version), volumes) ??
       (hasRoom ? undefined : waitsForRoom.get(version));
     if (volatile.obstacle === undefined) yield instance;
   }

@@ -20,10 +20,15 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
+import { listInstanceVolumes } from '../volumes/claims.ts';
+import { listAgentsWithDisk } from '../volumes/provisioning.ts';
 import { type PlannedInstance, planStep, type RolloutGoal, type RolloutStep } from './planner.ts';
 
 type Planned = PlannedInstance & { readonly instance: Instance };
 
+/** The limit of a constraint's `in`. */
+const AGENTS_NAMED_MAX = 256;
+const LACKS_DISK = 'it lacks the disk for the new volumes';
 const NEEDS_ROOM = 'a new instance lacks the resources, quota or agent that other instances have';
 const STOPS_FIRST = `${NEEDS_ROOM}, so the old instances stop first, one at a time: make room for one more to avoid that`;
 const MAY_NOT_STOP_FIRST = `${NEEDS_ROOM}, and none may stop first: set update.maxUnavailable to 1, or make room`;
@@ -261,19 +266,23 @@ function toIndexDemand(
 }
 
 export function toPlaceDemand(
-  { tasks, serviceHost }: ServiceDeps,
+  deps: ServiceDeps,
   { owner, definition, index, agentId, predecessor }: NextTask,
 ): PlaceDemand {
+  const { tasks } = deps;
   const { request, settings, taskHash } = definition;
   const volumes = listVolumes(settings, index);
-  const volumeAgents = volumes?.map(({ name }) => serviceHost.volumes.find(name, owner)?.agentId);
+  const own = listInstanceVolumes(deps, definition, owner, index);
+  const volumeAgents = own.map(({ existing }) => existing?.agentId);
+  const withDisk = listAgentsWithDisk(deps, definition, own)?.slice(0, AGENTS_NAMED_MAX);
   const because = 'this instance belongs to another agent';
   const constraints = request.constraints.concat(
     listLinkConstraints(definition),
     agentId === undefined ? [] : { attribute: 'agentId', equals: agentId, because },
+    withDisk ? { attribute: 'agentId', in: withDisk, because: LACKS_DISK } : [],
   );
   return {
-    key: `${taskHash} ${agentId} ${volumeAgents}`,
+    key: `${taskHash} ${agentId} ${volumeAgents} ${withDisk}`,
     getRequest: () => tasks.toResourceRequest({ ...request, volumes, constraints }, owner),
     predecessor: predecessor?.taskId && tasks.get(predecessor.taskId)?.attempt?.attemptId,
   };

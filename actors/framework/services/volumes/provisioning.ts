@@ -1,7 +1,7 @@
 /** Prepares the volumes of an instance, and says why it must wait for them. */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { ServiceDeps } from '../model/contract.ts';
-import type { Obstacle } from '../model/records.ts';
+import type { Definition, Obstacle } from '../model/records.ts';
 import { findVolumeAgent, type InstanceVolume } from './claims.ts';
 
 /** Returns why an instance with these volumes must not be submitted now, if it must not. */
@@ -21,6 +21,37 @@ export function findVolumeObstacle(
       };
   }
   return undefined;
+}
+
+/**
+ * Returns the agents with enough free disk for the volumes of an index that has none yet. Returns
+ * undefined if the disk rules out no agent.
+ */
+export function listAgentsWithDisk(
+  { tasks, serviceHost }: ServiceDeps,
+  { request }: Definition,
+  volumes: readonly InstanceVolume[],
+): string[] | undefined {
+  if (volumes.length === 0 || findVolumeAgent(volumes) !== undefined) return undefined;
+  const agents = serviceHost.listAgents(tasks.getDemand(request).constraints);
+  const enough = agents.filter(({ free }) => free.disk >= sumSizesMiB(volumes));
+  return enough.length < agents.length ? enough.map(({ agentId }) => agentId) : undefined;
+}
+
+export function findDiskObstacle(
+  deps: ServiceDeps,
+  definition: Definition,
+  volumes: readonly InstanceVolume[],
+): Obstacle | undefined {
+  if (listAgentsWithDisk(deps, definition, volumes)?.length !== 0) return undefined;
+  const names = volumes.map(({ name }) => name).join(' and ');
+  return {
+    message: `no agent has ${sumSizesMiB(volumes)} MiB of free disk for ${names}: lower sizeMiB, remove another volume, or add an agent`,
+  };
+}
+
+function sumSizesMiB(volumes: readonly InstanceVolume[]): number {
+  return volumes.reduce((sum, { sizeMiB = 0 }) => sum + sizeMiB, 0);
 }
 
 /**

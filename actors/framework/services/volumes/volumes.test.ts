@@ -1,6 +1,7 @@
 /** Growth, usage and loss of a service's volumes, on a real master. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
+import { BatchWork } from '../testing/batch-work.ts';
 import { ServiceCluster, web } from '../testing/service-cluster.ts';
 
 let world: ServiceCluster;
@@ -13,6 +14,34 @@ const getMessage = () => world.status.instances[0]!.message;
 beforeEach(() => {
   world = new ServiceCluster();
   world.deploy(withSize(10));
+});
+
+describe('a new volume', () => {
+  const db = { name: 'db', count: 1, listen: undefined, volumes: [{ name: 'data', sizeMiB: 500 }] };
+  const getInstance = () => world.call('service.status', { name: 'db' }).instances[0]!;
+  const fillDisk = ({ agentId }: { agentId: string }) =>
+    world.call('volume.create', { name: agentId, sizeMiB: 900, agentId });
+
+  test('that fits on no disk is named as the reason for the wait', () => {
+    world.agents.forEach(fillDisk);
+    world.apply(db);
+    world.run(2_000);
+    expect(getInstance().message).toContain('no agent has 500 MiB of free disk for db-data-0');
+    world.call('volume.remove', { name: 'a2' });
+    world.run(5_000);
+    expect(getInstance()).toMatchObject({ agentId: 'a2' });
+  });
+
+  test('makes its instance wait for the agent that has the disk, before batch work', () => {
+    const [first, second, third] = world.agents;
+    [first!, second!].forEach(fillDisk);
+    const batch = new BatchWork(world);
+    batch.submit(100, { resources: { cpus: 0.1, mem: 1 }, array: { indices: '1-1000' } });
+    world.apply(db);
+    for (const agent of [first, second, third]) batch.finishOne(agent);
+    world.run(3_000);
+    expect(getInstance()).toMatchObject({ agentId: 'a3' });
+  });
 });
 
 describe('growth', () => {
