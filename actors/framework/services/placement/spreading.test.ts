@@ -26,6 +26,14 @@ test('retries avoid the agent on which the version fails, and the status names i
   expect(world.status.warnings).toEqual([expect.stringContaining('has crashed on a1')]);
 });
 
+test('a version that crashes everywhere blames no agent while its next try is ready', () => {
+  world.apply({ count: 1, update: { minReadySeconds: 10 } });
+  world.run(2_000);
+  world.crash(world.running[0]!);
+  world.run(3_000);
+  expect(world.status).toMatchObject({ ready: 1, warnings: [] });
+});
+
 test('one crash of an available instance does not move it', () => {
   world.deploy();
   world.crash(world.running[0]!);
@@ -76,6 +84,23 @@ test.each([
   for (const agent of world.agents) agent.silent = false;
   world.finish();
   expect(countByAgent()).toEqual(expected);
+});
+
+test('the successors that were queued while the cluster stopped are spread at its next start', () => {
+  world.deploy({ count: 6 });
+  for (let second = 0; second < 5; second++) {
+    for (const agent of world.agents)
+      agent.send({ type: 'draining', epoch: agent.epoch, instances: [...agent.attempts.keys()] });
+    world.run(1_000);
+  }
+  expect(world.running).toEqual([]);
+  for (const agent of world.agents.slice(1)) agent.silent = true;
+  world.failOver();
+  world.run(8_000);
+  for (const agent of world.agents) agent.silent = false;
+  world.run(10_000);
+  expect(countByAgent()).toEqual([2, 2, 2]);
+  expect(world.status.instances.map(({ restarts }) => restarts)).toEqual([0, 0, 0, 0, 0, 0]);
 });
 
 test.each([{}, { owner: 'local' }, { name: '*' }, { search: 'state:running' }])(

@@ -32,7 +32,7 @@ import {
 } from './health.ts';
 import { submitInstanceTask } from './launcher.ts';
 import { hasLostVolume } from './obstacles.ts';
-import { reviewPreference } from './spreading.ts';
+import { isQueuedTooEarly, reviewPreference } from './spreading.ts';
 import type { ServiceTimers } from './timers.ts';
 
 export interface RolloutDeps extends ServiceDeps {
@@ -75,7 +75,7 @@ export class InstanceController {
     const { store } = this.deps;
     try {
       const taskId = submitInstanceTask(this.deps, service, instance);
-      if (instance.taskId !== instance.volatile.withdrawnTaskId) {
+      if (instance.taskId !== undefined) {
         instance.restarts += 1;
         countEvent(service, 'restarts');
       }
@@ -113,7 +113,10 @@ export class InstanceController {
   private observeLiveTask(service: Service, instance: Instance, task: InstanceTask): void {
     const { tasks, store } = this.deps;
     const { volatile } = instance;
-    if (task.state === 'TASK_QUEUED' && hasLostVolume(this.deps, service, instance)) {
+    if (
+      task.state === 'TASK_QUEUED' &&
+      (hasLostVolume(this.deps, service, instance) || isQueuedTooEarly(this.deps, service))
+    ) {
       volatile.withdrawnTaskId = instance.taskId;
       tasks.kill(instance.taskId!);
     }
@@ -177,6 +180,8 @@ export class InstanceController {
     recordUnconfirmedEnd(this.deps, service, instance, task);
     if (task?.attempt !== undefined)
       store.ends.put(service, describeEnd(instance, task, ports.clock.wallMs()));
+    // The next submission is no restart, not even for a later leader.
+    if (instance.taskId === instance.volatile.withdrawnTaskId) store.setTask(instance, undefined);
     instance.location = instance.stopReason = instance.volatile.preferredAgent = undefined;
     if (task === undefined || isRetired(instance) || !hasCrashed(task))
       store.sendToInstance(instance, 'TASK_ENDED');

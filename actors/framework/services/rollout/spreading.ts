@@ -38,6 +38,15 @@ export function haveAgentsRegistered({ serviceHost }: RolloutDeps, service: Serv
 }
 
 /**
+ * Whether a queued task must be withdrawn, because it would take the first agent that registers.
+ * Such tasks remain from `mesozoo down`, during which the master queues the instances' successors.
+ */
+export function isQueuedTooEarly(deps: RolloutDeps, service: Service): boolean {
+  if (haveAgentsRegistered(deps, service) || !maySpread(service)) return false;
+  return !listInstances(service).some(({ location }) => location);
+}
+
+/**
  * While no agent has room, only one instance waits in the allocator's queue. The others stay pending,
  * and choose their agents shortly after that one is placed.
  */
@@ -93,7 +102,9 @@ export function* listPlacementWarnings(deps: RolloutDeps, service: Service) {
   const ready = listInstances(service).filter((one) => isReady(one) && one.version === number);
   const working = new Set(ready.map(({ location }) => location?.agentId));
   const suspects = weighSuspects(deps, service, number);
-  for (const agentId of ready.length > 0 ? suspects.keys() : [])
+  // Without a check, a version that crashes everywhere is briefly ready at each try.
+  const isProven = ready.some(({ chart }) => chart.value === 'available');
+  for (const agentId of isProven ? suspects.keys() : [])
     if (!working.has(agentId))
       yield `version ${number} has crashed on ${agentId}, but runs elsewhere, so that agent is avoided: check it`;
   const isComplete = service.chart.value === 'healthy' && maySpread(service);
