@@ -2,7 +2,7 @@
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { sortByDependencies } from '../../protocol/services/dependency-order.ts';
 import type { ServiceInput } from '../../protocol/services/service-spec.ts';
-import type { Context } from '../core/context.ts';
+import type { Context, Interrupt } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
 import type { ServiceFile } from './file/service-file.ts';
 import { type FollowOptions, followChange, followShutdown, printResult } from './follow.ts';
@@ -84,11 +84,21 @@ async function followAll<Item>(
   follow: (context: Context, item: Item) => Promise<number>,
 ): Promise<number> {
   const results: unknown[] = [];
+  // All items share one handler, because Node warns of more than ten for a signal.
+  const handlers = new Set<(signal: Interrupt) => void>();
+  const interrupts = context.onInterrupt((signal) => {
+    for (const handler of [...handlers]) handler(signal);
+  });
+  const onInterrupt: Context['onInterrupt'] = (handler) => {
+    handlers.add(handler);
+    return { stop: () => handlers.delete(handler) };
+  };
   const outcomes = await Promise.allSettled(
     items.map((item, at) =>
-      follow({ ...context, printJson: (value) => (results[at] = value) }, item),
+      follow({ ...context, onInterrupt, printJson: (value) => (results[at] = value) }, item),
     ),
   );
+  interrupts.stop();
   const codes = outcomes.map((outcome) => {
     if (outcome.status === 'rejected') throw outcome.reason;
     return outcome.value;
@@ -102,7 +112,7 @@ async function locateError<Reply>(file: ServiceFile, request: Promise<Reply>): P
     return await request;
   } catch (cause) {
     if (!(cause instanceof MesozooError) || !cause.definite) throw cause;
-    const message = file.locate(cause.message);
+    const message = file.locate(formatMessage(cause.message));
     throw message === cause.message ? cause : new MesozooError(cause.code, message, { cause });
   }
 }

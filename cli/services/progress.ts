@@ -67,8 +67,9 @@ export class ProgressReporter {
       report(formatPromotionHint(status));
     this.deploymentState = deployment.state;
     for (const warning of status.warnings) {
-      if (!this.warnings.has(warning)) report(`${name}: warning: ${formatMessage(warning)}`);
-      this.warnings.add(warning);
+      const key = omitAmounts(warning);
+      if (!this.warnings.has(key)) report(`${name}: warning: ${formatMessage(warning)}`);
+      this.warnings.add(key);
     }
   }
 
@@ -134,4 +135,9 @@ export class ProgressReporter {
 /** The amounts and times in a message may differ at every poll, while its reason stays the same. */
 function omitNumbers(message = ''): string {
   return message.replace(/[\d.]+/g, '');
+}
+
+/** A volume's usage changes at every poll. The numbers in names tell warnings apart, and stay. */
+function omitAmounts(warning: string): string {
+  return warning.replace(/[\d.]+ (%|[KMGT]iB)/g, '');
 }

@@ -43,7 +43,7 @@ export class FakeCluster {
   piped: InputSource | undefined;
   readonly addresses: string[] = [];
   private readonly listeners = new Map<string, Set<(payload: Uint8Array) => void>>();
-  private readonly interrupts = new Set<(signal: Interrupt) => void>();
+  readonly interrupts = new Set<(signal: Interrupt) => void>();
   readonly outputClosedHandlers = new Set<() => void>();
 
   async run(...args: string[]): Promise<CommandResult> {

@@ -118,6 +118,31 @@ test('Ctrl-C leaves the deployment running, and scale does not wait for it', asy
   expect(ask('service.status', { name: 'web' })).toMatchObject({ count: 3, state: 'deploying' });
 });
 
+test('the services of a file share one handler for Ctrl-C, which ends all waits', async () => {
+  const { name, ...fields } = web;
+  client.stdin = JSON.stringify({ services: { one: fields, two: fields } });
+  const handlerCounts = new Set<number>();
+  onStatus = () => {
+    handlerCounts.add(client.interrupts.size);
+    if (client.requests.some(({ request }) => request.name === 'two')) client.interrupt();
+  };
+  const { exitCode, stderr } = await client.run('service', 'apply', '-');
+  expect([exitCode, [...handlerCounts], client.interrupts.size]).toEqual([130, [1], 0]);
+  expect(stderr.match(/the deployment continues/g)).toHaveLength(2);
+});
+
+test('a warning is not repeated when only its amounts change', async () => {
+  let usedMiB = 80;
+  onStatus = (status) => {
+    usedMiB += 1;
+    const usage = `is ${usedMiB} % full (${usedMiB} MiB of 100 MiB)`;
+    Object.assign(status, { warnings: [`web-data-0 ${usage}`, `web-data-1 ${usage}`] });
+  };
+  const { stderr } = await run('service apply -', { update: { minReadySeconds: 10 }, count: 3 });
+  expect(usedMiB).toBeGreaterThan(81);
+  expect(stderr.match(/warning: web-data-\d/g)).toHaveLength(2);
+});
+
 test.each([
   ['service.rollback', /superseded/],
   ['service.stop', /local stopped the service/],

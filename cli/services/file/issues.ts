@@ -36,6 +36,19 @@ const remedies = new Map(
   }),
 );
 
+/** Advice for a field that has another form in Compose. `*` stands for any index. */
+const formRemedies = new Map(
+  Object.entries({
+    beforeDeploy: 'write { command: … }',
+    command: 'give a list of arguments as argv',
+    dependsOn: 'list the names; a dependency must always be ready',
+    listen: 'give each of several ports its own listen, in ports',
+    'ports.*': 'write { name: http, listen: 8080, containerPort: 80 }',
+    'volumes.*':
+      'write { name: data, path: /data, sizeMiB: 1024 }, or mount a directory of the host with container.mounts',
+  }),
+);
+
 const SHELL_VARIABLE = /\$\{?(PORT\d+|MESOZOO_INSTANCE)\b\}?/;
 
 /** Gives each unknown field an issue of its own, so that each has its line. */
@@ -43,6 +56,11 @@ export function explainIssue(issue: z.core.$ZodIssue): FieldIssue[] {
   const { path } = issue;
   if (issue.code === 'invalid_type' && path.length === 0)
     return [{ path, message: 'expected the fields of a service, at least name and command' }];
+  const remedy = formRemedies.get(path.join('.').replace(/\d+$/, '*'));
+  // A number or a truth value needs only quotes, or none.
+  const isScalar = /received (number|boolean)|expected number, received string/.test(issue.message);
+  if (issue.code === 'invalid_type' && remedy && !isScalar)
+    return [{ path, message: `${issue.message}: ${remedy}` }];
   if (issue.code !== 'unrecognized_keys') return [issue];
   return issue.keys.map((key) => ({ path: [...path, key], message: explainUnknown(path, key) }));
 }

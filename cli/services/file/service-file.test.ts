@@ -44,6 +44,8 @@ files: [{path: run}, {path: a/b, source: logo}, {path: empty, data: ''}]`);
 test.each([
   ['retry: {attempts: 3}', /web.yaml:3: retry: only tasks .* always restarted/],
   ['held: true\nreplicas: 2', /:3: held: only tasks .*\n.*:4: replicas: unknown field: use count/],
+  ['listen: [9000, 9001]', /:3: listen: .*its own listen, in ports/],
+  ['ports: ["8080:80"]', /:3: ports.0: .*containerPort: 80/],
   ['constructor: 1', /:3: constructor: unknown field/],
   ['update:\n  canary: 1\n  maxSurg: 2', /:5: update.maxSurg: .*Did you mean "maxSurge"/],
   ['config:\n- {key: a, env: A}\n- {key: b, fiel: b}', /:5: config.1.fiel: .*"file"/],
