@@ -94,6 +94,11 @@ test('a version that does not fit fails its plan, and its deployment says why', 
   });
 });
 
+test('the plan for an image says that no agent has Docker', async () => {
+  const result = await run('service plan -', { name: 'image', image: 'nginx' });
+  expect(result).toMatchObject({ exitCode: 1, stdout: expect.stringContaining('no Docker') });
+});
+
 test('a version whose HTTP check never gets an answer says so', async () => {
   const silent = { readinessCheck: { http: { port: 9 } }, update: { deadlineSeconds: 3 } };
   expect((await run('service apply -', silent)).stderr).toContain('readiness check gets no answer');

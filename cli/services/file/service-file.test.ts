@@ -54,7 +54,7 @@ test.each([
   ['listen: 8000', /:3: listen: .*resources.ports/],
   ['healthCheck: {tcp: {}}', /:3: healthCheck: .*resources.ports to 1/],
   ['readinessCheck: {tcp: {port: PORT3}}', /:3: readinessCheck: .*resources.ports to 4/],
-  ['secrets: [MISSING]', /:3: secrets: MISSING: no such variable/],
+  ['secrets: [MISSING]', /:3: secrets: MISSING: no such variable.*--env-file/],
   ['secrets: {TOKEN: swordfish}', /:3: secrets: expected a list of names/],
   ['files:\n- path: missing', /:4: files.0: .*missing: there is no such file/],
   ['files: [{path: a, source: b, data: c}]', /:3: files.0: give only one/],

@@ -44,7 +44,9 @@ export function readService(written: unknown, options: ReaderOptions): ServiceIn
     try {
       return read();
     } catch (error) {
-      const message = (error as Error).message.replace(/^--secret /, '');
+      const message = (error as Error).message
+        .replace(/^--secret /, '')
+        .replace('export it,', 'export it, set it in an --env-file,');
       throw createError([{ path: field, message }]);
     }
   };

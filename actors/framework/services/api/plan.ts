@@ -93,6 +93,8 @@ function checkCapacity(
   // Instances that stop, or that shrink, may make the room that other instances have now.
   if (blocked !== undefined && (blocked.obstacle !== 'instances' || stop.length === 0))
     return { fits: false, capacity: describeWait(blocked.index, blocked) };
+  const lack = roomAtEnd === 0 && explainExclusion(deps, proposal);
+  if (lack) return { fits: false, capacity: `no agent can run the new instances: ${lack}` };
   if (roomAtEnd < needed)
     return { fits: false, capacity: `only ${roomAtEnd} of ${needed} new instances fit: ${remedy}` };
   const beside = additional > 0 && stop.length === 0 ? replacements[0]?.assessBeside() : undefined;
@@ -174,4 +176,14 @@ function countFitting(free: Resources, request: ResourceRequest): number {
 
 function sum<Item>(items: readonly Item[], getValue: (item: Item) => number): number {
   return items.reduce((total, item) => total + getValue(item), 0);
+}
+
+/** Returns why all agents are excluded by a constraint that a field implies, such as `image`. */
+function explainExclusion({ tasks, serviceHost }: RolloutDeps, { definition }: Proposal) {
+  if (serviceHost.listAgents([]).length === 0) return undefined;
+  const { because } =
+    tasks
+      .getDemand(definition.request)
+      .constraints.find((one) => one.because && serviceHost.listAgents([one]).length === 0) ?? {};
+  return because && `each is excluded because ${because}`;
 }
