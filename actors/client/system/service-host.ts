@@ -88,6 +88,8 @@ export interface PlaceDemand {
   readonly predecessor?: string | undefined;
   /** Where the last task ran. That agent is tried first. */
   readonly lastAgentId?: string | undefined;
+  /** The part of the request's disk that is for volumes which do not exist yet. */
+  readonly newVolumesMiB?: number;
 }
 
 /**
@@ -99,6 +101,15 @@ export interface ServicePlaces {
   declare(service: string, places: ReadonlyMap<string, PlaceDemand | undefined>): void;
   /** Whether the place has all that this demand needs, once the predecessor has ended. */
   isSecured(placeId: string, demand: PlaceDemand): boolean;
+  /**
+   * If the place has room for the demand or can get it now, frees the disk for the new volumes, and
+   * returns the agent on which the caller must create them in this turn.
+   */
+  prepareVolumes(
+    placeId: string,
+    demand: PlaceDemand,
+    preferredAgentId?: string,
+  ): string | undefined;
   /** Returns what the place keeps unused, if anything. */
   getKept(placeId: string): { readonly agentId: string; readonly resources: Resources } | undefined;
   /** Returns what would keep this demand waiting. Changes nothing. */

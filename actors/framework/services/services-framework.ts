@@ -16,6 +16,7 @@ import { createServiceHandlers } from './api/service-handlers.ts';
 import { ServiceRegistry } from './discovery/registry.ts';
 import type { ServiceDeps } from './model/contract.ts';
 import {
+  getCommandPlaceId,
   getPlaceId,
   type Instance,
   isRetired,
@@ -152,7 +153,7 @@ export class ServicesFramework implements ServiceListener {
 
   findPlaceId(taskOrAttemptId: string): string | undefined {
     const preparing = this.commandOwners.get(taskOrAttemptId.split('.')[0]!);
-    if (preparing !== undefined) return `${preparing.name}[beforeDeploy]`;
+    if (preparing !== undefined) return getCommandPlaceId(preparing);
     const instance = this.findInstance(taskOrAttemptId);
     // A user may retry the last task of an instance that waits. That is an ordinary task then.
     if (instance === undefined || instance.chart.outerState === 'waiting') return undefined;

@@ -49,6 +49,19 @@ export class KernelPlaces implements ServicePlaces {
     return place?.securedIn?.agent !== undefined && place.demandKey === this.getKey(demand);
   }
 
+  prepareVolumes(placeId: string, demand: PlaceDemand, preferredAgentId?: string) {
+    const { allocator, ledger } = this.kernel;
+    const { instances } = allocator;
+    const place = instances.places.getOrCreate(placeId);
+    const preferred = ledger.get(preferredAgentId as AgentId);
+    if (preferred && place.securedIn && place.securedIn !== preferred) instances.withdraw(place);
+    this.request(place, demand);
+    instances.secureNow(place, preferred);
+    const agentId = place.securedIn?.agentId;
+    if (agentId !== undefined) instances.places.releaseDisk(place, demand.newVolumesMiB ?? 0);
+    return agentId;
+  }
+
   getKept(placeId: string) {
     const { kept = [] } = this.kernel.allocator.instances.places.find(placeId) ?? {};
     return kept[0] && { agentId: kept[0].pool.agentId, resources: sumResources(kept) };
@@ -103,10 +116,9 @@ export class KernelPlaces implements ServicePlaces {
     const { calls, frameworkStore } = this.kernel;
     const framework = frameworkStore.get(this.frameworkId)!;
     const request = calls.createRequest(framework, id as RequestId, demand.getRequest());
-    return {
-      ...request,
-      instance: { placeId, isTask: false, lastAgentId: demand.lastAgentId as AgentId | undefined },
-    };
+    const { newVolumesMiB } = demand;
+    const lastAgentId = demand.lastAgentId as AgentId | undefined;
+    return { ...request, instance: { placeId, isTask: false, lastAgentId, newVolumesMiB } };
   }
 
   private getKey(demand: PlaceDemand): string {

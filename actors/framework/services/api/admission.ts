@@ -131,7 +131,7 @@ export function listObstacles(
   const errors = collectErrors(checks);
   // The other checks name a more precise cause.
   if (errors.length > 0) return errors;
-  return collectErrors([() => checkReplacements(deps, { definition, count, mayStopFirst })]);
+  return collectErrors([() => checkReplacements(deps, { definition, count, mayStopFirst }, cause)]);
 }
 
 export function collectErrors(checks: readonly (() => unknown)[]): MesozooError[] {

@@ -2,20 +2,23 @@
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { type InstanceCount, PER_AGENT } from '../../../../protocol/services/service-spec.ts';
 import type { Assessment } from '../../../client/system/service-host.ts';
-import { wasPrepared } from '../application/preparation.ts';
+import { toCommandDemand, wasPrepared } from '../application/preparation.ts';
 import { hashTask } from '../model/definitions.ts';
 import {
   type Definition,
+  type Deployment,
+  getCommandPlaceId,
   getPlaceId,
   getVersion,
   type Instance,
+  isReady,
   isRetired,
   listInstances,
   type Service,
 } from '../model/records.ts';
+import { toPlaceDemand } from '../placement/demands.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
 import { assignAgentIndexes } from '../rollout/placement.ts';
-import { toPlaceDemand } from '../rollout/places.ts';
 
 /** Each assessment examines every agent. */
 const ASSESSED_MAX = 20;
@@ -63,7 +66,11 @@ export function assessReplacements(
 }
 
 /** Throws NO_CAPACITY if no waiting would let the new instances replace the running ones. */
-export function checkReplacements(deps: RolloutDeps, proposal: ProposedVersion): void {
+export function checkReplacements(
+  deps: RolloutDeps,
+  proposal: ProposedVersion,
+  cause: Deployment['cause'],
+): void {
   // Otherwise an agent that is away may have the room.
   if (!deps.serviceHost.areAllAgentsOpen()) return;
   const { name, update } = proposal.definition.settings;
@@ -77,7 +84,8 @@ export function checkReplacements(deps: RolloutDeps, proposal: ProposedVersion):
   if (replacements.length > 0) checkBeforeDeploy(deps, proposal.definition);
   const [first] = replacements;
   if (first === undefined || first.obstacle === 'instances') return;
-  const mustOverlap = update.canary > 0 || (update.maxUnavailable === 0 && !proposal.mayStopFirst);
+  const usesCanaries = update.canary > 0 && cause === 'apply';
+  const mustOverlap = usesCanaries || (update.maxUnavailable === 0 && !proposal.mayStopFirst);
   // Instances that stop anyway may make room.
   const instances = listInstances(deps.store.get(name));
   const isShrinking = instances.length > Number(proposal.count);
@@ -85,7 +93,7 @@ export function checkReplacements(deps: RolloutDeps, proposal: ProposedVersion):
     return;
   const { obstacle, summary } = first.assessBeside();
   if (obstacle !== 'instances') return;
-  const remedy = update.canary > 0 ? 'use no canaries' : 'set update.maxUnavailable to 1';
+  const remedy = usesCanaries ? 'use no canaries' : 'set update.maxUnavailable to 1';
   throw new MesozooError(
     'NO_CAPACITY',
     `a new instance of ${name} fits only in place of an old one (${summary}): ${remedy}, or make room for one more instance`,
@@ -93,21 +101,15 @@ export function checkReplacements(deps: RolloutDeps, proposal: ProposedVersion):
 }
 
 /** The command runs beside the old instances, which stop only after it. */
-function checkBeforeDeploy(
-  { store, tasks, serviceHost }: RolloutDeps,
-  definition: Definition,
-): void {
+function checkBeforeDeploy(deps: RolloutDeps, definition: Definition): void {
   const { name, beforeDeploy } = definition.settings;
-  const service = store.get(name);
+  const service = deps.store.get(name);
   if (beforeDeploy === undefined || wasPrepared(service, definition)) return;
-  const resources = { ...definition.request.resources, ...beforeDeploy.resources };
-  const request = { ...definition.request, name: `${name}.before-deploy`, resources };
-  const getRequest = () => tasks.toResourceRequest(request, service.owner);
-  const { obstacle, summary } = serviceHost.places.assess(`${name}[beforeDeploy]`, {
-    key: '',
-    getRequest,
-  });
-  if (obstacle === 'instances' || obstacle === 'size')
+  const demand = toCommandDemand(deps, service, definition);
+  const { obstacle, summary } = deps.serviceHost.places.assess(getCommandPlaceId(service), demand);
+  // An instance that does not serve gives its room to the command.
+  const mayYield = !listInstances(service).every(isReady);
+  if ((obstacle === 'instances' && !mayYield) || obstacle === 'size')
     throw new MesozooError(
       'NO_CAPACITY',
       `beforeDeploy of ${name} does not fit beside the running instances (${summary}): lower beforeDeploy.resources, or make room`,

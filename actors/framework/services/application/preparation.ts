@@ -5,14 +5,20 @@
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import { formatExit } from '../../../../protocol/tasks/text/format-result.ts';
+import type { Obstacle, PlaceDemand } from '../../../client/system/service-host.ts';
 import type { InstanceTask } from '../model/contract.ts';
 import { isSameDefinition } from '../model/definitions.ts';
 import {
   type Definition,
   type Deployment,
+  getCommandPlaceId,
   getDeployment,
+  getPlaceId,
   getTargetVersion,
   isPreparing,
+  isReady,
+  isRetired,
+  listInstances,
   type Service,
   type Version,
 } from '../model/records.ts';
@@ -26,6 +32,9 @@ import { listLinkConstraints } from './links.ts';
 import { buildPayload } from './payload.ts';
 
 const MESSAGE_MAX = 400;
+
+type Purpose = 'before-deploy' | 'run';
+type Command = Partial<Version['settings']['beforeDeploy'] & {}>;
 
 /** Whether instances of the version may start: its `beforeDeploy` has succeeded, or it has none. */
 export function isPrepared(service: Service, version: Version): boolean {
@@ -90,17 +99,82 @@ function explainLostVolume(
     .find(Boolean);
 }
 
+/** Returns what keeps the queued task of `beforeDeploy` waiting, if there is one. */
+export function findCommandObstacle(deps: ApplicationDeps, service: Service): Obstacle | undefined {
+  const taskId = service.beforeDeploy?.taskId;
+  const version = getTargetVersion(service);
+  const isQueued = taskId !== undefined && deps.tasks.get(taskId)?.state === 'TASK_QUEUED';
+  if (!isQueued || version.settings.beforeDeploy === undefined) return undefined;
+  const demand = toCommandDemand(deps, service, version);
+  return deps.serviceHost.places.findObstacle(getCommandPlaceId(service), demand);
+}
+
+export function toCommandDemand(
+  deps: ApplicationDeps,
+  service: Service,
+  definition: Definition,
+): PlaceDemand {
+  const request = buildCommandRequest(
+    service,
+    definition,
+    'before-deploy',
+    definition.settings.beforeDeploy!,
+  );
+  return { key: '', getRequest: () => deps.tasks.toResourceRequest(request, service.owner) };
+}
+
+/**
+ * While `beforeDeploy` waits for the room of instances, those that do not serve give up theirs, one
+ * at a time. Otherwise a service in a crash loop could not get the version that repairs it.
+ */
+export function yieldRoomToCommand(deps: ApplicationDeps, service: Service): void {
+  const { volatile } = service;
+  const yielded =
+    isPreparing(service) && service.beforeDeploy ? (volatile.yieldedIndexes ?? []) : undefined;
+  volatile.yieldedIndexes = yielded;
+  if (yielded === undefined || !deps.serviceHost.isSettled()) return;
+  const instances = listInstances(service);
+  const hasPlace = (index: number) =>
+    deps.serviceHost.places.getKept(getPlaceId(service, { index }));
+  const running = instances.filter(
+    ({ location, taskId }) => location && deps.tasks.get(taskId!)?.state !== 'TASK_UNREACHABLE',
+  );
+  if (running.some(isRetired) || yielded.some(hasPlace)) return;
+  if (findCommandObstacle(deps, service) !== 'instances') return;
+  const byIndex = Map.groupBy(running, ({ index }) => index);
+  const index = volatile.indexes.findLast((one) =>
+    byIndex.has(one) ? !byIndex.get(one)!.some(isReady) : hasPlace(one),
+  );
+  if (index === undefined) return;
+  volatile.yieldedIndexes = [...yielded, index];
+  const message = 'it was not ready, and beforeDeploy needed its room';
+  for (const instance of instances)
+    if (instance.index === index && !isRetired(instance))
+      deps.store.retireInstance(instance, { cause: 'update', message });
+  deps.store.changed.add(service);
+}
+
 /** Submits a task with the version's settings, but without its checks and the instances' volumes. */
 export function submitCommand(
   deps: ApplicationDeps,
-  { name, owner }: Service,
+  service: Service,
   version: Version,
-  purpose: 'before-deploy' | 'run',
-  { command, argv, resources, timeoutSeconds }: Partial<Version['settings']['beforeDeploy'] & {}>,
+  purpose: Purpose,
+  command: Command,
 ): string {
+  const request = buildCommandRequest(service, version, purpose, command);
+  return deps.tasks.submit({ request, payload: buildPayload(deps, version, 0) }, service.owner);
+}
+
+function buildCommandRequest(
+  { name }: Service,
+  version: Definition,
+  purpose: Purpose,
+  { command, argv, resources, timeoutSeconds }: Command,
+) {
   const { healthCheck, readinessCheck, timeoutWarning, ...base } = version.request;
   const shared = version.settings.volumes?.filter(({ sizeMiB }) => sizeMiB === undefined) ?? [];
-  const request = {
+  return {
     ...base,
     name: `${name}.${purpose}`,
     command,
@@ -113,7 +187,6 @@ export function submitCommand(
       shared.length > 0 ? shared.map(({ name, path = name }) => ({ name, path })) : undefined,
     constraints: [...base.constraints, ...listLinkConstraints(version)],
   };
-  return deps.tasks.submit({ request, payload: buildPayload(deps, version, 0) }, owner);
 }
 
 function awaitDeployments(deps: ApplicationDeps, service: Service, names: readonly string[]) {

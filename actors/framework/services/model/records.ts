@@ -168,6 +168,10 @@ export interface Service {
     indexes: readonly number[];
     /** What the deployment waits for in its first two states. */
     waitingFor?: string;
+    /** The indexes that have no instance and no place, because `beforeDeploy` needs their room. */
+    yieldedIndexes?: readonly number[];
+    /** The waiting instances have no places, because a dependency needs their room. */
+    yieldsToDependency?: boolean;
     /** An earlier version whose `listen` ports other instances still use. */
     linkedVersion?: Version;
     /** The dependents that are still stopping. Until they have, the service keeps serving. */
@@ -242,6 +246,10 @@ export function getPlaceId(
 ): string {
   const isCanary = hasCanaries(service) && version === getDeployment(service).version;
   return `${service.name}[${index}]${isCanary ? ' (canary)' : ''}`;
+}
+
+export function getCommandPlaceId({ name }: Service): string {
+  return `${name}[beforeDeploy]`;
 }
 
 export function isReady({ chart }: Instance): boolean {

@@ -6,7 +6,8 @@ import { getGraceSeconds } from '../../../../protocol/services/stop-policy.ts';
 import type { ApplicationDeps } from '../application/dependencies.ts';
 import { listLinkConstraints, resolveLinks } from '../application/links.ts';
 import { buildPayload } from '../application/payload.ts';
-import { getVersion, type Instance, type Service } from '../model/records.ts';
+import { getPlaceId, getVersion, type Instance, type Service } from '../model/records.ts';
+import { toIndexDemand } from '../placement/demands.ts';
 import { listInstanceVolumes } from '../volumes/claims.ts';
 import { provideVolumes } from '../volumes/provisioning.ts';
 import { chooseSpreadAgent } from './placement.ts';
@@ -27,7 +28,12 @@ export function submitInstanceTask(
     deps,
     listInstanceVolumes(deps, version, owner, index),
     owner,
-    chosen,
+    () =>
+      deps.serviceHost.places.prepareVolumes(
+        getPlaceId(service, instance),
+        toIndexDemand(deps, service, index, version),
+        chosen,
+      ),
   );
   const because = 'this instance belongs to another agent';
   const request = {

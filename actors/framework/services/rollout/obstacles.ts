@@ -10,7 +10,7 @@ import {
 } from '../model/records.ts';
 import { findSingletonObstacle } from '../placement/singleton.ts';
 import { listInstanceVolumes } from '../volumes/claims.ts';
-import { findDiskObstacle, findVolumeObstacle } from '../volumes/provisioning.ts';
+import { findVolumeObstacle } from '../volumes/provisioning.ts';
 import type { RolloutDeps } from './instances.ts';
 import { findSpreadObstacle } from './spreading.ts';
 
@@ -26,16 +26,18 @@ export function* selectSubmittable(
   for (const { volatile } of service.volatile.instances) volatile.obstacle = undefined;
   // Looking for room examines every agent, and gives all instances of a version the same answer.
   const waitsForRoom = new Map<number, Obstacle | undefined>();
-  for (const instance of pending) {
+  const withRoom = new Set(
+    pending.filter((one) => deps.serviceHost.places.getKept(getPlaceId(service, one))),
+  );
+  // The caller takes only the first few, and those without room may remain pending.
+  for (const instance of new Set([...withRoom, ...pending])) {
     const { version, volatile } = instance;
-    const hasRoom = deps.serviceHost.places.getKept(getPlaceId(service, instance)) !== undefined;
+    const hasRoom = withRoom.has(instance);
     if (!hasRoom && waitsForRoom.get(version) === undefined)
       waitsForRoom.set(version, findSpreadObstacle(deps, service, instance));
-    const volumes = listOwnVolumes(deps, service, instance);
     volatile.obstacle =
       findSingletonObstacle(service, instance) ??
-      findVolumeObstacle(deps, volumes, service.owner) ??
-      findDiskObstacle(deps, getVersion(service, version), volumes) ??
+      findVolumeObstacle(deps, listOwnVolumes(deps, service, instance), service.owner) ??
       (hasRoom ? undefined : waitsForRoom.get(version));
     if (volatile.obstacle === undefined) yield instance;
   }

@@ -14,7 +14,7 @@ import {
   type Service,
 } from '../model/records.ts';
 import { weighSuspects } from '../placement/suspects.ts';
-import { findVolumeAgent, listInstanceVolumes } from '../volumes/claims.ts';
+import { findVolumeAgent, listInstanceVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
 
 /**
  * Returns the best agent with room for the instance and its new volumes. Agents on which its version
@@ -29,9 +29,9 @@ export function chooseSpreadAgent(
   const { tasks, serviceHost } = deps;
   const version = getVersion(service, instance.version);
   const demand = tasks.getDemand(version.request);
-  const newVolumesMiB = listInstanceVolumes(deps, version, service.owner, instance.index)
-    .filter(({ existing }) => existing === undefined)
-    .reduce((sum, { sizeMiB = 0 }) => sum + sizeMiB, 0);
+  const newVolumesMiB = sumNewVolumesMiB(
+    listInstanceVolumes(deps, version, service.owner, instance.index),
+  );
   const suspects = weighSuspects(deps, service, instance.version);
   const peers = Map.groupBy(
     listInstances(service).filter(

@@ -4,13 +4,11 @@
  */
 
 import { collectDependencies } from '../../../../protocol/services/dependency-order.ts';
-import { listVolumes } from '../../../../protocol/services/service-spec.ts';
-import type { PlaceDemand } from '../../../client/system/service-host.ts';
-import { type ApplicationDeps, getDependencies } from '../application/dependencies.ts';
-import { listLinkConstraints } from '../application/links.ts';
-import type { ServiceDeps } from '../model/contract.ts';
+import { listVolumes, PER_AGENT } from '../../../../protocol/services/service-spec.ts';
+import type { Obstacle, PlaceDemand } from '../../../client/system/service-host.ts';
+import { type ApplicationDeps, explainWait, getDependencies } from '../application/dependencies.ts';
+import { findCommandObstacle } from '../application/preparation.ts';
 import {
-  type Definition,
   getDeployment,
   getPlaceId,
   getVersion,
@@ -20,29 +18,18 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
-import { listInstanceVolumes } from '../volumes/claims.ts';
-import { listAgentsWithDisk } from '../volumes/provisioning.ts';
+import { type DemandOptions, toIndexDemand } from '../placement/demands.ts';
+import { weighSuspects } from '../placement/suspects.ts';
+import { explainMissingDisk } from '../volumes/provisioning.ts';
 import { type PlannedInstance, planStep, type RolloutGoal, type RolloutStep } from './planner.ts';
 
 type Planned = PlannedInstance & { readonly instance: Instance };
 
-/** The limit of a constraint's `in`. */
-const AGENTS_NAMED_MAX = 256;
-const LACKS_DISK = 'it lacks the disk for the new volumes';
 const NEEDS_ROOM = 'a new instance lacks the resources, quota or agent that other instances have';
 const STOPS_FIRST = `${NEEDS_ROOM}, so the old instances stop first, one at a time: make room for one more to avoid that`;
+const STOPS_FIRST_FOR_BATCH =
+  'batch work has left no room for a new instance in half of update.deadlineSeconds, so the old instances stop first, one at a time: set update.maxUnavailable to 0 to keep waiting';
 const MAY_NOT_STOP_FIRST = `${NEEDS_ROOM}, and none may stop first: set update.maxUnavailable to 1, or make room`;
-
-/** The next task of one index. */
-export interface NextTask {
-  readonly owner: string;
-  readonly definition: Definition & { readonly taskHash: string };
-  readonly index: number;
-  /** With `count: per-agent`. */
-  readonly agentId: string | undefined;
-  /** The instance that stops first. */
-  readonly predecessor?: Instance | undefined;
-}
 
 /** Collects what one pass of the reconciler needs, and declares it at the end of the pass. */
 export class PlacePlan {
@@ -83,9 +70,11 @@ export class PlacePlan {
       planned,
       (one) => this.getAgentState(one.instance) === 'pastDrainDeadline' || hasSuccessor(one),
     );
-    const isStuck =
-      step.retire.length + step.start.length === 0 && this.needsRoomOfOld(planned, version);
-    return isStuck ? { ...step, retire: this.stopFirst(goal, planned, hasSuccessor) } : step;
+    if (step.retire.length + step.start.length > 0) return step;
+    const isOverdue = this.hasWaitedForBatchWork(version);
+    if (!this.needsRoomOfOld(planned, version, isOverdue)) return step;
+    const warning = isOverdue ? STOPS_FIRST_FOR_BATCH : STOPS_FIRST;
+    return { ...step, retire: this.stopFirst(goal, planned, hasSuccessor, warning) };
   }
 
   /** Returns the old instances that stop so that a new one can have what they have. */
@@ -93,6 +82,7 @@ export class PlacePlan {
     goal: RolloutGoal,
     planned: Planned[],
     hasSuccessor: (one: Planned) => boolean,
+    warning: string,
   ) {
     const { volatile, mayStopFirst } = this.service;
     // An index that has no instance yet is no reason to keep the old ones, whose room it needs.
@@ -106,19 +96,32 @@ export class PlacePlan {
         one.intent === 'move' && one.health !== 'unreachable' ? { ...one, intent: 'replace' } : one,
     );
     const { retire } = planStep({ ...goal, maxUnavailable }, stoppable, hasSuccessor);
-    if (retire.length > 0) volatile.roomWarning = STOPS_FIRST;
+    if (retire.length > 0) volatile.roomWarning = warning;
     else if (maxUnavailable === 0) volatile.roomWarning = MAY_NOT_STOP_FIRST;
     return retire;
+  }
+
+  /** Tasks may run for hours, and an update that waits for them would only reach its deadline. */
+  private hasWaitedForBatchWork({ settings }: Version): boolean {
+    const { mayStopFirst, volatile } = this.service;
+    const { value } = getDeployment(this.service).chart;
+    if (!mayStopFirst || (value !== 'rolling' && value !== 'rollingBack')) return false;
+    if (volatile.roomWarning === STOPS_FIRST_FOR_BATCH) return true;
+    const nowMs = this.deps.ports.clock.monotonicMs();
+    const waitedMs = nowMs - (volatile.progress?.atMs ?? nowMs);
+    return waitedMs >= (settings.update.deadlineSeconds * 1000) / 2;
   }
 
   /** Call last in the pass. Places that are not declared are released. */
   declare(): void {
     const { service, demands } = this;
-    const wanted = new Set(service.volatile.indexes);
+    const { yieldedIndexes = [] } = service.volatile;
+    const wanted = new Set(service.volatile.indexes).difference(new Set(yieldedIndexes));
     const instances = listInstances(service).filter(({ index }) => wanted.has(index));
     const hasQueued = instances.some((one) => one.chart.isActive && !this.hasAgent(one));
     const yieldsToDependency =
       instances.some(({ volatile }) => volatile.waitingFor) && this.isDependencyBlocked();
+    service.volatile.yieldsToDependency = yieldsToDependency;
     for (const instance of instances) {
       const id = getPlaceId(service, instance);
       if (demands.get(id) !== undefined || isRetired(instance)) continue;
@@ -127,7 +130,9 @@ export class PlacePlan {
       if (this.deps.injectedBugs.has('instance-loses-place') && instance.chart.value === 'backoff')
         continue;
       if (this.needsRoom(instance)) {
-        const demand = this.request(id, instance.index, version);
+        const demand = this.request(id, instance.index, version, {
+          avoided: this.listAvoided(instance),
+        });
         const isExplained =
           (instance.volatile.waitingFor ?? instance.volatile.obstacle) !== undefined;
         if (instance.chart.value === 'pending' && !isExplained)
@@ -143,9 +148,13 @@ export class PlacePlan {
 
   /**
    * Whether a new instance waits for the resources, the quota or the agents of instances, and nothing
-   * that the service is doing will release them.
+   * that the service is doing will release them. With `isOverdue`, those of batch work count too.
    */
-  private needsRoomOfOld(planned: readonly Planned[], version: Version): boolean {
+  private needsRoomOfOld(
+    planned: readonly Planned[],
+    version: Version,
+    isOverdue: boolean,
+  ): boolean {
     const reachable = planned.filter(({ health }) => health !== 'unreachable');
     if (!reachable.some(({ intent }) => intent === 'replace' || intent === 'move')) return false;
     if (reachable.some(({ intent }) => intent === 'retired')) return false;
@@ -158,10 +167,9 @@ export class PlacePlan {
       const id = getPlaceId(this.service, instance);
       // The others need the same as the first, unless their places keep something.
       if (at > 0 && places.getKept(id) === undefined) return true;
-      return (
-        places.findObstacle(id, toIndexDemand(this.deps, this.service, instance.index, version)) ===
-        'instances'
-      );
+      const demand = toIndexDemand(this.deps, this.service, instance.index, version);
+      const obstacle = places.findObstacle(id, demand);
+      return obstacle === 'instances' || (obstacle === 'batchWork' && isOverdue);
     });
   }
 
@@ -183,8 +191,13 @@ export class PlacePlan {
   private isDependencyBlocked(): boolean {
     const { store, serviceHost } = this.deps;
     const names = collectDependencies(this.service.name, (name) => getDependencies(store, name));
+    // The room that has been left must stay free while the dependency waits for batch work too.
+    const isBlocking = (obstacle: Obstacle | undefined) =>
+      obstacle === 'instances' ||
+      (obstacle === 'batchWork' && this.service.volatile.yieldsToDependency === true);
     return [...names].some((name) => {
       const dependency = store.services.get(name);
+      if (dependency && isBlocking(findCommandObstacle(this.deps, dependency))) return true;
       const instances = dependency ? listInstances(dependency) : [];
       const [first] = instances;
       if (first === undefined || instances.some((one) => this.hasAgent(one))) return false;
@@ -194,25 +207,39 @@ export class PlacePlan {
         first.index,
         getVersion(dependency!, first.version),
       );
-      return (
-        serviceHost.places.findObstacle(getPlaceId(dependency!, first), demand) === 'instances'
-      );
+      return isBlocking(serviceHost.places.findObstacle(getPlaceId(dependency!, first), demand));
     });
   }
 
-  /** Returns whether the successor has room. */
+  /**
+   * On a full cluster, no other agent has room when the retry is due. So a place on an agent where
+   * the version keeps crashing asks for room elsewhere, and keeps what it has until it gets that.
+   */
+  private listAvoided(instance: Instance): string[] {
+    const { deps, service } = this;
+    const { volumes = [] } = getVersion(service, instance.version).settings;
+    const kept = deps.serviceHost.places.getKept(getPlaceId(service, instance));
+    if (kept === undefined || volumes.length > 0 || service.count === PER_AGENT) return [];
+    const suspects = weighSuspects(deps, service, instance.version);
+    return suspects.has(kept.agentId) ? [...suspects.keys()] : [];
+  }
+
+  /** Returns whether the successor has room, and may start. */
   private requestSuccessor(predecessor: Instance, version: Version): boolean {
     const { index } = predecessor;
     const id = getPlaceId(this.service, { index, version: version.number });
-    const demand = this.request(id, index, version, predecessor);
-    if (this.deps.serviceHost.places.isSecured(id, demand)) return true;
-    if (!isRetired(predecessor))
-      this.explainLater(predecessor, demand, 'it serves until its successor has room: ', id);
+    const demand = this.request(id, index, version, { predecessor });
+    if (isRetired(predecessor)) return true;
+    const wait = explainWait(this.deps, version);
+    if (wait !== undefined)
+      predecessor.volatile.explainWait = () => `it serves until its successor can start: ${wait}`;
+    else if (this.deps.serviceHost.places.isSecured(id, demand)) return true;
+    else this.explainLater(predecessor, demand, 'it serves until its successor has room: ', id);
     return false;
   }
 
-  private request(id: string, index: number, version: Version, predecessor?: Instance) {
-    const demand = toIndexDemand(this.deps, this.service, index, version, predecessor);
+  private request(id: string, index: number, version: Version, options: DemandOptions) {
+    const demand = toIndexDemand(this.deps, this.service, index, version, options);
     // A successor that starts beside its predecessor has no agent to return to.
     const isAlone = !this.located.has(index);
     const lastAgentId = isAlone ? this.service.volatile.lastEnds.get(index)?.agentId : undefined;
@@ -229,7 +256,10 @@ export class PlacePlan {
   ): void {
     instance.volatile.explainWait = () => {
       const { obstacle, summary } = this.deps.serviceHost.places.assess(id, demand);
-      return obstacle === 'none' ? undefined : `${prefix}${summary}`;
+      if (obstacle === 'none') return undefined;
+      const isPending = instance.chart.value === 'pending';
+      const disk = isPending ? explainMissingDisk(this.deps, this.service, instance) : undefined;
+      return disk ?? `${prefix}${summary}`;
     };
   }
 
@@ -252,38 +282,4 @@ export class PlacePlan {
   private getAgentState({ location }: Instance) {
     return location && this.deps.serviceHost.getAgent(location.agentId)?.state;
   }
-}
-
-function toIndexDemand(
-  deps: ServiceDeps,
-  { owner, agentIndexes }: Service,
-  index: number,
-  definition: Version,
-  predecessor?: Instance,
-): PlaceDemand {
-  const agentId = agentIndexes.find((entry) => entry[1] === index)?.[0];
-  return toPlaceDemand(deps, { owner, definition, index, agentId, predecessor });
-}
-
-export function toPlaceDemand(
-  deps: ServiceDeps,
-  { owner, definition, index, agentId, predecessor }: NextTask,
-): PlaceDemand {
-  const { tasks } = deps;
-  const { request, settings, taskHash } = definition;
-  const volumes = listVolumes(settings, index);
-  const own = listInstanceVolumes(deps, definition, owner, index);
-  const volumeAgents = own.map(({ existing }) => existing?.agentId);
-  const withDisk = listAgentsWithDisk(deps, definition, own)?.slice(0, AGENTS_NAMED_MAX);
-  const because = 'this instance belongs to another agent';
-  const constraints = request.constraints.concat(
-    listLinkConstraints(definition),
-    agentId === undefined ? [] : { attribute: 'agentId', equals: agentId, because },
-    withDisk ? { attribute: 'agentId', in: withDisk, because: LACKS_DISK } : [],
-  );
-  return {
-    key: `${taskHash} ${agentId} ${volumeAgents} ${withDisk}`,
-    getRequest: () => tasks.toResourceRequest({ ...request, volumes, constraints }, owner),
-    predecessor: predecessor?.taskId && tasks.get(predecessor.taskId)?.attempt?.attemptId,
-  };
 }

@@ -9,7 +9,7 @@ import {
   selectStartable,
 } from '../application/dependencies.ts';
 import { findLinkedVersion, hasStaleLinks } from '../application/links.ts';
-import { advancePreparation, isPrepared } from '../application/preparation.ts';
+import { advancePreparation, isPrepared, yieldRoomToCommand } from '../application/preparation.ts';
 import { buildCatalogEntry } from '../discovery/catalog-entry.ts';
 import { updateStablePorts } from '../discovery/stable-ports.ts';
 import { buildTraefikRoute } from '../discovery/traefik.ts';
@@ -36,7 +36,7 @@ import { DeploymentController } from './deployments.ts';
 import { explainRetirement } from './ends.ts';
 import { InstanceController, type RolloutDeps } from './instances.ts';
 import { selectSubmittable } from './obstacles.ts';
-import { assignAgentIndexes, chooseSpreadAgent } from './placement.ts';
+import { assignAgentIndexes } from './placement.ts';
 import { PlacePlan } from './places.ts';
 import { countReachable, type PlannedInstance } from './planner.ts';
 import { haveAgentsRegistered, recordKnownAgents } from './spreading.ts';
@@ -68,6 +68,7 @@ export class Reconciler {
     confirmEnds(this.deps, service);
     retireForShutdown(this.deps, service);
     this.updateIndexes(service);
+    yieldRoomToCommand(this.deps, service);
     updateStablePorts(this.deps, service);
     this.places = new PlacePlan(this.deps, service);
     const isComplete = this.stepAll(service);
@@ -145,7 +146,9 @@ export class Reconciler {
     const { stableVersion, volatile } = service;
     if (stableVersion === undefined) return;
     const { keptCount = 0 } = getDeployment(service).preparation ?? {};
-    const indexes = volatile.indexes.filter((index) => index < keptCount);
+    const indexes = volatile.indexes.filter(
+      (index) => index < keptCount && !volatile.yieldedIndexes?.includes(index),
+    );
     this.step(service, getVersion(service, stableVersion), indexes, listInstances(service));
   }
 
@@ -203,10 +206,8 @@ export class Reconciler {
     if (isRetired(instance)) intent = 'retired';
     else if (isUnreachable) intent = isMovable && !singleton ? 'move' : 'keep';
     else if (isOutdated || isMisplaced || agent === 'pastDrainDeadline') intent = 'replace';
-    else if (agent === 'draining' && isMovable && !singleton) intent = 'move';
-    // A singleton stops first, and so only when another agent has room for it.
-    else if (agent === 'draining' && isMovable && chooseSpreadAgent(this.deps, service, instance))
-      intent = 'replace';
+    // A singleton stops first, and so only when its successor has room (places.ts).
+    else if (agent === 'draining' && isMovable) intent = singleton ? 'replace' : 'move';
     return { index, health, intent, mayLackPeer: mayLackPeer(service, instance, version) };
   }
 

@@ -33,6 +33,13 @@ export function findVolumeAgent(volumes: readonly InstanceVolume[]): string | un
   return volumes.find(({ existing }) => existing)?.existing?.agentId;
 }
 
+/** Returns the disk that the volumes need which are still to be created. */
+export function sumNewVolumesMiB(volumes: readonly InstanceVolume[]): number {
+  // One volume may be listed at two paths.
+  const sizes = new Map(volumes.map((one) => [one.name, one.existing ? 0 : (one.sizeMiB ?? 0)]));
+  return sizes.values().reduce((sum, sizeMiB) => sum + sizeMiB, 0);
+}
+
 /** Returns the indexes that the service has while it runs, also if it is stopped now. */
 export function listWantedIndexes({ count, agentIndexes }: Service): number[] {
   return count === PER_AGENT ? agentIndexes.map(([, index]) => index) : [...Array(count).keys()];

@@ -1,8 +1,8 @@
 /** Prepares the volumes of an instance, and says why it must wait for them. */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { ServiceDeps } from '../model/contract.ts';
-import type { Definition, Obstacle } from '../model/records.ts';
-import { findVolumeAgent, type InstanceVolume } from './claims.ts';
+import { getVersion, type Instance, type Obstacle, type Service } from '../model/records.ts';
+import { findVolumeAgent, type InstanceVolume, listInstanceVolumes, sumNewVolumesMiB } from './claims.ts';
 
 /** Returns why an instance with these volumes must not be submitted now, if it must not. */
 export function findVolumeObstacle(
@@ -23,48 +23,33 @@ export function findVolumeObstacle(
   return undefined;
 }
 
-/**
- * Returns the agents with enough free disk for the volumes of an index that has none yet. Returns
- * undefined if the disk rules out no agent.
- */
-export function listAgentsWithDisk(
-  { tasks, serviceHost }: ServiceDeps,
-  { request }: Definition,
-  volumes: readonly InstanceVolume[],
-): string[] | undefined {
-  if (volumes.length === 0 || findVolumeAgent(volumes) !== undefined) return undefined;
-  const agents = serviceHost.listAgents(tasks.getDemand(request).constraints);
-  const enough = agents.filter(({ free }) => free.disk >= sumSizesMiB(volumes));
-  return enough.length < agents.length ? enough.map(({ agentId }) => agentId) : undefined;
-}
-
-export function findDiskObstacle(
+/** Returns a reason if the disk that volumes leave on each agent is too small for the new ones. */
+export function explainMissingDisk(
   deps: ServiceDeps,
-  definition: Definition,
-  volumes: readonly InstanceVolume[],
-): Obstacle | undefined {
-  if (listAgentsWithDisk(deps, definition, volumes)?.length !== 0) return undefined;
+  service: Service,
+  { version: number, index }: Instance,
+): string | undefined {
+  const version = getVersion(service, number);
+  const volumes = listInstanceVolumes(deps, version, service.owner, index);
+  const sizeMiB = sumNewVolumesMiB(volumes);
+  const agents = deps.serviceHost.listAgents(deps.tasks.getDemand(version.request).constraints);
+  if (agents.length === 0 || agents.some(({ total }) => total.disk >= sizeMiB)) return undefined;
   const names = volumes.map(({ name }) => name).join(' and ');
-  return {
-    message: `no agent has ${sumSizesMiB(volumes)} MiB of free disk for ${names}: lower sizeMiB, remove another volume, or add an agent`,
-  };
-}
-
-function sumSizesMiB(volumes: readonly InstanceVolume[]): number {
-  return volumes.reduce((sum, { sizeMiB = 0 }) => sum + sizeMiB, 0);
+  return `no agent has ${sizeMiB} MiB of free disk for ${names}: lower sizeMiB, remove another volume, or add an agent`;
 }
 
 /**
- * Creates the missing volumes beside those that exist, and grows those that are too small. Returns
- * their agent. Throws MesozooError.
+ * Creates the missing volumes, and grows those that are too small. Returns their agent.
+ * `prepareAgent` returns an agent with room for the instance and the missing volumes, if one has it.
+ * Throws MesozooError.
  */
 export function provideVolumes(
   { serviceHost }: ServiceDeps,
   volumes: readonly InstanceVolume[],
   owner: string,
-  chosenAgent: string | undefined,
+  prepareAgent: () => string | undefined,
 ): string | undefined {
-  const agentId = findVolumeAgent(volumes) ?? chosenAgent;
+  const agentId = sumNewVolumesMiB(volumes) > 0 ? prepareAgent() : findVolumeAgent(volumes);
   for (const { name, sizeMiB, existing } of volumes) {
     if (sizeMiB === undefined || sizeMiB <= (existing?.sizeMiB ?? 0)) continue;
     if (existing !== undefined) serviceHost.volumes.grow([{ name, sizeMiB }], owner);
@@ -76,5 +61,5 @@ export function provideVolumes(
         `no agent has room for the instance and its volume ${name}: free resources, or add an agent`,
       );
   }
-  return volumes.length > 0 ? agentId : undefined;
+  return agentId;
 }

@@ -5,6 +5,7 @@
 import { inUnits, subtract, toQuantities } from '../../../../protocol/resources/quantities.ts';
 import {
   fits,
+  NOTHING,
   type Resources,
   subtractResources,
 } from '../../../../protocol/resources/resources.ts';
@@ -25,13 +26,16 @@ export interface InstanceClassDeps {
 }
 
 export function getInstanceClassKey(request: PendingRequest, owned: readonly Allocation[]): string {
-  return `${getClassKey(request)} instance ${request.role} ${owned.map(({ order }) => order)}`;
+  const { role, instance } = request;
+  const orders = owned.map(({ order }) => order);
+  return `${getClassKey(request)} instance ${role} ${instance!.newVolumesMiB ?? 0} ${orders}`;
 }
 
 export class InstanceClass extends EquivalenceClass {
   override readonly key: string;
   readonly owned: readonly Allocation[];
   private readonly role: Role;
+  private readonly newVolumesMiB: number;
   private readonly reclaimed: InstanceClassDeps['reclaimed'];
   private roomCache: { readonly versions: string; readonly hasRoom: boolean } | undefined;
   private nearCache: { readonly all: Spread; readonly others: Spread } | undefined;
@@ -42,13 +46,18 @@ export class InstanceClass extends EquivalenceClass {
     this.key = getInstanceClassKey(request, owned);
     this.owned = owned;
     this.role = deps.ledger.roles.getOrCreate(request.role);
+    this.newVolumesMiB = request.instance!.newVolumesMiB ?? 0;
     this.reclaimed = deps.reclaimed;
   }
 
   /** A default amount is that of the agent where the instance has its place. */
   override get quantities() {
     const pool = this.findOwnPool();
-    return pool === undefined ? super.quantities : this.getFullResources(pool).quantities;
+    const all = pool === undefined ? super.quantities : this.getFullResources(pool).quantities;
+    if (this.newVolumesMiB === 0) return all;
+    const charged = { ...all };
+    subtract(charged, toQuantities({ ...NOTHING, disk: this.newVolumesMiB }));
+    return charged;
   }
 
   /** Whether the instance would fit once all batch work has ended. */

@@ -101,6 +101,18 @@ export class InstanceScheduler {
     }
   }
 
+  /** Gives a place the room that it asks for, if that is free, without waiting for the next round. */
+  secureNow(place: Place, preferred: ResourcePool | undefined): void {
+    const { pending, quotas } = this.deps;
+    this.refreshChanged();
+    const request = pending.listForPlace(place.id).find(({ instance }) => !instance!.isTask);
+    const entry = request && pending.get(request.requestId);
+    if (entry === undefined || quotas.findBlockingRole(entry) !== undefined) return;
+    const fitsPreferred = preferred !== undefined && entry.group.requestClass.fitsOn(preferred);
+    const pool = fitsPreferred ? preferred : this.findPool(entry);
+    if (pool !== undefined) this.place(entry, pool, []);
+  }
+
   /** Returns what keeps a pending request waiting. */
   findObstacle(requestId: RequestId): Obstacle {
     const { pending, quotas } = this.deps;

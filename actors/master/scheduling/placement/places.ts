@@ -6,6 +6,7 @@
 import {
   intersectResources,
   isNothing,
+  NOTHING,
   type Resources,
   subtractResources,
 } from '../../../../protocol/resources/resources.ts';
@@ -124,6 +125,18 @@ export class Places {
     if (!isNothing(rest))
       this.keep(place, this.ledger.allocateTo(allocation.account, pool, allocation, rest, 0));
     return allocation;
+  }
+
+  /** Releases this much of the kept disk. The place is no longer secured then. */
+  releaseDisk(place: Place, diskMiB: number): void {
+    let leftMiB = diskMiB;
+    for (const allocation of place.kept) {
+      const disk = Math.min(leftMiB, allocation.resources.disk);
+      if (disk > 0) this.ledger.releasePart(allocation, { ...NOTHING, disk });
+      leftMiB -= disk;
+    }
+    place.securedIn = place.demandKey = undefined;
+    this.changed.add(place.id);
   }
 
   /** Releases the kept allocations. */

@@ -41,6 +41,8 @@ export interface InstanceRequest {
   readonly isTask: boolean;
   /** Where the place's last task ran, if it has no task now. */
   readonly lastAgentId?: AgentId | undefined;
+  /** The part of the requested disk that will become volumes, which count against no quota. */
+  readonly newVolumesMiB?: number | undefined;
 }
 
 /** A framework that is offered any free resources, as in Mesos, instead of making requests. */
