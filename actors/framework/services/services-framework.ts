@@ -45,8 +45,7 @@ export class ServicesFramework implements ServiceListener {
   private readonly reconciler: Reconciler;
   /** The services that wait for the proxies or the registry to confirm a change. */
   private readonly inTransition = new Set<Service>();
-  /** The services that run `beforeDeploy`, by its task. */
-  private readonly commandOwners = new Map<string, Service>();
+  private commandOwnersCache: Map<string, Service> | undefined;
   private readonly preemption: InstancePreemption;
   private isStarted = false;
   /** As of the last turn. */
@@ -79,6 +78,16 @@ export class ServicesFramework implements ServiceListener {
     return !this.isStarted;
   }
 
+  /** The services that run `beforeDeploy`, by its task. The master asks before the first pass. */
+  private get commandOwners(): Map<string, Service> {
+    this.commandOwnersCache ??= new Map(
+      [...this.store.services.values()].flatMap((service) =>
+        service.beforeDeploy ? [[service.beforeDeploy.taskId, service]] : [],
+      ),
+    );
+    return this.commandOwnersCache;
+  }
+
   /** The instances that agents allow must be submitted before batch work takes those agents. */
   private observeAgents(): void {
     const { serviceHost } = this.deps;
@@ -95,12 +104,13 @@ export class ServicesFramework implements ServiceListener {
 
   private *reconcileChanged(): WeightedSteps {
     const { changed } = this.store;
+    const { commandOwners } = this;
     for (let pass = 0; pass < PASSES_PER_TURN && changed.size > 0; pass++)
       for (const service of [...changed]) {
         changed.delete(service);
-        if (service.beforeDeploy) this.commandOwners.delete(service.beforeDeploy.taskId);
+        if (service.beforeDeploy) commandOwners.delete(service.beforeDeploy.taskId);
         if (!service.chart.isFinal) this.reconciler.reconcile(service);
-        if (service.beforeDeploy) this.commandOwners.set(service.beforeDeploy.taskId, service);
+        if (service.beforeDeploy) commandOwners.set(service.beforeDeploy.taskId, service);
         this.scheduleNextPass(service);
         // A pass that changes nothing counts only by its time.
         yield 0;
@@ -117,7 +127,8 @@ export class ServicesFramework implements ServiceListener {
   onTaskChanged(taskId: string): void {
     const instance = this.store.instancesByTask.get(taskId);
     if (instance !== undefined) this.store.changed.add(this.store.get(instance.service));
-    const preparing = this.commandOwners.get(taskId);
+    // Tasks change during recovery too, when the services may not have been read yet.
+    const preparing = this.commandOwnersCache?.get(taskId);
     if (preparing !== undefined) this.store.changed.add(preparing);
   }
 

@@ -123,7 +123,7 @@ export function listObstacles(
     () => deps.checkVolumes(shared, owner),
     () => checkVolumeAgents(deps, proposal),
     () => cause === 'apply' && checkVolumeNames(deps, proposal),
-    () => cause === 'apply' && checkVolumesKept(deps, proposal),
+    () => checkVolumesKept(deps, proposal),
     () =>
       cause === 'apply' && deps.serviceHost.volumes.checkGrowth(listResized(deps, proposal), owner),
     ...config.map((mapping) => () => deps.store.config.resolve(mapping.key, definition.pins)),

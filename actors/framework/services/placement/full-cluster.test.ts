@@ -93,6 +93,18 @@ describe('beforeDeploy', () => {
     expect(world.finish().state).toBe('succeeded');
   });
 
+  test('is preempted after batch work, also by the next leader', () => {
+    world.call('policy.set', { policy: 'capacity' });
+    batch.submit(11);
+    world.apply({ count: 1, ...sized(1), beforeDeploy });
+    world.run(1_000);
+    world.failOver();
+    world.call('role.set', { role: 'hi', guarantee: 'cpus=6' });
+    batch.submit(6, { queue: 'hi' });
+    world.run(6_000);
+    expect([listCommands(), batch.started.length]).toEqual([['migrate'], 17]);
+  });
+
   test('gets the room of the instances that wait for its service', () => {
     const database = { name: 'db', listen: 8081, ...sized(1) };
     world.apply({ ...database, count: 0 });
@@ -117,6 +129,19 @@ test('no instance stops for a successor that would wait for a dependency', () =>
   world.call('service.scale', { name: 'db', count: 1 });
   expect(world.finish().state).toBe('succeeded');
 });
+
+test.each(['never-ready', 'crash'])(
+  'the next leader keeps the room for the rollback of a smaller version: %s',
+  (command) => {
+    const database = { ...withVolume(5), count: 1 };
+    world.deploy({ ...database, ...sized(3) });
+    batch.submit(30);
+    world.apply({ ...database, command, update: { deadlineSeconds: 10 } });
+    world.run(4_000);
+    world.failOver();
+    expect([world.finish().state, batch.started.length]).toEqual(['rolledBack', 9]);
+  },
+);
 
 test('a restart uses no canaries, and so needs no room for them', () => {
   world.deploy({ ...sized(3), update: { canary: 1 } });

@@ -3,6 +3,7 @@
  * its successor only when the successor has room (decision 90).
  */
 
+import { findExceeded, toQuantities } from '../../../../protocol/resources/quantities.ts';
 import { collectDependencies } from '../../../../protocol/services/dependency-order.ts';
 import { listVolumes, PER_AGENT } from '../../../../protocol/services/service-spec.ts';
 import type { Obstacle, PlaceDemand } from '../../../client/system/service-host.ts';
@@ -129,7 +130,10 @@ export class PlacePlan {
       if (instance.volatile.waitingFor !== undefined && yieldsToDependency) continue;
       if (this.deps.injectedBugs.has('instance-loses-place') && instance.chart.value === 'backoff')
         continue;
-      if (this.needsRoom(instance)) {
+      const fallback = this.deps.serviceHost.isSettled() ? undefined : this.findFallback(instance);
+      if (fallback !== undefined)
+        this.request(id, instance.index, fallback, { predecessor: instance });
+      else if (this.needsRoom(instance)) {
         const demand = this.request(id, instance.index, version, {
           avoided: this.listAvoided(instance),
         });
@@ -272,6 +276,17 @@ export class PlacePlan {
       chart.value !== 'available' &&
       getVersion(this.service, version).settings.update.maxSurge === 0
     );
+  }
+
+  /** Returns the larger version whose room a new leader must reserve again for a rollback. */
+  private findFallback(instance: Instance): Version | undefined {
+    const { service, deps } = this;
+    if (service.stableVersion === undefined || !this.mayBeRolledBack(instance)) return undefined;
+    const stable = getVersion(service, service.stableVersion);
+    const [own, former] = [getVersion(service, instance.version), stable].map(({ request }) =>
+      toQuantities(deps.tasks.getDemand(request).resources),
+    );
+    return findExceeded({}, former!, own!) && !findExceeded({}, own!, former!) ? stable : undefined;
   }
 
   private hasAgent({ chart, taskId }: Instance): boolean {

@@ -2,7 +2,12 @@
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import { getVersion, type Instance, type Obstacle, type Service } from '../model/records.ts';
-import { findVolumeAgent, type InstanceVolume, listInstanceVolumes, sumNewVolumesMiB } from './claims.ts';
+import {
+  findVolumeAgent,
+  type InstanceVolume,
+  listInstanceVolumes,
+  sumNewVolumesMiB,
+} from './claims.ts';
 
 /** Returns why an instance with these volumes must not be submitted now, if it must not. */
 export function findVolumeObstacle(

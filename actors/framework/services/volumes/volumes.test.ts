@@ -245,6 +245,11 @@ describe('changes', () => {
     expect(world.call('service.plan', spec).errors).toEqual([expect.stringContaining(message)]);
   });
 
+  test('a rollback to a version without the volume is refused', () => {
+    world.deploy({ count: 2, volumes: ['data', 'log'].map((name) => ({ name, sizeMiB: 10 })) });
+    expect(() => world.call('service.rollback')).toThrow('without its data in web-log-0');
+  });
+
   test('volumes that the owner has prepared may replace the old ones', () => {
     for (const index of [0, 1])
       world.call('volume.create', { name: `web-new-${index}`, sizeMiB: 5 });
