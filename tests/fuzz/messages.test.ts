@@ -157,14 +157,23 @@ fuzz({
       'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x01\x04\0\0\0\x01|\0\0\x05\0\0\0\0\0\x01\0\0\0\0\0',
       '\0\0\0\x08\x04\xd2\x16\x2f|N|\0\0\0\x09\0\x03\0\0\0|Z\0\0\0\x05I|Q\0\0\0\x05\0|C\0\0\0\x05x',
       '\x16\x03\x01\0\x03\x02h2|\x17\x03\x03\0\x01x|\x17\x03\x03\0\x01x|\x17\x03\x03\0\x01x',
+      '*1\r\n$4\r\nPING\r\n|+PONG\r\n|*2\r\n$9\r\nSUBSCRIBE\r\n$1\r\nc\r\n',
     ].map((sample) => Buffer.from(sample, 'latin1')),
     parse(bytes) {
       let observer: Observer = new ProtocolDetector((next) => {
         observer = next;
       });
       for (const [turn, text] of bytes.toString('latin1').split('|').filter(Boolean).entries()) {
-        observer[turn % 2 === 0 ? 'onClientData' : 'onServerData'](Buffer.from(text, 'latin1'));
-        observer.getActivity(0);
+        // A protocol is recognized only if its first message arrives in one piece.
+        const step = turn > 0 && bytes.length % 2 === 0 ? 1 + (bytes.length % 7) : text.length;
+        for (let at = 0; at < text.length; at += step) {
+          const chunk = Buffer.from(text.slice(at, at + step), 'latin1');
+          observer.getReplay?.(chunk);
+          observer[turn % 2 === 0 ? 'onClientData' : 'onServerData'](chunk);
+          observer.getActivity(0);
+        }
+        observer.takeGoAway?.();
+        observer.getCloseMessage?.();
       }
     },
   },

@@ -6,6 +6,8 @@ import { observeUpgraded } from './upgraded.ts';
 const HEAD_BYTES_MAX = 64 * 1024;
 const PIPELINED_MAX = 1024;
 const REQUEST_LINE = /^([A-Z-]+) \S+ HTTP\/1\.[01]\r\n/;
+/** The methods that change how a response is read. */
+const SPECIAL_METHODS = ['GET', 'HEAD', 'CONNECT'];
 const STATUS_LINE = /^HTTP\/1\.[01] (\d{3})/;
 
 /** The length of a message's body. Infinity if the body ends with the connection. */
@@ -49,7 +51,9 @@ export class Http1Observer implements Observer {
 
   private readRequest(head: string): BodyLength {
     const method = REQUEST_LINE.exec(head)?.[1];
-    if (method === undefined || this.methods.push(method) > PIPELINED_MAX)
+    // A part of the head would keep all of it in memory.
+    const stored = SPECIAL_METHODS.find((one) => one === method) ?? 'other';
+    if (method === undefined || this.methods.push(stored) > PIPELINED_MAX)
       return this.giveUp('onClientData');
     this.isStateless &&= isKeptAlive(head);
     return getBodyLength(head) ?? 0;

@@ -1,3 +1,5 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
 import { controlClock } from '../testing/fixture.ts';
 import { ProtocolDetector } from './detector.ts';
@@ -91,4 +93,19 @@ it('replays the login to a PostgreSQL that is still starting', () => {
   const starting = observe(['>\0\0\0\x08\x04\xd2\x16\x2f', '<N', LOGIN[0]!], 1e6);
   expect(starting.getReplay!(refusal)?.toString('latin1')).toBe(LOGIN[0]!.slice(1));
   expect(observe(LOGIN, 1e6).getReplay!(refusal)).toBeUndefined();
+});
+
+it('does not keep the heads of requests that await their response', () => {
+  setFlagsFromString('--expose-gc');
+  const measureHeap = () => {
+    runInNewContext('gc()');
+    return process.memoryUsage().heapUsed;
+  };
+  // V8 copies a substring of fewer than 13 characters.
+  const request = Buffer.from(`VERSION-CONTROL / HTTP/1.1\r\nX: ${'x'.repeat(60_000)}\r\n\r\n`);
+  const observer = observe([GET], 1e6);
+  const bytesBefore = measureHeap();
+  for (let count = 0; count < 500; count++) observer.onClientData(request);
+  expect(measureHeap() - bytesBefore).toBeLessThan(10e6);
+  expect(observer.getActivity(0)).toBe('busy');
 });
