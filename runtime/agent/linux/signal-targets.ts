@@ -41,9 +41,24 @@ export function findTopmost(
   matches: (member: ProcessStat) => boolean,
 ): ProcessStat[] {
   const children = Map.groupBy(members, ({ parent }) => parent);
-  const search = (level: readonly ProcessStat[]): ProcessStat[] =>
-    level.flatMap((member) => (matches(member) ? member : search(children.get(member.pid) ?? [])));
-  return search(roots);
+  const found: ProcessStat[] = [];
+  // Not recursive, because a task's processes can be nested deeper than the stack allows.
+  const reached = new Set(roots);
+  for (const member of reached)
+    if (matches(member)) found.push(member);
+    else for (const child of children.get(member.pid) ?? []) reached.add(child);
+  return found;
+}
+
+/** Returns the pids of the processes above `descendants`. */
+export function findAncestors(
+  members: readonly ProcessStat[],
+  descendants: readonly ProcessStat[],
+): Set<number> {
+  const parents = new Map(members.map(({ pid, parent }) => [pid, parent]));
+  const ancestors = new Set(descendants.map(({ parent }) => parent));
+  for (const pid of ancestors) ancestors.add(parents.get(pid) ?? pid);
+  return ancestors;
 }
 
 /**

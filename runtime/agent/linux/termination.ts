@@ -6,7 +6,13 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
 import { isGone, type ProcessStat, readStat } from './proc.ts';
-import { findTopmost, isBackgroundJob, readDisposition, sleepsIn } from './signal-targets.ts';
+import {
+  findAncestors,
+  findTopmost,
+  isBackgroundJob,
+  readDisposition,
+  sleepsIn,
+} from './signal-targets.ts';
 import { sendSignal } from './signals.ts';
 
 const POLL_MS = 50;
@@ -23,6 +29,7 @@ export interface TerminationDeps {
 export class Termination {
   private readonly deps: TerminationDeps;
   private readonly signal: TaskSignal;
+  private recent: { members: readonly ProcessStat[]; atMs: number } | undefined;
 
   constructor(deps: TerminationDeps, signal: TaskSignal) {
     this.deps = deps;
@@ -62,10 +69,9 @@ export class Termination {
     if (handlers.length === 0) return this.send([...others.keys()]);
     // A shell above a handler would go on to its next command, or start the server again. Another
     // parent may read the server's output, and is spared unless the first round did not suffice.
-    for (const [other, kind] of others) {
-      const isAbove = findTopmost(members, [other], (one) => handlers.includes(one)).length > 0;
-      if (isAbove && (kind === 'shell' || !isFirst)) this.send([other]);
-    }
+    const ancestors = findAncestors(members, handlers);
+    for (const [other, kind] of others)
+      if (ancestors.has(other.pid) && (kind === 'shell' || !isFirst)) this.send([other]);
     return this.send(handlers);
   }
 
@@ -88,7 +94,7 @@ export class Termination {
    * would never learn of the signal. `before` has the processes from before the shell was signalled.
    */
   private signalForeground(shell: ProcessStat, before: readonly ProcessStat[]): void {
-    const members = this.deps.listMembers();
+    const members = this.listRecentMembers();
     const children = members.filter(({ parent }) => parent === shell.pid);
     const hasBegunTrap = children.some(({ pid }) => !before.some((one) => one.pid === pid));
     // The builtin `wait` of dash, which a trap interrupts. That of bash cannot be recognized.
@@ -101,6 +107,13 @@ export class Termination {
     // Without a handler, the command is a job that the shell's loop means to finish.
     this.send(servers.length === 0 && this.signal === 'SIGINT' ? foreground : servers);
     for (const server of servers) void this.awaitExit(server, members);
+  }
+
+  /** A task may have thousands of shells, and a listing for each would block the agent for minutes. */
+  private listRecentMembers(): readonly ProcessStat[] {
+    if (this.recent === undefined || performance.now() - this.recent.atMs >= POLL_MS)
+      this.recent = { members: this.deps.listMembers(), atMs: performance.now() };
+    return this.recent.members;
   }
 
   private send(targets: ProcessStat[]): ProcessStat[] {
