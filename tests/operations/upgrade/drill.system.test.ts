@@ -12,9 +12,12 @@ import { buildFirstRelease } from '../releases/build.ts';
 import { openShell } from '../shell.ts';
 import { type Shell, startLoad } from './load.ts';
 import { packCheckout } from './release.ts';
+import { StatefulService, writeApplication } from './services.ts';
 
 const GUIDE = 'upgrading.md';
 const PATIENT = { timeout: 120_000, interval: 500 };
+/** The command of this checkout. */
+const NEXT = 'INSTALLATION= mesozoo';
 const BAD_ARGUMENTS = -8;
 
 /** Uses the feature `largeRequests`. Resolves with ZooKeeper's error code. */
@@ -81,18 +84,29 @@ test('release 1.0.0 is upgraded, rolled back, upgraded and finalized, and loses 
   const clientPorts = [1, 2, 3].map(findLocalCluster(data)!.clientPort);
   const checkLoad = await startLoad(shell, clientPorts);
   const finishEarlierTasks = await submitBlockingTasks(shell, 'before');
+  const db = new StatefulService(shell);
+  await db.deploy('before', 8);
   expect(await listReleases()).toEqual(['1.0.0']);
 
   await runGuide(GUIDE, 'Upgrade');
   expect(await listReleases()).toEqual([releaseVersion]);
   expect(await readClusterVersion()).toBe('1.0');
   expect(await createLargeZnode(clientPorts[0]!)).toBe(BAD_ARGUMENTS);
+  for (const command of ['mesozoo', NEXT])
+    for (const name of ['web', 'db'])
+      expect(await run(`${command} service plan ${name}.json --json`)).toMatch(/"action": ?"none"/);
+  await db.check(8);
+  writeApplication(shell);
+  expect(await fail(`${NEXT} service apply app.json`)).toContain('mesozoo upgrade finalize');
   // Release 1.0.0 must take over what the new one has written and started.
+  await db.deploy('during', 16, NEXT);
   const finishLaterTasks = await submitBlockingTasks(shell, 'during');
 
   await runGuide(GUIDE, 'Roll back');
   expect(await listReleases()).toEqual(['1.0.0']);
   await finishLaterTasks();
+  await db.check(16);
+  await db.deploy('rolled-back', 16);
 
   await run('mesozoo upgrade mesozoo-next.tgz');
   await run('mkdir .mesozoo/releases/$(pwd | sha256sum | cut -c-64)');
@@ -103,6 +117,14 @@ test('release 1.0.0 is upgraded, rolled back, upgraded and finalized, and loses 
   expect(await fail('mesozoo upgrade rollback')).toContain('no upgrade is in progress');
   await finishEarlierTasks();
   await checkLoad();
+  await db.check(16);
+
+  await run(`${NEXT} service apply app.json`);
+  expect(await run('cat migrated')).toMatch(/^\d+\n$/);
+  const getWebStatus = () => run('mesozoo service status web');
+  const [, remedy] = /proxy on .* release 1\.0.* run "(.*)"/.exec(await getWebStatus())!;
+  await run(`cd .mesozoo && ${remedy}`);
+  await expect.poll(getWebStatus, PATIENT).not.toContain('warning');
 
   await run('mesozoo down && rm .mesozoo/releases/current');
   expect(await run('mesozoo up --detach || echo status $?')).toMatch(
