@@ -3,12 +3,14 @@
  * persistence.
  */
 
-import { spawnSync } from 'node:child_process';
+import { execFile, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { get } from 'node:https';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { connect } from 'nats';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { InstanceOutput } from '../../protocol/services/service-views.ts';
 import { pause, requestJson } from '../cluster/harness.ts';
 import { openDocker } from '../prerequisites/docker.ts';
 import { openSession } from '../zookeeper/session.ts';
@@ -124,6 +126,36 @@ describe('docker compose', () => {
     expect(await waitForHealth(all, 'healthy')).toEqual(all.map(() => 'healthy'));
     await cluster.waitUntilHealthy();
   }, 120_000);
+
+  it('gives services their grace period in "compose stop", and stops a dependency last', async () => {
+    const ask = async (endpoint: string, request: object) =>
+      requestJson(await cluster.client(endpoint), `mz.service.${endpoint}`, request);
+    const define = (name: string, savingSeconds: number) => ({
+      name,
+      command: `cat data/times; trap 'date +%s%3N >data/times; sleep ${savingSeconds}; date +%s%3N >>data/times; exit' TERM; sleep 900 & wait`,
+      resources: { cpus: 0.1 },
+      volumes: [{ name: 'data', sizeMiB: 5 }],
+      update: { minReadySeconds: 0 },
+    });
+    const patient = { timeout: 120_000, interval: 1000 };
+    await ask('apply', define('db', 5));
+    await ask('apply', { ...define('app', 5), dependsOn: ['db'] });
+    await expect.poll(() => ask('status', { name: 'app' }), patient).toMatchObject({ ready: 1 });
+
+    await promisify(execFile)('docker', ['compose', '-p', cluster.project, 'stop'], { cwd: '/' });
+    await startAll(cluster.all().map(({ name }) => name));
+    await cluster.waitUntilHealthy();
+    const readTimes = async (name: string) => {
+      const { instances } = (await ask('logs', { name })) as { instances: InstanceOutput[] };
+      return instances[0]?.stdout.match(/\d+/g)?.map(Number) ?? [];
+    };
+    for (const name of ['app', 'db'])
+      await expect.poll(() => readTimes(name), patient).toHaveLength(2);
+    const [[, appEndedMs], [dbSignalledMs]] = [await readTimes('app'), await readTimes('db')];
+    expect(dbSignalledMs).toBeGreaterThanOrEqual(appEndedMs!);
+    for (const name of ['app', 'db']) await ask('remove', { name });
+    await expect.poll(() => ask('list', {}), patient).toEqual({ services: [] });
+  }, 600_000);
 
   it('keeps its data across a restart of all containers, and does not bootstrap again', async () => {
     const client = await cluster.client('kept');
