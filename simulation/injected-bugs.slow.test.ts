@@ -85,7 +85,7 @@ const rows: readonly Row[] = [
     bug: 'stale-epoch-accepted',
     profile: 'late',
     seeds: 100,
-    knownSeed: 32,
+    knownSeed: 3,
     checker: 'epoch-fencing',
   },
   {
@@ -141,14 +141,14 @@ const rows: readonly Row[] = [
     bug: 'operators-not-recovered',
     profile: 'day',
     seeds: 12,
-    knownSeed: 2,
+    knownSeed: 4,
     checker: 'drained-agent-idle',
   },
   {
     bug: 'operators-not-recovered',
     profile: 'day',
     seeds: 12,
-    knownSeed: 3,
+    knownSeed: 2,
     checker: 'role-within-quota',
   },
   {
