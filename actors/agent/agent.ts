@@ -11,7 +11,6 @@
 
 import type { AgentMessageBody } from '../../protocol/agents/messages.ts';
 import { pack } from '../../protocol/core/codec.ts';
-import { formatVersions } from '../../protocol/core/formats.ts';
 import type { AttemptId, MasterId } from '../../protocol/core/ids.ts';
 import { createSubjects, type Subjects } from '../../protocol/nats/subjects.ts';
 import { type InjectedBugs, NO_INJECTED_BUGS } from '../core/injected-bugs.ts';
@@ -170,7 +169,6 @@ export class AgentActor implements Actor {
         attributes: options.attributes,
         version: options.version,
         account: options.account,
-        protocolVersion: formatVersions.agentProtocol,
       },
       reports: () => this.attempts.reports(),
       send: (to, message) => this.send(to, message),

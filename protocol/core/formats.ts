@@ -27,7 +27,7 @@ export const formatVersions = {
   /** Replication of the history and of task secrets between masters, and the secrets' files. */
   masterProtocol: 1,
   /** Messages between masters and agents. An agent with another version gets no tasks. */
-  agentProtocol: 8,
+  agentProtocol: 9,
   /** Messages between an agent and its service proxy, which can outlive several upgrades. */
   proxyProtocol: 2,
 } as const;
@@ -43,11 +43,14 @@ export const previousFormatVersions = {
   agentFiles: 1,
   /** The messages are the same, but their entries may have operations that release 1.0 lacks. */
   coordProtocol: 1,
+  /** An agent registers with this number until it has stored a cluster version of 1.1 or later. */
+  agentProtocol: 8,
   /** Written until a service has named ports, which the proxy of release 1.0 would ignore. */
   proxyProtocol: 1,
 } as const satisfies Partial<Record<FormatName, number>>;
 
-function isSupported(name: FormatName, found: unknown): boolean {
+/** Whether this release reads version `found` of the format. */
+export function isSupported(name: FormatName, found: unknown): boolean {
   const previous: Partial<Record<FormatName, number>> = previousFormatVersions;
   return found === formatVersions[name] || (found !== undefined && found === previous[name]);
 }

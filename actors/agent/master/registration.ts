@@ -15,10 +15,11 @@ import type {
 } from '../../../protocol/agents/messages.ts';
 import {
   FIRST_CLUSTER_VERSION,
+  isFeatureEnabled,
   isOlderMinorRelease,
 } from '../../../protocol/core/cluster-version.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { formatVersions } from '../../../protocol/core/formats.ts';
+import { formatVersions, previousFormatVersions } from '../../../protocol/core/formats.ts';
 import type { AgentId, Epoch, MasterId } from '../../../protocol/core/ids.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
@@ -128,6 +129,12 @@ export class Registration {
   /** The highest checkpointed epoch. */
   get epoch(): Epoch {
     return this.identity.epoch;
+  }
+
+  /** Whether the agent may send what a master of release 1.0 could not read. */
+  get usesProtocol9(): boolean {
+    const { clusterVersion = FIRST_CLUSTER_VERSION } = this.identity;
+    return isFeatureEnabled('agentProtocol9', clusterVersion);
   }
 
   /** Whether the agent is registered and was not rejected. */
@@ -283,7 +290,8 @@ export class Registration {
   private register(): void {
     const { leader } = this;
     if (leader === undefined) return;
-    const { info } = this.deps;
+    const versions = this.usesProtocol9 ? formatVersions : previousFormatVersions;
+    const info = { ...this.deps.info, protocolVersion: versions.agentProtocol };
     const attempts = this.deps.reports();
     const { epoch } = leader;
     try {

@@ -5,7 +5,7 @@
  */
 
 import type { AgentMessages } from '../../../protocol/agents/messages.ts';
-import { formatVersions } from '../../../protocol/core/formats.ts';
+import { isSupported } from '../../../protocol/core/formats.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import type { CatalogEntry, ProxyReport } from '../../../protocol/services/catalog.ts';
 import type { ServiceCatalog, ServiceListener } from '../../client/system/service-host.ts';
@@ -178,5 +178,5 @@ export class CatalogPublisher implements ServiceCatalog {
 }
 
 function hasProxy(agent: Agent): boolean {
-  return isConnected(agent) && agent.info?.protocolVersion === formatVersions.agentProtocol;
+  return isConnected(agent) && isSupported('agentProtocol', agent.info?.protocolVersion);
 }

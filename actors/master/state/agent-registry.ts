@@ -7,8 +7,8 @@ import { agentStatusMachine } from '../../../machines/scheduling/agent-status.ts
 import type { AgentInfo, AgentMessages } from '../../../protocol/agents/messages.ts';
 import { canRunAs } from '../../../protocol/auth/accounts.ts';
 import type { AgentView } from '../../../protocol/cluster/cluster-api.ts';
-import { isOlderMinorRelease } from '../../../protocol/core/cluster-version.ts';
-import { formatVersions } from '../../../protocol/core/formats.ts';
+import { isFeatureEnabled, isOlderMinorRelease } from '../../../protocol/core/cluster-version.ts';
+import { isSupported } from '../../../protocol/core/formats.ts';
 import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import { InspectedCollection } from '../../core/inspected-collection.ts';
@@ -122,11 +122,24 @@ export class AgentRegistry {
     this.inspected?.unregister();
   }
 
-  /** Whether the agent has this protocol version, and is not older than the cluster version. */
+  /** Whether the agent has a known protocol version, and is not older than the cluster version. */
   isCompatible({ protocolVersion, version }: AgentInfo): boolean {
     return (
-      protocolVersion === formatVersions.agentProtocol &&
+      isSupported('agentProtocol', protocolVersion) &&
       !isOlderMinorRelease(version, this.clusterVersion.current)
+    );
+  }
+
+  /**
+   * Whether the agent may be sent what release 1.0 could not read. The number in its registration
+   * does not tell, because it may have registered before the upgrade was finalized.
+   */
+  usesProtocol9(agentId: AgentId): boolean {
+    const info = this.get(agentId)?.info;
+    return (
+      info !== undefined &&
+      isFeatureEnabled('agentProtocol9', this.clusterVersion.current) &&
+      this.isCompatible(info)
     );
   }
 
