@@ -8,13 +8,13 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { listGuideSteps } from '../guide-steps.ts';
-import { reservePortOffset } from '../support/nats-server.ts';
+import { reserveLowPortOffset } from '../support/nats-server.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 
 export async function openShell() {
   const directory = mkdtempSync(join(tmpdir(), 'mesozoo-operations-'));
-  const portOffset = await reservePortOffset(5, [4222, 5050, 5150, 5250]);
+  const { offset: portOffset, release } = await reserveLowPortOffset(5, [4222, 5050, 5150, 5250]);
   const prelude = `exec 2>&1
 mesozoo() {
   case $1 in up | join) set -- "$@" --port-offset ${portOffset} ;; esac
@@ -42,6 +42,7 @@ mesozoo() {
   onTestFinished(async () => {
     for (const file of globSync('{*,.mesozoo}/processes.json', { cwd: directory }))
       await attempt(`mesozoo down --data ${dirname(file)}`);
+    release();
     rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
   }, 120_000);
   /** Runs the `console` blocks of a file in docs/guides, or of one of its sections. */

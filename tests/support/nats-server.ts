@@ -5,14 +5,19 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
-import { connect, createServer } from 'node:net';
+import { connect, createServer, type Server } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { ports } from '../../supervisor/cluster/cluster.ts';
 import { BLOCKED_PORTS } from '../../supervisor/config/http-ports.ts';
 import { buildNatsServerCommand, ensureNatsServer } from '../../supervisor/nats/nats-server.ts';
 
 const OFFSET_STEP = 10;
-const MAX_OFFSETS = 1000;
+const MAX_OFFSET = 10_000;
+/**
+ * The first offset and the end. The servers' ports then differ from those without an offset, and
+ * the task ports end below 32768.
+ */
+const LOW_OFFSETS = [210, 710] as const;
 /** Below the task ports and the kernel's ephemeral ports. */
 const SINGLE_PORTS = [20_000, 30_000] as const;
 
@@ -39,7 +44,7 @@ export interface TestNatsServer {
 export async function reservePort(): Promise<number> {
   for (;;) {
     const port = randomInt(...SINGLE_PORTS);
-    if (await tryReservePort(port)) return port;
+    if (await tryReservePorts([port])) return port;
   }
 }
 
@@ -50,47 +55,71 @@ export async function reservePort(): Promise<number> {
 export async function reservePortRange(count: number): Promise<string> {
   for (;;) {
     const first = randomInt(SINGLE_PORTS[0], SINGLE_PORTS[1] - count);
-    const reserved = await Promise.all(
-      Array.from({ length: count }, (_, index) => tryReservePort(first + index)),
-    );
-    if (!reserved.includes(false)) return `${first}-${first + count - 1}`;
+    const range = Array.from({ length: count }, (_, index) => first + index);
+    if (await tryReservePorts(range)) return `${first}-${first + count - 1}`;
   }
 }
 
 /**
  * Returns a port offset at which the members' client and admin ports, and the ports that follow
- * each of `extraBasePorts`, are free on loopback.
+ * each of `extraBasePorts`, are free on loopback. Tasks cannot rely on their default ports there.
  */
 export async function reservePortOffset(
   members: number,
   extraBasePorts: readonly number[] = [],
 ): Promise<number> {
-  const basePorts = new Set(
-    [ports.zookeeper, ports.admin, ...extraBasePorts].flatMap((first) =>
-      Array.from({ length: members }, (_, index) => first + index),
-    ),
-  );
-  basePorts.add(ports.dns);
-  const availableOffsets = Math.floor((SINGLE_PORTS[1] - Math.max(...basePorts)) / OFFSET_STEP);
-  for (;;) {
-    const offset = randomInt(1, Math.min(MAX_OFFSETS, availableOffsets)) * OFFSET_STEP;
-    const reserved = await Promise.all(
-      Array.from(basePorts, (port) => tryReservePort(port + offset)),
-    );
-    if (!reserved.includes(false)) return offset;
-  }
+  const basePorts = listBasePorts(members, extraBasePorts);
+  const end = Math.min(MAX_OFFSET, SINGLE_PORTS[1] - Math.max(...basePorts));
+  return (await reserveOffset(basePorts, [LOW_OFFSETS[1], end])).offset;
 }
 
 /**
- * Reserves a port among concurrent test processes with an abstract socket, which is released when
+ * As `reservePortOffset`, for a cluster whose tasks listen on their default ports. Few offsets keep
+ * those below the ephemeral range, so call `release` when the cluster has stopped.
+ */
+export function reserveLowPortOffset(members: number, extraBasePorts: readonly number[]) {
+  return reserveOffset(listBasePorts(members, extraBasePorts), LOW_OFFSETS);
+}
+
+function listBasePorts(members: number, extraBasePorts: readonly number[]): number[] {
+  const memberPorts = [ports.zookeeper, ports.admin, ...extraBasePorts].flatMap((first) =>
+    Array.from({ length: members }, (_, index) => first + index),
+  );
+  return [...new Set([...memberPorts, ports.dns])];
+}
+
+async function reserveOffset(
+  basePorts: readonly number[],
+  [start, end]: readonly [number, number],
+) {
+  for (;;) {
+    const offset = start + randomInt(Math.floor((end - start) / OFFSET_STEP)) * OFFSET_STEP;
+    const release = await tryReservePorts(basePorts.map((port) => port + offset));
+    if (release !== undefined) return { offset, release };
+  }
+}
+
+/** Reserves all of the ports or none. Resolves with the function that releases them. */
+async function tryReservePorts(wanted: readonly number[]): Promise<(() => void) | undefined> {
+  const locks = await Promise.all(wanted.map(tryLockPort));
+  const release = () => {
+    for (const lock of locks) lock?.close();
+  };
+  if (!locks.includes(undefined)) return release;
+  release();
+  return undefined;
+}
+
+/**
+ * Locks a free port among concurrent test processes with an abstract socket, which is released when
  * the process exits.
  */
-async function tryReservePort(port: number): Promise<boolean> {
-  if (BLOCKED_PORTS.has(port) || (await isListening(port))) return false;
+async function tryLockPort(port: number): Promise<Server | undefined> {
+  if (BLOCKED_PORTS.has(port) || (await isListening(port))) return undefined;
   return new Promise((resolve) => {
     const lock = createServer().unref();
-    lock.once('error', () => resolve(false));
-    lock.listen(`\0mesozoo-test-port-${port}`, () => resolve(true));
+    lock.once('error', () => resolve(undefined));
+    lock.listen(`\0mesozoo-test-port-${port}`, () => resolve(lock));
   });
 }
 

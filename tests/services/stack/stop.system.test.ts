@@ -13,7 +13,7 @@ import { DataDirectory } from '../../../supervisor/config/data-directory.ts';
 import { signalProcess } from '../../../supervisor/core/process-identity.ts';
 import { which } from '../../../supervisor/core/programs.ts';
 import { findPostgresDirectory } from '../../prerequisites/debian.ts';
-import { reservePort, reservePortOffset } from '../../support/nats-server.ts';
+import { reserveLowPortOffset, reservePort } from '../../support/nats-server.ts';
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
@@ -74,7 +74,7 @@ beforeAll(async () => {
   mkdirSync(shared);
   chmodSync(root, 0o755);
   chmodSync(shared, 0o777);
-  portOffset = await reservePortOffset(1, [4222, 5050]);
+  portOffset = (await reserveLowPortOffset(1, [4222, 5050])).offset;
   [redisPort, postgresPort] = [await reservePort(), await reservePort()];
   await up();
   const bin = findPostgresDirectory()!;
