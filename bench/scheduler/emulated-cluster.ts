@@ -3,11 +3,11 @@
  * resource accounting.
  */
 
+import { Allocator } from '../../actors/master/scheduling/allocator/allocator.ts';
 import {
   type AllocateOptions,
-  Allocator,
   PLACEMENTS_PER_TURN,
-} from '../../actors/master/scheduling/allocator/allocator.ts';
+} from '../../actors/master/scheduling/allocator/rounds.ts';
 import { type Allocation, Ledger } from '../../actors/master/scheduling/ledger/ledger.ts';
 import type { PolicyName } from '../../actors/master/scheduling/policies/contract.ts';
 import { policies } from '../../actors/master/scheduling/policies/policies.ts';

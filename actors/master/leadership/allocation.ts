@@ -1,7 +1,7 @@
 /** The steps of the scheduling loop that allocate resources and check their accounting. */
 import { createTimeLimit } from '../../core/time-slicer.ts';
 import type { Kernel } from '../kernel/kernel.ts';
-import { ALLOCATION_MS_PER_TURN, PLACEMENTS_PER_TURN } from '../scheduling/allocator/allocator.ts';
+import { ALLOCATION_MS_PER_TURN, PLACEMENTS_PER_TURN } from '../scheduling/allocator/rounds.ts';
 
 /**
  * Returns whether another turn could make more offers. Offer-based frameworks are served only if

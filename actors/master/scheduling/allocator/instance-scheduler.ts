@@ -37,10 +37,10 @@ export interface InstanceSchedulerDeps {
   readonly nowMs: () => number;
   readonly policy: () => Policy;
   readonly injectedBugs: InjectedBugs | undefined;
+  readonly findReserved: (group: RequestGroup) => ResourcePool | undefined;
   readonly allocator: {
     enqueue(request: PendingRequest): void;
     dequeue(requestId: RequestId): boolean;
-    findReserved(group: RequestGroup): ResourcePool | undefined;
     restartSearch(requestClass: RequestGroup['requestClass']): void;
     unblockRole(role: Role): void;
   };
@@ -167,13 +167,12 @@ export class InstanceScheduler {
   }
 
   private findPool(entry: QueueEntry): ResourcePool | undefined {
-    const { quotas, allocator } = this.deps;
+    const { quotas, findReserved } = this.deps;
     const { group } = entry;
     const { requestClass } = group;
     if (quotas.findBlockingRole(entry) !== undefined) return undefined;
     const pool =
-      this.findFormerPool(entry) ??
-      (group.mayUseReserved ? allocator.findReserved(group) : undefined);
+      this.findFormerPool(entry) ?? (group.mayUseReserved ? findReserved(group) : undefined);
     if (pool !== undefined) return pool;
     group.mayUseReserved = false;
     const found = requestClass.isExhausted ? undefined : requestClass.search.next();

@@ -1,8 +1,8 @@
 /** The order of pending requests across queues, and the queue position of one, for `explain`. */
 
+import { Heap } from '../../../shared/heap.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import { byPriority, isBefore, isLess, type Policy, type Queued } from '../policies/contract.ts';
-import { Heap } from './heap.ts';
 import type { QueueEntry, RequestGroup, RequestQueue } from './request-queue.ts';
 import { isFairer, type ProjectedEntry, projectOrder } from './user-queues.ts';
 

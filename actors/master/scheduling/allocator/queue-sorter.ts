@@ -3,9 +3,10 @@
  * sorter mirrors the role tree: each role has a heap of its children and its own queues. A
  * placement changes only the ranks on the path to the root.
  */
+
+import { Heap } from '../../../shared/heap.ts';
 import { isLess, type Policy, type Queued, type Rank } from '../policies/contract.ts';
 import type { Account, AllocationTotal, Role } from '../roles/role.ts';
-import { Heap } from './heap.ts';
 
 interface SortableQueue {
   readonly account: Account;

@@ -4,13 +4,13 @@
  * request needs to be examined. user-queues.ts orders the groups.
  */
 
+import { Heap } from '../../../shared/heap.ts';
 import type { IndexedHeap } from '../fair-share/indexed-heap.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import type { Policy, Queued } from '../policies/contract.ts';
 import { byPriority } from '../policies/contract.ts';
 import type { Account, Role } from '../roles/role.ts';
 import type { EquivalenceClass } from './equivalence-class.ts';
-import { Heap } from './heap.ts';
 import { InstanceClass } from './instance-class.ts';
 import type { RoleUsers, UserQueue } from './user-queues.ts';
 

@@ -3,11 +3,12 @@
  * fair share decides which user is next. Towards other roles, the role keeps the place that the
  * policy gives it: that of the request that would be next without fair share, its *turn*.
  */
+
+import { Heap } from '../../../shared/heap.ts';
 import type { FairShare } from '../fair-share/fair-share.ts';
 import { IndexedHeap } from '../fair-share/indexed-heap.ts';
 import type { UserUsage } from '../fair-share/user-usage.ts';
 import type { Policy } from '../policies/contract.ts';
-import { Heap } from './heap.ts';
 import type { QueueEntry, RequestGroup, RequestQueue } from './request-queue.ts';
 
 /** Orders the next requests of two users of a role, given the users' loads. */

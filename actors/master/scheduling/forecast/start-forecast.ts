@@ -5,9 +5,9 @@
  */
 import type { RequestId } from '../../../../protocol/core/ids.ts';
 import { type Quantities, times, toQuantities } from '../../../../protocol/resources/quantities.ts';
+import { Heap } from '../../../shared/heap.ts';
 import type { Allocator } from '../allocator/allocator.ts';
 import type { EquivalenceClass } from '../allocator/equivalence-class.ts';
-import { Heap } from '../allocator/heap.ts';
 import type { QueueEntry } from '../allocator/request-queue.ts';
 import { computeFinalWithheld, findPlan, UNKNOWN_TIME } from '../backfill/plan.ts';
 import { COMPARED_MAX } from '../backfill/reservations.ts';

@@ -1,0 +1,254 @@
+/** The rounds of an allocation: serves the queues in the policy's order, and records each placement. */
+import { assert } from '../../../../protocol/core/errors.ts';
+import type { BackfillReservations } from '../backfill/reservations.ts';
+import type { Ledger, ResourcePool } from '../ledger/ledger.ts';
+import { SINGLE_RANK } from '../placement/gang.ts';
+import type { Placement } from '../placement/request.ts';
+import type { ReservedPoolIndex } from '../placement/reserved-resources.ts';
+import type { Policy } from '../policies/contract.ts';
+import type { Backfiller } from './backfiller.ts';
+import type { InstanceScheduler } from './instance-scheduler.ts';
+import { OfferQueue, type OfferQueues } from './offer-queue.ts';
+import type { PendingRequests } from './pending-requests.ts';
+import { isServedBefore } from './queue-position.ts';
+import { QueueSorter } from './queue-sorter.ts';
+import type { QuotaEnforcer } from './quota.ts';
+import type { QueueEntry, RequestGroup, RequestQueue } from './request-queue.ts';
+
+/**
+ * Limits one turn of the master's loop to about 10 ms, as measured by `npm run bench -- scheduler`.
+ */
+export const PLACEMENTS_PER_TURN = 500;
+/** Limits a turn with few placements too: each distinct request may be tried on every agent. */
+export const ALLOCATION_MS_PER_TURN = 50;
+
+export interface AllocateOptions {
+  /** Maximum number of placements. */
+  readonly placedMax: number;
+  /** Serve offer-based frameworks even if no request is pending. */
+  readonly includeOfferQueues: boolean;
+  /** Asked after each request. True ends the call, with `more` set. */
+  readonly isOutOfTime?: () => boolean;
+}
+
+export interface RoundsDeps {
+  readonly ledger: Ledger;
+  readonly pending: PendingRequests;
+  readonly offerQueues: OfferQueues;
+  readonly reserved: ReservedPoolIndex;
+  readonly quotas: QuotaEnforcer;
+  readonly reservations: BackfillReservations;
+  readonly backfiller: Backfiller;
+  readonly instances: InstanceScheduler;
+  readonly nowMs: () => number;
+  readonly policy: () => Policy;
+  readonly isActive: (queue: OfferQueue) => boolean;
+  /** Must remove the request from its queue. */
+  readonly onPlaced: (entry: QueueEntry) => void;
+}
+
+export class Rounds {
+  private readonly deps: RoundsDeps;
+  /** Queues that may have a request that can be placed. */
+  private readonly activeQueues = new Set<RequestQueue>();
+  /**
+   * The sorter of the last round. It is retained because V8 discards the optimized code when the
+   * last instance of a class is collected.
+   */
+  private sorter: QueueSorter<RequestQueue | OfferQueue> | undefined;
+  private isInRound = false;
+  /** The version of the role tree for which the queues were sorted. */
+  private orderedFor = -1;
+
+  constructor(deps: RoundsDeps) {
+    this.deps = deps;
+  }
+
+  /** Call when the queue may have a request that can be placed. It joins a round in progress. */
+  addQueue(queue: RequestQueue): void {
+    this.activeQueues.add(queue);
+    queue.setActive(true);
+    if (this.isInRound) this.sorter!.add(queue);
+  }
+
+  removeQueue(queue: RequestQueue): void {
+    this.activeQueues.delete(queue);
+  }
+
+  run({ placedMax, includeOfferQueues, isOutOfTime = () => false }: AllocateOptions): {
+    readonly placements: readonly Placement[];
+    readonly more: boolean;
+  } {
+    const placements: Placement[] = [];
+    this.resortIfSharesChanged();
+    this.deps.ledger.fairShare.refresh();
+    const withOfferQueues = includeOfferQueues || this.deps.pending.size > 0;
+    let more = true;
+    // Each round sorts again, because under `lrf` a long-waiting request may have moved to the
+    // front.
+    while (more && placements.length < placedMax) {
+      if (
+        !this.deps.instances.serve(
+          placements,
+          () => placements.length >= placedMax || isOutOfTime(),
+        )
+      )
+        break;
+      this.deps.backfiller.serveReservations(placements);
+      if (this.isHeadBlocked()) return { placements, more: false };
+      const most = Math.min(placedMax, placements.length + PLACEMENTS_PER_TURN);
+      more =
+        this.runRound(placements, most, withOfferQueues, isOutOfTime) ||
+        this.deps.backfiller.fillGaps(placements, most);
+      if (isOutOfTime()) break;
+    }
+    return { placements, more };
+  }
+
+  /** A strict policy places nothing until the first request fits. */
+  private isHeadBlocked(): boolean {
+    const head = this.deps.policy().isStrict ? this.deps.reservations.all[0]?.request : undefined;
+    return (
+      head !== undefined && this.deps.pending.get(head.requestId)!.group.requestClass.isExhausted
+    );
+  }
+
+  /** Returns whether more might be placed. */
+  private runRound(
+    placements: Placement[],
+    placedMax: number,
+    withOfferQueues: boolean,
+    isOutOfTime: () => boolean,
+  ): boolean {
+    const { root } = this.deps.ledger.roles;
+    const sorter = new QueueSorter<RequestQueue | OfferQueue>(this.deps.policy(), root);
+    // A queue without a ready request is reactivated when it gets one.
+    for (const queue of this.activeQueues)
+      if (queue.first === undefined) this.activeQueues.delete(queue);
+      else sorter.add(queue);
+    if (withOfferQueues)
+      for (const offerQueue of this.deps.offerQueues.values())
+        if (this.deps.isActive(offerQueue)) sorter.add(offerQueue);
+    this.sorter = sorter;
+    this.isInRound = true;
+    let queue = sorter.next();
+    for (; queue !== undefined && placements.length < placedMax; queue = this.nextQueue(sorter)) {
+      const mayOvertake =
+        queue instanceof OfferQueue
+          ? this.deps.offerQueues.serve(queue, placements)
+          : this.serve(queue.first!, placements);
+      if (!mayOvertake && this.deps.policy().isStrict) {
+        queue = undefined;
+        break;
+      }
+      sorter.add(queue);
+      if (isOutOfTime()) break;
+    }
+    this.isInRound = false;
+    return queue !== undefined;
+  }
+
+  /**
+   * Ends the round early when nothing is left to offer, instead of visiting every offer-based
+   * framework.
+   */
+  private nextQueue(sorter: QueueSorter<RequestQueue | OfferQueue>) {
+    const isOver =
+      this.activeQueues.size === 0 &&
+      this.deps.offerQueues.agents.isEmpty &&
+      this.deps.reserved.isEmpty;
+    return isOver ? undefined : sorter.next();
+  }
+
+  private resortIfSharesChanged(): void {
+    const { version } = this.deps.ledger.roles;
+    if (!this.deps.policy().dependsOnShares || this.orderedFor === version) return;
+    this.orderedFor = version;
+    for (const queue of this.deps.pending.queues.values()) queue.reorder(this.deps.policy());
+  }
+
+  /**
+   * Tries to place a request. Returns false if it or an earlier request waits for resources; a
+   * strict policy then ends the round.
+   */
+  private serve(entry: QueueEntry, placements: Placement[]): boolean {
+    const { group } = entry;
+    const { requestClass } = group;
+    const blockingRole = this.deps.quotas.findBlockingRole(entry);
+    if (blockingRole !== undefined) {
+      this.deps.quotas.block(group, blockingRole);
+      return true;
+    }
+    const reserved = group.mayUseReserved ? this.findReserved(group) : undefined;
+    if (reserved !== undefined) {
+      this.place(entry, [reserved], placements);
+      return true;
+    }
+    group.mayUseReserved = false;
+    const agents = requestClass.isExhausted ? undefined : requestClass.findPlacement();
+    if (agents === undefined) {
+      requestClass.isExhausted = true;
+      // `isPossible` comes first, so that it fills its cache under every policy. Otherwise the
+      // backfiller would compute it for all classes in one turn.
+      if (requestClass.isPossible && this.deps.policy().isStrict && requestClass.lacksOnlyCapacity)
+        this.deps.backfiller.reserveForHead(entry);
+      return this.deps.reservations.all.length === 0;
+    }
+    if (
+      this.deps.backfiller.reserveForEarlier((first) =>
+        isServedBefore(this.deps.policy(), first, entry),
+      )
+    )
+      return false;
+    this.place(entry, agents, placements);
+    return true;
+  }
+
+  /** Finds reserved resources for the request. Gangs and exclusive requests do not use them. */
+  findReserved({ requestClass, queue }: RequestGroup): ResourcePool | undefined {
+    if (requestClass.gang !== SINGLE_RANK || requestClass.isExclusive) return undefined;
+    return this.deps.reserved.find(
+      queue.account.role,
+      (pool) => !pool.reservation!.volume && requestClass.fitsOn(pool),
+    );
+  }
+
+  /** `agents` has one entry per rank. */
+  place(entry: QueueEntry, agents: readonly ResourcePool[], placements: Placement[]): void {
+    const { request, group } = entry;
+    const { queue, requestClass } = group;
+    const { account } = queue;
+    const { frameworkId } = account;
+    let rank = 0;
+    for (const pool of agents) {
+      if (pool.reservation === undefined) requestClass.search.markUsed(pool);
+      assert(
+        requestClass.hasCapacity(pool),
+        `request ${request.requestId} does not fit the agent chosen for it`,
+      );
+      const resources = requestClass.isExclusive
+        ? requestClass.pickAllResources(
+            pool,
+            agents.slice(rank + 1).filter((one) => one === pool).length,
+          )
+        : requestClass.pickResources(pool);
+      const quantities = requestClass.isExclusive
+        ? undefined
+        : requestClass.getRankResources(pool).quantities;
+      // Allocate before dequeuing: removing the last request of a queue releases its account.
+      const allocation = this.deps.ledger.allocateTo(
+        account,
+        pool,
+        request,
+        resources,
+        1,
+        quantities,
+      );
+      this.deps.ledger.setRunTime(allocation, this.deps.nowMs(), request.timeLimitMs);
+      this.deps.reservations.onPlaced(pool);
+      placements.push({ frameworkId, request, allocation, rank: rank++ });
+    }
+    this.deps.onPlaced(entry);
+    this.deps.policy().onServed(entry);
+  }
+}
