@@ -14,10 +14,10 @@ import { buildNatsServerCommand, ensureNatsServer } from '../../supervisor/nats/
 const OFFSET_STEP = 10;
 const MAX_OFFSET = 10_000;
 /**
- * The first offset and the end. The servers' ports then differ from those without an offset, and
- * the task ports end below 32768.
+ * The first offset and the end, with room for ten clusters. Their task ports end below 32768, and
+ * their servers use neither the ports without an offset nor those of the examples, from 8700.
  */
-const LOW_OFFSETS = [210, 710] as const;
+const LOW_OFFSETS = [210, 510] as const;
 /** Below the task ports and the kernel's ephemeral ports. */
 const SINGLE_PORTS = [20_000, 30_000] as const;
 
