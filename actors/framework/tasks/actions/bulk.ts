@@ -1,4 +1,4 @@
-/** Bulk actions: kills, holds, releases or changes all tasks that match a filter. */
+/** Bulk actions: kills, holds, releases or changes the tasks that search/bulk-actions.ts selects. */
 
 import type { z } from 'zod';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
@@ -7,11 +7,9 @@ import { findServiceName } from '../../../../protocol/tasks/service-tasks.ts';
 import type { TaskReplies, taskRequests } from '../../../../protocol/tasks/task-api.ts';
 import type { CommitSlicer } from '../../../core/commit-slicer.ts';
 import type { Caller } from '../../../shared/auth/caller.ts';
-import { countUncreated } from '../model/array-progress.ts';
 import type { Task } from '../model/task.ts';
 import { requireControl } from '../queries/authorization.ts';
-import { createMatcher, toColumns } from '../store/filter.ts';
-import { findTask, type TaskStore } from '../store/task-store.ts';
+import type { TaskStore } from '../store/task-store.ts';
 import type { ChangeDeps } from './change.ts';
 import { holdTask, releaseTask } from './hold.ts';
 import { killTask } from './kill.ts';
@@ -36,47 +34,6 @@ export interface BulkDeps extends ChangeDeps {
   readonly slicer: CommitSlicer;
 }
 
-/**
- * Acts on the matching tasks that have not ended. An array counts as one task unless the filter
- * selects its elements. Throws NO_TASK or NOT_ALLOWED.
- */
-export function* runBulkAction(
-  deps: BulkDeps,
-  request: BulkRequest,
-  respond: (reply: TaskReplies['bulk']) => void,
-): Steps<void> {
-  const { taskStore, caller } = deps;
-  const matches = createMatcher({ ...request, order: 'id', limit: 0 });
-  const targets: Target[] = [];
-  const sparesRunning = request.do === 'kill' && request.states?.includes('TASK_RUNNING') === false;
-  yield* taskStore.scan((task) => {
-    const { isFinal, isActive } = task.chart;
-    if (!isFinal && matches(toColumns(task)))
-      targets.push({ task, count: 1, onlyIfWaiting: sparesRunning && !isActive });
-  });
-  // Kill the newest first, so that a dependent ends as killed instead of failing because of its
-  // killed dependency.
-  if (request.do === 'kill') targets.reverse();
-  const array =
-    request.array === undefined
-      ? undefined
-      : requireControl(caller, findTask(taskStore, request.array));
-  // Elements that have not been created are waiting too, and would replace the killed ones.
-  const includesUncreated =
-    request.do === 'kill' &&
-    array?.array !== undefined &&
-    matches({
-      ...toColumns(array),
-      array: array.id,
-      state: array.chart.isActive ? 'TASK_QUEUED' : array.chart.state,
-    });
-  const uncreated = includesUncreated ? countUncreated(array.array!) : 0;
-  if (uncreated > 0 && request.dryRun !== true) cancelUncreated(deps, array!);
-  applyToTargets(deps, request, targets, (reply) =>
-    respond({ ...reply, count: reply.count + uncreated }),
-  );
-}
-
 /** Applies the action to the targets, in slices if there are many. */
 export function applyToTargets(
   deps: BulkDeps,
@@ -90,8 +47,10 @@ export function applyToTargets(
     if (onlyIfWaiting && task.chart.isActive)
       throw new MesozooError('BAD_REQUEST', `task ${task.id} has started in the meantime`);
     // The task may have ended since it was selected in an earlier turn.
-    if (onlyUncreated && !task.chart.isFinal) cancelUncreated(deps, task);
-    else applyAction(deps, task, request);
+    if (onlyUncreated && !task.chart.isFinal) {
+      deps.lifecycle.arrays.cancelUncreated(task);
+      deps.lifecycle.arrays.advance(task);
+    } else applyAction(deps, task, request);
     return task.id;
   };
   function* actAndRespond(): Steps<void> {
@@ -101,11 +60,6 @@ export function applyToTargets(
     respond(reply);
   }
   deps.slicer.run(targets, actAndRespond());
-}
-
-function cancelUncreated({ lifecycle }: BulkDeps, array: Task): void {
-  lifecycle.arrays.cancelUncreated(array);
-  lifecycle.arrays.advance(array);
 }
 
 /**

@@ -14,7 +14,7 @@ import type {
   EndpointHandlers,
   EndpointsIn,
 } from '../../../shared/scheduler/handlers.ts';
-import { runBulkAction, scopeToCaller } from '../actions/bulk.ts';
+import { scopeToCaller } from '../actions/bulk.ts';
 import { holdTask, releaseTask } from '../actions/hold.ts';
 import { killTask, requeueTask } from '../actions/kill.ts';
 import { changeTaskAs } from '../actions/priority.ts';
@@ -38,8 +38,7 @@ import { addExpectedStart } from '../queries/expected-start.ts';
 import { explainTask } from '../queries/explain.ts';
 import { listTasks } from '../queries/list.ts';
 import { applyToMatches, retryMatches } from '../search/bulk-actions.ts';
-import type { Query } from '../search/query.ts';
-import type { ScanResult } from '../search/scan.ts';
+import { translateFilter } from '../search/query.ts';
 import { findTask } from '../store/task-store.ts';
 import { requireDirectoryFound } from '../submit/directories.ts';
 import { planTask } from '../submit/plan.ts';
@@ -229,21 +228,29 @@ export function createTaskHandlers(
       handle: (body, { caller, respond, refuse }) => {
         const request = scopeToCaller(caller, body);
         authorizeMove(caller, request.changes);
-        const bulkDeps = { ...actionDeps, slicer: deps.slicer, caller };
-        const isRetry = request.do === 'retry';
-        if (isRetry) rejectIfOverloaded();
-        if (request.search !== undefined) {
-          const act = (result: ScanResult, search: Query) =>
-            isRetry
-              ? retryMatches(createRetryDeps(caller, refuse), request, result, search, respond)
-              : applyToMatches(bulkDeps, request, result, search, respond);
-          framework.searches.act(request.search, caller.name, act, refuse);
-        } else {
-          const steps = isRetry
-            ? retryBulk(createRetryDeps(caller, refuse), request, respond)
-            : runBulkAction(bulkDeps, request, respond);
-          framework.scans.answer(steps, () => undefined, refuse);
+        const { scans, searches } = framework;
+        const { search } = request;
+        const query =
+          search === undefined ? translateFilter(request) : searches.parse(search, caller.name);
+        if (request.do !== 'retry') {
+          const bulkDeps = { ...actionDeps, slicer: deps.slicer, caller };
+          return scans.answer(
+            applyToMatches(bulkDeps, request, query, respond),
+            () => undefined,
+            refuse,
+          );
         }
+        rejectIfOverloaded();
+        const retryDeps = createRetryDeps(caller, refuse);
+        // A filter uses the history's SQL indexes, which spares loading the search's index.
+        if (search === undefined)
+          scans.answer(retryBulk(retryDeps, request, respond), () => undefined, refuse);
+        else
+          searches.act(
+            query,
+            (found) => retryMatches(retryDeps, request, found, query, respond),
+            refuse,
+          );
       },
     },
     'task.hold': replyAfterElements(({ taskId, ownerMayRelease }, caller) =>

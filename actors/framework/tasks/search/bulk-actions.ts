@@ -1,11 +1,11 @@
 /**
- * Bulk actions on search results. Only matches to which the action applies are affected; array
- * elements count individually.
+ * Selects the targets of bulk actions. A search selects only tasks to which the action applies, and
+ * counts the elements of an array. A filter counts an array as one task, unless it names the array.
  */
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
-import { isFinal } from '../../../../protocol/tasks/task-states.ts';
+import { isFinal, type TaskState } from '../../../../protocol/tasks/task-states.ts';
 import type { Columns } from '../../../ports/history-store.ts';
 import { type Caller, mayManage } from '../../../shared/auth/caller.ts';
 import { applyToTargets, type BulkDeps, type BulkRequest, type Target } from '../actions/bulk.ts';
@@ -16,41 +16,82 @@ import {
   retryEach,
   validateRetryCount,
 } from '../actions/retry.ts';
-import { toArrayView } from '../model/array-progress.ts';
+import { countUncreated, toArrayView } from '../model/array-progress.ts';
 import type { Task } from '../model/task.ts';
-import type { TaskStore } from '../store/task-store.ts';
+import { requireControl } from '../queries/authorization.ts';
+import { toColumns } from '../store/filter.ts';
+import { findTask, type TaskStore } from '../store/task-store.ts';
+import { Block } from './block.ts';
 import type { Query } from './query.ts';
-import type { MatchedElements, ScanResult } from './scan.ts';
+import type { ScanResult } from './scan.ts';
 
 type Respond = (reply: TaskReplies['bulk']) => void;
 
+/**
+ * Acts on the matching tasks that have not ended. It reads the task store and not the search's
+ * snapshot, which would lack the elements that are created meanwhile. Throws NO_TASK or NOT_ALLOWED.
+ */
 export function* applyToMatches(
   deps: BulkDeps,
   request: BulkRequest,
-  result: ScanResult,
-  { states }: Query,
+  query: Query,
   respond: Respond,
 ): Steps<void> {
   const { taskStore, caller } = deps;
-  const targets: Target[] = [];
+  const isSearch = request.search !== undefined;
+  const hasState = (state: TaskState) => query.states?.has(state) !== false;
+  const sparesRunning = request.do === 'kill' && !hasState('TASK_RUNNING');
   const forbidden = new ForbiddenCounter(caller);
-  const sparesRunning = request.do === 'kill' && states?.has('TASK_RUNNING') === false;
-  const findTargets = (task: Task) => {
-    if (task.array !== undefined)
-      return findArrayTargets(taskStore, task, result.elements.get(task.id)!, request.do, caller);
-    return isApplicable(request.do, task, caller) ? [{ task, count: 1 }] : [];
+  const targets: Target[] = [];
+  const add = ({ task, count, onlyUncreated }: Target) => {
+    const onlyIfWaiting = sparesRunning && !onlyUncreated && !task.chart.isActive;
+    if (!isSearch || !forbidden.skips(task.owner, task.request.queue, count))
+      targets.push({ task, count, onlyUncreated, onlyIfWaiting });
   };
-  yield* result.matches.each((row) => {
-    const task = isFinal(row.state) ? undefined : taskStore.get(row.id as TaskId);
-    if (task !== undefined)
-      for (const target of findTargets(task))
-        if (!forbidden.skips(row, target.count))
-          targets.push({ ...target, onlyIfWaiting: sparesRunning && !target.task.chart.isActive });
+  const isSelected = (task: Task) =>
+    hasState(task.chart.state) && (!isSearch || isApplicable(request.do, task, caller));
+  const arrays = new Map<Task, { elements: Task[]; isMatch: boolean }>();
+  const getMatched = (array: Task) =>
+    arrays.get(array) ?? arrays.set(array, { elements: [], isMatch: false }).get(array)!;
+  yield* scanUnended(taskStore, query, (task) => {
+    if (task.array && (isSearch || task.id === request.array)) getMatched(task).isMatch = true;
+    else if (isSearch && task.element) getMatched(task.element.array).elements.push(task);
+    else if (isSelected(task)) add({ task, count: 1 });
   });
+  if (request.array !== undefined) requireControl(caller, findTask(taskStore, request.array));
+  for (const [task, { elements, isMatch }] of arrays) {
+    // Elements that have not been created are waiting too, and would replace the killed ones.
+    const state = task.chart.isActive ? 'TASK_QUEUED' : task.chart.state;
+    const count = isMatch && hasState(state) ? countUncreated(task.array!) : 0;
+    if (isSearch)
+      findArrayTargets(task, elements.filter(isSelected), count, request.do, caller).forEach(add);
+    else if (count > 0 && request.do === 'kill') add({ task, count, onlyUncreated: true });
+  }
   // Kill the newest first, so that a dependent ends as killed instead of failing because of its
   // killed dependency.
-  if (request.do === 'kill') targets.sort((a, b) => b.task.order - a.task.order);
-  applyToTargets(deps, request, targets, (reply) => respond(forbidden.addTo(reply)));
+  if (request.do === 'kill') targets.reverse().sort((a, b) => b.task.order - a.task.order);
+  applyToTargets(deps, request, targets, (reply) =>
+    respond(
+      forbidden.addTo({ ...reply, taskIds: reply.taskIds.filter((id) => id !== request.array) }),
+    ),
+  );
+}
+
+/** Visits the tasks that match the query apart from its states, in the step that examines them. */
+function* scanUnended(
+  taskStore: TaskStore,
+  query: Query,
+  visit: (task: Task) => void,
+): Steps<void> {
+  const tasks: Task[] = [];
+  const steps = taskStore.scan((task) => task.chart.isFinal || tasks.push(task));
+  for (;;) {
+    const { done } = steps.next();
+    const mask = query.evaluate(new Block(tasks.map(toColumns)));
+    for (const [row, task] of tasks.splice(0).entries()) if (mask[row] === 1) visit(task);
+    if (done) return;
+    yield;
+  }
 }
 
 /**
@@ -58,16 +99,13 @@ export function* applyToMatches(
  * elements not yet created.
  */
 function findArrayTargets(
-  taskStore: TaskStore,
   array: Task,
-  { elements, uncreated: uncreatedCount }: MatchedElements,
+  selected: readonly Task[],
+  uncreatedCount: number,
   action: BulkRequest['do'],
   caller: Caller,
 ): readonly Target[] {
   const progress = array.array!;
-  const selected = elements
-    .flatMap(({ id, state }) => (isFinal(state) ? [] : (taskStore.get(id as TaskId) ?? [])))
-    .filter((element) => isApplicable(action, element, caller));
   const includesUncreated =
     action === 'hold' ? addsHold(caller, array) : action !== 'release' || progress.held;
   const uncreated = includesUncreated ? uncreatedCount : 0;
@@ -78,7 +116,7 @@ function findArrayTargets(
   const applicable = waiting + running - (action === 'kill' ? 0 : progress.started);
   if (count >= applicable || (uncreated > 0 && action !== 'kill')) return [{ task: array, count }];
   const each = selected.map((task) => ({ task, count: 1 }));
-  return uncreated === 0 ? each : [{ task: array, count: uncreated, onlyUncreated: true }, ...each];
+  return uncreated === 0 ? each : [...each, { task: array, count: uncreated, onlyUncreated: true }];
 }
 
 function isApplicable(action: BulkRequest['do'], task: Task, caller: Caller): boolean {
@@ -121,7 +159,7 @@ export function* retryMatches(
       states?.has(row.state) !== false &&
       (matched === undefined ||
         (matched.hasAllUnsuccessful && ended.every(({ state }) => state !== 'TASK_FINISHED')));
-    if ((isWhole || ended.length > 0) && !forbidden.skips(row, ended.length || 1))
+    if ((isWhole || ended.length > 0) && !forbidden.skips(row.owner, row.queue, ended.length || 1))
       selected.push(isWhole ? { row } : { row, ended });
   });
   validateRetryCount(selected.length);
@@ -151,8 +189,8 @@ class ForbiddenCounter {
     this.caller = caller;
   }
 
-  /** Counts the row and returns true if the caller may not control it. */
-  skips({ owner, queue }: Columns, count: number): boolean {
+  /** Counts the match and returns true if the caller may not control it. */
+  skips(owner: string, queue: string, count: number): boolean {
     if (mayManage(this.caller, owner, queue)) return false;
     this.skipped ??= {
       count: 0,

@@ -1,11 +1,13 @@
-/** Parses a search query into a predicate over blocks of rows. */
+/** Turns a search query or a filter into a predicate over blocks of rows. */
 import { getAgentName } from '../../../../protocol/agents/agent-ids.ts';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { normalizeRole } from '../../../../protocol/resources/role-names.ts';
 import { resolveStates, stateGroups } from '../../../../protocol/tasks/task-groups.ts';
 import { type TaskState, taskStates } from '../../../../protocol/tasks/task-states.ts';
+import type { Columns, HistoryQuery } from '../../../ports/history-store.ts';
 import { mayBeId } from '../model/identity.ts';
+import { createMatcher } from '../store/filter.ts';
 import type { Block, Kind } from './block.ts';
 
 /** Returns a mask with 1 for each matching row. */
@@ -108,6 +110,21 @@ export function parseQuery(text: string, context: QueryContext): Query {
       states = new Set(values.flatMap(parseStates).filter((state) => states?.has(state) ?? true));
   }
   return { terms, states, evaluate: matchAll(predicates) };
+}
+
+/** A filter that names an array also matches that array, which stands for its uncreated elements. */
+export function translateFilter({
+  states,
+  ...filter
+}: Omit<HistoryQuery, 'order' | 'limit'>): Query {
+  const matches = createMatcher({ ...filter, order: 'id', limit: 0 });
+  const isMatch = (row: Columns) =>
+    matches(row.id === filter.array ? { ...row, array: row.id } : row);
+  return {
+    terms: [],
+    states: states && new Set(states),
+    evaluate: ({ rows }) => Uint8Array.from(rows, (row) => +isMatch(row)),
+  };
 }
 
 /** An empty value is an error: `owner:$UNSET` in a script must not match every owner. */

@@ -14,10 +14,8 @@ import type { LiveSnapshot } from './live-index.ts';
 import { MatchedRows, type RowRef } from './matched-rows.ts';
 import type { Query } from './query.ts';
 
-export interface MatchedElements {
+interface MatchedElements {
   readonly elements: Columns[];
-  /** The number of matching elements that have not been created, and therefore have no rows. */
-  uncreated: number;
   /** The state groups of the elements that match the query, ignoring `state:`. */
   readonly groups: Set<StateGroup>;
   /** The array itself matches, and `state:` excludes none of its failed or killed elements. */
@@ -94,10 +92,8 @@ export class ScanResult {
       if (
         uncreated > 0 &&
         this.countAs(live!.chart.isActive ? 'TASK_QUEUED' : state, uncreated, array)
-      ) {
-        matched.uncreated = uncreated;
+      )
         isFound = true;
-      }
       // The array was killed before its elements were created, or they were pruned, so count the
       // array itself.
       if (
@@ -135,7 +131,6 @@ export class ScanResult {
     if (!this.elements.has(arrayId))
       this.elements.set(arrayId, {
         elements: [],
-        uncreated: 0,
         groups: new Set(),
         hasAllUnsuccessful: true,
       });

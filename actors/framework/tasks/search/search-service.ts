@@ -68,17 +68,11 @@ export class SearchService {
     );
   }
 
-  /** Runs an action on the tasks that match a query of the user `me`. Fails like a search. */
-  act(
-    terms: string,
-    me: string,
-    action: (found: ScanResult, query: Query) => Steps<void>,
-    refuse: Refuse,
-  ): void {
-    const query = this.parse(terms, me);
+  /** Runs an action on the tasks that match a query, including archived ones. Fails like a search. */
+  act(query: Query, action: (found: ScanResult) => Steps<void>, refuse: Refuse): void {
     const scanning = this.scan(query);
     function* steps(): Steps<void> {
-      yield* action(yield* scanning, query);
+      yield* action(yield* scanning);
     }
     this.run(steps(), () => undefined, refuse);
   }
@@ -88,7 +82,7 @@ export class SearchService {
     this.release?.cancel();
   }
 
-  private parse(terms: string, me: string): Query {
+  parse(terms: string, me: string): Query {
     return parseQuery(terms, { me, nowMs: this.deps.clock.wallMs() });
   }
 

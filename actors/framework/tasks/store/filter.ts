@@ -1,7 +1,7 @@
 /** Filters tasks by their index columns. Used for both in-memory and archived tasks. */
+import { compileMatcher } from '../../../../protocol/resources/constraints.ts';
 import { type Columns, comparisons, type HistoryQuery } from '../../../ports/history-store.ts';
 import type { Task } from '../model/task.ts';
-import { compileNamePattern } from './name-pattern.ts';
 
 export function toColumns({
   id,
@@ -55,4 +55,11 @@ export function createMatcher(query: HistoryQuery): (task: Columns) => boolean {
     (after === undefined || compare(task, after) > 0) &&
     (until === undefined || compare(task, until) <= 0) &&
     (isNamed === undefined || isNamed(task.name));
+}
+
+/** Compiles a glob pattern: `*` matches any characters, `?` exactly one. */
+function compileNamePattern(pattern: string): (name: string) => boolean {
+  if (!/[*?]/.test(pattern)) return (name) => name === pattern;
+  const escaped = pattern.replace(/[\\^$.|+()[\]{}]/g, '\\$&');
+  return compileMatcher(escaped.replaceAll('*', '.*').replaceAll('?', '.'));
 }
