@@ -1,6 +1,6 @@
 /**
  * A running process as seen by HTTP clients. Any number can read its output and wait for its exit;
- * one at a time can write. HTTP connections are reliable, so unlike attach-manager.ts this needs no
+ * one at a time can write. HTTP connections are reliable, so unlike attach-session.ts this needs no
  * channels.
  */
 import type { TerminalSize } from '../../../protocol/agents/attachment.ts';

@@ -6,13 +6,11 @@
 import type { AgentMessages, MasterMessages } from '../../../protocol/agents/messages.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import type { Random } from '../../ports/actor.ts';
 import type { ExecHandlers, ExecProcess, ExecSpec } from '../../ports/exec.ts';
 import type { Attempt } from '../model/attempt.ts';
-import { type ExecSessions, toSessionUser } from './exec-sessions.ts';
+import { toSessionUser } from './exec-sessions.ts';
 import { StreamedExec, type StreamedExecDeps } from './streamed-exec.ts';
 
-const TOKEN_BYTES = 16;
 /** For deduplication. A duplicate message follows its original closely. */
 const REQUESTS_REMEMBERED = 1024;
 const TOO_MANY = `its agent already runs ${limits.execsPerAgent} exec commands: end some of them`;
@@ -21,14 +19,11 @@ type ExecMessage = MasterMessages['exec'];
 type Reply = (reply: Omit<AgentMessages['executed'], 'type' | 'agentId' | 'requestId'>) => void;
 
 export class ExecManager {
-  private readonly deps: StreamedExecDeps & {
-    readonly random: Random;
-    readonly execSessions: ExecSessions;
-  };
+  private readonly deps: StreamedExecDeps;
   private readonly open = new Set<{ destroy(): void }>();
   private readonly seen: string[] = [];
 
-  constructor(deps: ExecManager['deps']) {
+  constructor(deps: StreamedExecDeps) {
     this.deps = deps;
   }
 
@@ -69,33 +64,17 @@ export class ExecManager {
     for (const exec of this.open) exec.destroy();
   }
 
-  private beginSession(
-    attempt: Attempt,
-    message: ExecMessage,
-    revoke: (failure: string) => void,
-  ): () => void {
-    return this.deps.execSessions.begin(
-      toSessionUser(message.user, attempt.task?.owner),
-      (reason) => revoke(`${reason}, which ends the command`),
-    );
-  }
-
   private stream(attempt: Attempt, message: ExecMessage, reply: Reply): void {
     const { attemptId, argv, env, terminal } = message;
     this.deps.log.info('exec started', { attemptId, program: argv[0] });
-    const token = Buffer.from(this.deps.random.bytes(TOKEN_BYTES)).toString('hex');
     const exec: StreamedExec = new StreamedExec(this.deps, {
       attemptId,
-      token,
+      user: toSessionUser(message.user, attempt.task?.owner),
       spec: { argv, env, terminal },
-      over: () => {
-        this.open.delete(exec);
-        endSession();
-      },
+      onClosed: () => this.open.delete(exec),
     });
-    const endSession = this.beginSession(attempt, message, (failure) => exec.destroy(failure));
     this.open.add(exec);
-    reply({ token });
+    reply({ token: exec.session.token });
   }
 
   private runBuffered(
@@ -104,7 +83,7 @@ export class ExecManager {
     { stdin, timeoutMs }: NonNullable<ExecMessage['buffered']>,
     reply: Reply,
   ): void {
-    const { clock } = this.deps;
+    const { clock, execSessions } = this.deps;
     const { argv, env } = message;
     const kept = { stdout: Buffer.alloc(0), stderr: Buffer.alloc(0) };
     const flags = { truncated: false, timedOut: false };
@@ -113,8 +92,9 @@ export class ExecManager {
       command.destroy();
     });
     let revocation: string | undefined;
-    const endSession = this.beginSession(attempt, message, (failure) => {
-      revocation = failure;
+    const user = toSessionUser(message.user, attempt.task?.owner);
+    const endSession = execSessions.begin(user, (reason) => {
+      revocation = `${reason}, which ends the command`;
       command.destroy();
     });
     const command = this.start(

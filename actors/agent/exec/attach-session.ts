@@ -1,0 +1,153 @@
+/**
+ * The agent's end of the attach protocol (protocol/agents/attachment.ts), for one client that the
+ * master has authorized: its subject, heartbeats, Ctrl-C, terminal size and channels. The session
+ * ends when the client leaves, times out or loses its permission.
+ */
+import {
+  ATTACH_HEARTBEAT_MS,
+  ATTACH_TIMEOUT_MS,
+  type AttachedAgentMessage,
+  type AttachedClientMessage,
+  type AttachedClientMessages,
+  type ChannelMessage,
+  readFromClient,
+  type TerminalSize,
+} from '../../../protocol/agents/attachment.ts';
+import type { SessionUser } from '../../../protocol/auth/user-api.ts';
+import { pack } from '../../../protocol/core/codec.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { AttemptId } from '../../../protocol/core/ids.ts';
+import { isInbox, type Subjects } from '../../../protocol/nats/subjects.ts';
+import type { Ports, Subscription, Timer } from '../../ports/actor.ts';
+import { ByteChannel, type ByteChannelOptions } from '../../shared/byte-channel.ts';
+import type { Console } from './console.ts';
+import type { ExecSessions } from './exec-sessions.ts';
+
+const TOKEN_BYTES = 16;
+
+export interface AttachSessionDeps extends Pick<Ports, 'clock' | 'random' | 'log' | 'transport'> {
+  readonly subjects: Subjects;
+  readonly agentId: string;
+  readonly execSessions: ExecSessions;
+}
+
+/** What a client is attached to: a task's own command, or an exec command. */
+export interface AttachTarget extends Pick<Console, 'signal' | 'resize'> {
+  /** Must answer with `agentHeartbeat`. The first call precedes any signal or resize. */
+  heartbeat(wantsInput: boolean, isFirst: boolean): void;
+  /** Receives requests for connections, and messages for channels that the session does not own. */
+  receive?(message: ChannelMessage | AttachedClientMessages['connect']): void;
+  /** Tells the client why the session is about to end. */
+  revoked(reason: string): void;
+  closed(): void;
+}
+
+export class AttachSession {
+  /** The last token of the session's subject. */
+  readonly token: string;
+  readonly attemptId: AttemptId;
+  readonly channels = new Map<number, ByteChannel>();
+  /** The size of the client's terminal, if it has one. */
+  size: TerminalSize | undefined;
+  private readonly deps: AttachSessionDeps;
+  private readonly target: AttachTarget;
+  private readonly subscription: Subscription;
+  private readonly endAuthorization: () => void;
+  /** The client's reply subject, known from its first heartbeat. */
+  private inbox: string | undefined;
+  private silentMs = 0;
+  private interrupts = 0;
+  private timer: Timer;
+
+  constructor(
+    deps: AttachSessionDeps,
+    attemptId: AttemptId,
+    user: SessionUser,
+    target: AttachTarget,
+  ) {
+    this.deps = deps;
+    this.attemptId = attemptId;
+    this.target = target;
+    this.token = Buffer.from(deps.random.bytes(TOKEN_BYTES)).toString('hex');
+    const subject = deps.subjects.taskAt(deps.agentId, this.token);
+    this.subscription = deps.transport.subscribe(subject, ({ payload }) => this.receive(payload));
+    this.endAuthorization = deps.execSessions.begin(user, (reason) => {
+      target.revoked(reason);
+      this.close();
+    });
+    this.timer = deps.clock.after(ATTACH_HEARTBEAT_MS, () => this.tick());
+  }
+
+  send(message: AttachedAgentMessage): void {
+    if (this.inbox !== undefined) this.deps.transport.publish(this.inbox, pack(message));
+  }
+
+  openChannel(
+    number: number,
+    direction: ByteChannelOptions['direction'],
+    onClose: () => void,
+  ): ByteChannel {
+    const channel = new ByteChannel({
+      channel: number,
+      direction,
+      sendMessage: (message) => this.send(message),
+      onClose: () => {
+        this.channels.delete(number);
+        onClose();
+      },
+    });
+    this.channels.set(number, channel);
+    return channel;
+  }
+
+  /** Must be called only once. The target may still send while it is told. */
+  close(): void {
+    this.timer.cancel();
+    this.subscription.unsubscribe();
+    this.endAuthorization();
+    this.target.closed();
+    this.inbox = undefined;
+  }
+
+  private receive(payload: Uint8Array): void {
+    let message: AttachedClientMessage;
+    try {
+      message = readFromClient(payload);
+    } catch (error) {
+      if (!(error instanceof MesozooError)) throw error;
+      const fields = { attemptId: this.attemptId, reason: error.message };
+      this.deps.log.warn('ignoring invalid message from attached client', fields);
+      return;
+    }
+    this.silentMs = 0;
+    if (message.type === 'clientHeartbeat') this.onHeartbeat(message);
+    else if (message.type === 'leave') this.close();
+    else if (message.type !== 'connect' && this.channels.has(message.channel))
+      this.channels.get(message.channel)!.receive(message);
+    else this.target.receive?.(message);
+  }
+
+  private onHeartbeat({
+    inbox,
+    input,
+    size,
+    interrupts,
+  }: AttachedClientMessages['clientHeartbeat']): void {
+    if (!isInbox(inbox)) return;
+    const isFirst = this.inbox === undefined;
+    this.inbox = inbox;
+    this.target.heartbeat(input, isFirst);
+    if (interrupts > this.interrupts) this.target.signal('SIGINT');
+    this.interrupts = Math.max(this.interrupts, interrupts);
+    if (size && (size.columns !== this.size?.columns || size.rows !== this.size.rows))
+      this.target.resize(size);
+    this.size = size;
+  }
+
+  private tick(): void {
+    this.timer = this.deps.clock.after(ATTACH_HEARTBEAT_MS, () => this.tick());
+    this.silentMs += ATTACH_HEARTBEAT_MS;
+    if (this.silentMs > ATTACH_TIMEOUT_MS) this.close();
+    else for (const channel of this.channels.values()) channel.tick();
+  }
+}
