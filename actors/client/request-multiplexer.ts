@@ -32,15 +32,25 @@ export interface Call {
   end(): void;
 }
 
+interface CallOptions {
+  readonly deadlineMs?: number;
+  readonly expectMore?: boolean;
+  /** The joined host whose agent is to reply; no other joined host can. */
+  readonly host?: string | undefined;
+  /** Ends the reply subject. It must not contain a dot. */
+  readonly suffix?: string;
+}
+
 interface OpenCall {
-  readonly handler: OutcomeHandler;
+  /** Receives undefined at the deadline. */
+  readonly handler: (delivery: Delivery | undefined) => void;
   readonly deadlineAtMs: number;
   readonly expectMore: boolean;
 }
 
 /** Minimum interval between sweeps, and so the most by which a timeout can be late. */
 const SWEEP_MIN_MS = 20;
-const NO_RESPONDERS = 503;
+export const NO_RESPONDERS = 503;
 
 export class RequestMultiplexer {
   private readonly ports: Pick<Ports, 'clock' | 'random' | 'transport'>;
@@ -71,15 +81,16 @@ export class RequestMultiplexer {
 
   /**
    * Opens a call. `handler` gets one outcome, or with `expectMore` every outcome until `end`. A
-   * call without a deadline must be ended by the caller. `host` names the joined host whose agent
-   * is to reply; no other joined host can.
+   * call without a deadline must be ended by the caller.
    */
-  open(
-    handler: OutcomeHandler,
-    options: { deadlineMs?: number; expectMore?: boolean; host?: string | undefined } = {},
-  ): Call {
-    const { host } = options;
-    const number = (this.counter++).toString(36);
+  open(handler: OutcomeHandler, options: CallOptions = {}): Call {
+    return this.openUndecoded((delivery) => handler(decodeOutcome(delivery)), options);
+  }
+
+  /** Like `open`, for a caller that relays the reply. */
+  openUndecoded(handler: OpenCall['handler'], options: CallOptions): Call {
+    const { host, suffix = '' } = options;
+    const number = (this.counter++).toString(36) + suffix;
     const reply = `${host === undefined ? this.prefix : this.prefixFor(host)}.${number}`;
     const id = host === undefined ? number : reply;
     const deadlineAtMs =
@@ -129,7 +140,7 @@ export class RequestMultiplexer {
     const call = this.calls.get(id);
     if (call === undefined) return; // late or duplicate reply
     if (!call.expectMore) this.calls.delete(id);
-    call.handler(decodeOutcome(delivery));
+    call.handler(delivery);
   }
 
   private scheduleSweep(deadlineAtMs: number): void {
@@ -155,12 +166,13 @@ export class RequestMultiplexer {
       late.push(call);
     }
     if (nextMs < Number.POSITIVE_INFINITY) this.scheduleSweep(nextMs);
-    for (const call of late) call.handler({ kind: 'timeout' });
+    for (const call of late) call.handler(undefined);
   }
 }
 
 /** Never throws: a reply that cannot be decoded becomes an INTERNAL error. */
-function decodeOutcome(delivery: Delivery): Outcome {
+function decodeOutcome(delivery: Delivery | undefined): Outcome {
+  if (delivery === undefined) return { kind: 'timeout' };
   if (delivery.status === NO_RESPONDERS) return { kind: 'noResponder' };
   try {
     const { value } = decode(delivery.payload);

@@ -41,7 +41,7 @@ test('a joined host cannot derive the inboxes of other requests', async () => {
   const subjects = createSubjects('mz');
   let guessed = '';
   transport.subscribe(subjects.filesAt('gpu1-M0123abcd-S0'), ({ reply }) => {
-    guessed = reply!.replace('.at.gpu1.web-ui.1.', '.web-ui.2.');
+    guessed = reply!.replace('.at.gpu1.', '.').replace('.0-from=', '.1-from=');
   });
   transport.subscribe(subjects.metrics(), ({ reply }) => {
     transport.publish(guessed, Buffer.from('{"by":"another"}'));
