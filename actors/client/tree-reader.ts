@@ -202,11 +202,7 @@ export class TreeReader {
       if (this.cancelled) return;
       if (result.ok) handler(result.value);
       else if (result.error.code === 'NO_NODE') handler(undefined);
-      else if (result.error.code === 'UNKNOWN_FIELD' && 'changedSince' in request) {
-        // An older coord during a rolling upgrade does not know `changedSince`: read everything.
-        const { changedSince: _, ...plain } = request;
-        this.read(name, plain as ZnodeRequest<Name>, handler);
-      } else {
+      else {
         this.deps.log.warn('tree read failed; retrying', {
           error: result.error.message,
         });

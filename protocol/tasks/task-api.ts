@@ -81,7 +81,8 @@ export const taskEndpoints = {
   'task.submit': defineEndpoint({
     description: 'Submits a task; replies once it is committed.',
     request: submitRequest,
-    reply: replyType<{ taskId: string; state: TaskState }>(),
+    /** `number` is absent if an idempotency key finds a task that has moved to the history. */
+    reply: replyType<{ taskId: string; number?: number; state: TaskState }>(),
     permission: ({ queue }) => ({ right: 'submit', role: queue }),
     audit: (request, reply) => auditFrequent(reply.taskId ?? request.name),
     webUi: true,

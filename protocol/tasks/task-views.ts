@@ -133,12 +133,6 @@ export interface TaskView {
    */
   readonly array?: ArrayView;
 }
-export interface SubmitReply {
-  readonly taskId: string;
-  /** Absent when an idempotency key finds a task that has already moved to the history. */
-  readonly number?: number;
-  readonly state: TaskState;
-}
 export interface ExplainReply {
   readonly taskId: string;
   readonly state: TaskState;

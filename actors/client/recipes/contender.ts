@@ -21,9 +21,9 @@ import {
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Zxid } from '../../../protocol/core/ids.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import { ChartRunner } from '../../core/chart-runner.ts';
 import { SharedChart } from '../../core/shared-chart.ts';
 import type { Timer } from '../../ports/actor.ts';
-import { ChartRunner } from '../chart-runner.ts';
 import { leaseRemainingMs } from '../session/lease.ts';
 import {
   deleteNode,

@@ -23,9 +23,9 @@ import type {
   ZnodeRequest,
   ZnodeRequestName,
 } from '../../../protocol/znodes/znode-api.ts';
+import { ChartRunner } from '../../core/chart-runner.ts';
 import { SharedChart } from '../../core/shared-chart.ts';
 import type { Delivery, Logger, Ports, Subscription } from '../../ports/actor.ts';
-import { ChartRunner } from '../chart-runner.ts';
 import type {
   ClientTiming,
   CoordClient,

@@ -94,18 +94,6 @@ test('a standby sends no requests while nothing is written', () => {
   expect(requests.filter(({ name }) => name === 'children')).toEqual([]);
 });
 
-test('if the coord does not report what has changed, everything is read', () => {
-  const { cluster, agent, tasks, takeOver } = waitingMaster();
-  agent.finish(cluster.attempt(tasks.ends));
-  cluster.run(100);
-  const { refuse } = cluster.coord;
-  cluster.coord.refuse = (name, request, member) =>
-    'changedSince' in request ? 'UNKNOWN_FIELD' : refuse(name, request, member);
-  takeOver();
-  expect(cluster.get(tasks.stays).state).toBe('TASK_RUNNING');
-  expect(cluster.get(tasks.ends).state).toBe('TASK_FINISHED');
-});
-
 test('a standby stops instead of leading if the records have moved to a newer format', () => {
   const { cluster, takeOver } = waitingMaster();
   cluster.coord.write('set', { path: treePaths.root, data: '99' });

@@ -267,12 +267,9 @@ export function listServers({ hosts }: Pick<HostRegistry, 'hosts'>): Server[] {
   return hosts.filter(({ isTrusted }) => isTrusted).map((each) => serverSchema.parse(each));
 }
 
-/**
- * The first host names its agents `agent-N`; the others use their host id. Older agent ids have no
- * sequence number at the end.
- */
+/** The first host names its agents `agent-N`; the others use their host id. */
 export function isAgentOnHost({ id }: { id: string }, isFirst: boolean, agentId: string): boolean {
-  const name = /^(.+)-[0-9a-f]{16}$/.exec(agentId)?.[1] ?? getAgentName(agentId);
+  const name = getAgentName(agentId);
   return isFirst ? /^agent-\d+$/.test(name) : name === id;
 }
 

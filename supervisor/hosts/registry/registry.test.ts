@@ -139,7 +139,6 @@ test.each([
   ['b-000000-0123456789abcdef-S0', false, true],
   ['b-000000-ffffff-M12345678-S0', false, false],
   ['agent-12-0123456789abcdef-S0', true, true],
-  ['agent-12-0123456789abcdef', true, true],
   ['agent-1-x-123456-M12345678-S0', true, false],
 ])('finds the host of agent %s', (agentId, isFirst, isOwn) => {
   expect(isAgentOnHost({ id: 'b-000000' }, isFirst, agentId)).toBe(isOwn);

@@ -1,5 +1,5 @@
 /**
- * Runs one instance of a memoized statechart (core/shared-chart.ts), and shows it in the inspector.
+ * Runs one instance of a memoized statechart (shared-chart.ts), and shows it in the inspector.
  *
  * The client's charts call application code from their actions, and that code calls back into the client. An XState
  * actor would queue such a nested event and report a stale state until the outer transition has finished. Here the new
@@ -8,9 +8,9 @@
  */
 import type { AnyMachineSnapshot, AnyStateMachine, EventObject } from 'xstate';
 import { assert } from '../../protocol/core/errors.ts';
-import type { ChartSnapshot, PersistedChart, SharedChart } from '../core/shared-chart.ts';
 import type { Clock } from '../ports/actor.ts';
 import type { Inspection, InspectionRegistration } from '../ports/inspection.ts';
+import type { ChartSnapshot, PersistedChart, SharedChart } from './shared-chart.ts';
 
 export interface ChartRunnerDeps<Effect> {
   readonly clock: Clock;
