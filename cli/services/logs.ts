@@ -10,9 +10,7 @@ import type {
 } from '../../protocol/services/service-views.ts';
 import type { Context } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
-import { LineSplitter } from '../format/line-splitter.ts';
-import { decodeReplyData } from '../format/reply-bytes.ts';
-import { followTask, hasNoOutput, type Stream } from '../tasks/stream.ts';
+import { followTask, type Stream } from '../tasks/stream.ts';
 import { formatMessage } from './format.ts';
 import { pollStatus, runUntilInterrupt, send } from './requests.ts';
 
@@ -36,10 +34,6 @@ const streams = ['stdout', 'stderr'] as const;
 /** Each followed instance costs the master three requests per second. */
 const INSTANCES_MAX = 32;
 const TOO_MANY = `mesozoo: showing ${INSTANCES_MAX} instances; select another with --instance`;
-const BLOCK_BYTES = 16 * 1024;
-/** Bounds the tail of output that has few line breaks. */
-const TAIL_BYTES_PER_LINE = 4096;
-const NEWLINE = 0x0a;
 
 /** Returns the exit code. */
 export async function printLogs(
@@ -126,20 +120,14 @@ export async function readLines(
   { tail, signal }: ReadOptions,
   onLine: (stream: Stream, line: string) => void,
 ): Promise<boolean> {
-  const splitters = { stdout: new LineSplitter(), stderr: new LineSplitter() };
-  const offsets = { stdout: 0, stderr: 0 };
   let missed: MesozooError | undefined;
   try {
-    if (tail !== undefined)
-      for (const stream of streams) offsets[stream] = await findTail(context, taskId, stream, tail);
     await followTask(
       context.connection,
       taskId,
-      { streams, offsets, signal, untilEnd: signal !== undefined },
+      { streams, tail, signal, untilEnd: signal !== undefined },
       {
-        output: (stream, bytes) => {
-          for (const line of splitters[stream].add(bytes)) onLine(stream, line);
-        },
+        line: onLine,
         changed: ({ request, number }) => {
           if (request.output)
             context.report(`mesozoo: for output files, see: mesozoo logs ${number}`);
@@ -154,42 +142,11 @@ export async function readLines(
     if (!(error instanceof MesozooError && error.code === 'NO_TASK')) throw error;
     missed = error;
   }
-  for (const stream of streams) for (const line of splitters[stream].flush()) onLine(stream, line);
   if (missed)
     context.report(
       `mesozoo: cannot read the output of ${taskId}: ${formatMessage(missed.message)}`,
     );
   return missed === undefined;
-}
-
-/** Returns the byte offset of a stream's last `lines` lines; 0 if the task has no output yet. */
-async function findTail(
-  context: Context,
-  taskId: string,
-  stream: Stream,
-  lines: number,
-): Promise<number> {
-  const read = (offset: number, length: number) =>
-    send(context, 'task.output', { taskId, stream, offset, length }, { retryTimeoutMs: 0 });
-  try {
-    const { size, offset: firstKept } = await read(0, 1);
-    const earliest = Math.max(firstKept, size - lines * TAIL_BYTES_PER_LINE);
-    let remaining = lines;
-    // A line break in the last byte starts no further line.
-    for (let end = size - 1; end > earliest; end -= BLOCK_BYTES) {
-      const start = Math.max(earliest, end - BLOCK_BYTES);
-      const block = await read(start, end - start);
-      if (block.offset > start) return block.offset;
-      const at = decodeReplyData(block).findLastIndex(
-        (byte) => byte === NEWLINE && --remaining === 0,
-      );
-      if (at >= 0) return start + at + 1;
-    }
-    return earliest;
-  } catch (error) {
-    if (!hasNoOutput(error)) throw error;
-    return 0;
-  }
 }
 
 function listIndexes({ instances }: ServiceStatus): number[] {

@@ -15,6 +15,7 @@ import type { TaskReplies, TaskRequestName } from '../../protocol/tasks/task-api
 import { isFinal } from '../../protocol/tasks/task-states.ts';
 import type { OutputChunk, TaskEvent, TaskView } from '../../protocol/tasks/task-views.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { LineSplitter } from '../format/line-splitter.ts';
 import { decodeReplyData } from '../format/reply-bytes.ts';
 
 export type Stream = 'stdout' | 'stderr';
@@ -23,6 +24,8 @@ export interface TaskStreamHandlers {
   /** Called for the initial state and for each change. */
   changed?(task: TaskView): void;
   output?(stream: Stream, bytes: Uint8Array): void;
+  /** Called for each line of output, without its newline. */
+  line?(stream: Stream, text: string): void;
   /** Called for a gap: the agent has already discarded this many bytes. */
   dropped?(stream: Stream, bytes: number): void;
   /** Called if the task has run but its output could not be read on the last try. */
@@ -38,10 +41,8 @@ export interface TaskStreamOptions {
   readonly rank?: number | undefined;
   /** Which attempt to read, counted from 1 (default: the last). Not allowed with `untilEnd`. */
   readonly attempt?: number | undefined;
-  /** Skip the output that the current attempt has already written. */
-  readonly fromNow?: boolean;
-  /** The byte offsets at which the output of the current attempt starts (default 0). */
-  readonly offsets?: Readonly<Record<Stream, number>>;
+  /** Skip all but this many lines of the output that the current attempt has already written. */
+  readonly tail?: number | undefined;
   /**
    * The output is the caller's result: after the task finishes, wait for an unavailable agent or
    * master instead of giving up.
@@ -56,6 +57,10 @@ const POLL_INTERVAL_MS = 1_000;
 const STATE_TIMEOUT_MS = 60_000;
 /** Long enough for an agent to restart. */
 const OUTPUT_TIMEOUT_MS = 30_000;
+const TAIL_BLOCK_BYTES = 16 * 1024;
+/** Bounds the tail of output that has few line breaks. */
+const TAIL_BYTES_PER_LINE = 4096;
+const NEWLINE = 0x0a;
 
 /** The message for the `dropped` handler. */
 export function formatDroppedOutput(taskNumber: string, stream: Stream, bytes: number): string {
@@ -74,6 +79,7 @@ export async function followTask(
   try {
     return await stream.run();
   } finally {
+    stream.flushLines();
     stream.close();
   }
 }
@@ -99,8 +105,9 @@ class TaskStream {
   private readonly handlers: TaskStreamHandlers;
   private readonly subscriptions: { unsubscribe(): void }[] = [];
   private readonly offsets: Record<Stream, number> = { stdout: 0, stderr: 0 };
+  private readonly lines = new Map<Stream, LineSplitter>();
   private attemptId: string | undefined;
-  /** Streams whose existing output has yet to be skipped (`fromNow`). */
+  /** Streams whose existing output has yet to be skipped (`tail`). */
   private readonly skipped = new Set<Stream>();
   private reportedState = '';
   private leaseUntilMs = Number.NEGATIVE_INFINITY;
@@ -121,7 +128,10 @@ class TaskStream {
     this.options = options;
     this.rank = options.rank ?? 0;
     this.handlers = handlers;
-    if (options.fromNow === true) for (const stream of options.streams) this.skipped.add(stream);
+    for (const stream of options.streams) {
+      if (options.tail !== undefined) this.skipped.add(stream);
+      if (handlers.line !== undefined) this.lines.set(stream, new LineSplitter());
+    }
     if (!options.untilEnd) return;
     const { transport } = connection.ports;
     const { subjects } = connection;
@@ -140,6 +150,11 @@ class TaskStream {
     this.timer?.cancel();
   }
 
+  flushLines(): void {
+    for (const [stream, lines] of this.lines)
+      for (const line of lines.flush()) this.handlers.line!(stream, line);
+  }
+
   async readAll(): Promise<void> {
     for (const stream of this.options.streams) await this.readNewOutput(stream, true);
   }
@@ -147,13 +162,13 @@ class TaskStream {
   async run(): Promise<TaskView> {
     for (;;) {
       this.isWakePending = false;
-      const task = await this.send('get', { taskId: this.taskId });
+      const task = await this.send('get', {});
       this.trackAttempt(task);
       if (task.attempt === undefined) this.skipped.clear();
       const ended = isFinal(task.state);
       // Skip before reporting the state: otherwise the response to newly typed input could be
       // skipped too.
-      for (const stream of [...this.skipped]) await this.readNewOutput(stream, false);
+      for (const stream of [...this.skipped]) await this.skipToTail(stream).catch(ignoreNoOutput);
       if (!ended) this.reportState(task);
       if (this.options.untilEnd && !ended) await this.holdLease();
       const isExpected =
@@ -173,10 +188,9 @@ class TaskStream {
   private trackAttempt(task: TaskView): void {
     const attemptId = (task.attempt?.ranks?.[this.rank] ?? task.attempt)?.attemptId;
     if (attemptId === undefined || attemptId === this.attemptId) return;
-    const start = this.attemptId === undefined ? this.options.offsets : undefined;
     this.attemptId = attemptId;
-    this.offsets.stdout = start?.stdout ?? 0;
-    this.offsets.stderr = start?.stderr ?? 0;
+    this.offsets.stdout = 0;
+    this.offsets.stderr = 0;
   }
 
   private reportState(task: TaskView): void {
@@ -189,26 +203,60 @@ class TaskStream {
   private async holdLease(): Promise<void> {
     const { clock } = this.connection.ports;
     if (this.options.streams.length === 0 || clock.monotonicMs() < this.leaseUntilMs) return;
-    try {
-      const { leaseMs } = await this.send('follow', { taskId: this.taskId, rank: this.rank });
-      this.leaseUntilMs = clock.monotonicMs() + leaseMs / 3;
-    } catch (error) {
-      if (!hasNoOutput(error)) throw error;
-    }
+    const lease = await this.send('follow', { rank: this.rank }).catch(ignoreNoOutput);
+    if (lease) this.leaseUntilMs = clock.monotonicMs() + lease.leaseMs / 3;
   }
 
   private receiveChunk(stream: Stream, chunk: OutputChunk): void {
-    const offset = this.offsets[stream];
-    if (chunk.attemptId !== this.attemptId || chunk.offset > offset) {
+    if (chunk.attemptId !== this.attemptId || chunk.offset > this.offsets[stream]) {
       this.wakeUp();
       return;
     }
-    const fresh = decodeReplyData(chunk).subarray(offset - chunk.offset);
-    if (fresh.length > 0) {
-      this.offsets[stream] += fresh.length;
-      this.handlers.output?.(stream, fresh);
-    }
+    this.deliver(stream, decodeReplyData(chunk), chunk.offset);
     if (chunk.end === true) this.wakeUp();
+  }
+
+  /** Passes on those of the bytes at `offset` that are new. */
+  private deliver(stream: Stream, bytes: Uint8Array, offset: number): void {
+    const fresh = bytes.subarray(this.offsets[stream] - offset);
+    if (fresh.length === 0) return;
+    this.offsets[stream] += fresh.length;
+    this.handlers.output?.(stream, fresh);
+    for (const line of this.lines.get(stream)?.add(fresh) ?? []) this.handlers.line!(stream, line);
+  }
+
+  private async skipToTail(stream: Stream): Promise<void> {
+    this.offsets[stream] = await this.findTail(stream, this.options.tail!);
+    this.skipped.delete(stream);
+  }
+
+  /** Returns the byte offset of the stream's last `lines` lines. */
+  private async findTail(stream: Stream, lines: number): Promise<number> {
+    const { size, offset: firstKept } = await this.read(stream, 0, 1);
+    const earliest = Math.max(firstKept, size - lines * TAIL_BYTES_PER_LINE);
+    let remaining = lines;
+    // A line break in the last byte starts no further line.
+    for (let end = size - 1; end > earliest; end -= TAIL_BLOCK_BYTES) {
+      const start = Math.max(earliest, end - TAIL_BLOCK_BYTES);
+      const block = await this.read(stream, start, end - start);
+      if (block.offset > start) return block.offset;
+      const at = decodeReplyData(block).findLastIndex(
+        (byte) => byte === NEWLINE && --remaining === 0,
+      );
+      if (at >= 0) return start + at + 1;
+    }
+    return earliest;
+  }
+
+  private read(stream: Stream, offset: number, length?: number): Promise<TaskReplies['output']> {
+    const { attempt } = this.options;
+    return this.send('output', {
+      stream,
+      offset,
+      rank: this.rank,
+      ...(length && { length }),
+      ...(attempt !== undefined && { attempt }),
+    });
   }
 
   /**
@@ -225,17 +273,8 @@ class TaskStream {
       const attemptId = this.attemptId;
       let reply: TaskReplies['output'];
       try {
-        reply = await this.send('output', {
-          taskId: this.taskId,
-          stream,
-          offset: this.offsets[stream],
-          ...(this.options.attempt !== undefined && { attempt: this.options.attempt }),
-          rank: this.rank,
-        });
-        if (this.skipped.delete(stream)) {
-          this.offsets[stream] = reply.size;
-          return;
-        }
+        if (this.skipped.has(stream)) await this.skipToTail(stream);
+        reply = await this.read(stream, this.offsets[stream]);
       } catch (error) {
         if (!hasNoOutput(error)) throw error;
         if (waitsForOutput) this.unavailableSinceMs ??= clock.monotonicMs();
@@ -254,11 +293,7 @@ class TaskStream {
         this.offsets[stream] = reply.offset;
       }
       const read = decodeReplyData(reply);
-      const bytes = read.subarray(this.offsets[stream] - reply.offset);
-      if (bytes.length > 0) {
-        this.offsets[stream] += bytes.length;
-        this.handlers.output?.(stream, bytes);
-      }
+      this.deliver(stream, read, reply.offset);
       if (this.offsets[stream] >= reply.size || read.length === 0) return;
     }
   }
@@ -285,11 +320,15 @@ class TaskStream {
     name: Name,
     request: object,
   ): Promise<TaskReplies[Name]> {
-    return this.connection.request(this.connection.subjects.task(name), request, {
-      idempotent: true,
-      // Output can be read later, but following cannot continue without the task's state.
-      retryTimeoutMs: name === 'get' ? STATE_TIMEOUT_MS : 0,
-    });
+    return this.connection.request(
+      this.connection.subjects.task(name),
+      { taskId: this.taskId, ...request },
+      {
+        idempotent: true,
+        // Output can be read later, but following cannot continue without the task's state.
+        retryTimeoutMs: name === 'get' ? STATE_TIMEOUT_MS : 0,
+      },
+    );
   }
 }
 
@@ -297,9 +336,14 @@ class TaskStream {
  * Whether the error only means that no output is available: the task has not started, or its agent
  * is unreachable.
  */
-export function hasNoOutput(error: unknown): error is MesozooError {
+function hasNoOutput(error: unknown): error is MesozooError {
   return error instanceof MesozooError && noOutput.has(error.code);
 }
+
+function ignoreNoOutput(error: unknown): undefined {
+  if (!hasNoOutput(error)) throw error;
+}
+
 const noOutput: ReadonlySet<ErrorCode> = new Set([
   'NO_OUTPUT',
   'NO_AGENT',

@@ -11,7 +11,6 @@ import { formatFailure } from '../../protocol/tasks/text/format-result.ts';
 import { type Connection, connectCluster } from '../../runtime/nats/client-connection.ts';
 import { formatPath } from '../../supervisor/core/paths.ts';
 import { formatState } from '../format/labels.ts';
-import { LineSplitter } from '../format/line-splitter.ts';
 import { readJob } from '../tasks/jobs/job.ts';
 import { type SubmittedTask, submitJob } from '../tasks/jobs/submit.ts';
 import { followTask } from '../tasks/stream.ts';
@@ -61,7 +60,6 @@ async function followAndPrint(
   terminal: Terminal,
 ): Promise<boolean> {
   const print = (text: string) => terminal.line(`  ${name.padEnd(width)}  ${text}`);
-  const lines = { stdout: new LineSplitter(), stderr: new LineSplitter() };
   const task = await followTask(
     connection,
     taskId,
@@ -69,12 +67,8 @@ async function followAndPrint(
     {
       changed: (view) =>
         print(`${formatState(view.state, terminal.coloured)} ${formatFailure(view)}`.trimEnd()),
-      output: (stream, bytes) => {
-        for (const line of lines[stream].add(bytes)) print(terminal.dim(`| ${line}`));
-      },
+      line: (_, text) => print(terminal.dim(`| ${text}`)),
     },
   );
-  for (const line of [...lines.stdout.flush(), ...lines.stderr.flush()])
-    print(terminal.dim(`| ${line}`));
   return task.state === 'TASK_FINISHED';
 }

@@ -105,7 +105,7 @@ class Session {
       () => explaining.cancel(),
     );
     const { signal } = this.following;
-    const fromNow = options.joins === true && options.fromStart !== true;
+    const tail = options.joins === true && options.fromStart !== true ? 0 : undefined;
     let missed: string | undefined;
     const follow = (rank: number) =>
       followTask(
@@ -115,7 +115,7 @@ class Session {
           streams: ['stdout', 'stderr'],
           untilEnd: true,
           rank,
-          fromNow,
+          tail,
           signal,
           waitsForOutput: !options.joins,
         },

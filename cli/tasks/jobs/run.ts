@@ -13,7 +13,6 @@ import { formatExit } from '../../../protocol/tasks/text/format-result.ts';
 import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
 import { readRandomBytes } from '../../../runtime/basics/entropy.ts';
 import type { Connection, RequestOptions } from '../../../runtime/nats/client-connection.ts';
-import { LineSplitter } from '../../format/line-splitter.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { followTask, formatDroppedOutput, type Stream, watchTaskEvents } from '../stream.ts';
 import type { Job } from './job.ts';
@@ -164,28 +163,21 @@ class StateReporter {
   }
 }
 
-async function followLines(
+function followLines(
   connection: Connection,
   task: SubmittedTask,
   listener: JobListener,
 ): Promise<TaskView> {
-  const streams: readonly Stream[] = ['stdout', 'stderr'];
-  const splitters = { stdout: new LineSplitter(), stderr: new LineSplitter() };
-  const ended = await followTask(
+  return followTask(
     connection,
     task.taskId,
-    { streams, untilEnd: true },
+    { streams: ['stdout', 'stderr'], untilEnd: true },
     {
       dropped: (stream, bytes) =>
         listener.line(task, 'stderr', formatDroppedOutput(formatTaskNumber(task), stream, bytes)),
-      output: (stream, bytes) => {
-        for (const line of splitters[stream].add(bytes)) listener.line(task, stream, line);
-      },
+      line: (stream, text) => listener.line(task, stream, text),
     },
   );
-  for (const stream of streams)
-    for (const line of splitters[stream].flush()) listener.line(task, stream, line);
-  return ended;
 }
 
 async function mapConcurrently<Item, Result>(
