@@ -24,3 +24,8 @@ export function toWaitStatus({
   if (exitCode === undefined) return signals.indexOf(signal) + 1 || undefined;
   return getSignalName(exitCode - 128) ? exitCode - 128 : exitCode * 256;
 }
+
+/** Decodes a status of wait(2). `signalNumber` is 0 if the process exited by itself. */
+export function fromWaitStatus(status: number): { exitCode: number; signalNumber: number } {
+  return { exitCode: status >> 8, signalNumber: status & 0x7f };
+}

@@ -25,6 +25,15 @@ const TRAVEL_MS = 5_000;
  */
 const CONSUMER_WAIT_FACTOR = 2;
 
+/** Who wants the resources that are offered. */
+interface Demand {
+  readonly hasPendingRequest: boolean;
+  /** The offer-based frameworks. */
+  readonly consumers: readonly Framework[];
+  /** How long some consumer has been waiting for offers; undefined if none is. */
+  readonly consumerWaitMs: number | undefined;
+}
+
 export class OfferTimeouts {
   private readonly deps: {
     readonly clock: Clock;
@@ -51,44 +60,29 @@ export class OfferTimeouts {
   }
 
   tick(): void {
-    const { clock, allocator, offers, optimisticOffers, offerBackoff, settings } = this.deps;
+    const { clock, offers, optimisticOffers, offerBackoff } = this.deps;
     if (offers.size === 0) {
       this.consumersWaitSinceMs = undefined;
       return;
     }
     const nowMs = clock.monotonicMs();
-    const isContended = allocator.queries.isContended();
-    const consumers = this.consumers();
-    const isConsumerWaiting = consumers.some((consumer) => this.isWaitingForOffers(consumer));
-    this.consumersWaitSinceMs = isConsumerWaiting
-      ? (this.consumersWaitSinceMs ?? nowMs)
-      : undefined;
-    const waitedMs = nowMs - (this.consumersWaitSinceMs ?? nowMs);
+    const demand = this.measureDemand(nowMs);
     const unresponsive = new Set<Framework>();
     let hasReleasedOffer = false;
     for (const offer of [...offers.all()]) {
-      const { framework } = offer;
       const ageMs = nowMs - offer.madeAtMs;
-      const isWanted = isContended || (isConsumerWaiting && offerBackoff.isUnresponsive(framework));
-      const isBlocking = isWanted && ageMs >= settings.contendedTimeoutMs;
-      const blocksOfferConsumer =
-        Math.min(ageMs, waitedMs) >= CONSUMER_WAIT_FACTOR * settings.contendedTimeoutMs;
-      const isExpired = framework.stream?.usesMesosTiming
-        ? ageMs >= settings.timeoutMs + TRAVEL_MS &&
-          (isContended || offer.wasOptimistic || consumers.some((other) => other !== framework))
-        : isBlocking || ageMs >= settings.timeoutMs;
+      const isExpired = this.isExpired(offer, ageMs, demand);
       if (
-        (isBlocking || blocksOfferConsumer) &&
-        !framework.answersOffers &&
+        this.shouldBecomeOptimistic(offer, ageMs, demand) &&
         optimisticOffers.makeOptimistic(offer)
       )
         hasReleasedOffer = true;
       if (isExpired) {
         offers.rescind(offer);
-        unresponsive.add(framework);
+        unresponsive.add(offer.framework);
       }
     }
-    if (hasReleasedOffer) this.markNewcomersUnproven(consumers);
+    if (hasReleasedOffer) this.markNewcomersUnproven(demand.consumers);
     for (const framework of unresponsive) {
       framework.answersOffers = false;
       this.unproven.add(framework);
@@ -121,6 +115,49 @@ export class OfferTimeouts {
     this.unproven.delete(framework);
     offerBackoff.onOfferAnswered(framework);
     optimisticOffers.reclaimAll(framework);
+  }
+
+  private measureDemand(nowMs: number): Demand {
+    const consumers = this.consumers();
+    if (consumers.some((consumer) => this.isWaitingForOffers(consumer)))
+      this.consumersWaitSinceMs ??= nowMs;
+    else this.consumersWaitSinceMs = undefined;
+    const sinceMs = this.consumersWaitSinceMs;
+    return {
+      hasPendingRequest: this.deps.allocator.queries.isContended(),
+      consumers,
+      consumerWaitMs: sinceMs === undefined ? undefined : nowMs - sinceMs,
+    };
+  }
+
+  /** A consumer's wait counts here only against a framework that has let an offer expire. */
+  private isBlocking({ framework }: Offer, ageMs: number, demand: Demand): boolean {
+    const { offerBackoff, settings } = this.deps;
+    if (ageMs < settings.contendedTimeoutMs) return false;
+    if (demand.hasPendingRequest) return true;
+    return demand.consumerWaitMs !== undefined && offerBackoff.isUnresponsive(framework);
+  }
+
+  private shouldBecomeOptimistic(offer: Offer, ageMs: number, demand: Demand): boolean {
+    if (offer.framework.answersOffers) return false;
+    const waitMaxMs = CONSUMER_WAIT_FACTOR * this.deps.settings.contendedTimeoutMs;
+    return (
+      this.isBlocking(offer, ageMs, demand) ||
+      Math.min(ageMs, demand.consumerWaitMs ?? 0) >= waitMaxMs
+    );
+  }
+
+  private isExpired(offer: Offer, ageMs: number, demand: Demand): boolean {
+    const { framework, wasOptimistic } = offer;
+    const { timeoutMs } = this.deps.settings;
+    if (!framework.stream?.usesMesosTiming)
+      return ageMs >= timeoutMs || this.isBlocking(offer, ageMs, demand);
+    if (ageMs < timeoutMs + TRAVEL_MS) return false;
+    return (
+      demand.hasPendingRequest ||
+      wasOptimistic ||
+      demand.consumers.some((other) => other !== framework)
+    );
   }
 
   /**

@@ -1,5 +1,6 @@
 /** Lists the steps of jobs, from their reports, as rows for sacct, `squeue --steps` and sstat. */
 import { MesozooError } from '../../../protocol/core/errors.ts';
+import { fromWaitStatus } from '../../../protocol/mesos/wait-status.ts';
 import { parseIndices } from '../../../protocol/tasks/arrays/index-ranges.ts';
 import type { AttemptView, RankView } from '../../../protocol/tasks/task-views.ts';
 import { getSignalName } from '../../../runtime/agent/linux/signals.ts';
@@ -7,7 +8,7 @@ import { decodeReplyData } from '../../format/reply-bytes.ts';
 import { failUsage, requestTask, type SlurmContext } from '../command.ts';
 import { Job, type JobState } from '../job.ts';
 import { findJobs, parseJobId } from '../jobs.ts';
-import { parseReport, type StepRecord, type StepReport } from './report.ts';
+import { isOpen, parseReport, type StepRecord, type StepReport } from './report.ts';
 
 const REQUESTS_AT_ONCE = 32;
 
@@ -128,8 +129,8 @@ export function listSteps(job: Job, { steps }: StepReport): JobStep[] {
 /** The highest exit code of the steps of an ended job, as `CODE:SIGNAL`. */
 export function getDerivedExitCode(job: Job): string {
   if (job.label('kind') === 'command') return job.exitCode;
-  const { status } = parseReport(job.attempt?.report);
-  return `${status >> 8}:${status & 0x7f}`;
+  const { exitCode, signalNumber } = fromWaitStatus(parseReport(job.attempt?.report).status);
+  return `${exitCode}:${signalNumber}`;
 }
 
 /** The job's own process. Its usage is that of the first node, without the steps' CPU time. */
@@ -169,22 +170,14 @@ function getShareOfFirstNode({ nodes }: StepRecord): number {
 }
 
 function toRecordedStep(job: Job, record: StepRecord): JobStep {
-  const { id, name, tasks, cpus, gpus, status, startSeconds, elapsedSeconds, pid } = record;
+  const { id, name, tasks, cpus, gpus, startSeconds } = record;
   const attempt = job.attempt!;
   const indices = parseIndices(record.nodes);
   const nodes = [...(attempt.ranks ?? [attempt]).keys()].filter(
     (node) => indices?.positionOf(node) !== undefined,
   );
   const mem = record.memMiB || (job.total('mem') * nodes.length) / (attempt.ranks?.length ?? 1);
-  // A step without a recorded end was killed with its job.
-  const end =
-    pid > 0
-      ? { exitCode: 0, signal: job.hasEnded ? 'SIGKILL' : undefined }
-      : {
-          exitCode: status >> 8,
-          signal: getSignalName(status & 0x7f),
-          endedAtMs: (startSeconds + elapsedSeconds) * 1000,
-        };
+  const end = getStepEnd(job, record);
   const facts = {
     name,
     tasks,
@@ -194,7 +187,7 @@ function toRecordedStep(job: Job, record: StepRecord): JobStep {
     attempt: {
       ...end,
       suspendedMs: sumSuspendedSeconds(attempt, record) * 1000,
-      suspendedAtMs: pid > 0 ? attempt.suspendedAtMs : undefined,
+      suspendedAtMs: isOpen(record) ? attempt.suspendedAtMs : undefined,
       startedAtMs: startSeconds * 1000,
       resources: { ...attempt.resources, cpus, gpus, mem },
       used: {
@@ -206,17 +199,25 @@ function toRecordedStep(job: Job, record: StepRecord): JobStep {
   return new JobStep(job, id, facts, record);
 }
 
+function getStepEnd(job: Job, record: StepRecord): Partial<AttemptView> {
+  // A step without a recorded end was killed with its job.
+  if (isOpen(record)) return { exitCode: 0, signal: job.hasEnded ? 'SIGKILL' : undefined };
+  const { exitCode, signalNumber } = fromWaitStatus(record.status);
+  const endedAtMs = (record.startSeconds + record.elapsedSeconds) * 1000;
+  return { exitCode, signal: getSignalName(signalNumber), endedAtMs };
+}
+
 /** The part of the job's past suspensions that fell into the step, whose times are whole seconds. */
 function sumSuspendedSeconds({ suspensions = [] }: AttemptView, record: StepRecord): number {
-  const { startSeconds, elapsedSeconds, pid } = record;
-  const endSeconds = pid > 0 ? Number.POSITIVE_INFINITY : startSeconds + elapsedSeconds;
+  const { startSeconds, elapsedSeconds } = record;
+  const endSeconds = isOpen(record) ? Number.POSITIVE_INFINITY : startSeconds + elapsedSeconds;
   const clamp = (atMs: number) =>
     Math.min(Math.max(Math.floor(atMs / 1000), startSeconds), endSeconds);
   return suspensions.reduce((sum, [fromMs, untilMs]) => sum + clamp(untilMs) - clamp(fromMs), 0);
 }
 
 function toStepState(job: Job, record: StepRecord, signal: string | undefined): JobState {
-  if (record.pid > 0 && !job.hasEnded) return 'RUNNING';
+  if (isOpen(record) && !job.hasEnded) return 'RUNNING';
   if (record.timedOut) return 'TIMEOUT';
   if (signal === 'SIGKILL' && job.state === 'OUT_OF_MEMORY') return job.state;
   if (signal !== undefined) return 'CANCELLED';

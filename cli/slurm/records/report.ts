@@ -45,6 +45,11 @@ export interface StepReport {
   readonly steps: readonly StepRecord[];
 }
 
+/** Whether the step has no recorded end: it runs, or its srun was killed. */
+export function isOpen({ pid }: StepRecord): boolean {
+  return pid > 0;
+}
+
 export const EMPTY_REPORT: StepReport = { count: 0, status: 0, steps: [] };
 
 /** A record is stored as the list of its values, in this order. */
@@ -71,7 +76,7 @@ export function parseReport(text: string | undefined): StepReport {
  */
 export function formatReport({ count, status, steps }: StepReport): string {
   const toValues = (step: StepRecord) => FIELDS.map((name) => step[name]);
-  const weigh = (step: StepRecord) => (step.pid > 0 ? 2 : Math.sign(step.status));
+  const weigh = (step: StepRecord) => (isOpen(step) ? 2 : Math.sign(step.status));
   let bytes = HEADER_BYTES_MAX;
   const kept = steps
     .toSorted((a, b) => weigh(b) - weigh(a) || b.id - a.id)

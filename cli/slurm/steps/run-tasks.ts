@@ -2,6 +2,7 @@
 
 import type { Socket } from 'node:net';
 import { signalTexts } from '../../../protocol/mesos/status-format.ts';
+import { fromWaitStatus } from '../../../protocol/mesos/wait-status.ts';
 import { getSignalName } from '../../../runtime/agent/linux/signals.ts';
 import type { SlurmContext } from '../command.ts';
 import type { Options } from '../getopt.ts';
@@ -124,11 +125,12 @@ function startTask(
 
 /** As the shell does: 128 + n for signal n. */
 export function toExitCode({ status }: TaskEnd): number {
-  return status & 0x7f ? 128 + (status & 0x7f) : status >> 8;
+  const { exitCode, signalNumber } = fromWaitStatus(status);
+  return signalNumber === 0 ? exitCode : 128 + signalNumber;
 }
 
 export function formatEnd({ status, error }: TaskEnd): string {
-  const signal = status & 0x7f;
-  if (signal === 0) return error ?? `Exited with exit code ${status >> 8}`;
+  const { exitCode, signalNumber: signal } = fromWaitStatus(status);
+  if (signal === 0) return error ?? `Exited with exit code ${exitCode}`;
   return signalTexts[getSignalName(signal) ?? ''] ?? `Signal ${signal}`;
 }
