@@ -53,15 +53,13 @@ const commandGroups: Readonly<Record<string, CommandTable>> = {
     ui: async () => (await import('./commands/cluster/ui.ts')).addUi,
     metrics: async () => (await import('./commands/cluster/metrics.ts')).addMetrics,
     usage: async () => (await import('./commands/tasks/usage.ts')).addUsage,
-    history: async () => (await import('./commands/tasks/history.ts')).addHistory,
     inspect: async () => (await import('./commands/cluster/inspect.ts')).addInspect,
     'log-level': async () => (await import('./commands/cluster/log-level.ts')).addLogLevel,
   },
   'Manage the cluster:': {
     agent: async () => (await import('./commands/cluster/agent.ts')).addAgent,
     coord: async () => (await import('./commands/cluster/coord.ts')).addCoord,
-    invite: async () => (await import('./commands/cluster/machines.ts')).addInvite,
-    machines: async () => (await import('./commands/cluster/machines.ts')).addMachines,
+    host: async () => (await import('./commands/cluster/host.ts')).addHost,
     role: async () => (await import('./commands/admin/role.ts')).addRole,
     policy: async () => (await import('./commands/admin/policy.ts')).addPolicy,
     volume: async () => (await import('./commands/admin/volume.ts')).addVolume,
@@ -86,6 +84,13 @@ const commandGroups: Readonly<Record<string, CommandTable>> = {
     context: async () => (await import('./commands/context.ts')).addContext,
     completion: async () => (await import('./commands/completion.ts')).addCompletion,
   },
+};
+
+/** Commands that are now subcommands. Their old names work throughout 1.x, but are not listed. */
+const hiddenAliases: CommandTable = {
+  machines: async () => (await import('./commands/cluster/host.ts')).defineList,
+  invite: async () => (await import('./commands/cluster/host.ts')).defineInvite,
+  history: async () => (await import('./commands/tasks/history.ts')).defineHistory,
 };
 
 /** Runs one command line (without `node` and the script path) and resolves with its exit code. */
@@ -151,7 +156,7 @@ Examples:
   mesozoo ps                          list waiting and running tasks
   mesozoo logs 12                     print the output of task 12
   mesozoo status                      show masters, coords, agents and metrics
-  mesozoo invite                      print the command that adds another host
+  mesozoo host invite                 print the command that adds another host
   mesozoo zk ls /                     list znodes
 ${exitCodesHelp}`,
     );
@@ -167,6 +172,8 @@ ${exitCodesHelp}`,
   }));
   for (const { heading, add } of await Promise.all(loading))
     add(program.commandsGroup(heading), deps);
+  for (const [name, load] of Object.entries(hiddenAliases))
+    if (requested.length === 0) (await load())(program.command(name, { hidden: true }), deps);
   // Set last, so that subcommands do not inherit these settings. `help` joins the last group.
   return program
     .helpCommand('help [command]', 'show the help of a command')

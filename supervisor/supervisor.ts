@@ -62,7 +62,7 @@ export interface SupervisorDeps {
   readonly data: DataDirectory;
   readonly reporter: Reporter;
   readonly contexts: ClientContexts;
-  /** The `up` command line with which the supervisor replaces itself in a rollout. */
+  /** The `up` command line with which the supervisor replaces itself in an upgrade. */
   readonly args: readonly string[];
 }
 

@@ -27,7 +27,7 @@ export function parseJoinToken(text: string): JoinToken {
   if (!secret || !key || !host || !(Number(port) >= 1 && Number(port) <= 65_535))
     throw new MesozooError(
       'BAD_ARGUMENT',
-      'the join token is incomplete (expected mz1.….…@HOST:PORT): copy it again from "mesozoo invite"',
+      'the join token is incomplete (expected mz1.….…@HOST:PORT): copy it again from "mesozoo host invite"',
     );
   return { secret, key, host, port: Number(port) };
 }

@@ -164,7 +164,7 @@ export const errorCatalogue = {
   NO_HISTORY: {
     definite: true,
     meaning:
-      'the task history on the leading master is incomplete or its disk is failing; see "mesozoo history"',
+      'the task history on the leading master is incomplete or its disk is failing; see "mesozoo status history"',
   },
   LEASE_ENDED: {
     definite: true,
@@ -251,7 +251,7 @@ export const errorCatalogue = {
   JOIN_TOKEN_REJECTED: {
     definite: true,
     meaning:
-      'the join token is unknown, already used or expired; create a new one with "mesozoo invite"',
+      'the join token is unknown, already used or expired; create a new one with "mesozoo host invite"',
   },
   WRONG_CLUSTER_KEY: {
     definite: true,

@@ -1,6 +1,6 @@
 /**
  * Runs one statechart (machines/supervisor/host.ts) for the local host and one for every other host
- * in the registry. The charts own the state that `mesozoo machines` shows, select the hosts to
+ * in the registry. The charts own the state that `mesozoo host ls` shows, select the hosts to
  * decommission, and stop this supervisor when its own host has left.
  */
 import { Lifecycle } from '../../actors/core/lifecycle.ts';

@@ -38,7 +38,7 @@ import {
 } from './model/enrollment.ts';
 import { formatNatsUrls } from './model/ports.ts';
 import { isAgentOnHost } from './model/registry.ts';
-import { getHostKey } from './model/rollout.ts';
+import { getHostKey } from './model/upgrade-record.ts';
 import type { RouteManager } from './routes.ts';
 
 const POLL_MS = 100;
@@ -127,7 +127,7 @@ export class LocalHost {
     return this.states?.hasLocalHostLeft === true;
   }
 
-  /** Identifies this host in a rollout. */
+  /** Identifies this host in an upgrade. */
   get key(): string {
     return getHostKey(this.enrollment);
   }

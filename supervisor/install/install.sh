@@ -88,9 +88,9 @@ fetch_from() {
   echo "install $1 $invitation $4" >&3
   read -r -n 20 -t "$STALL_SECONDS" status <&3 2>/dev/null
   case ${status:-} in
-    used) fail "this join token has already been used: each is valid for one host. Get a new one with \"mesozoo invite\"." ;;
-    expired) fail "this join token has expired: each is valid for one hour. Get a new one with \"mesozoo invite\"." ;;
-    unknown) fail "this join token is unknown to the cluster: it was used, or is more than an hour old. Get a new one with \"mesozoo invite\"." ;;
+    used) fail "this join token has already been used: each is valid for one host. Get a new one with \"mesozoo host invite\"." ;;
+    expired) fail "this join token has expired: each is valid for one hour. Get a new one with \"mesozoo host invite\"." ;;
+    unknown) fail "this join token is unknown to the cluster: it was used, or is more than an hour old. Get a new one with \"mesozoo host invite\"." ;;
     ok)
       while [ "$have" -lt "$2" ]; do
         chunk=$(($2 - have < 524288 ? $2 - have : 524288))

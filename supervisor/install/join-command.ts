@@ -1,5 +1,5 @@
 /**
- * Renders the join command that `mesozoo invite` prints, and the installer that it downloads. A
+ * Renders the join command that `mesozoo host invite` prints, and the installer that it downloads. A
  * fresh Debian has no TLS client, so trust rests on a chain of digests: the command contains the
  * installer's digest, and the installer contains those of the archives and of the join token, which
  * pins the cluster's key (decision 49).

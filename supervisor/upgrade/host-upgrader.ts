@@ -1,4 +1,4 @@
-/** The supervisor's part of a rollout: carries out the orders for this host, and reports on them. */
+/** The supervisor's part of an upgrade: carries out the orders for this host, and reports on them. */
 import { realpathSync, rmSync } from 'node:fs';
 import type { SecretSource } from '../../protocol/auth/keyring.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
@@ -19,7 +19,7 @@ import {
   type Outcome,
   outcomeSchema,
   type Release,
-} from '../hosts/model/rollout.ts';
+} from '../hosts/model/upgrade-record.ts';
 import { followRegistry, HostRegistryStore } from '../hosts/registry/store.ts';
 import {
   getReleasePath,

@@ -10,11 +10,11 @@ import { formatVersions, listIncompatibleFormats } from '../../protocol/core/for
 import { isOlderRelease, releaseVersion } from '../../runtime/process/version.ts';
 import { DataDirectory } from '../config/data-directory.ts';
 import { addInvitation, type HostRegistry, registrySchema } from '../hosts/model/registry.ts';
-import { MIXED, reportSchema } from '../hosts/model/rollout.ts';
+import { MIXED, reportSchema } from '../hosts/model/upgrade-record.ts';
 import { sendRotationEvent } from '../hosts/rotation/progress.ts';
 import { CLI_FILE } from '../install/release-links.ts';
 import { assertRoom, stageRelease } from '../install/releases.ts';
-import { Rollout } from './rollout.ts';
+import { ClusterUpgrader } from './cluster-upgrader.ts';
 import { removeUnusedReleases } from './unused-releases.ts';
 import {
   assertFinalizedBefore,
@@ -25,8 +25,8 @@ import {
 
 const target = { version: '2.0.0', digest: '0'.repeat(64) };
 
-const finalize = (rollout: Rollout, ...processes: ProcessRelease[]) =>
-  finalizeUpgrade(rollout, async () => processes);
+const finalize = (upgrader: ClusterUpgrader, ...processes: ProcessRelease[]) =>
+  finalizeUpgrade(upgrader, async () => processes);
 
 /** An upgraded cluster in memory, whose hosts answer at once. A host without a version is away. */
 function createCluster(rollout: object = { state: 'upgraded', target }) {
@@ -67,7 +67,7 @@ function createCluster(rollout: object = { state: 'upgraded', target }) {
   };
   const connect = () =>
     Object.assign(
-      new Rollout({
+      new ClusterUpgrader({
         store,
         hasHosts: true,
         reporter: { success: () => undefined },
@@ -149,7 +149,7 @@ test('no host restarts during a rotation, unless it is forced', async () => {
   });
   const store = { read: async () => registry };
   const wait = (force: boolean) =>
-    new Rollout({ store, force, timeoutMs: 0 } as never).waitUntilHealthy();
+    new ClusterUpgrader({ store, force, timeoutMs: 0 } as never).waitUntilHealthy();
   await expect(wait(false)).rejects.toThrow('being rotated');
   await wait(true);
 });

@@ -109,7 +109,7 @@ urllib.request.urlopen("${url}", context=context)'`);
       [far, ''],
       [second, '--master'],
     ] as const) {
-      const { token } = JSON.parse(await first.runOk(`mesozoo invite --json ${options}`));
+      const { token } = JSON.parse(await first.runOk(`mesozoo host invite --json ${options}`));
       await host.runOk(`mesozoo join ${token} ${START}`);
     }
     const taskId = await passArtifact(far, second);

@@ -88,7 +88,7 @@ test('doctor finds a port that the agent did not get, and the low limits of the 
 
 test('the bundle of an inviting host has neither the join token nor its key', async () => {
   const { run } = await setUp();
-  const invitation = await run(`${UP} && mesozoo invite --address 127.0.0.1 --json`);
+  const invitation = await run(`${UP} && mesozoo host invite --address 127.0.0.1 --json`);
   const content = await run('mesozoo debug bundle.tgz && tar -xzOf bundle.tgz');
   expect(content).toContain('"action":"host.invite"');
   expect(content).not.toContain(/(?<=mz1\.)[\w-]{22}/.exec(invitation)![0]);

@@ -16,7 +16,7 @@ export function addJoin(program: Command): void {
   const join = program
     .command('join')
     .description('add this host to a cluster with a join token, and start it')
-    .argument('[token]', 'join token from "mesozoo invite" (MESOZOO_INVITATION)')
+    .argument('[token]', 'join token from "mesozoo host invite" (MESOZOO_INVITATION)')
     .option('--data <dir>', 'data directory (default: .mesozoo)')
     .option('--name <name>', 'name of this host in the cluster (default: the hostname)')
     .option(

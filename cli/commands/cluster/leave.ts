@@ -19,7 +19,7 @@ import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { clientContexts } from '../../up/client-contexts.ts';
 import { createStdoutTerminal } from '../../up/commands.ts';
-import { listHosts, PATIENTLY } from './machines.ts';
+import { listHosts, PATIENTLY } from './host.ts';
 
 const POLL_INTERVAL_MS = 300;
 const ROTATION_NOTICE =

@@ -24,6 +24,7 @@ import { formatNumber, formatPairs, formatPercent, formatTable } from '../../for
 import { formatMessage, formatState as formatServiceState } from '../../services/format.ts';
 import { listServiceAlerts } from '../../services/health.ts';
 import { send } from '../../services/requests.ts';
+import { defineHistory } from '../tasks/history.ts';
 import { formatLogFailure, queryProcesses } from './process-query.ts';
 
 /** Long enough for a leader election. */
@@ -52,6 +53,7 @@ Examples:
   mesozoo status
   mesozoo status --json | jq .state.agents`,
     );
+  defineHistory(command.command('history'), deps);
   addClusterOptions(command).action(async () =>
     runWithCluster(deps, command, async (context) => {
       const reading = readHealth(context.connection, TIMEOUT_MS);

@@ -7,7 +7,7 @@ import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { listHosts, PATIENTLY } from '../cluster/machines.ts';
+import { listHosts, PATIENTLY } from '../cluster/host.ts';
 
 const POLL_INTERVAL_MS = 300;
 /** The hosts that hold up a phase are named after this many polls. */

@@ -11,8 +11,11 @@ import { listIncompatibleFormats } from '../../../protocol/core/formats.ts';
 import { ComposeVolumes, resolveClusterData } from '../../../supervisor/backup/compose-volumes.ts';
 import { assertOwnAccount } from '../../../supervisor/backup/new-quorum.ts';
 import { queryCoords } from '../../../supervisor/coords/members.ts';
-import { describeUpgrade } from '../../../supervisor/hosts/model/rollout.ts';
-import { type Rollout, withRollout } from '../../../supervisor/upgrade/rollout.ts';
+import { describeUpgrade } from '../../../supervisor/hosts/model/upgrade-record.ts';
+import {
+  type ClusterUpgrader,
+  withUpgrader,
+} from '../../../supervisor/upgrade/cluster-upgrader.ts';
 import {
   finalizeUpgrade,
   type ProcessRelease,
@@ -38,11 +41,11 @@ const QUERY_MS = 10_000;
 
 export function addUpgrade(program: Command, { platform }: CommandDeps): void {
   const reporter = createTerminal((text) => platform.stdout.write(text), false);
-  const run = async (options: Options, act: (rollout: Rollout) => Promise<string>) => {
+  const run = async (options: Options, act: (upgrader: ClusterUpgrader) => Promise<string>) => {
     const { force, timeout = TIMEOUT_SECONDS } = options;
     const data = resolveClusterData(options, platform.env);
     if (!(data instanceof ComposeVolumes)) assertOwnAccount(data);
-    reporter.line(await withRollout(data, { reporter, force, timeoutMs: timeout * 1000 }, act));
+    reporter.line(await withUpgrader(data, { reporter, force, timeoutMs: timeout * 1000 }, act));
   };
   const upgrade = program
     .command('upgrade')
@@ -74,7 +77,7 @@ Examples:
   addStep('apply <file>', 'upgrade to a package, clone or installation (the default command)')
     .option('--dry-run', 'copy the release to every host and test it, but restart nothing')
     .action((path: string, options: Options) =>
-      run(options, (rollout) => upgradeCluster(rollout, path, options.dryRun)),
+      run(options, (upgrader) => upgradeCluster(upgrader, path, options.dryRun)),
     );
   addStep('rollback', 'return every host to its previous release').action((options: Options) =>
     run(options, rollBackUpgrade),
@@ -83,11 +86,11 @@ Examples:
     'finalize',
     'make an upgrade permanent, also one by hand; older releases then refuse the data',
   ).action((options: Options) =>
-    run(options, (rollout) => finalizeUpgrade(rollout, () => listProcesses(rollout))),
+    run(options, (upgrader) => finalizeUpgrade(upgrader, () => listProcesses(upgrader))),
   );
   add('status', 'show the state of the upgrade, and the version that each host last reported')
     .option('--json', 'print JSON')
-    .action((options: Options) => run(options, (rollout) => formatStatus(rollout, options)));
+    .action((options: Options) => run(options, (upgrader) => formatStatus(upgrader, options)));
   // Earlier releases run this on a staged one, so its input and output must not change.
   upgrade.command('__check-formats <json>', { hidden: true }).action((json: string) => {
     platform.stdout.write(listIncompatibleFormats(JSON.parse(json)).join(', '));
@@ -95,7 +98,7 @@ Examples:
 }
 
 /** Includes silent coords, because one of an older release could not follow the quorum later. */
-async function listProcesses({ connection }: Rollout): Promise<ProcessRelease[]> {
+async function listProcesses({ connection }: ClusterUpgrader): Promise<ProcessRelease[]> {
   const options = { retryTimeoutMs: QUERY_MS, idempotent: true };
   const [coords, masters, state] = await Promise.all([
     queryCoords(connection, QUERY_MS),
@@ -108,14 +111,14 @@ async function listProcesses({ connection }: Rollout): Promise<ProcessRelease[]>
   ];
 }
 
-async function formatStatus(rollout: Rollout, { json }: Options): Promise<string> {
-  await rollout.requestFirstReports();
-  const record = await rollout.read();
-  const { state, target, clusterVersion: recorded = rollout.data.readCluster()!.version } = record;
+async function formatStatus(upgrader: ClusterUpgrader, { json }: Options): Promise<string> {
+  await upgrader.requestFirstReports();
+  const record = await upgrader.read();
+  const { state, target, clusterVersion: recorded = upgrader.data.readCluster()!.version } = record;
   // A data directory may be newer than the tree: after a restore, or on a host that joined later.
-  const stored = await rollout.store.readClusterVersion();
+  const stored = await upgrader.store.readClusterVersion();
   const clusterVersion = isOlderMinorRelease(stored, recorded) ? `${stored}.0` : recorded;
-  const hosts = (await rollout.listHosts()).map(({ name, version, error }) => ({
+  const hosts = (await upgrader.listHosts()).map(({ name, version, error }) => ({
     name,
     version,
     error,

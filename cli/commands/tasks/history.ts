@@ -1,5 +1,5 @@
 /**
- * `mesozoo history`: shows each master's copy of the task history, and whether records are missing.
+ * `mesozoo status history`: shows each master's copy of the task history, and what is missing.
  */
 
 import type { Command } from 'commander';
@@ -12,9 +12,8 @@ import { formatTable } from '../../format/table.ts';
 
 const MIB = 1024 * 1024;
 
-export function addHistory(program: Command, deps: CommandDeps): void {
-  const command = program
-    .command('history')
+export function defineHistory(command: Command, deps: CommandDeps): void {
+  command
     .description('show the replication status of the task history')
     .option(
       '--accept-loss',
@@ -22,7 +21,7 @@ export function addHistory(program: Command, deps: CommandDeps): void {
     )
     .addHelpText(
       'after',
-      '\nExits with 1 if there are warnings. To list ended tasks, use mesozoo ps --since.\n\nExample:\n  mesozoo history',
+      '\nExits with 1 if there are warnings. To list ended tasks, use mesozoo ps --since.\n\nExample:\n  mesozoo status history',
     );
   addClusterOptions(command).action(async ({ acceptLoss = false }: { acceptLoss?: boolean }) =>
     runWithCluster(deps, command, async (context) => {

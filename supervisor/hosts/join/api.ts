@@ -9,7 +9,7 @@ import { hostAddress, hostName } from '../../../protocol/cluster/host-api.ts';
 import type { Secrets } from '../../config/data-directory.ts';
 import type { TrustBundles } from '../model/enrollment.ts';
 import { serverSchema } from '../model/registry.ts';
-import { type Order, releaseSchema, reportSchema } from '../model/rollout.ts';
+import { type Order, releaseSchema, reportSchema } from '../model/upgrade-record.ts';
 
 /** A long poll returns after this time even if nothing has changed. */
 export const LONG_POLL_MS = 60_000;
@@ -44,7 +44,7 @@ export const joinApiRequests = {
   /** Reports that the caller has applied that step. */
   rotated: z.object({ step: z.string().max(64) }),
   leave: z.object({ now: z.boolean() }),
-  /** Stores the host's report on a rollout, and returns its order. */
+  /** Stores the host's report on an upgrade, and returns its order. */
   report: reportSchema,
   /** Returns the package of an upgrade. */
   release: releaseSchema.pick({ digest: true }),
@@ -59,7 +59,7 @@ export const hostStatusSchema = z.object({
   /** Empty for a host that has left. */
   servers: z.array(serverSchema).readonly(),
   blockedReason: z.string().optional(),
-  /** Changes when a rollout has an order for the host. */
+  /** Changes when an upgrade has an order for the host. */
   orderId: z.string().optional(),
   /** The step of a rotation that an agent-only host has yet to apply. */
   rotationStep: z.string().optional(),

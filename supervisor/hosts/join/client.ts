@@ -6,7 +6,7 @@ import type { DataDirectory } from '../../config/data-directory.ts';
 import { type Enrollment, getTlsPaths } from '../model/enrollment.ts';
 import { getHostPorts } from '../model/ports.ts';
 import { findHostByKey, findPendingStep, listServers, type Server } from '../model/registry.ts';
-import { getHostKey, getOrderId } from '../model/rollout.ts';
+import { getHostKey, getOrderId } from '../model/upgrade-record.ts';
 import type { VersionedRegistry } from '../registry/store.ts';
 import type { HostStatus, JoinApiMethod, JoinApiReplies, JoinApiRequest } from './api.ts';
 import { callJoinServer, fingerprintServer } from './request.ts';

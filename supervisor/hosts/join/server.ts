@@ -106,7 +106,7 @@ async function handleRequest(
   if (request.method !== 'POST' || !Object.hasOwn(joinApiRequests, name))
     throw new MesozooError(
       'BAD_REQUEST',
-      'this port only serves hosts that join the cluster: see "mesozoo invite"',
+      'this port only serves hosts that join the cluster: see "mesozoo host invite"',
     );
   const input = await readJsonBody(request);
   const checked = joinApiRequests[name].safeParse(input);

@@ -33,7 +33,7 @@ import {
   markLeaving,
   type Server,
 } from '../model/registry.ts';
-import { getHostKey } from '../model/rollout.ts';
+import { getHostKey } from '../model/upgrade-record.ts';
 import { fetchAgents, filterAgentsOnHost, isReachable } from '../registry/decommission.ts';
 import type { HostRegistryStore, VersionedRegistry } from '../registry/store.ts';
 import { getKeyringOfHost, type Rotator } from '../rotation/rotator.ts';
@@ -246,7 +246,7 @@ export class JoinService {
     if (hostVersion !== releaseVersion)
       throw new MesozooError(
         'BAD_REQUEST',
-        `the cluster runs mesozoo ${releaseVersion}, but this host runs ${JSON.stringify(hostVersion)}: run the whole join command from "mesozoo invite", which installs the right version`,
+        `the cluster runs mesozoo ${releaseVersion}, but this host runs ${JSON.stringify(hostVersion)}: run the whole join command from "mesozoo host invite", which installs the right version`,
       );
     const admission = {
       ...joinRequest,

@@ -9,7 +9,7 @@ import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import { hostAddress, hostName } from '../../../protocol/cluster/host-api.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import { describeUpgrade, rolloutSchema } from './rollout.ts';
+import { describeUpgrade, upgradeSchema } from './upgrade-record.ts';
 
 /**
  * An expired invitation is kept this long, so that errors can distinguish it from an unknown one.
@@ -90,7 +90,8 @@ export const registrySchema = z.object({
   lastCoordNumber: z.int().default(0),
   /** Whether a second host has ever joined. It stays true after all have left. */
   hasJoined: z.boolean().default(false),
-  rollout: rolloutSchema.optional(),
+  /** The upgrade. The field has this name in the stored record of every release. */
+  rollout: upgradeSchema.optional(),
   rotation: rotationSchema.optional(),
 });
 export type HostRegistry = z.infer<typeof registrySchema>;
@@ -153,7 +154,7 @@ export function admitHost(
   if (invitation === undefined || state !== 'open')
     throw new MesozooError(
       'JOIN_TOKEN_REJECTED',
-      `${refusals[state as keyof typeof refusals]}: get a new one with "mesozoo invite"`,
+      `${refusals[state as keyof typeof refusals]}: get a new one with "mesozoo host invite"`,
     );
   if (known !== undefined)
     throw badRequest(`this host is already a member of the cluster, as ${known.name}`);
@@ -222,11 +223,11 @@ export function markLeaving(
 ): HostRegistry {
   const host = registry.hosts.find((each) => each.name === name);
   if (host === undefined)
-    throw new MesozooError('NO_HOST', `there is no host ${name}: see "mesozoo machines"`);
+    throw new MesozooError('NO_HOST', `there is no host ${name}: see "mesozoo host ls"`);
   const staying = registry.hosts.filter((each) => each !== host && !each.leaving);
   const lastOfRole = (role: string) =>
     badRequest(
-      `no ${role} would be left without ${name}: first add a host with "mesozoo invite --coord --master"`,
+      `no ${role} would be left without ${name}: first add a host with "mesozoo host invite --coord --master"`,
     );
   if (!staying.some(({ coords }) => coords.length > 0)) throw lastOfRole('coord');
   if (!staying.some(({ masters }) => masters > 0)) throw lastOfRole('master');

@@ -20,7 +20,7 @@ import type {
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import type { Reporter } from '../../core/reporter.ts';
 import { type HostRegistry, registrySchema } from '../model/registry.ts';
-import { findOrder, type Order, type Report } from '../model/rollout.ts';
+import { findOrder, type Order, type Report } from '../model/upgrade-record.ts';
 
 export interface VersionedRegistry extends HostRegistry {
   /** The znode's version; -1 if the znode does not exist. */

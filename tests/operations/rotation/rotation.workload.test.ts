@@ -87,7 +87,7 @@ test.each(['installed', 'latest'])(
     const started = await first.run(`${exposed}; ${UP} --coords 1 --masters 1 --anonymous off`);
     if (nats === 'latest') expect(started).toContain(latestNats.version);
     const invite = async (by: Shell, options: string) =>
-      JSON.parse(await by.run(`mesozoo invite --json ${options} 2>/dev/null`)).token;
+      JSON.parse(await by.run(`mesozoo host invite --json ${options} 2>/dev/null`)).token;
     const add = async (by: Shell, name: string, options = '') => {
       const host = await openShell();
       await host.run(

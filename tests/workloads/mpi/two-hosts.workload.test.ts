@@ -32,7 +32,7 @@ beforeAll(async () => {
   await first.runOk(
     'mesozoo up --detach --no-example --masters 1 --agents 1 --data /var/lib/mesozoo',
   );
-  await second.runOk(await first.runOk('mesozoo invite'));
+  await second.runOk(await first.runOk('mesozoo host invite'));
   await addName(second);
 }, 900_000);
 afterAll(() => network.close());

@@ -33,7 +33,7 @@ beforeAll(async () => {
     await host.runOk('mount --bind hosts /etc/hosts');
   }
   await run(`mesozoo up --detach --no-example --coords 1 --masters 1 ${HOST_OPTIONS}`);
-  const [token] = /mz1\.[^"'\s]+/.exec(await run('mesozoo invite --json'))!;
+  const [token] = /mz1\.[^"'\s]+/.exec(await run('mesozoo host invite --json'))!;
   await network.hosts[1]!.runOk(`mesozoo join ${token} ${HOST_OPTIONS}`);
 });
 afterAll(() => network.close());

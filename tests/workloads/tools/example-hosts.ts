@@ -35,7 +35,7 @@ export function createExampleHosts(exampleName: string, guideName: string) {
     }
     await run(`mesozoo up --detach --no-example --coords 1 --masters 1 ${HOST_OPTIONS}`);
     for (const host of hosts.slice(1)) {
-      const [token] = /mz1\.[^"'\s]+/.exec(await run('mesozoo invite --json'))!;
+      const [token] = /mz1\.[^"'\s]+/.exec(await run('mesozoo host invite --json'))!;
       await host.runOk(`mesozoo join ${token} ${HOST_OPTIONS}`);
     }
   });

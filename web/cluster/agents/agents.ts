@@ -120,5 +120,5 @@ function EmptyList({ isFiltered }: { isFiltered: boolean }): VNode {
   if (isFiltered)
     return html`<p class="empty">No agent matches. <a href="#/agents">All agents</a></p>`;
   return html`<p class="empty">No agent is registered. This command prints the join command for another host:</p>
-    <div class="pad"><${Command} text="mesozoo invite" /></div>`;
+    <div class="pad"><${Command} text="mesozoo host invite" /></div>`;
 }

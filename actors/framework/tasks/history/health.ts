@@ -12,7 +12,7 @@ import { getWatermark, type ReplicaStatus } from './replica.ts';
 
 const LOG_MS = 60_000;
 const REMEDY =
-  'start the master that has it, or continue without it: mesozoo history --accept-loss';
+  'start the master that has it, or continue without it: mesozoo status history --accept-loss';
 
 export class HistoryHealth {
   private readonly deps: ArchiverDeps;

@@ -1,4 +1,4 @@
-/** The command's part of a rollout: sends orders to the hosts, and checks health between them. */
+/** The command's part of an upgrade: sends orders to the hosts, and checks health between them. */
 
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
@@ -18,9 +18,9 @@ import {
   type Action,
   getHostKey,
   type Report,
-  type RolloutRecord,
-  rolloutSchema,
-} from '../hosts/model/rollout.ts';
+  type UpgradeRecord,
+  upgradeSchema,
+} from '../hosts/model/upgrade-record.ts';
 import { HostRegistryStore } from '../hosts/registry/store.ts';
 import { connectOperator } from '../nats/connect.ts';
 
@@ -31,7 +31,7 @@ const REPORT_WAIT_AFTER_MS = 15_000;
 /** Bounds the concurrent downloads, and the conflicts between reports. */
 const HOSTS_PER_ORDER_MAX = 8;
 
-export interface RolloutOptions {
+export interface UpgradeOptions {
   readonly reporter: Reporter;
   /** Bounds each wait for health or for a host. */
   readonly timeoutMs: number;
@@ -39,7 +39,7 @@ export interface RolloutOptions {
   readonly force?: boolean | undefined;
 }
 
-export interface RolloutDeps extends RolloutOptions {
+export interface ClusterUpgraderDeps extends UpgradeOptions {
   readonly data: DataDirectory;
   readonly connection: Connection;
   readonly store: HostRegistryStore;
@@ -47,17 +47,17 @@ export interface RolloutDeps extends RolloutOptions {
   readonly hasHosts: boolean;
 }
 
-export interface RolloutHost extends Partial<Report> {
+export interface UpgradeHost extends Partial<Report> {
   readonly key: string;
   readonly name: string;
   readonly isTrusted: boolean;
 }
 
 /** Connects with the secrets in `data`. Rejects with WRONG_DATA_DIRECTORY, or as `act` does. */
-export async function withRollout<Result>(
+export async function withUpgrader<Result>(
   data: DataDirectory,
-  options: RolloutOptions,
-  act: (rollout: Rollout) => Promise<Result>,
+  options: UpgradeOptions,
+  act: (upgrader: ClusterUpgrader) => Promise<Result>,
 ): Promise<Result> {
   const refuse = (reason: string) => new MesozooError('WRONG_DATA_DIRECTORY', reason);
   const { natsUrl } =
@@ -73,23 +73,23 @@ export async function withRollout<Result>(
   const connection = await connectOperator(natsUrl, secrets, data);
   try {
     const store = new HostRegistryStore(connection, () => getKeyring(secrets()));
-    return await act(new Rollout({ ...options, data, connection, store, hasHosts }));
+    return await act(new ClusterUpgrader({ ...options, data, connection, store, hasHosts }));
   } finally {
     await connection.close();
   }
 }
 
 /** Every method rejects with MesozooError. */
-export class Rollout {
+export class ClusterUpgrader {
   readonly data: DataDirectory;
   readonly connection: Connection;
   readonly store: HostRegistryStore;
-  readonly options: RolloutOptions;
+  readonly options: UpgradeOptions;
   readonly hasHosts: boolean;
   private readonly id = randomUUID();
   private hasWritten = false;
 
-  constructor({ data, connection, store, hasHosts, ...options }: RolloutDeps) {
+  constructor({ data, connection, store, hasHosts, ...options }: ClusterUpgraderDeps) {
     this.data = data;
     this.connection = connection;
     this.store = store;
@@ -97,13 +97,13 @@ export class Rollout {
     this.hasHosts = hasHosts;
   }
 
-  async read(): Promise<RolloutRecord> {
-    return (await this.store.read()).rollout ?? rolloutSchema.parse({});
+  async read(): Promise<UpgradeRecord> {
+    return (await this.store.read()).rollout ?? upgradeSchema.parse({});
   }
 
   /** The first write takes over from any earlier command, whose next step then fails. */
-  async update(change: (record: RolloutRecord) => Partial<RolloutRecord>): Promise<void> {
-    await this.store.update(({ rollout = rolloutSchema.parse({}), ...registry }) => {
+  async update(change: (record: UpgradeRecord) => Partial<UpgradeRecord>): Promise<void> {
+    await this.store.update(({ rollout = upgradeSchema.parse({}), ...registry }) => {
       this.assertOwner(rollout);
       return { ...registry, rollout: { ...rollout, ...change(rollout), owner: this.id } };
     });
@@ -111,11 +111,11 @@ export class Rollout {
   }
 
   /** Lists followers, leaders and agent-only hosts, in this order, with their last reports. */
-  async listHosts(): Promise<RolloutHost[]> {
+  async listHosts(): Promise<UpgradeHost[]> {
     if (!this.hasHosts) return [];
     const { hosts, rollout } = await this.store.read();
     const standalone = { id: '', name: deriveHostName(hostname()), isTrusted: true };
-    const rank = (host: RolloutHost) => (host.isTrusted ? Number(host.hasLeader ?? 0) : 2);
+    const rank = (host: UpgradeHost) => (host.isTrusted ? Number(host.hasLeader ?? 0) : 2);
     return (hosts.length > 0 ? hosts : [standalone])
       .map((host) => {
         const key = getHostKey(host);
@@ -127,20 +127,20 @@ export class Rollout {
   /** Hosts report only once the record exists. Creating it takes over from no command. */
   async requestFirstReports(): Promise<void> {
     if (!this.hasHosts || (await this.store.read()).rollout !== undefined) return;
-    await this.store.update((old) => ({ ...old, rollout: old.rollout ?? rolloutSchema.parse({}) }));
+    await this.store.update((old) => ({ ...old, rollout: old.rollout ?? upgradeSchema.parse({}) }));
     const findSilent = async () => (await this.listHosts()).find(({ version }) => !version)?.name;
     // A host that is away is listed without a version.
     await this.waitUntil(findSilent, FIRST_REPORT_MS).catch(() => undefined);
   }
 
   /** Like `listHosts`, with new reports. A host first completes any order that it has begun. */
-  async queryHosts(): Promise<RolloutHost[]> {
+  async queryHosts(): Promise<UpgradeHost[]> {
     await this.send(await this.listHosts(), { type: 'report' });
     return this.listHosts();
   }
 
   /** Sends an action that restarts a host, with a health check before and after each host. */
-  async sendInTurn(hosts: readonly RolloutHost[], action: Action): Promise<void> {
+  async sendInTurn(hosts: readonly UpgradeHost[], action: Action): Promise<void> {
     const { reporter, timeoutMs } = this.options;
     await this.waitUntilHealthy();
     for (const [index, host] of hosts.entries()) {
@@ -152,7 +152,7 @@ export class Rollout {
   }
 
   /** Resolves when all these hosts have carried out the action. */
-  async send(hosts: readonly RolloutHost[], action: Action, waitMs?: number): Promise<void> {
+  async send(hosts: readonly UpgradeHost[], action: Action, waitMs?: number): Promise<void> {
     const { timeoutMs } = this.options;
     for (let first = 0; first < hosts.length; first += HOSTS_PER_ORDER_MAX) {
       const batch = hosts.slice(first, first + HOSTS_PER_ORDER_MAX);
@@ -190,7 +190,7 @@ export class Rollout {
     });
   }
 
-  private async findSilentHosts(hosts: readonly RolloutHost[], orderId: string) {
+  private async findSilentHosts(hosts: readonly UpgradeHost[], orderId: string) {
     const record = await this.read();
     this.assertOwner(record);
     const silent = hosts.flatMap(({ key, name }) => {
@@ -223,7 +223,7 @@ export class Rollout {
     }
   }
 
-  private assertOwner({ owner }: RolloutRecord): void {
+  private assertOwner({ owner }: UpgradeRecord): void {
     if (this.hasWritten && owner !== this.id)
       throw new MesozooError(
         'UPGRADE_FAILED',

@@ -57,7 +57,7 @@ export const reportSchema = outcomeSchema.extend({
 });
 export type Report = z.infer<typeof reportSchema>;
 
-export const rolloutSchema = z.object({
+export const upgradeSchema = z.object({
   /** The state of machines/supervisor/upgrade.ts. */
   state: z.enum(['idle', 'upgrading', 'upgraded', 'rollingBack', 'finalizing']).default('idle'),
   /** Absent while idle. */
@@ -69,24 +69,24 @@ export const rolloutSchema = z.object({
   order: orderSchema.optional(),
   reports: z.record(z.string(), reportSchema).default({}),
 });
-export type RolloutRecord = z.infer<typeof rolloutSchema>;
+export type UpgradeRecord = z.infer<typeof upgradeSchema>;
 
 /** The first host has a fixed key, because it has no id until it invites another. */
 export function getHostKey(host: { id: string; joined?: object | undefined } | undefined): string {
   return host?.joined === undefined ? 'first' : host.id;
 }
 
-export function findOrder(rollout: RolloutRecord | undefined, hostKey: string): Order | undefined {
-  return rollout?.order?.hosts.includes(hostKey) ? rollout.order : undefined;
+export function findOrder(upgrade: UpgradeRecord | undefined, hostKey: string): Order | undefined {
+  return upgrade?.order?.hosts.includes(hostKey) ? upgrade.order : undefined;
 }
 
-/** Returns '' if the host has no order, and undefined if the cluster has never had a rollout. */
-export function getOrderId(rollout: RolloutRecord | undefined, hostKey: string) {
-  return rollout && (findOrder(rollout, hostKey)?.id ?? '');
+/** Returns '' if the host has no order, and undefined if the cluster has never had an upgrade. */
+export function getOrderId(upgrade: UpgradeRecord | undefined, hostKey: string) {
+  return upgrade && (findOrder(upgrade, hostKey)?.id ?? '');
 }
 
 /** Describes the state and the next step, for messages. */
-export function describeUpgrade({ state, target }: RolloutRecord): string {
+export function describeUpgrade({ state, target }: UpgradeRecord): string {
   const upgrade = `the upgrade to ${target?.version}`;
   return {
     idle: 'no upgrade is in progress',

@@ -1,7 +1,4 @@
-/**
- * `mesozoo invite` and `mesozoo machines`: create a join command for a new host, and list the
- * hosts.
- */
+/** `mesozoo host ls|invite`: lists the hosts, and creates a join command for a new one. */
 
 import type { Command } from 'commander';
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
@@ -15,11 +12,18 @@ import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatTable } from '../../format/table.ts';
 
-export function addInvite(program: Command, deps: CommandDeps): void {
+export function addHost(program: Command, deps: CommandDeps): void {
+  const host = program
+    .command('host')
+    .description("list the cluster's hosts, or add one")
+    .addHelpText('after', '\nExamples:\n  mesozoo host ls\n  mesozoo host invite');
+  defineList(addClusterOptions(host).command('ls'), deps);
+  defineInvite(host.command('invite'), deps);
+}
+
+export function defineInvite(command: Command, deps: CommandDeps): void {
   const invite = addClusterOptions(
-    program
-      .command('invite')
-      .description('print the command that joins another host to the cluster'),
+    command.description('print the command that joins another host to the cluster'),
   )
     .option('--coord', 'also run a coord on the new host')
     .option('--master', 'also run a master on the new host')
@@ -34,9 +38,9 @@ The join token is valid for one host and one hour. The new host runs an agent an
 --coord or --master it is fully trusted. Once a host has joined, every connection needs credentials.
 
 Examples:
-  mesozoo invite
-  mesozoo invite --coord --master
-  ssh gpu-1 "$(mesozoo invite)"`,
+  mesozoo host invite
+  mesozoo host invite --coord --master
+  ssh gpu-1 "$(mesozoo host invite)"`,
     );
   invite.action(({ coord, master, address }: Record<string, unknown>) =>
     runWithCluster(deps, invite, async (context) => {
@@ -57,10 +61,10 @@ Examples:
   );
 }
 
-export function addMachines(program: Command, deps: CommandDeps): void {
-  const command = addClusterOptions(
-    program.command('machines').description("list the cluster's hosts and what runs on them"),
-  ).addHelpText('after', '\nExamples:\n  mesozoo machines\n  mesozoo machines --json');
+export function defineList(command: Command, deps: CommandDeps): void {
+  addClusterOptions(
+    command.description("list the cluster's hosts and what runs on them"),
+  ).addHelpText('after', '\nExamples:\n  mesozoo host ls\n  mesozoo host ls --json');
   command.action(() => runWithCluster(deps, command, printHosts));
 }
 
@@ -83,7 +87,7 @@ async function printHosts(context: Context): Promise<number> {
     );
   if (context.json) context.printJson(reply);
   else if (hosts.length === 0)
-    context.print('The cluster has one host. Add more with "mesozoo invite".\n');
+    context.print('The cluster has one host. Add more with "mesozoo host invite".\n');
   else {
     context.print(
       formatTable<HostView>(
@@ -122,7 +126,7 @@ export function findHostWarnings(hosts: readonly HostView[]): string[] {
     const lost =
       2 * host.coords.length >= coords
         ? 'no majority of coords is left; three hosts with --coord tolerate the loss of any one'
-        : host.masters === masters && 'no master is left: mesozoo invite --master';
+        : host.masters === masters && 'no master is left: mesozoo host invite --master';
     return [
       ...(problem === undefined ? [] : [`${name} cannot leave yet: ${problem}`]),
       ...(isSpread && lost ? [`Without ${name} ${lost}.`] : []),
