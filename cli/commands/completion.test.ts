@@ -95,7 +95,7 @@ describe('completion candidates', () => {
     ['shells', ['completion', ''], ['bash', 'zsh', 'fish']],
     ['nothing after all arguments', ['logs', 'report', ''], []],
     ['nothing for a free-form value', ['submit', '--name', ''], []],
-    ['nothing for an unknown option', ['status', '--none=', ''], []],
+    ['nothing for an unknown option', ['top', '--none=', ''], []],
   ])('%s', async (_, words, values) => {
     expect(await complete(...words)).toEqual({ directive: 'words', values });
   });

@@ -110,9 +110,7 @@ export class SoakCluster {
     const [first, ...others] = this.hosts as [Host, ...Host[]];
     await this.up(first);
     for (const host of others) {
-      const { token } = JSON.parse(
-        await first.runOk('mesozoo host invite --coord --master --json'),
-      );
+      const { token } = JSON.parse(await first.runOk('mesozoo invite --coord --master --json'));
       await host.runOk(`mesozoo join ${token} --data ${DATA}`);
     }
     writeFileSync(first.path('/home/echo.json'), JSON.stringify(SERVICE));
