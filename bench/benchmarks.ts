@@ -59,6 +59,11 @@ export const benchmarks: readonly Benchmark[] = [
     measures: 'the overhead of a task, beside other schedulers',
   },
   {
+    name: 'requests',
+    file: 'tasks/requests/main.ts',
+    measures: 'the cpu time of a task under three loads, beside HyperQueue and release 1.0.0',
+  },
+  {
     name: 'agent',
     file: 'agent/main.ts',
     measures: "an agent's cost of starting, monitoring and recovering tasks",

@@ -17,7 +17,6 @@ import { startParallel, startXargs } from './contenders/local.ts';
 import { startOurs } from './contenders/ours.ts';
 import { startSlurm } from './contenders/slurm.ts';
 import { measures } from './measures.ts';
-import { measureSeparateRequests } from './requests/separate-requests.ts';
 import { measureSweep } from './sweep.ts';
 
 const peers: Readonly<Record<string, StartContender>> = {
@@ -30,8 +29,6 @@ const values = readOptions({
   rounds: { type: 'string', default: '5' },
   tasks: { type: 'string', default: '1000' },
   submissions: { type: 'string', default: '10000' },
-  requests: { type: 'string', default: '3000' },
-  against: { type: 'string' },
   only: { type: 'string', multiple: true },
   peers: { type: 'string', default: Object.keys(peers).join() },
   json: { type: 'boolean', default: false },
@@ -39,17 +36,9 @@ const values = readOptions({
 const rounds = Number(values.rounds);
 const tasks = Number(values.tasks);
 const submissions = Number(values.submissions);
-const requests = Number(values.requests);
 const peerNames = values.peers === 'none' ? [] : values.peers.split(',');
 /** Each of these starts its own clusters, because it leaves its tasks behind. */
 const separateMeasures = {
-  requests: () =>
-    measureSeparateRequests({
-      rounds,
-      requests,
-      against: values.against,
-      withHyperQueue: peerNames.includes('hyperqueue'),
-    }),
   file: () => withCluster((url) => measureSweep(url, rounds)),
   busy: () =>
     measureRounds(rounds, () => withCluster((url) => measureBusySubmissions(url, submissions))),
@@ -58,11 +47,10 @@ const names = Object.keys({ ...measures, ...separateMeasures });
 if (
   values.only?.some((name) => !names.includes(name)) ||
   peerNames.some((name) => !(name in peers)) ||
-  ![rounds, tasks, submissions, requests].every((count) => Number.isInteger(count) && count >= 1)
+  ![rounds, tasks, submissions].every((count) => Number.isInteger(count) && count >= 1)
 ) {
   console.error(
     'usage: npm run bench -- tasks [--rounds N] [--tasks N] [--submissions N] [--json]',
-    '[--requests N] [--against REVISION]',
     `[--only ${names.join('|')}] [--peers none|${Object.keys(peers).join()}]`,
   );
   process.exit(2);
