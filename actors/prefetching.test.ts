@@ -56,7 +56,6 @@ test('short tasks start in order and one at a time, and most of them in a series
 
 test.each<[string, number, Partial<SubmitInput>]>([
   ['that are long', 100, {}],
-  ['with a time limit', SHORT_MS, { timeoutSeconds: 60 }],
   ['that must not run again', SHORT_MS, { requeue: false }],
   ['with a GPU', SHORT_MS, { resources: { gpus: 1 } }],
   ['with a port', SHORT_MS, { resources: { ports: 1 } }],
@@ -68,13 +67,25 @@ test.each<[string, number, Partial<SubmitInput>]>([
   expect(countPrefetched()).toBe(0);
 });
 
-test('nothing is prefetched while the policy has a choice', () => {
+test('tasks with a time limit are prefetched while a lower priority waits', () => {
   const { world, submit, submitAll, countPrefetched, listStarted } = createWorld();
-  submitAll(short(20));
-  submit(SHORT_MS, { priority: -1 });
-  world.run(6000);
-  expect(listStarted()).toHaveLength(21);
-  expect(countPrefetched()).toBe(0);
+  const ids = submitAll(short(20), { timeoutSeconds: 60 });
+  ids.push(submit(SHORT_MS, { priority: -1 }));
+  world.run(4000);
+  expect(listStarted()).toEqual(ids);
+  expect(countPrefetched()).toBe(11);
+});
+
+test('the expected end of a series is its longest time limit plus the return time', () => {
+  const { world, cluster, submit, submitAll, runUntilStarted } = createWorld();
+  const ids = submitAll([...short(10), 500], { timeoutSeconds: 60 });
+  submit(SHORT_MS, { name: 'step-11', timeoutSeconds: 100 });
+  const waiting = submit(SHORT_MS, { name: 'unknown' });
+  runUntilStarted(ids[10]!);
+  world.run(100);
+  const { expectedStartMs } = cluster.ask('task.explain', { taskId: waiting });
+  const stagedAtMs = cluster.get(ids[10]!).history.find(({ attemptId }) => attemptId)!.atMs;
+  expect(expectedStartMs).toBeCloseTo(stagedAtMs + 101_000, -2);
 });
 
 test('the tasks behind an unexpectedly long one are queued again, without a counted attempt', () => {

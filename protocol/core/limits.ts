@@ -313,6 +313,8 @@ export const limits = {
    * length.
    */
   attemptsPerAgent: 2000,
+  /** An agent returns the prefetched tasks that still wait after this time, so that they can run elsewhere. */
+  seriesWaitMs: 1000,
   /** Larger amounts are assumed to be a mistake in units. */
   cpusMax: 1_000_000,
   memMiBMax: 1_000_000_000,

@@ -87,6 +87,8 @@ const request = z.object({
   gang: gang.optional(),
   /** The `max_completion_time` that the task will have. It lets the request backfill. */
   time_limit_seconds: z.number().positive().optional(),
+  /** Bundled frameworks only: the task may run in a series, in the allocation of another. */
+  may_prefetch: z.boolean().optional(),
   priority: z.int().min(-1_000_000).max(1_000_000).default(0),
   /**
    * Bundled frameworks only: within a priority, lower values go first. Requests of other frameworks

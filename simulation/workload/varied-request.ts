@@ -50,13 +50,12 @@ export function varyRequest(random: SeededRandom, plain: SubmitInput): SubmitInp
   }
 }
 
-/** Makes the requests of the `bursts` profile equal, except that a few run long or fail. */
+/** Makes the requests of the `bursts` profile short and of two sizes. A few run long or fail. */
 export function toBurstRequest(random: SeededRandom, plain: SubmitInput): SubmitInput {
-  const { timeoutSeconds, ...rest } = plain;
   const seconds = random.chance(0.01) ? 1.5 : 0.005;
   const command = `sleep ${seconds}; exit ${random.chance(0.01) ? 1 : 0}`;
-  const equal = { resources: {}, queue: 'default', dependsOn: [], requeue: true };
-  return withSize({ ...rest, ...equal, command }, 3, 64);
+  const equal = { resources: {}, dependsOn: [], requeue: true };
+  return withSize({ ...plain, ...equal, command }, random.chance(0.8) ? 3 : 2, 64);
 }
 
 function withDuration(request: SubmitInput, seconds: number): SubmitInput {

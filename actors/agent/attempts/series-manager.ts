@@ -3,13 +3,11 @@
  * for a series until all its attempts have ended, so only one of them has resources at a time.
  */
 import type { AttemptId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
 import type { Clock, Timer } from '../../ports/actor.ts';
 import { type Attempt, isLive } from '../model/attempt.ts';
 import { insufficientResources } from '../model/launch-rejections.ts';
 import type { Verdict } from '../model/status.ts';
-
-/** Attempts that still wait after this time are returned, so that they can run elsewhere. */
-export const SERIES_WAIT_MAX_MS = 1000;
 
 export const returnedFromSeries: Verdict = insufficientResources(
   'it was sent to the agent in advance, and the tasks before it took longer than expected',
@@ -58,7 +56,7 @@ export class SeriesManager {
   enqueue(attempt: Attempt): void {
     const series = this.getOrCreate(getSeriesId(attempt));
     series.waiting.add(attempt);
-    series.timer ??= this.deps.clock.after(SERIES_WAIT_MAX_MS, () => this.returnWaiting(series));
+    series.timer ??= this.deps.clock.after(limits.seriesWaitMs, () => this.returnWaiting(series));
   }
 
   /** Call for each attempt of a series that was running before the agent restarted. */

@@ -16,7 +16,7 @@ import { InspectedCollection } from '../../core/inspected-collection.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';
 import type { Framework } from '../model/framework.ts';
-import { getTimeLimitMs, type Launch } from '../model/launch.ts';
+import type { Launch } from '../model/launch.ts';
 import { type LaunchAction, type LaunchEventType, launchChart } from '../model/launch-chart.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
@@ -25,7 +25,7 @@ import type { EventBus } from '../state/event-bus.ts';
 import type { FrameworkStore } from '../state/framework-store.ts';
 import type { LaunchStore } from '../state/launch-store.ts';
 import type { LaunchDispatcher } from './dispatcher.ts';
-import { leaveSeries, passOnAllocations } from './series.ts';
+import { leaveSeries, passOnAllocations, recordRunTime, updateRunTime } from './series.ts';
 import type { StatusSender } from './status-sender.ts';
 
 /** The time, reason and other details of a transition. */
@@ -47,7 +47,7 @@ export interface LaunchLifecycleDeps {
   readonly clock: Clock;
   readonly launches: LaunchStore;
   readonly ledger: Ledger;
-  readonly allocator: Pick<Allocator, 'runTimes' | 'instances'>;
+  readonly allocator: Pick<Allocator, 'runTimes' | 'shortTasks' | 'instances'>;
   readonly agents: AgentRegistry;
   readonly statuses: StatusSender;
   readonly injectedBugs: InjectedBugs;
@@ -96,6 +96,8 @@ export class LaunchLifecycle {
   send(launch: Launch, event: LaunchEventType, details: TransitionDetails): void {
     const before = launch.chart;
     const { next, actions } = launchChart.advance(before, event);
+    if (before.isActive && !next.isActive)
+      recordRunTime(this.deps.allocator.shortTasks, launch, details.atMs);
     launch.chart = next;
     if (next.value !== before.value) launch.sinceMs = details.atMs;
     this.inspected?.changed(launch, event);
@@ -122,8 +124,7 @@ export class LaunchLifecycle {
     const hasLimit = limit?.nanoseconds === info.max_completion_time?.nanoseconds;
     if (hasLimit && isSuspended === amendment?.isSuspended) return;
     launch.info = { ...info, max_completion_time: limit };
-    for (const allocation of launch.allocations)
-      this.deps.ledger.setRunTime(allocation, launch.stagedAtMs, getTimeLimitMs(launch.info));
+    updateRunTime(this.deps.ledger, launch);
     launch.amendment = { revision: (amendment?.revision ?? 0) + 1, isSuspended };
     this.deps.launches.markDirty(launch);
     this.deps.dispatcher.amend(launch);
@@ -204,7 +205,8 @@ export class LaunchLifecycle {
     const isAlone = launch.series === undefined;
     const next = leaveSeries(launch);
     if (next !== undefined) {
-      passOnAllocations(ledger, launch, next, this.deps.clock.wallMs());
+      passOnAllocations(ledger, launch, next);
+      updateRunTime(ledger, next);
       return;
     }
     assert(allocations.length > 0, `attempt ${attemptId} must hold resources until it ends`);

@@ -3,8 +3,10 @@
  * active launch holds the allocation, and passes it on when it ends. That need not be the one that
  * the agent is running: it only matters that the allocation outlasts them all.
  */
+import { limits } from '../../../protocol/core/limits.ts';
 import { getTimeLimitMs, type Launch } from '../model/launch.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
+import type { ShortTasks } from '../scheduling/series/short-tasks.ts';
 
 export function joinSeries(launch: Launch, member: Launch): void {
   member.series ??= new Set([member]);
@@ -20,7 +22,7 @@ export function leaveSeries(launch: Launch): Launch | undefined {
 }
 
 /** Does nothing unless `from` holds the allocations of its series. */
-export function passOnAllocations(ledger: Ledger, from: Launch, to: Launch, atMs: number): void {
+export function passOnAllocations(ledger: Ledger, from: Launch, to: Launch): void {
   if (from.allocations.length === 0) return;
   to.allocations = from.allocations.map((allocation) => {
     const { account, pool, resources, attempts, kind } = allocation;
@@ -31,6 +33,36 @@ export function passOnAllocations(ledger: Ledger, from: Launch, to: Launch, atMs
     return replacement;
   });
   from.allocations = [];
-  for (const allocation of to.allocations)
-    ledger.setRunTime(allocation, atMs, getTimeLimitMs(to.info));
+}
+
+/**
+ * Tells the ledger how long the allocations of the launch or its series can last. A prefetched task
+ * starts within `seriesWaitMs` or is returned, so the time limits of a series do not add up.
+ */
+export function updateRunTime(ledger: Ledger, launch: Launch): void {
+  let holder = launch;
+  let longestMs = 0;
+  for (const member of launch.series ?? [launch]) {
+    if (member.allocations.length > 0) holder = member;
+    const waitMs = member.info.series === undefined ? 0 : limits.seriesWaitMs;
+    longestMs = Math.max(longestMs, waitMs + (getTimeLimitMs(member.info) ?? Infinity));
+  }
+  const limitMs = longestMs === Infinity ? undefined : longestMs;
+  for (const allocation of holder.allocations)
+    ledger.setRunTime(allocation, holder.stagedAtMs, limitMs);
+}
+
+/** Call before a launch ends. `atMs` is the time of its last status, on the agent's clock. */
+export function recordRunTime(shortTasks: ShortTasks, launch: Launch, atMs: number): void {
+  const { chart, series, sinceMs, framework } = launch;
+  if (!framework.isBundled) return;
+  if (chart.state === 'TASK_RUNNING' && sinceMs !== undefined) {
+    shortTasks.record(launch, Math.max(0, atMs - sinceMs));
+    return;
+  }
+  // The agent has returned the task. The one before it may run for hours, and until then others of
+  // its name must not count as short.
+  const [before] = chart.state === 'TASK_STAGING' ? (series ?? []) : [];
+  if (before?.chart.state === 'TASK_RUNNING' && shortTasks.estimateMs(before) !== undefined)
+    shortTasks.record(before, limits.seriesWaitMs);
 }

@@ -8,7 +8,7 @@ import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts'
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { SkipRecord } from '../../client/tree-reader.ts';
 import { forEachInSteps } from '../../core/time-slicer.ts';
-import { joinSeries } from '../launches/series.ts';
+import { joinSeries, updateRunTime } from '../launches/series.ts';
 import type { Framework } from '../model/framework.ts';
 import {
   attachFramework,
@@ -89,6 +89,7 @@ export class RecoveredLaunches {
       const holder = holders.get(series) ?? (first?.allocations.length ? first : undefined);
       if (holder === undefined) this.allocate(launch);
       else joinSeries(launch, holder);
+      updateRunTime(this.ledger, launch);
       holders.set(series, holder ?? launch);
     });
     this.prefetched.clear();

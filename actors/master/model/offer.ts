@@ -17,7 +17,7 @@ export interface Offer {
    * pool.
    */
   readonly allocations: Set<Allocation>;
-  /** The allocation for each of `requests`, in the same order. */
+  /** The allocation for each of `requests`, in the same order. Prefetched requests come last, and have none. */
   readonly requestAllocations: readonly Allocation[];
   /** The requests that the offer satisfies. They are queued again if it is rescinded. */
   readonly requests: readonly PendingRequest[];

@@ -83,17 +83,23 @@ export class OfferManager {
     framework: Framework,
     placed: readonly Placement[],
   ): { readonly offer: Offer; readonly message: OfferMessage } {
-    const requests = placed.flatMap(({ request }) => request ?? []);
-    const answered = placed.flatMap(({ request, allocation, rank }) =>
+    const requests = [
+      ...placed.flatMap(({ request }) => request ?? []),
+      ...placed.flatMap(({ prefetched }) => prefetched ?? []),
+    ];
+    const getName = ({ requestId }: PendingRequest) => getRequestName(framework, requestId);
+    const answered = placed.flatMap(({ request, allocation, rank, prefetched }) =>
       request === undefined
         ? []
         : {
-            id: getRequestName(framework, request.requestId),
+            id: getName(request),
             resources: toMesosResources(allocation),
             rank,
+            ...(prefetched && { prefetched: prefetched.map(getName) }),
           },
     );
-    for (const { request, rank } of placed) {
+    for (const { request, rank, prefetched = [] } of placed) {
+      for (const { requestId } of prefetched) framework.requests.delete(requestId);
       if (request === undefined || rank > 0) continue;
       const waited = framework.requests.delete(request.requestId);
       assert(waited, `request ${request.requestId} was placed but is not pending`);

@@ -52,6 +52,8 @@ const NO_FILTER = { refuse_seconds: 0 };
 interface RankOffer {
   readonly offer: Offer;
   readonly resources: readonly MesosResource[];
+  /** The tasks that follow in the same allocation, as a series. */
+  readonly prefetched: readonly string[];
 }
 
 /** The offers being accepted, each with the tasks to launch from it. */
@@ -83,25 +85,28 @@ export class AttemptController {
     const { taskStore, scheduler, requests, lifecycle, observer } = this.deps;
     const rankOffers = new Map<string, RankOffer[]>();
     for (const offer of offers)
-      for (const { id, resources, rank } of offer.requests ?? []) {
+      for (const { id, resources, rank, prefetched = [] } of offer.requests ?? []) {
         const ranks = rankOffers.get(id) ?? [];
         if (ranks.length === 0) rankOffers.set(id, ranks);
-        ranks[rank] = { offer, resources };
+        ranks[rank] = { offer, resources, prefetched };
       }
     const accepted: AcceptedOffers = new Map(offers.map((offer) => [offer, []]));
     const started: Task[] = [];
     for (const [id, ranks] of rankOffers) {
-      const task = taskStore.get(id as TaskId);
-      if (task === undefined || !requests.fulfill(task)) continue;
       this.launching = { accepted, rankOffers: ranks };
-      this.startAttempt(task, ranks);
-      started.push(task);
-    }
-    const prefetched = this.invalid.length === 0 ? requests.prefetcher.select(started) : [];
-    for (const [task, first] of prefetched) {
-      this.launching = { accepted, rankOffers: rankOffers.get(first.id)! };
-      this.startAttempt(task, this.launching.rankOffers, first.attempt!.attemptId);
-      started.push(task);
+      let series: AttemptId | undefined;
+      for (const taskId of [id, ...ranks[0]!.prefetched]) {
+        const task = taskStore.get(taskId as TaskId);
+        if (task === undefined || !requests.fulfill(task)) continue;
+        // The allocation belongs to the first task, which has been withdrawn.
+        if (taskId !== id && series === undefined) {
+          requests.enqueue(task);
+          continue;
+        }
+        this.startAttempt(task, ranks, series);
+        series ??= task.attempt!.attemptId;
+        started.push(task);
+      }
     }
     this.launching = undefined;
     for (const [offer, infos] of accepted)
@@ -271,7 +276,6 @@ export class AttemptController {
       attempt.used = status.used;
       if (status.report !== undefined) attempt.report = status.report;
       attempt.signal = signal;
-      this.deps.requests.prefetcher.onAttemptEnded(task, attempt, state === 'TASK_FINISHED');
     }
     const event = toTaskEvent(task, status);
     if (event === 'ATTEMPT_REFUSED' && attempt.series !== undefined) {

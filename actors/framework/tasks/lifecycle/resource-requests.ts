@@ -6,7 +6,7 @@ import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { RequestInput, Scheduler } from '../../sdk/scheduler.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
-import { Prefetcher } from './prefetcher.ts';
+import { mayPrefetch } from './prefetcher.ts';
 import { toResourceRequest } from './translation.ts';
 
 /** A new leader has a request for every queued task. Each `flush` sends at most this much. */
@@ -14,7 +14,6 @@ const FLUSH_MAX = { requests: 5000, ms: 30 } as const;
 const REQUESTS_PER_CALL = 250;
 
 export class ResourceRequests {
-  readonly prefetcher = new Prefetcher();
   private readonly scheduler: Scheduler;
   private readonly clock: Clock;
   private readonly injectedBugs: BundledDeps['injectedBugs'];
@@ -45,7 +44,6 @@ export class ResourceRequests {
   enqueue(task: Task, agentId?: string): void {
     const { id, order, element } = task;
     this.queued.add(id);
-    this.prefetcher.onQueued(task);
     // The fraction keeps the elements of an array in order, between the neighbouring tasks.
     const position =
       element === undefined ? order : order + element.position / limits.arrayElements;
@@ -57,13 +55,12 @@ export class ResourceRequests {
       };
     // With a unique kind per task, `unique` and `atMost` constraints never apply.
     if (this.injectedBugs.has('class-not-notified')) request.kind = id;
-    this.unsent.set(id, { id, order: position, ...request });
+    this.unsent.set(id, { id, order: position, may_prefetch: mayPrefetch(task), ...request });
   }
 
   /** Withdraws the task's request, unless an offer has already satisfied it. */
   dequeue(task: Task): void {
     const { id } = task;
-    this.prefetcher.onDequeued(task);
     if (!this.queued.delete(id)) return;
     if (!this.unsent.delete(id)) this.withdrawn.push(id);
   }

@@ -27,7 +27,7 @@ import type { OfferBackoff } from '../../offers/offer-backoff.ts';
 import type { OfferTimeouts } from '../../offers/offer-timeouts.ts';
 import type { AgentRelay } from '../../relay/relay.ts';
 import type { Allocator } from '../../scheduling/allocator/allocator.ts';
-import type { PendingRequest } from '../../scheduling/placement/request.ts';
+import { type PendingRequest, toKind } from '../../scheduling/placement/request.ts';
 import type { AgentRegistry } from '../../state/agent-registry.ts';
 import type { LeaderStatus } from '../../state/leader-status.ts';
 import type { VolumeManager } from '../../volumes/volume-manager.ts';
@@ -337,11 +337,11 @@ function toPendingRequest(
     constraints: onAgent === undefined ? constraints : [...constraints, onAgent],
     unnamed: requested.unnamed,
     account: resolveAccount(deps, requested.account ?? (framework.info.user || undefined), owner),
-    // Qualified by owner, so that a user cannot block another's tasks by using the same name.
-    kind: requested.kind && (owner === LOCAL_USER ? requested.kind : `${owner}/${requested.kind}`),
+    kind: requested.kind && toKind(owner, requested.kind),
     placement: requested.placement,
     exclusive: requested.exclusive,
     gang: requested.gang,
+    mayPrefetch: framework.isBundled && requested.may_prefetch,
     timeLimitMs: requested.time_limit_seconds && Math.round(requested.time_limit_seconds * 1000),
   };
 }

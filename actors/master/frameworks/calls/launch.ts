@@ -13,15 +13,9 @@ import { getImage } from '../../../../protocol/tasks/spec/container-info.ts';
 import { validateLimits } from '../../../../protocol/tasks/spec/task-limits.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { LaunchDispatcher } from '../../launches/dispatcher.ts';
-import { joinSeries } from '../../launches/series.ts';
+import { joinSeries, updateRunTime } from '../../launches/series.ts';
 import type { Framework } from '../../model/framework.ts';
-import {
-  createAttemptId,
-  encodeLaunch,
-  getTaskId,
-  getTimeLimitMs,
-  type Launch,
-} from '../../model/launch.ts';
+import { createAttemptId, encodeLaunch, getTaskId, type Launch } from '../../model/launch.ts';
 import { newLaunchChart } from '../../model/launch-chart.ts';
 import { listRemainingResources, type Offer } from '../../model/offer.ts';
 import { getPoolKey, sumByReservation } from '../../scheduling/ledger/by-reservation.ts';
@@ -30,6 +24,7 @@ import {
   attemptsPerAgentMax,
   type Ledger,
 } from '../../scheduling/ledger/ledger.ts';
+import { toKind } from '../../scheduling/placement/request.ts';
 import type { AgentRegistry } from '../../state/agent-registry.ts';
 import type { EventBus } from '../../state/event-bus.ts';
 import type { LaunchStore } from '../../state/launch-store.ts';
@@ -169,8 +164,7 @@ export class LaunchHandler {
     for (const launch of created) {
       const first = this.findFirstOfSeries(launch.info);
       if (first !== undefined) joinSeries(launch, first);
-      for (const allocation of launch.allocations)
-        this.deps.ledger.setRunTime(allocation, launch.stagedAtMs, getTimeLimitMs(launch.info));
+      updateRunTime(this.deps.ledger, launch);
       this.deps.launches.add(launch);
       this.deps.agents.assign(launch.agentId, launch.attemptId, launch);
       this.deps.eventBus.onLaunched(launch);
@@ -243,7 +237,7 @@ export class LaunchHandler {
       resources,
       role: offer.role,
       user: first.user,
-      kind: info.series === undefined ? first.kind : info.name,
+      kind: info.series === undefined ? first.kind : toKind(first.user, info.name),
       priority: first.priority,
       stagedAtMs: this.deps.clock.wallMs(),
       chart: newLaunchChart(),

@@ -24,6 +24,7 @@ import { isReservedFor, ReservedPoolIndex } from '../placement/reserved-resource
 import { Candidates } from '../placement/search.ts';
 import type { Policy, PolicyName } from '../policies/contract.ts';
 import type { Role } from '../roles/role.ts';
+import { ShortTasks } from '../series/short-tasks.ts';
 import { Backfiller } from './backfiller.ts';
 import type { EquivalenceClass } from './equivalence-class.ts';
 import { Headroom } from './headroom.ts';
@@ -44,6 +45,7 @@ export interface AllocatorOptions {
 
 export class Allocator implements LedgerListener {
   readonly runTimes = new RunTimePredictor();
+  readonly shortTasks = new ShortTasks();
   readonly reservations: BackfillReservations;
   readonly backfiller: Backfiller;
   readonly queries: AllocatorQueries;
@@ -125,6 +127,7 @@ export class Allocator implements LedgerListener {
       reserved: this.reserved,
       backfiller: this.backfiller,
       instances: this.instances,
+      shortTasks: this.shortTasks,
       isActive: (queue) => this.isActive(queue),
       onPlaced: (entry) => {
         this.remove(entry);

@@ -56,7 +56,10 @@ export function getClassKey(demands: Demands): string {
   const others = listCustomNames(resources).map((name) => [name, resources[name]]);
   const isPlain =
     others.length === 0 && constraints.length === 0 && gang === undefined && exclusive !== true;
-  const rest = isPlain ? '' : JSON.stringify([others, constraints, kind, gang, exclusive]);
+  const isSpread = constraints.some(({ unique, atMost }) => unique || atMost !== undefined);
+  const rest = isPlain
+    ? ''
+    : JSON.stringify([others, constraints, isSpread && kind, gang, exclusive]);
   const size = `${cpus}${unnamed?.cpus ? '?' : ''} ${mem}${unnamed?.mem ? '?' : ''}`;
   return `${size} ${disk} ${gpus} ${ports} ${placement ?? ''}${rest} ${demands.account ?? ''}`;
 }

@@ -6,6 +6,8 @@ import { SINGLE_RANK } from '../placement/gang.ts';
 import type { Placement } from '../placement/request.ts';
 import type { ReservedPoolIndex } from '../placement/reserved-resources.ts';
 import type { Policy } from '../policies/contract.ts';
+import { SeriesPlanner } from '../series/planner.ts';
+import type { ShortTasks } from '../series/short-tasks.ts';
 import type { Backfiller } from './backfiller.ts';
 import type { InstanceScheduler } from './instance-scheduler.ts';
 import { OfferQueue, type OfferQueues } from './offer-queue.ts';
@@ -40,6 +42,7 @@ export interface RoundsDeps {
   readonly reservations: BackfillReservations;
   readonly backfiller: Backfiller;
   readonly instances: InstanceScheduler;
+  readonly shortTasks: ShortTasks;
   readonly nowMs: () => number;
   readonly policy: () => Policy;
   readonly isActive: (queue: OfferQueue) => boolean;
@@ -49,6 +52,7 @@ export interface RoundsDeps {
 
 export class Rounds {
   private readonly deps: RoundsDeps;
+  private readonly series: SeriesPlanner<QueueEntry>;
   /** Queues that may have a request that can be placed. */
   private readonly activeQueues = new Set<RequestQueue>();
   /**
@@ -62,6 +66,11 @@ export class Rounds {
 
   constructor(deps: RoundsDeps) {
     this.deps = deps;
+    this.series = new SeriesPlanner({
+      ...deps,
+      mayGoNext: (entry) => !deps.policy().isStrict || this.isStrictlyNext(entry),
+      take: (entry) => this.take(entry),
+    });
   }
 
   /** Call when the queue may have a request that can be placed. It joins a round in progress. */
@@ -95,14 +104,24 @@ export class Rounds {
       )
         break;
       this.deps.backfiller.serveReservations(placements);
-      if (this.isHeadBlocked()) return { placements, more: false };
+      more = !this.isHeadBlocked();
+      if (!more) break;
       const most = Math.min(placedMax, placements.length + PLACEMENTS_PER_TURN);
       more =
         this.runRound(placements, most, withOfferQueues, isOutOfTime) ||
         this.deps.backfiller.fillGaps(placements, most);
       if (isOutOfTime()) break;
     }
+    this.series.fillSlices(more ? 0 : PLACEMENTS_PER_TURN);
     return { placements, more };
+  }
+
+  /** Under a strict policy a series overtakes nothing, and no other user or queue may be waiting. */
+  private isStrictlyNext(entry: QueueEntry): boolean {
+    const { pending, policy } = this.deps;
+    const { users, groups } = entry.group.queue;
+    if (pending.queues.size > 1 || users.size > 1) return false;
+    return groups.values().every(({ first }) => !isServedBefore(policy(), first!, entry));
   }
 
   /** A strict policy places nothing until the first request fits. */
@@ -248,6 +267,11 @@ export class Rounds {
       this.deps.reservations.onPlaced(pool);
       placements.push({ frameworkId, request, allocation, rank: rank++ });
     }
+    if (!group.isForInstances) this.series.onPlaced(entry, placements.at(-1)!);
+    this.take(entry);
+  }
+
+  private take(entry: QueueEntry): void {
     this.deps.onPlaced(entry);
     this.deps.policy().onServed(entry);
   }

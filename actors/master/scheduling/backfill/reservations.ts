@@ -135,19 +135,33 @@ export class BackfillReservations {
 
   /** Returns the reservations in the pool that are due before `request` would end. */
   listBlocking(pool: ResourcePool, request?: PendingRequest): readonly Reservation[] {
-    const inPool = this.byPool.get(pool) ?? [];
-    if (request === undefined) return inPool;
+    if (request === undefined) return this.byPool.get(pool) ?? [];
+    return this.listAhead(pool, request).filter((one) => !this.endsBefore(one, request));
+  }
+
+  /** Returns the reservations in the pool whose resources `request` may use only until they are due. */
+  listPassed(pool: ResourcePool, request: PendingRequest): readonly Reservation[] {
+    return this.listAhead(pool, request).filter((one) => this.endsBefore(one, request));
+  }
+
+  /** Whether `request`, started after `delayMs`, would end before the reservation is due. */
+  endsBefore(reservation: Reservation, request: PendingRequest, delayMs = 0): boolean {
+    if (reservation.request.instance !== undefined) return false;
+    if (this.deps.injectedBugs?.has('backfill-ignores-time-limits')) return false;
+    const runMs = trustsPredictions(reservation)
+      ? this.deps.runTimes.estimateMs(request)
+      : getLimitMs(request);
+    return (
+      runMs !== UNKNOWN_TIME && this.deps.nowMs() + delayMs + runMs <= reservation.plan.startMs
+    );
+  }
+
+  /** Returns the reservations in the pool that `request` must not delay. */
+  private listAhead(pool: ResourcePool, request: PendingRequest): readonly Reservation[] {
     const own = this.reservations.findIndex((reservation) => reservation.request === request);
-    return inPool.filter((reservation) => {
-      if (own >= 0 && this.reservations.indexOf(reservation) >= own) return false;
-      if (this.yieldsTo(reservation, request)) return false;
-      if (reservation.request.instance !== undefined) return true;
-      if (this.deps.injectedBugs?.has('backfill-ignores-time-limits')) return true;
-      const runMs = trustsPredictions(reservation)
-        ? this.deps.runTimes.estimateMs(request)
-        : getLimitMs(request);
-      return runMs === UNKNOWN_TIME || this.deps.nowMs() + runMs > reservation.plan.startMs;
-    });
+    return (this.byPool.get(pool) ?? []).filter(
+      (one) => (own < 0 || this.reservations.indexOf(one) < own) && !this.yieldsTo(one, request),
+    );
   }
 
   /**

@@ -1,5 +1,6 @@
 /** The allocator's input (requests and offer-based frameworks) and output (placements). */
 
+import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
 import type { AgentId, FrameworkId, RequestId } from '../../../../protocol/core/ids.ts';
 import type { Constraint } from '../../../../protocol/resources/constraints.ts';
 import type { RequestedResources } from '../../../../protocol/resources/defaults.ts';
@@ -30,8 +31,18 @@ export interface PendingRequest extends RequestedResources {
   readonly gang?: Gang | undefined;
   /** The task ends after this time at the latest, which lets it backfill. */
   readonly timeLimitMs?: number | undefined;
+  /** The task may be part of a series (series/planner.ts). */
+  readonly mayPrefetch?: boolean | undefined;
   /** Set by the master alone, for the requests of services. They go before all others. */
   readonly instance?: InstanceRequest | undefined;
+}
+
+/**
+ * A task's kind is its name, qualified by its owner so that a user cannot block another's tasks by
+ * using the same name.
+ */
+export function toKind(owner: string, name: string): string {
+  return owner === LOCAL_USER ? name : `${owner}/${name}`;
 }
 
 export interface InstanceRequest {
@@ -60,4 +71,6 @@ export interface Placement {
   readonly allocation: Allocation;
   /** The rank within a gang. A gang's placements are consecutive and in rank order. */
   readonly rank: number;
+  /** The requests that follow `request` in the same allocation, as a series. */
+  prefetched?: PendingRequest[];
 }

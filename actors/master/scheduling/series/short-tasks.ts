@@ -1,0 +1,53 @@
+/**
+ * Learns which tasks are short enough for a series. backfill/run-times.ts cannot tell: it measures
+ * how long an allocation is held, in whole seconds, and only for equal names.
+ */
+import type { TaskProfile } from '../backfill/run-times.ts';
+
+/** A series of longer tasks would have too few to save much. */
+const SHORT_MS_MAX = 50;
+/** The time between the exit of a task and the start of the next. */
+const START_MS = 2;
+/** A mean is trusted after this many tasks, and averages over about as many. */
+const SAMPLES = 8;
+/** The oldest sweeps are forgotten. */
+const SWEEPS_MAX = 10_000;
+
+interface RunTimes {
+  samples: number;
+  meanMs: number;
+}
+
+export class ShortTasks {
+  /** A sweep is the tasks of one user whose names differ only in numbers. */
+  private readonly bySweep = new Map<string, RunTimes>();
+  /** The first task of each of a user's sweeps, which tells what to expect of a new name. */
+  private readonly firstByUser = new Map<string, RunTimes>();
+
+  record(task: TaskProfile, runMs: number): void {
+    const sweep = getSweep(task);
+    if (!this.bySweep.has(sweep)) addSample(this.firstByUser, task.user, runMs);
+    addSample(this.bySweep, sweep, runMs);
+  }
+
+  /** Returns the time that the task would take in a series, or undefined unless it is short. */
+  estimateMs(task: TaskProfile): number | undefined {
+    const own = this.bySweep.get(getSweep(task));
+    const evidence = own && own.samples >= SAMPLES ? own : this.firstByUser.get(task.user);
+    if (evidence === undefined || evidence.samples < SAMPLES) return undefined;
+    const ms = Math.max(evidence.meanMs, own?.meanMs ?? 0) + START_MS;
+    return ms <= SHORT_MS_MAX ? ms : undefined;
+  }
+}
+
+function addSample(all: Map<string, RunTimes>, key: string, runMs: number): void {
+  const known = all.get(key) ?? { samples: 0, meanMs: 0 };
+  known.samples += 1;
+  known.meanMs += (runMs - known.meanMs) / Math.min(known.samples, SAMPLES);
+  all.set(key, known);
+  if (all.size > SWEEPS_MAX) all.delete(all.keys().next().value!);
+}
+
+function getSweep({ user, kind = '' }: TaskProfile): string {
+  return `${user} ${kind.replace(/\d+/g, '')}`;
+}
