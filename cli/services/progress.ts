@@ -1,4 +1,5 @@
 /** Reports the changes between successive statuses of a service, as lines on stderr. */
+import { MesozooError } from '../../protocol/core/errors.ts';
 import { formatDuration } from '../../protocol/core/format.ts';
 import type {
   DeploymentState,
@@ -78,9 +79,18 @@ export class ProgressReporter {
     for (const { instance } of this.observations?.values() ?? []) {
       const { index, taskId } = instance;
       if (taskId === undefined) continue;
-      // The task may be unreadable for this user, and the removal has succeeded anyway.
-      const task = await send(this.context, 'task.get', { taskId }).catch(() => undefined);
-      this.reportForcedKill(name, index, parseForcedKill(task?.message));
+      try {
+        const { message } = await send(this.context, 'task.get', { taskId });
+        this.reportForcedKill(name, index, parseForcedKill(message));
+      } catch (error) {
+        if (!(error instanceof MesozooError)) throw error;
+        // The removal has succeeded, so this is no failure of the command.
+        this.context.report(
+          `${name}: warning: cannot tell whether ${name}[${index}] was killed after its grace period: ${error.message}`,
+        );
+        // Each further request would wait for a master as long as this one has.
+        if (error.code !== 'NO_TASK') return;
+      }
     }
   }
 
