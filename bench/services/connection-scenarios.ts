@@ -22,6 +22,8 @@ interface Protocol {
   readonly name: string;
   readonly argument: string;
   readonly proxyProtocol: 'http' | 'tcp';
+  /** The target for the rollout's duration, as a share of that of 1.0.0. */
+  readonly ratioMax: number;
   /** Opens a lasting connection, and resolves when it has ended. */
   watch(url: string, onMessage: () => void): Promise<unknown>;
   /** Resolves with whether the request of 20 s has succeeded. */
@@ -40,6 +42,7 @@ const webSocket: Protocol = {
   name: 'WebSocket',
   argument: 'websocket',
   proxyProtocol: 'http',
+  ratioMax: 0.2,
   watch: (url, onMessage) => waitForClose(new WebSocket(url).on('message', onMessage)),
   // The proxy never repeats a POST.
   callSlowly: (url) => fetch(`${url}/slow`, { method: 'POST' }).then(({ ok }) => ok),
@@ -49,13 +52,30 @@ const grpc: Protocol = {
   name: 'gRPC',
   argument: 'grpc',
   proxyProtocol: 'tcp',
+  ratioMax: 0.2,
   watch: (url, onMessage) => callGrpc(url, '/watch', onMessage),
   callSlowly: (url) => callGrpc(url, '/slow', ignore),
+};
+
+/** A long poll looks like a slow request, so the three drains take their whole time, but together. */
+const longPoll: Protocol = {
+  ...webSocket,
+  name: 'long polls',
+  argument: 'longpoll',
+  ratioMax: 0.5,
+  watch: (url, onMessage) =>
+    fetch(`${url}/poll`)
+      .then((response) => {
+        if (response.ok) onMessage();
+        return response.text();
+      })
+      .catch(ignore),
 };
 
 export const connectionScenarios: Readonly<Record<string, Scenario>> = {
   websocket: (cluster, checksSlowRequest) => rollOut(webSocket, cluster, checksSlowRequest),
   grpc: (cluster, checksSlowRequest) => rollOut(grpc, cluster, checksSlowRequest),
+  longpoll: (cluster, checksSlowRequest) => rollOut(longPoll, cluster, checksSlowRequest),
   postgres: restartPostgres,
 };
 
@@ -82,7 +102,7 @@ async function rollOut(protocol: Protocol, cluster: ReleaseCluster, checksSlowRe
     await cluster.restart(name);
     const value = (performance.now() - startedMs) / 1000;
     const what = `rollout with ${protocol.name}`;
-    const samples: Sample[] = [{ what, value, unit: 's', target: { ratioMax: 0.2 } }];
+    const samples: Sample[] = [{ what, value, unit: 's', target: { ratioMax: protocol.ratioMax } }];
     if (!checksSlowRequest) return samples;
     const isAnswered = protocol.callSlowly(url).catch(() => false);
     await cluster.restart(name);

@@ -1,6 +1,7 @@
 /**
- * The service of the scenarios `websocket` and `grpc`. It dies of SIGTERM at once, so only draining
- * saves a request. `/slow` answers after 20 s, and lasting connections get a message every second.
+ * The service of the scenarios `websocket`, `grpc` and `longpoll`. It dies of SIGTERM at once, so only
+ * draining saves a request. `/slow` answers after 20 s, `/poll` never ends, and lasting connections
+ * get a message every second.
  */
 import { createServer } from 'node:http';
 import { createServer as createHttp2Server } from 'node:http2';
@@ -19,9 +20,10 @@ function sendUntilClosed(connection: NodeJS.EventEmitter, send: () => void): voi
 }
 
 function createWebSocketServer() {
-  const server = createServer(({ url }, response) =>
-    setTimeout(() => response.end('done'), url === '/slow' ? SLOW_MS : 0),
-  );
+  const server = createServer(({ url }, response) => {
+    if (url === '/poll') response.flushHeaders();
+    else setTimeout(() => response.end('done'), url === '/slow' ? SLOW_MS : 0);
+  });
   new WebSocketServer({ server }).on('connection', (socket) =>
     sendUntilClosed(socket, () => socket.send('tick')),
   );

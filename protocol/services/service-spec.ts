@@ -50,7 +50,7 @@ const update = z.strictObject({
   maxSurge: instances
     .optional()
     .describe(
-      'How many instances may run beyond `count`; default: 1, or 0 with volumes or `singleton`',
+      'How many instances may run beyond `count`; default: 1 and those that are slow to stop, or 0 with volumes or `singleton`',
     ),
   maxUnavailable: instances
     .optional()

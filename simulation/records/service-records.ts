@@ -9,7 +9,7 @@ export const CONFIG_FILE = 'settings';
 export interface ServiceRecord {
   readonly name: string;
   /** These four are fixed for a run. A version has either `canary` canaries or none. */
-  readonly maxSurge: number;
+  readonly maxSurge: number | undefined;
   readonly maxUnavailable: number;
   readonly canary: number;
   readonly autoRollback: boolean;

@@ -150,7 +150,7 @@ test('an old instance is signalled only when its connections have ended, or at t
   const [first, second] = world.status.instances.map(({ taskId }) => taskId!);
   const proxy = world.agents[2]!;
   proxy.proxyReport = { ...proxy.proxyReport, draining: [first!, second!] };
-  world.apply({ command: 'v2', update: { deadlineSeconds: 5 } });
+  world.apply({ command: 'v2', update: { maxSurge: 1, deadlineSeconds: 5 } });
   world.run(10_000);
   expect(world.discovered).toEqual(['0:2', '1:1', '2:1']);
   expect(world.commands).toEqual([...three('v1'), 'v2']);

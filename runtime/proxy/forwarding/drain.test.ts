@@ -119,6 +119,25 @@ it('awaits a unary gRPC call and a download, but no streaming call, and sends GO
   await new Promise((resolve) => session.once('close', resolve));
 });
 
+it('awaits a streaming gRPC call while it transfers much data', async () => {
+  const [server, skip] = [createHttp2Server(), controlClock()];
+  const proxy = await startProxy('tcp', await listen(server));
+  const session = connectHttp2(proxy.url);
+  onTestFinished(() => session.destroy());
+  const client = session.request({ ':method': 'POST' }).end(GRPC_MESSAGE).resume();
+  const [stream] = (await once(server, 'stream')) as [ServerHttp2Stream];
+  stream.on('error', () => undefined).respond();
+  stream.write(GRPC_MESSAGE);
+  await once(client, 'data');
+  skip(20_000);
+  await new Promise((resolve) => stream.write(Buffer.alloc(200_000), resolve));
+  await new Promise((resolve) => session.ping(resolve));
+  await proxy.retire();
+  expect(proxy.countAwaited()).toBe(1);
+  skip(3000);
+  await expect.poll(proxy.listDraining).toEqual([]);
+});
+
 describe('an unknown protocol', () => {
   async function startSession() {
     const [server, skip] = [createTcpServer(), controlClock()];

@@ -10,6 +10,9 @@ const GO_AWAY = Buffer.from('000008070000000000' + '7fffffff' + '00000000', 'hex
 const GRPC_PREFIX_BYTES = 5;
 /** A unary call ends its side directly after its message, but perhaps in another packet. */
 const STREAMING_AFTER_MS = 500;
+/** A stream that carries this much within `TRANSFER_MS` is an upload or a download, and will end. */
+const TRANSFER_BYTES = 64 * 1024;
+const TRANSFER_MS = 3000;
 const STREAMS_MAX = 10_000;
 
 /** One direction of a stream. */
@@ -27,6 +30,10 @@ interface Stream {
   readonly server: Side;
   /** Undefined until the client has sent data. */
   isGrpc?: boolean;
+  /** The data in both directions since `sinceMs`. */
+  recent?: { readonly sinceMs: number; bytes: number };
+  /** When `recent` last reached `TRANSFER_BYTES`. */
+  transferMs?: number;
 }
 
 export function isHttp2(firstChunk: Buffer): boolean {
@@ -109,11 +116,19 @@ function readData(stream: Stream, side: Side, length: number, prefix: Buffer): v
     if (side === stream.client) stream.isGrpc ??= side.missingBytes >= length;
   }
   side.missingBytes = Math.max(0, side.missingBytes - length);
-  if (side.missingBytes === 0) side.messageMs ??= performance.now();
+  const nowMs = performance.now();
+  if (side.missingBytes === 0) side.messageMs ??= nowMs;
+  if (stream.recent === undefined || nowMs - stream.recent.sinceMs > TRANSFER_MS)
+    stream.recent = { sinceMs: nowMs, bytes: 0 };
+  stream.recent.bytes += length;
+  if (stream.recent.bytes < TRANSFER_BYTES) return;
+  stream.recent = undefined;
+  stream.transferMs = nowMs;
 }
 
 /** Whether a side has stayed open after a whole message, or the client's without any. */
-function isStreaming({ startMs, isGrpc, client, server }: Stream): boolean {
+function isStreaming({ startMs, isGrpc, client, server, transferMs }: Stream): boolean {
+  if (transferMs !== undefined && performance.now() - transferMs <= TRANSFER_MS) return false;
   const isOld = (atMs = Infinity) => performance.now() - atMs > STREAMING_AFTER_MS;
   if (isGrpc === undefined) return !client.isEnded && isOld(startMs);
   return isGrpc && (isOld(server.messageMs) || (!client.isEnded && isOld(client.messageMs)));

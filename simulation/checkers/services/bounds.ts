@@ -63,7 +63,7 @@ export class BoundsChecker {
   /** Called after each slot. A process cannot start or end without causing one. */
   checkSurge(): void {
     const { oracle, violations } = this.deps;
-    const { name } = this.record;
+    const { name, maxSurge } = this.record;
     const remaining = Math.min(this.processesMax, oracle.listInstanceIds(name).length);
     this.processesMax = Math.max(this.getSurgeBound(), remaining);
     const live = oracle.listProcesses(name).filter(({ end }) => end === undefined);
@@ -73,7 +73,10 @@ export class BoundsChecker {
       .filter(({ seen }) => seen.has('TASK_UNREACHABLE') || seen.has('TASK_LOST'))
       .map(({ instanceId }) => instanceId);
     const counted = live.filter((one) => !replaceable.includes(oracle.getTask(one).instanceId));
-    if (counted.length > this.processesMax)
+    // Without a `maxSurge` in the file, the drains of up to `count` instances overlap.
+    const retired = counted.filter((one) => isRetired(oracle.getTask(one)));
+    const lingering = maxSurge === undefined ? Math.min(retired.length, this.processesMax - 1) : 0;
+    if (counted.length - lingering > this.processesMax)
       violations.report(
         'service-surge',
         `${name} may have ${this.processesMax} processes, but runs ${counted.map(getTaskId)}`,
@@ -92,7 +95,7 @@ export class BoundsChecker {
 
   private getSurgeBound(): number {
     const { oracle, agentCount } = this.deps;
-    const { name, maxSurge, canary } = this.record;
+    const { name, maxSurge = 1, canary } = this.record;
     const service = oracle.getService(name);
     if (service === undefined) return 0;
     const { value } = service.deployments.at(-1)!.chart;

@@ -32,7 +32,7 @@ export class ServiceUser {
   constructor(name: string, port: number, random: SeededRandom) {
     this.random = random;
     this.port = port;
-    const maxSurge = random.pick([0, 1, 1, 2]);
+    const { maxSurge } = random.pick([{ maxSurge: 0 }, { maxSurge: 1 }, {}, { maxSurge: 2 }]);
     this.record = {
       name,
       maxSurge,

@@ -145,8 +145,11 @@ function deploy(
   if (!deps.injectedBugs.has('volume-not-grown'))
     deps.serviceHost.volumes.grow(listResized(deps, { definition, owner, count }), owner);
   const service = existing ?? deps.store.addService({ name: spec.name, owner, count });
-  if (service.mayStopFirst !== mayStopFirst) deps.store.saveService(service);
+  const hasDefaultSurge = spec.update.maxSurge === undefined;
+  if (service.mayStopFirst !== mayStopFirst || service.hasDefaultSurge !== hasDefaultSurge)
+    deps.store.saveService(service);
   service.mayStopFirst = mayStopFirst;
+  service.hasDefaultSurge = hasDefaultSurge;
   if (existing && isApplied(existing, definition)) return scale(deps, existing, count, caller);
   deps.deployments.start(service, definition, {
     cause: 'apply',

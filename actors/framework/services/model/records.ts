@@ -105,6 +105,8 @@ export interface Instance {
     preferredAgent?: string;
     /** When a draining instance was first absent from the znodes, and the catalog's revision then. */
     withdrawn?: { readonly atMs: number; readonly revision: number };
+    /** When this leader first saw the instance retired. */
+    retiredAtMs?: number;
     /** When the agent of this task first and last announced that it waits for the task's end. */
     shutdown?: { readonly taskId: string; readonly firstMs: number; readonly lastMs: number };
     filesSent?: { readonly atMs: number; readonly revision: number };
@@ -148,6 +150,8 @@ export interface Service {
   preparedVersions?: number[];
   /** The last `apply` left `update.maxUnavailable` to its default, which then yields to necessity. */
   mayStopFirst?: boolean;
+  /** The last `apply` left `update.maxSurge` to its default, which lets drains overlap. */
+  hasDefaultSurge?: boolean;
   /** With `count: per-agent`: each agent's instance index. */
   agentIndexes: [agentId: string, index: number][];
   /** Never empty, and replaced as a whole (discovery/stable-ports.ts). */

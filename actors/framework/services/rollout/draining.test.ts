@@ -23,6 +23,22 @@ test('the proxies learn why an instance is unlisted, and the status says what a 
 });
 
 test.each([
+  ['overlap by default', {}, 6],
+  ['stay within an explicit maxSurge', { update: { maxSurge: 1 } }, 4],
+  ['do not overlap with volumes', { volumes: [{ name: 'data', sizeMiB: 1 }] }, 3],
+])('drains of long polls %s', (_, settings, runningCount) => {
+  const world = new ServiceCluster();
+  world.deploy({ count: 3, ...settings });
+  const draining = world.status.instances.map(({ taskId }) => taskId!);
+  for (const agent of world.agents) agent.proxyReport = { ...agent.proxyReport, draining };
+  world.apply({ count: 3, ...settings, command: 'v2' });
+  world.run(25_000);
+  expect(world.running).toHaveLength(runningCount);
+  world.run(15_000);
+  expect(world.commands.includes('v1')).toBe(runningCount < 6);
+});
+
+test.each([
   [undefined, 'v2'],
   [5, 'v1'],
 ])(

@@ -1,16 +1,22 @@
 /** What a retired instance waits for before its signal. The proxies decide which work counts. */
 import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
 import type { ServiceCatalog } from '../../../client/system/service-host.ts';
+import type { ServiceDeps } from '../model/contract.ts';
 import {
   getTargetVersion,
   getVersion,
   type Instance,
   isReady,
+  isRetired,
   listInstances,
   type Service,
+  type Version,
 } from '../model/records.ts';
+import type { ServiceTimers } from './timers.ts';
 
 const DEFAULT_DELAY_SECONDS = 1;
+/** An instance that no client holds up has ended this long after its delay. */
+const LINGERING_AFTER_MS = 1000;
 const HOSTS_SHOWN_MAX = 3;
 
 /**
@@ -21,6 +27,25 @@ export function getShutdownDelayMs(service: Service, instance: Instance): number
   const { delaySeconds } = getVersion(service, instance.version).settings.shutdown;
   const isOutage = service.volatile.indexes.length > 0 && !listInstances(service).some(isReady);
   return isOutage && delaySeconds <= DEFAULT_DELAY_SECONDS ? 0 : delaySeconds * 1000;
+}
+
+/**
+ * Whether a rollout to `next` goes on beside this retired instance. Long polls take the whole drain,
+ * and streams may take the grace period, so these waits must overlap. A `maxSurge` in the file is a
+ * promise, and the default of 0 protects volumes and singletons.
+ */
+export function isLingering(
+  { ports, timers }: ServiceDeps & { readonly timers: ServiceTimers },
+  service: Service,
+  instance: Instance,
+  next: Version,
+): boolean {
+  const { volatile, location, version } = instance;
+  if (!isRetired(instance) || !location?.ports.length) return false;
+  if (!service.hasDefaultSurge || next.settings.update.maxSurge === 0) return false;
+  volatile.retiredAtMs ??= ports.clock.monotonicMs();
+  const { delaySeconds } = getVersion(service, version).settings.shutdown;
+  return timers.isDue(service, volatile.retiredAtMs + delaySeconds * 1000 + LINGERING_AFTER_MS);
 }
 
 /** Returns undefined unless the instance drains, and a proxy has work in progress on it. */

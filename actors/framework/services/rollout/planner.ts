@@ -4,7 +4,7 @@
  *
  * - Availability: it retires a ready instance only if `count - maxUnavailable` others are available.
  * - Surge: it starts an instance only if at most `count + maxSurge` then exist. Instances that are
- *   still shutting down count, and those on unreachable agents do not.
+ *   still shutting down count, except up to `count` that linger. Those on unreachable agents do not.
  */
 
 export interface PlannedInstance {
@@ -19,6 +19,8 @@ export interface PlannedInstance {
   readonly health: (typeof healthOrder)[number];
   /** It is down, but its replacement counts against `maxUnavailable` as if it were available. */
   readonly mayLackPeer?: boolean;
+  /** It is retired and slow to stop, and the next instance need not wait for it. */
+  readonly isLingering?: boolean;
 }
 
 /** From worst to best. */
@@ -119,14 +121,19 @@ function chooseStarts(
   const served = new Set(serving.map(({ index }) => index));
   // A drain needs one additional instance, even if updates use none.
   const surge = Math.max(maxSurge, serving.some(({ intent }) => intent === 'move') ? 1 : 0);
-  const room = indexes.length + surge - usedSurge - countReachable(instances);
+  const room = indexes.length + surge - usedSurge - countTowardSurge(instances, indexes.length);
   return indexes
     .filter((index) => !kept.has(index) && !(isExclusive && occupied.has(index)))
     .sort((a, b) => Number(served.has(a)) - Number(served.has(b)))
     .slice(0, Math.max(0, room));
 }
 
-export function countReachable(instances: readonly PlannedInstance[]): number {
+export function countTowardSurge(instances: readonly PlannedInstance[], count: number): number {
+  const lingering = instances.filter(({ isLingering }) => isLingering);
+  return countReachable(instances) - Math.min(count, countReachable(lingering));
+}
+
+function countReachable(instances: readonly PlannedInstance[]): number {
   return instances.filter(({ health }) => health !== 'unreachable').length;
 }
 

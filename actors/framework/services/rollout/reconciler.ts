@@ -33,12 +33,13 @@ import {
 import { confirmEnds } from '../placement/singleton.ts';
 import { retireForShutdown } from './agent-shutdown.ts';
 import { DeploymentController } from './deployments.ts';
+import { isLingering } from './draining.ts';
 import { explainRetirement } from './ends.ts';
 import { InstanceController, type RolloutDeps } from './instances.ts';
 import { selectSubmittable } from './obstacles.ts';
 import { assignAgentIndexes } from './placement.ts';
 import { PlacePlan } from './places.ts';
-import { countReachable, type PlannedInstance } from './planner.ts';
+import { countTowardSurge, type PlannedInstance } from './planner.ts';
 import { haveAgentsRegistered, recordKnownAgents } from './spreading.ts';
 
 /** Keeps a turn short when a large service starts. */
@@ -132,8 +133,10 @@ export class Reconciler {
     const isCanary = ({ version, index }: Instance) =>
       getVersion(service, version).taskHash === target.taskHash && canaryIndexes.includes(index);
     const listOthers = () => listInstances(service).filter((one) => !isCanary(one));
-    const countSurge = (group: readonly Instance[], count: number) =>
-      Math.max(0, countReachable(group.map((one) => this.assess(service, one, target))) - count);
+    const countSurge = (group: readonly Instance[], count: number) => {
+      const planned = group.map((one) => this.assess(service, one, target));
+      return Math.max(0, countTowardSurge(planned, count) - count);
+    };
     const canaries = all.filter(isCanary);
     const stable = getVersion(service, service.stableVersion!);
     this.step(service, stable, indexes, listOthers(), countSurge(canaries, canaryIndexes.length));
@@ -208,7 +211,13 @@ export class Reconciler {
     else if (isOutdated || isMisplaced || agent === 'pastDrainDeadline') intent = 'replace';
     // A singleton stops first, and so only when its successor has room (places.ts).
     else if (agent === 'draining' && isMovable) intent = singleton ? 'replace' : 'move';
-    return { index, health, intent, mayLackPeer: mayLackPeer(service, instance, version) };
+    return {
+      index,
+      health,
+      intent,
+      mayLackPeer: mayLackPeer(service, instance, version),
+      isLingering: isLingering(this.deps, service, instance, version),
+    };
   }
 
   /** Returns the catalog's revision. */
