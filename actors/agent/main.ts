@@ -99,10 +99,12 @@ void runProcess({
     if (!stop.onlyCleansUp) writeMissingLimits(config.data, formatMissingLimits(capabilities));
     if (config.isolation === 'required' && !stop.onlyCleansUp) requireIsolation(capabilities);
     const proxyDirectory = config.proxyDirectory ?? join(config.data, 'proxy');
+    const { proxyHost, dnsPort } = config;
+    const bridgeAddress = isLoopback(proxyHost) ? await processes.findBridgeAddress() : undefined;
     // The proxy starts first, because it can serve its stored catalog without NATS.
     const proxy = stop.onlyCleansUp
       ? undefined
-      : new ProxyClient(proxyDirectory, { host: config.proxyHost, dnsPort: config.dnsPort }, log);
+      : new ProxyClient(proxyDirectory, { host: proxyHost, dnsPort, bridgeAddress }, log);
     const hostShutdown = new LocalHostShutdown(proxyDirectory, config);
     const connected = await stop.connect(log);
     const settings = stop.onlyCleansUp
@@ -162,7 +164,8 @@ void runProcess({
           cluster: config.cluster,
           hostname: config.hostname,
           ip,
-          proxyHost: config.proxyHost,
+          proxyHost,
+          bridgeAddress,
           ...(config.name !== undefined && { name: config.name }),
           ...(joinedHost !== undefined && { joinedHost }),
           account: { name: getCurrentAccount(), uid: process.getuid!() },
@@ -175,7 +178,7 @@ void runProcess({
           attributes: {
             ...toAttributes(capabilities),
             ...(nodeName && { nodeName }),
-            ...(!isLoopback(config.proxyHost) && { [PROXY_ATTRIBUTE]: 'yes' }),
+            ...((bridgeAddress || !isLoopback(proxyHost)) && { [PROXY_ATTRIBUTE]: 'yes' }),
             ...config.attributes,
           },
           version,

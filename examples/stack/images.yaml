@@ -1,4 +1,4 @@
-# stack.yaml in containers. The stores listen on their usual ports, each in a network of its own.
+# stack.yaml in containers. The servers listen on their usual ports, each in a network of its own.
 variables:
   ACCOUNT: null
   IMAGE: shop
@@ -39,8 +39,8 @@ services:
     <<: *shop
     count: 2
     beforeDeploy: { command: python3 -m flask --app shop migrate }
-    command: python3 -m gunicorn --bind ${{ address }}:${{ port.http }} --threads 4 shop:app
-    ports: [{ name: http, listen: '${{ var.WEB_PORT }}', protocol: http }]
+    command: python3 -m gunicorn --bind 0.0.0.0:${{ port.http }} --threads 4 shop:app
+    ports: [{ name: http, containerPort: 8000, listen: '${{ var.WEB_PORT }}', protocol: http }]
     readinessCheck: { http: { path: / } }
 
   worker:

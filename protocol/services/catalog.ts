@@ -16,7 +16,7 @@ import { proxyProtocols } from './ports.ts';
 
 export const SERVICE_DOMAIN = 'service.mesozoo';
 export const DEFAULT_DNS_PORT = 8600;
-/** An agent has this attribute if its proxy listens on more than loopback. */
+/** An agent has this attribute if its proxy can listen on more than loopback. */
 export const PROXY_ATTRIBUTE = 'proxyReachable';
 
 const endpoint = record({
@@ -69,6 +69,8 @@ export const catalogEntry = record({
   unreadyPeers: optional(list(endpoint)),
   /** By version, the names of $PORT0, $PORT1, …, if that version has named ports. */
   portNames: optional(table(list(text(64)))),
+  /** The services that this one refers to from a container with a network of its own. */
+  bridgedLinks: optional(list(text(64))),
   /** While this is set, the proxies count the requests to each version, from zero. */
   countsRequests: flag,
   /** Absent from a master of release 1.0. */

@@ -16,6 +16,7 @@ import {
   integer,
   list,
   oneOf,
+  optional,
   parseChecked,
   record,
   text,
@@ -39,6 +40,8 @@ export interface ProxySettings {
   readonly host: string;
   /** 0 disables DNS. */
   readonly dnsPort: number;
+  /** A second address, for the services that containers on a bridge refer to. */
+  readonly bridgeAddress?: string | undefined;
 }
 
 /** Overrides the catalog while its connection lasts, for an agent that stops without a master. */
@@ -65,7 +68,10 @@ const isCatalog = record({
   entries: list(catalogEntry),
 });
 export const isControlRequest = union<ControlRequest>('type', {
-  apply: { catalog: isCatalog, settings: record({ host: anyText, dnsPort: integer() }) },
+  apply: {
+    catalog: isCatalog,
+    settings: record({ host: anyText, dnsPort: integer(), bridgeAddress: optional(anyText) }),
+  },
   withdraw: { endpointId: anyText, state: oneOf(['draining', 'stopping']) },
   status: {},
   stop: {},
@@ -121,10 +127,10 @@ export function sendMessage<Message>(
   socket.write(`${JSON.stringify({ ...message, format })}\n`);
 }
 
-/** The proxy of release 1.0 keeps its connections, unless it would send clients to a wrong port. */
+/** The proxy of release 1.0 keeps its connections, unless it would misroute or miss clients. */
 export function getRequiredFormat({ entries }: Catalog): number {
-  const hasNamedPorts = entries.some(({ portNames }) => portNames !== undefined);
-  return (hasNamedPorts ? formatVersions : previousFormatVersions).proxyProtocol;
+  const isNew = entries.some(({ portNames, bridgedLinks }) => portNames ?? bridgedLinks);
+  return (isNew ? formatVersions : previousFormatVersions).proxyProtocol;
 }
 
 export function receiveMessages(socket: Socket, handle: (message: object) => void): void {

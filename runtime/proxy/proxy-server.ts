@@ -1,5 +1,6 @@
 /** Keeps the listeners, balancers and DNS records of the proxy in line with a catalog. */
 import { type EventEmitter, once } from 'node:events';
+import type { Server } from 'node:net';
 import type { Logger } from '../../actors/ports/actor.ts';
 import { limits } from '../../protocol/core/limits.ts';
 import {
@@ -13,6 +14,7 @@ import { Balancer } from './balancer.ts';
 import type { ProxySettings } from './control.ts';
 import { bindTcpDns, bindUdpDns } from './dns-server.ts';
 import { DnsZone } from './dns-zone.ts';
+import { BridgeClients } from './forwarding/bridge-clients.ts';
 import { Traffic } from './forwarding/traffic.ts';
 import { createHttpProxy } from './http-proxy.ts';
 import { createTcpProxy } from './tcp-proxy.ts';
@@ -29,7 +31,8 @@ const proxyFactories = { http: createHttpProxy, tcp: createTcpProxy };
 const bindFailures: Readonly<Record<string, string>> = {
   EADDRINUSE: 'the port is in use: stop the program that holds it, or choose another port',
   EACCES: "the agent's account may not bind the port: choose one above 1023",
-  EADDRNOTAVAIL: 'the address of --proxy-host does not belong to this host: correct it',
+  EADDRNOTAVAIL:
+    "the address of --proxy-host, or of Docker's bridge, does not belong to this host: correct it, or restart the agent",
 };
 
 /** Calls of `apply` and `bindMissing` must not overlap. */
@@ -54,7 +57,8 @@ export class ProxyServer {
   }
 
   /** Resolves when each port is bound or has an error in the report. Connections stay open. */
-  async apply(entries: readonly CatalogEntry[], { host, dnsPort }: ProxySettings): Promise<void> {
+  async apply(entries: readonly CatalogEntry[], settings: ProxySettings): Promise<void> {
+    const { host, dnsPort, bridgeAddress } = settings;
     const { wanted, zone } = this;
     zone.update(entries);
     this.updateBalancers(new Map(entries.map((entry) => [entry.name, entry])));
@@ -65,12 +69,17 @@ export class ProxyServer {
       want('dns/udp', dnsPort, () => bindUdpDns(zone, dnsPort, host));
       want('dns/tcp', dnsPort, () => bindTcpDns(zone, dnsPort, host));
     }
+    const bridged = new Set(entries.flatMap(({ bridgedLinks = [] }) => bridgedLinks));
     for (const { name, listeners } of entries)
-      for (const { port, protocol } of listeners)
-        want(`${name} ${protocol}`, port, () => {
-          const balancer = this.balancers.get(getBalancerKey(name, port))!;
-          return createListener(protocol, balancer).listen(port, host, BACKLOG);
-        });
+      for (const { port, protocol } of listeners) {
+        const balancer = this.balancers.get(getBalancerKey(name, port))!;
+        const create = () => createListener(protocol, balancer);
+        want(`${name} ${protocol}`, port, () => create().listen(port, host, BACKLOG));
+        if (bridgeAddress !== undefined && bridged.has(name))
+          want(`${name} ${protocol} ${bridgeAddress}`, port, () =>
+            admitContainers(create(), bridgeAddress, balancer).listen(port, bridgeAddress, BACKLOG),
+          );
+      }
     for (const [key, listener] of this.bound) {
       if (wanted.has(key)) continue;
       listener.close();
@@ -147,6 +156,16 @@ function createListener(protocol: CatalogListener['protocol'], balancer: Balance
   server.on('drop', () => traffic.countRejection('overflow'));
   return server.on('error', ({ message: reason }) => {
     if (server.listening) traffic.warn('cannot accept a connection', { reason });
+  });
+}
+
+function admitContainers(server: Server, bridgeAddress: string, { traffic }: Balancer): Server {
+  const containers = new BridgeClients(bridgeAddress);
+  return server.prependListener('connection', (socket) => {
+    const { remoteAddress: client = '' } = socket;
+    if (containers.has(client)) return;
+    traffic.warn("refusing a client that is not on one of Docker's bridges", { client });
+    socket.destroy();
   });
 }
 

@@ -19,8 +19,7 @@ const mesozoo = (...args: string[]) =>
 beforeAll(async () => {
   engine = await TestEngine.open();
   const options = '--detach --no-example --no-link --coords 1 --masters 1 --anonymous on';
-  const network = ['--docker-socket', engine.socket, '--proxy-host', '0.0.0.0'];
-  await mesozoo('up', ...options.split(' '), ...network, ...data);
+  await mesozoo('up', ...options.split(' '), '--docker-socket', engine.socket, ...data);
 }, 180_000);
 afterAll(async () => {
   try {
@@ -65,7 +64,14 @@ test('every kind of task reaches its dependency, and listens where the proxy exp
     sandbox: { ...client, ports: createPorts(8002), sandbox: true },
     host: { ...client, ports: createPorts(8003), image: IMAGE },
     bridge: { ...client, ports: createPorts(8004, 8080), image: IMAGE },
+    custom: {
+      ...client,
+      ports: createPorts(8005, 8080),
+      image: IMAGE,
+      container: { network: 'own' },
+    },
   };
+  await engine.docker('network', 'create', 'own');
   const [file, envFile] = [join(directory, 'app.json'), join(directory, 'env')];
   writeFileSync(file, JSON.stringify({ services }));
   writeFileSync(envFile, `PASSWORD=${PASSWORD}\n`);
@@ -75,9 +81,22 @@ test('every kind of task reaches its dependency, and listens where the proxy exp
   });
   await mesozoo('config', 'set', 'motto', 'a;  b > c');
   await mesozoo('service', 'apply', file, '--env-file', envFile);
-  for (const port of [8001, 8002, 8003, 8004])
+  for (const port of [8001, 8002, 8003, 8004, 8005])
     expect(await engine.inNetwork('busybox', 'wget', '-qO-', `127.0.0.1:${port}`)).toBe(
       `origin\n0 ${PASSWORD} \${kept}\na;  b > c\n`,
     );
+  // The bridge's address has only the services that containers refer to, and only for containers.
+  const gateway = /inet ([\d.]+)/.exec(
+    await engine.inNetwork('busybox', 'ip', 'address', 'show', 'docker0'),
+  )![1]!;
+  await engine.inNetwork('busybox', 'ip', 'address', 'add', '192.0.2.1/32', 'dev', 'lo');
+  const fetchFrom = (localAddress: string, port: number) => {
+    const options = JSON.stringify({ host: gateway, port, localAddress });
+    const script = `http.get(${options}, (reply) => reply.pipe(process.stdout)).on('error', ({ code }) => console.log(code))`;
+    return engine.inNetwork(process.execPath, '-e', script);
+  };
+  expect(await fetchFrom(gateway, 8000)).toBe('origin\n');
+  expect(await fetchFrom(gateway, 8001)).toBe('ECONNREFUSED\n');
+  expect(await fetchFrom('192.0.2.1', 8000)).toBe('ECONNRESET\n');
   await mesozoo('service', 'rm', '--file', file);
 }, 300_000);

@@ -23,7 +23,7 @@ import type { AgentOptions } from '../model/options.ts';
 import type { AssignedTask } from '../model/task.ts';
 import { buildLaunchSpec, withVariables } from './launch-spec.ts';
 
-export type HostAddresses = Pick<AgentOptions, 'hostname' | 'ip' | 'proxyHost'>;
+export type HostAddresses = Pick<AgentOptions, 'hostname' | 'ip' | 'proxyHost' | 'bridgeAddress'>;
 
 /** Docker resolves this name to the host's address on the container's network. */
 const GATEWAY_NAME = 'host.mesozoo.internal';
@@ -160,9 +160,10 @@ class Interpolator {
   }
 
   private getProxyHost(): string {
-    const { proxyHost = '127.0.0.1', ip = '127.0.0.1' } = this.host;
-    if (proxyHost !== '0.0.0.0' && proxyHost !== '::') return proxyHost;
+    const { proxyHost = '127.0.0.1', ip = '127.0.0.1', bridgeAddress } = this.host;
     const { network = 'HOST' } = this.info.container?.docker ?? {};
+    if (network !== 'HOST' && bridgeAddress !== undefined) return bridgeAddress;
+    if (proxyHost !== '0.0.0.0' && proxyHost !== '::') return proxyHost;
     if (network === 'HOST') return '127.0.0.1';
     return isLoopback(ip) ? GATEWAY_NAME : ip;
   }

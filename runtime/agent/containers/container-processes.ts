@@ -30,6 +30,7 @@ import { LinuxProcesses } from '../processes/processes.ts';
 import { replaceFile } from '../sandbox/replace-file.ts';
 import { findStarted, getWorkDirectory } from '../sandbox/runs.ts';
 import { buildExecSpec, findSandboxCommand, prepareSandbox, probeSandbox } from './bubblewrap.ts';
+import { findBridgeAddress } from './docker/bridge.ts';
 import { ContainerCheckpoint } from './docker/checkpoint.ts';
 import { Container, type ContainerDeps, maySignal } from './docker/container.ts';
 import { Engine } from './docker/engine.ts';
@@ -91,6 +92,11 @@ export class ContainerProcesses extends LinuxProcesses {
       { name: 'docker', missing: noEngine },
       { name: 'sandbox', missing: noSandbox },
     ];
+  }
+
+  /** See `findBridgeAddress`. Call after `probeContainerCapabilities`. */
+  async findBridgeAddress(): Promise<string | undefined> {
+    return this.hasEngine ? findBridgeAddress(this.docker.engine) : undefined;
   }
 
   /**

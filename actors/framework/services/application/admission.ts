@@ -1,6 +1,7 @@
 /** Checks what a service needs of other services. */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { findCycle } from '../../../../protocol/services/dependency-order.ts';
+import { getNetwork } from '../../../../protocol/tasks/spec/container-request.ts';
 import type { Definition } from '../model/records.ts';
 import type { ApplicationDeps } from './dependencies.ts';
 import { listLinkConstraints, resolveLink, type SettingsLookup } from './links.ts';
@@ -29,11 +30,16 @@ export function checkRelations(
     const port = resolveLink(lookUp, link);
     if (typeof port === 'string') throw new MesozooError('BAD_REQUEST', `service.${link}: ${port}`);
   }
+  if (interpolation?.links.length && getNetwork(definition.request) === 'none')
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `service.${interpolation.links[0]}: the network none reaches no service: choose another network`,
+    );
   const constraints = listLinkConstraints(definition);
   const countAgents = (rules: typeof constraints) => serviceHost.listAgents(rules).length;
   if (constraints.length > 0 && countAgents(constraints) === 0 && countAgents([]) > 0)
     throw new MesozooError(
       'BAD_REQUEST',
-      `service.${interpolation!.links[0]}: a container with a network of its own cannot reach a proxy on loopback: use the network host, without containerPort and publish, or start the cluster with --proxy-host 0.0.0.0`,
+      `service.${interpolation!.links[0]}: a container with a network of its own cannot reach a proxy on loopback, and no agent has a Docker bridge on its host: use the network host, without containerPort and publish, or start the cluster with --proxy-host 0.0.0.0`,
     );
 }

@@ -89,9 +89,15 @@ export function findLinkedVersion(store: ServiceStore, service: Service): Versio
   return isLinked ? previous : undefined;
 }
 
-/** A container with a network of its own cannot reach a proxy that listens only on loopback. */
-export function listLinkConstraints({ request, settings }: Definition): Constraint[] {
-  if (!settings.interpolation?.links.length || getNetwork(request) === 'host') return [];
+/** Returns the services that a container with a network of its own refers to. */
+export function listBridgedLinks({ request, settings }: Definition): string[] {
+  const { links = [] } = settings.interpolation ?? {};
+  return getNetwork(request) === 'host' ? [] : links.map((link) => link.split('.')[0]!);
+}
+
+/** Such a container cannot reach a proxy that listens only on loopback. */
+export function listLinkConstraints(definition: Definition): Constraint[] {
+  if (listBridgedLinks(definition).length === 0) return [];
   const because = 'its proxy listens only on loopback, which the container cannot reach';
   return [{ attribute: PROXY_ATTRIBUTE, equals: 'yes', because }];
 }

@@ -9,6 +9,7 @@ import type {
 } from '../../../../protocol/services/catalog.ts';
 import { findSamePort, listProxiedPorts } from '../../../../protocol/services/ports.ts';
 import { getGraceSeconds } from '../../../../protocol/services/stop-policy.ts';
+import { listBridgedLinks } from '../application/links.ts';
 import {
   getTargetVersion,
   hasCanaries,
@@ -41,12 +42,14 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
   const portNames = versions.flatMap(({ number, settings: { ports } }) =>
     ports ? [[number, ports.map(({ name }) => name!)] as const] : [],
   );
+  const bridgedLinks = [...new Set(versions.flatMap(listBridgedLinks))];
   return {
     name: service.name,
     listeners: isServing(service) ? buildListeners(service, versions) : [],
     endpoints: listed.map(toEndpoint),
     ...(unready.length > 0 && { unreadyPeers: unready }),
     ...(portNames.length > 0 && { portNames: Object.fromEntries(portNames) }),
+    ...(bridgedLinks.length > 0 && { bridgedLinks }),
     unlisted: instances.flatMap(toUnlisted),
     ...(expectsInstance(service) && { expectsInstance: true }),
     countsRequests: hasCanaries(service),
