@@ -88,6 +88,7 @@ export class AgentActor implements Actor {
     this.log = ports.log.child({ agentId });
     this.journal = new Journal(storage, this.log, {
       compactBytes: this.timing.journalCompactBytes,
+      isFinalized: () => this.registration.writesFiles2,
     });
     // A new agent ignores the journal of a previous id; `start` kills those processes as orphans.
     this.replayed = known && this.journal.recover();
@@ -98,8 +99,7 @@ export class AgentActor implements Actor {
       timing: this.timing,
       injectedBugs: this.injectedBugs,
       launching: () => this.attempts.runner.launching() + this.attempts.series.waitingCount,
-      send: (update) =>
-        this.registration.sendToMaster((epoch) => ({ type: 'status', epoch, update })),
+      send: (updates) => this.registration.sendUpdates(updates),
       onAcknowledged: (attemptId) => this.attempts.onAcknowledged(attemptId),
     });
     const seal = new Seal(options.digest);

@@ -3,6 +3,7 @@
  * handler.
  */
 
+import { type SingleMasterMessage, splitMasterMessage } from '../../protocol/agents/batches.ts';
 import {
   type AgentMessageBody,
   type MasterMessage,
@@ -46,7 +47,7 @@ export interface MessageDispatcherDeps {
 
 export class MessageDispatcher {
   private readonly deps: MessageDispatcherDeps;
-  private readonly handlers: Handlers<MasterMessages>;
+  private readonly handlers: Handlers<Omit<MasterMessages, 'batch'>>;
   /** Counts rejected messages by type. */
   readonly rejected = new Map<MasterMessage['type'], number>();
 
@@ -56,15 +57,19 @@ export class MessageDispatcher {
   }
 
   receive({ payload }: Delivery): void {
-    const { log, registration, injectedBugs } = this.deps;
     let message: MasterMessage;
     try {
       message = readMasterMessage(payload);
     } catch (error) {
       const { code, message: reason } = error as MesozooError;
-      log.warn('ignoring invalid message from master', { code, reason });
+      this.deps.log.warn('ignoring invalid message from master', { code, reason });
       return;
     }
+    for (const single of splitMasterMessage(message)) this.dispatch(single);
+  }
+
+  private dispatch(message: SingleMasterMessage): void {
+    const { log, registration, injectedBugs } = this.deps;
     if (registration.lifecycle.isDone()) return;
     if (registration.passesEpochFence(message, injectedBugs.has('stale-epoch-accepted')))
       (this.handlers[message.type] as (message: MasterMessage) => void)(message);
@@ -78,7 +83,7 @@ export class MessageDispatcher {
   }
 }
 
-function createHandlers(deps: MessageDispatcherDeps): Handlers<MasterMessages> {
+function createHandlers(deps: MessageDispatcherDeps): Handlers<Omit<MasterMessages, 'batch'>> {
   const { registration, attempts, updates, output, attachments, processes, send } = deps;
   const files = new FileReplacer(attempts, processes);
   const signalsSent: string[] = [];

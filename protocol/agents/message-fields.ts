@@ -1,5 +1,15 @@
 /** Validators for the field types that the messages between masters and agents share. */
-import { type Check, check, integer, isMap, matching, numberIn, text } from '../core/checks.ts';
+import {
+  type Check,
+  check,
+  integer,
+  isMap,
+  list,
+  matching,
+  numberIn,
+  refine,
+  text,
+} from '../core/checks.ts';
 import type { AgentId, AttemptId, Epoch, MasterId, TaskId } from '../core/ids.ts';
 import { limits } from '../core/limits.ts';
 import {
@@ -30,6 +40,10 @@ export const amount = numberIn(0, limits.memMiBMax);
 export const longText = text(64 * 1024);
 export const requestText = text(limits.taskRequestBytes);
 export const execOutput = text(limits.execOutputBytes);
+
+export function batchOf<Item>(item: Check<Item>): Check<readonly Item[]> {
+  return refine(list(item), (items) => items.length <= limits.agentBatchItems);
+}
 
 const PORT_MAX = 65_535;
 export const resources: Check<Resources> = check((value) => {

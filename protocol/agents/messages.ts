@@ -42,6 +42,7 @@ import {
   agentId,
   amount,
   attemptId,
+  batchOf,
   epoch,
   execOutput,
   longText,
@@ -112,6 +113,36 @@ const user = optional(record({ name: longText, credentialVersion: optional(longT
 const [isNamedTarget, isStepNumber] = [oneOf(signalTargets), integer()];
 const signalTarget = check<SignalTarget>((value) => isNamedTarget(value) || isStepNumber(value));
 
+/** The agent validates `info` separately, so that it can reject an invalid task with an update. */
+const launchFields = {
+  attemptId,
+  info: check<TaskInfo>(isMap),
+  volumes: optional(list(launchVolume)),
+  membership: optional(membership),
+  /** Absent for a submitted task in the default role. */
+  origin: optional(origin),
+  /** Set if the launch starts a custom executor. */
+  program: optional(check<ExecutorProgram>(isMap)),
+  /** Absent for `local`. */
+  owner: optional(longText),
+  /**
+   * Absent for root, which may use any account. A task that names none then runs as the agent's
+   * account.
+   */
+  ownerAccount: optional(longText),
+  frameworkAccount: optional(longText),
+  executor: oneOf<ExecutorName>(['process', 'noop']),
+};
+
+/** What distinguishes a launch from a similar one. `command` has only the fields that differ. */
+const launchDifference = record({
+  attemptId,
+  info: check<Pick<TaskInfo, 'name' | 'task_id'> & { command: Partial<TaskInfo['command']> }>(
+    isMap,
+  ),
+});
+export type LaunchDifference = Checked<typeof launchDifference>;
+
 const fromMaster = { masterId, epoch };
 
 const masterMessages = {
@@ -141,28 +172,11 @@ const masterMessages = {
   },
   /** The reply to `draining`: the master drains and kills these of its `instances`. */
   retiring: { attemptIds: list(attemptId) },
-  /**
-   * The agent validates `info` separately, so that it can reject an invalid task with a status
-   * update.
-   */
-  launch: {
-    attemptId,
-    info: check<TaskInfo>(isMap),
-    volumes: optional(list(launchVolume)),
-    membership: optional(membership),
-    /** Absent for a submitted task in the default role. */
-    origin: optional(origin),
-    /** Set if the launch starts a custom executor. */
-    program: optional(check<ExecutorProgram>(isMap)),
-    /** Absent for `local`. */
-    owner: optional(longText),
-    /**
-     * Absent for root, which may use any account. A task that names none then runs as the agent's
-     * account.
-     */
-    ownerAccount: optional(longText),
-    frameworkAccount: optional(longText),
-    executor: oneOf<ExecutorName>(['process', 'noop']),
+  launch: launchFields,
+  /** The launches and acknowledgements of one turn (batches.ts). Since protocol 9. */
+  batch: {
+    launches: batchOf(record({ first: record(launchFields), others: batchOf(launchDifference) })),
+    acknowledgements: batchOf(record({ attemptId, number })),
   },
   /** `cause` is only for the task's `endReport`. */
   kill: {
@@ -376,6 +390,8 @@ const agentMessages = {
     ended: optional(list(attemptId)),
   },
   status: { epoch, update: statusUpdate },
+  /** Several `status` messages, in order. Since protocol 9. */
+  statuses: { epoch, updates: batchOf(statusUpdate) },
   usage: {
     epoch,
     cpus: amount,

@@ -14,6 +14,7 @@ export const CLUSTER_VERSION_PATTERN = /^\d{1,4}\.\d{1,4}$/;
 
 /** What an earlier release would misread, with the cluster version from which it may be written. */
 const features = {
+  agentFiles2: { since: '1.1', name: "version 2 of an agent's journal and sandboxes" },
   agentProtocol9: { since: '1.1', name: 'version 9 of the protocol between masters and agents' },
   largeRequests: { since: '1.1', name: 'a request above the default jute.maxbuffer' },
   serviceFields: { since: '1.1', name: 'this setting' },

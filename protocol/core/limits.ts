@@ -315,6 +315,8 @@ export const limits = {
   attemptsPerAgent: 2000,
   /** An agent returns the prefetched tasks that still wait after this time, so that they can run elsewhere. */
   seriesWaitMs: 1000,
+  /** Launches, acknowledgements or status updates in one message. Bounds the receiver's turn. */
+  agentBatchItems: 512,
   /** Larger amounts are assumed to be a mistake in units. */
   cpusMax: 1_000_000,
   memMiBMax: 1_000_000_000,

@@ -4,6 +4,7 @@
  * the messages between masters and agents.
  */
 
+import { splitMasterMessage } from '../../protocol/agents/batches.ts';
 import type { AgentMessage, MasterMessage } from '../../protocol/agents/messages.ts';
 import { decode } from '../../protocol/core/codec.ts';
 import { createSubjects } from '../../protocol/nats/subjects.ts';
@@ -58,7 +59,11 @@ export class EpochChecker {
   /** Called for every message that a process receives. */
   delivered(to: string, subject: string, payload: Uint8Array): void {
     if (!subject.startsWith(this.toAgents)) return;
-    const message = decode(payload).value as unknown as MasterMessage;
+    for (const message of splitMasterMessage(decode(payload).value as unknown as MasterMessage))
+      this.check(to, message);
+  }
+
+  private check(to: string, message: MasterMessage): void {
     if (message.epoch < (this.accepted.get(to) ?? 0)) this.expectRefusal(to, message);
     if (message.type !== 'launch') return;
     const { attemptId } = message;

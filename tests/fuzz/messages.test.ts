@@ -13,6 +13,7 @@ import { parseBasicLogin } from '../../actors/shared/http/passwords.ts';
 import { VirtualWorld } from '../../actors/testing/virtual-world.ts';
 import { encodeReply } from '../../cli/slurm/pmi/codec.ts';
 import { PmiServer } from '../../cli/slurm/pmi/server.ts';
+import { splitMasterMessage, toBatch } from '../../protocol/agents/batches.ts';
 import { readMasterMessage } from '../../protocol/agents/messages.ts';
 import { decode, encode, pack } from '../../protocol/core/codec.ts';
 import type { MasterId } from '../../protocol/core/ids.ts';
@@ -97,8 +98,10 @@ fuzz({
     runs: 500,
   },
   "master's message to an agent": {
-    samples: [pack({ ...launchMessage('a.1'), epoch: 1, masterId: 'master-1' })],
-    parse: readMasterMessage,
+    samples: [['a.1'], ['a.1', 'b.1']].map((ids) =>
+      pack({ ...toBatch(ids.map((id) => launchMessage(id))), epoch: 1, masterId: 'master-1' }),
+    ),
+    parse: (bytes) => splitMasterMessage(readMasterMessage(bytes)),
     errors,
   },
   'server line of a reconfig': {

@@ -28,7 +28,7 @@ import type { Journal } from '../checkpoint/journal.ts';
 import { type JournalRecord, type Replayed, toRecords } from '../checkpoint/records.ts';
 import type { Executors } from '../executors/contract.ts';
 import { parseCustomTask } from '../executors/custom/translation.ts';
-import { parseTask } from '../launch/launch-spec.ts';
+import { TaskParser } from '../launch/launch-spec.ts';
 import { type Attempt, getAllocation, getKillGraceMs, isLive } from '../model/attempt.ts';
 import type { AttemptLookup } from '../model/attempt-control.ts';
 import {
@@ -90,6 +90,7 @@ export class AttemptManager implements AttemptLookup {
   readonly runner: AttemptRunner;
   readonly hooks: AttemptHooks;
   readonly series: SeriesManager;
+  private readonly parser: TaskParser;
   private readonly tombstones: Tombstones;
   /**
    * Checkpointed but not started before a restart or a pause of the agent. They wait for `resume`.
@@ -108,6 +109,7 @@ export class AttemptManager implements AttemptLookup {
     this.deps = deps;
     this.hooks = deps.createHooks(this);
     this.runner = new AttemptRunner(deps, this.hooks);
+    this.parser = new TaskParser(deps.seal);
     this.tombstones = new Tombstones(deps.journal);
     this.series = new SeriesManager({
       clock: deps.clock,
@@ -151,7 +153,7 @@ export class AttemptManager implements AttemptLookup {
     }
     const parsed = message.membership?.isCustom
       ? parseCustomTask(info)
-      : parseTask(info, this.deps.seal);
+      : this.parser.parse(message);
     if ('error' in parsed) {
       this.launchesRejected += 1;
       this.reject(attemptId, invalidTask(parsed.error));

@@ -3,8 +3,10 @@
  * written with one sync (group commit), and the file is compacted when most of it is obsolete. A
  * caller that needs durability passes a callback.
  */
+import { findDifference } from '../../../protocol/agents/batches.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Logger, Storage, StorageFailure } from '../../ports/actor.ts';
+import type { AssignedTask } from '../model/task.ts';
 import { frame, readFrames } from './frames.ts';
 import {
   decodeRecord,
@@ -22,6 +24,8 @@ export interface JournalOptions {
    * compaction.
    */
   readonly compactBytes: number;
+  /** Whether records may be written that release 1.0 could not read. */
+  readonly isFinalized?: () => boolean;
 }
 
 export class Journal {
@@ -35,6 +39,8 @@ export class Journal {
    * `commit(true)`.
    */
   private urgent = false;
+  /** The task of the last whole launch record in `waiting`. */
+  private lastLaunched: AssignedTask | undefined;
   private bytes = 0;
   private compactAtBytes = 0;
 
@@ -73,7 +79,7 @@ export class Journal {
 
   /** Buffers a record for the next `commit`. `saved` is called when it is durable. */
   add(record: JournalRecord, saved?: () => void): void {
-    const bytes = frame(encodeRecord(record));
+    const bytes = frame(encodeRecord(this.shorten(record)));
     this.waiting.push(bytes);
     this.bytes += bytes.length;
     if (saved !== undefined) this.whenSaved(saved);
@@ -92,6 +98,7 @@ export class Journal {
     this.waiting = [];
     this.callbacks = [];
     this.urgent = false;
+    this.lastLaunched = undefined;
     this.storage.append(FILE, waiting, (failure) => {
       throwOnFailure(failure);
       for (const saved of callbacks) saved();
@@ -119,6 +126,17 @@ export class Journal {
     this.bytes = bytes;
     this.compactAtBytes = Math.max(this.options.compactBytes, 4 * bytes);
     this.storage.replace(FILE, content, throwOnFailure);
+  }
+
+  /** Writes what the launches of one commit have in common only once. */
+  private shorten(record: JournalRecord): JournalRecord {
+    if (record.kind === 'forgotten') this.lastLaunched = undefined;
+    if (record.kind !== 'launch' || !this.options.isFinalized?.()) return record;
+    const { lastLaunched } = this;
+    const difference = lastLaunched && findDifference(lastLaunched, record.task);
+    if (difference) return { kind: 'similar', to: lastLaunched.attemptId, ...difference };
+    this.lastLaunched = record.task;
+    return record;
   }
 }
 

@@ -3,7 +3,8 @@
  * of one attempt are in chronological order.
  */
 
-import type { StatusUpdate } from '../../../protocol/agents/messages.ts';
+import { applyDifference } from '../../../protocol/agents/batches.ts';
+import type { LaunchDifference, StatusUpdate } from '../../../protocol/agents/messages.ts';
 import {
   anyText,
   check,
@@ -22,6 +23,8 @@ import type { AssignedTask } from '../model/task.ts';
 export type JournalRecord =
   /** Written before anything is started. */
   | { readonly kind: 'launch'; readonly task: AssignedTask }
+  /** A launch that differs only so from an earlier one. Release 1.0 cannot read it. */
+  | ({ readonly kind: 'similar'; readonly to: AttemptId } & LaunchDifference)
   /** The launch was rejected; the attempt will never start. */
   | { readonly kind: 'refused'; readonly attemptId: AttemptId }
   | ({ readonly kind: 'started'; readonly attemptId: AttemptId } & StartRecord)
@@ -64,6 +67,7 @@ const ofAttempt = record({ attemptId: anyText });
 const isRecord = check<JournalRecord>((value) => {
   if (!isMap(value)) return false;
   if (value.kind === 'launch') return ofAttempt(value.task);
+  if (value.kind === 'similar' && !isMap(value.info)) return false;
   if (value.kind === 'update') return ofAttempt(value.update);
   return value.kind === 'forgotten' ? list(anyText)(value.attemptIds) : ofAttempt(value);
 });
@@ -86,6 +90,13 @@ export function replay(records: Iterable<JournalRecord>): Replayed {
       case 'launch': {
         const { task } = record;
         attempts.set(task.attemptId, { attemptId: task.attemptId, task, updates: [] });
+        break;
+      }
+      case 'similar': {
+        const { attemptId, to } = record;
+        const first = attempts.get(to)?.task;
+        if (first !== undefined)
+          attempts.set(attemptId, { attemptId, task: applyDifference(first, record), updates: [] });
         break;
       }
       case 'refused': {

@@ -3,6 +3,13 @@
  * documents (include/mesos/v1/mesos.proto).
  */
 
+import { z } from 'zod';
+import {
+  applyDifference,
+  findDifference,
+  type Launch,
+  OWN_COMMAND_FIELDS,
+} from '../../../protocol/agents/batches.ts';
 import type { AttemptId } from '../../../protocol/core/ids.ts';
 import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
 import { getImage } from '../../../protocol/tasks/spec/container-info.ts';
@@ -44,6 +51,35 @@ export function parseTask(info: unknown, seal: Seal): TaskInfo | { readonly erro
   }
   const { path, message } = read.error.issues[0]!;
   return { error: `${path.join('.')}: ${message}` };
+}
+
+const difference = z.object({
+  name: taskInfo.shape.name,
+  task_id: taskInfo.shape.task_id,
+  command: taskInfo.shape.command.unwrap().pick(OWN_COMMAND_FIELDS),
+});
+
+/** Like `parseTask`, but validates only once what consecutive launches have in common. */
+export class TaskParser {
+  private readonly seal: Seal;
+  private last: { readonly received: Launch; readonly parsed: Launch } | undefined;
+
+  constructor(seal: Seal) {
+    this.seal = seal;
+  }
+
+  parse({ attemptId, info }: Launch): ReturnType<typeof parseTask> {
+    const received = { attemptId, info };
+    const own = this.last && findDifference(this.last.received, received);
+    const read = own && difference.safeParse(own.info);
+    if (read?.success) {
+      const similar = applyDifference(this.last!.parsed, { attemptId, info: read.data }).info;
+      if (isRunnable(similar)) return similar;
+    }
+    const parsed = parseTask(info, this.seal);
+    if (!('error' in parsed)) this.last = { received, parsed: { attemptId, info: parsed } };
+    return parsed;
+  }
 }
 
 export function buildLaunchSpec(task: AssignedTask, hostname: string, seal: Seal): LaunchSpec {

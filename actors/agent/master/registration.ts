@@ -5,6 +5,7 @@
  */
 
 import { agentMachine } from '../../../machines/agent/agent.ts';
+import { sendInParts } from '../../../protocol/agents/batches.ts';
 import type {
   AgentInfo,
   AgentMessageBody,
@@ -12,6 +13,7 @@ import type {
   AttemptReport,
   MasterMessage,
   MasterMessages,
+  StatusUpdate,
 } from '../../../protocol/agents/messages.ts';
 import {
   FIRST_CLUSTER_VERSION,
@@ -81,6 +83,8 @@ export class Registration {
   hasUsers: boolean | undefined;
   private readonly deps: RegistrationDeps;
   private identity: AgentIdentity;
+  /** The cluster version on disk, which `identity` can be ahead of. */
+  private storedVersion: string | undefined;
   /** The highest accepted epoch, which may not be checkpointed yet. */
   private highestEpoch: Epoch;
   private leader: LeadingMaster | undefined;
@@ -100,6 +104,7 @@ export class Registration {
   constructor(deps: RegistrationDeps) {
     this.deps = deps;
     this.identity = deps.identity;
+    this.storedVersion = deps.identity.clusterVersion;
     this.highestEpoch = deps.identity.epoch;
     const machine = agentMachine.provide({
       actions: {
@@ -135,6 +140,11 @@ export class Registration {
   get usesProtocol9(): boolean {
     const { clusterVersion = FIRST_CLUSTER_VERSION } = this.identity;
     return isFeatureEnabled('agentProtocol9', clusterVersion);
+  }
+
+  /** Whether the stored identity keeps release 1.0 out of the data directory. */
+  get writesFiles2(): boolean {
+    return isFeatureEnabled('agentFiles2', this.storedVersion ?? FIRST_CLUSTER_VERSION);
   }
 
   /** Whether the agent is registered and was not rejected. */
@@ -276,6 +286,17 @@ export class Registration {
     return true;
   }
 
+  /** Sends status updates to the current master. Returns false if there is none. */
+  sendUpdates(all: readonly StatusUpdate[]): boolean {
+    if (this.usesProtocol9 && all.length > 1)
+      sendInParts(all, (updates) =>
+        this.sendToMaster((epoch) => ({ type: 'statuses', epoch, updates })),
+      );
+    else
+      for (const update of all) this.sendToMaster((epoch) => ({ type: 'status', epoch, update }));
+    return this.currentMaster !== undefined;
+  }
+
   send(to: MasterId, message: AgentMessageBody): void {
     this.deps.send(to, message);
   }
@@ -311,9 +332,10 @@ export class Registration {
     if (!isOlderMinorRelease(known, clusterVersion)) return;
     this.identity = { ...this.identity, format: formatVersions.agentFiles, clusterVersion };
     // A newer epoch may be on its way to disk, and must not be overwritten.
-    saveIdentity(this.deps.storage, { ...this.identity, epoch: this.highestEpoch }, () =>
-      this.deps.log.info('cluster version stored', { clusterVersion }),
-    );
+    saveIdentity(this.deps.storage, { ...this.identity, epoch: this.highestEpoch }, () => {
+      this.storedVersion = clusterVersion;
+      this.deps.log.info('cluster version stored', { clusterVersion });
+    });
   }
 
   private onEpochStored(epoch: Epoch, abandon: readonly AttemptReport['attemptId'][]): void {

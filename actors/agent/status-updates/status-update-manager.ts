@@ -26,7 +26,7 @@ export interface StatusUpdateManagerDeps {
   /** Returns the number of attempts that are about to start. */
   launching(): number;
   /** Returns false if the agent is not registered with a master. */
-  send(update: StatusUpdate): boolean;
+  send(updates: readonly StatusUpdate[]): boolean;
   /** Called when an attempt's terminal update has been acknowledged. */
   onAcknowledged(attemptId: AttemptId): void;
 }
@@ -161,9 +161,9 @@ export class StatusUpdateManager {
     const queue = this.queues.get(attemptId);
     if (queue === undefined) return;
     const waiting = this.unacknowledged(attemptId);
-    if (waiting.length > 0) this.sendAll(queue, waiting);
+    if (waiting.length > 0) this.sendAll(waiting);
     else if (queue.last !== undefined && queue.last.number <= queue.savedUpTo)
-      this.deps.send(queue.last);
+      this.deps.send([queue.last]);
   }
 
   /**
@@ -218,11 +218,10 @@ export class StatusUpdateManager {
     this.lingerTimer?.cancel();
     this.lingerTimer = undefined;
     this.justStarted.clear();
-    for (const update of this.batch.splice(0)) {
-      const queue = this.queues.get(update.attemptId);
-      // An earlier update may have been lost. The master accepts the gap and acknowledges both.
-      if (queue?.unacknowledged.includes(update)) this.sendAll(queue, [update]);
-    }
+    // An earlier update may have been lost. The master accepts the gap and acknowledges both.
+    this.sendAll(
+      this.batch.splice(0).filter((update) => this.pending(update.attemptId).includes(update)),
+    );
   }
 
   private saved(queue: Queue, update: StatusUpdate): void {
@@ -233,13 +232,15 @@ export class StatusUpdateManager {
     else this.justStarted.delete(update.attemptId);
   }
 
-  private sendAll(queue: Queue, updates: readonly StatusUpdate[]): void {
-    queue.retryAtMs = this.deps.clock.monotonicMs() + queue.retryDelayMs;
-    for (const update of updates) {
-      const sent = this.deps.send(update);
-      if (sent && this.deps.injectedBugs.has('update-forgotten-before-acknowledgement'))
-        this.acknowledge(update.attemptId, update.number);
+  private sendAll(updates: readonly StatusUpdate[]): void {
+    const now = this.deps.clock.monotonicMs();
+    for (const { attemptId } of updates) {
+      const queue = this.getQueue(attemptId);
+      queue.retryAtMs = now + queue.retryDelayMs;
     }
+    const isSent = this.deps.send(updates);
+    if (isSent && this.deps.injectedBugs.has('update-forgotten-before-acknowledgement'))
+      for (const { attemptId, number } of updates) this.acknowledge(attemptId, number);
     this.arm();
   }
 
@@ -258,7 +259,8 @@ export class StatusUpdateManager {
       const queue = this.queues.get(attemptId);
       if (queue === undefined || queue.retryAtMs > now) continue;
       queue.retryDelayMs = Math.min(2 * queue.retryDelayMs, this.deps.timing.updateRetryMaxMs);
-      this.sendAll(queue, this.unacknowledged(attemptId));
+      queue.retryAtMs = now + queue.retryDelayMs;
+      this.sendAll(this.unacknowledged(attemptId));
     }
   }
 

@@ -1,5 +1,6 @@
 /** A test harness: an agent on fake ports, with a minimal well-behaved master. */
 
+import { splitAgentMessage } from '../../../protocol/agents/batches.ts';
 import type {
   AgentMessage,
   AgentMessages,
@@ -221,8 +222,11 @@ export class AgentWorld {
       this.published.push({ subject, message: decode(payload).value });
       return;
     }
-    const message = unpack(payload) as AgentMessage;
-    const to = subject.slice('mz.master.to.'.length);
+    for (const message of splitAgentMessage(unpack(payload) as AgentMessage))
+      this.receiveAsMaster(subject.slice('mz.master.to.'.length), message);
+  }
+
+  private receiveAsMaster(to: string, message: AgentMessage): void {
     this.sent.push({ to, message });
     const { leader } = this.tree;
     if (leader === undefined || to !== leader.masterId) return;

@@ -61,6 +61,7 @@ const report = fc.tuple(update, resources, fc.boolean()).map(([sent, held, isRep
 }));
 const message = fc.oneof(
   { weight: 4, arbitrary: of('status', { update }) },
+  of('statuses', { updates: fc.array(update, { maxLength: 4 }) }),
   of('register', {
     attempts: fc.array(report, { maxLength: 3 }),
     info: fc.record({

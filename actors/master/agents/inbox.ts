@@ -1,6 +1,7 @@
 /** Decodes, validates and dispatches the messages that agents send to the leading master. */
 
 import { parseJoinedHost } from '../../../protocol/agents/agent-ids.ts';
+import { type SingleAgentMessage, splitAgentMessage } from '../../../protocol/agents/batches.ts';
 import {
   type AgentMessage,
   type AgentMessages,
@@ -52,7 +53,7 @@ export interface AgentInboxDeps {
 }
 
 /** Handlers for messages of a connected agent. */
-type RegisteredHandlers = Handlers<Omit<AgentMessages, 'register'>, [agent: Agent]>;
+type RegisteredHandlers = Handlers<Omit<AgentMessages, 'register' | 'statuses'>, [agent: Agent]>;
 
 export class AgentInbox {
   private readonly deps: AgentInboxDeps;
@@ -76,6 +77,10 @@ export class AgentInbox {
       this.deps.log.warn('malformed agent message', { error: reason, bytes: payload.length });
       return;
     }
+    for (const single of splitAgentMessage(message)) this.dispatch(single, host);
+  }
+
+  private dispatch(message: SingleAgentMessage, host: string | undefined): void {
     const { eventBus, maintenance, schedule, agents, log } = this.deps;
     const error =
       parseJoinedHost(message.agentId) === host
@@ -114,7 +119,7 @@ export class AgentInbox {
       registration.reject(agentId, message.attempts);
   }
 
-  private handleFromKnown(message: Exclude<AgentMessage, { type: 'register' }>): void {
+  private handleFromKnown(message: Exclude<SingleAgentMessage, { type: 'register' }>): void {
     const { agents, messenger, liveness } = this.deps;
     const agent = agents.get(message.agentId);
     if (agent === undefined || !isConnected(agent)) {

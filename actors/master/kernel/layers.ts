@@ -142,7 +142,7 @@ export function addStateLayer(
   below: ReturnType<typeof createBaseLayer>,
   { ledger, launches }: KernelDeps['recoveredLaunches'],
 ) {
-  const { clock, log, transport, subjects, options, epoch, seal, settings } = below;
+  const { clock, log, options, settings } = below;
   const { roles } = ledger;
   const policy = policies[options.policy ?? 'fcfs']({ roles, isStrict: false });
   const allocator = new Allocator(ledger, policy, {
@@ -152,7 +152,7 @@ export function addStateLayer(
   });
   const maintenance = new MaintenanceStore();
   const agents = new AgentRegistry(clock, ledger, maintenance, below.clusterVersion);
-  const messenger = new AgentMessenger(transport, subjects, options.masterId, epoch, seal);
+  const messenger = new AgentMessenger({ ...below, masterId: options.masterId, agents });
   return {
     ...below,
     ledger,

@@ -179,8 +179,13 @@ export class Leadership implements ServingLeadership {
    * all changes.
    */
   endTurn(): void {
-    const { kernel } = this;
     this.natsApi.serveHeld();
+    this.allocateAndWrite();
+    if (!this.kernel.leader.ended) this.kernel.messenger.endTurn();
+  }
+
+  private allocateAndWrite(): void {
+    const { kernel } = this;
     if (kernel.leader.ended || this.messages === undefined || !kernel.writes.canSend()) return;
     kernel.slicer.resume();
     kernel.executors.settle();

@@ -5,6 +5,7 @@
  */
 
 import { parseJoinedHost } from '../../../protocol/agents/agent-ids.ts';
+import { type SingleMasterMessage, splitMasterMessage } from '../../../protocol/agents/batches.ts';
 import type {
   AgentMessageBody,
   AttemptState,
@@ -87,7 +88,8 @@ export class FakeAgent {
     this.attributes = attributes;
     this.total = { cpus: 4, mem: 4096, disk: 1000, gpus: 0, ports: [[31000, 31009]], ...total };
     ports.transport.subscribe(subjects.toAgent(this.agentId), (delivery) => {
-      if (!this.silent) this.receive(unpack(delivery.payload) as MasterMessage);
+      for (const message of splitMasterMessage(unpack(delivery.payload) as MasterMessage))
+        if (!this.silent) this.receive(message);
     });
     this.repeat();
   }
@@ -165,7 +167,7 @@ export class FakeAgent {
     });
   }
 
-  private receive(message: MasterMessage): void {
+  private receive(message: SingleMasterMessage): void {
     if (message.epoch < this.epoch) {
       this.send({ type: 'refused', epoch: this.epoch, messageType: message.type });
       return;

@@ -4,6 +4,7 @@
  */
 
 import type { Ports, Timer } from '../../../actors/ports/actor.ts';
+import { splitMasterMessage } from '../../../protocol/agents/batches.ts';
 import {
   type AgentMessageBody,
   type AttemptReport,
@@ -38,7 +39,8 @@ export class EmulatedAgents {
     this.attempts = attempts;
     ports.transport.subscribe(this.subjects.toAgent('*' as AgentId), ({ subject, payload }) => {
       const agentId = subject.slice(subject.lastIndexOf('.') + 1) as AgentId;
-      this.handleMessage(agentId, unpack(payload) as MasterMessage);
+      for (const message of splitMasterMessage(unpack(payload) as MasterMessage))
+        this.handleMessage(agentId, message);
     });
     ports.transport.subscribe(this.subjects.leaderAnnouncement(), ({ payload }) => {
       const { masterId, epoch, spreadMs } = readLeaderAnnouncement(payload);
