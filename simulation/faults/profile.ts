@@ -48,7 +48,7 @@ export interface Profile {
   /** Number of clients that use ZooKeeper's protocol over TCP. */
   readonly zookeeperClients?: number;
   readonly taskClients: number;
-  /** The task clients submit bursts of equal, mostly short tasks, which are prefetched. */
+  /** The task clients submit bursts of mostly short tasks, which are prefetched. */
   readonly bursts?: boolean;
   /** Instead of task clients, one user submits tasks with time limits, gangs and GPUs. */
   readonly backfill?: boolean;
@@ -90,6 +90,7 @@ export type ProfileName =
   | 'late'
   | 'restarts'
   | 'bursts'
+  | 'day-of-bursts'
   | 'slow'
   | 'frameworks'
   | 'services'

@@ -44,6 +44,9 @@ const BURST_OPTIONS = {
   vary: toBurstRequest,
 } as const;
 
+/** Spreads the bursts over the operator's commands. */
+const SPARSE_BURSTS = { thinkMs: [300, 1200] } as const;
+
 /** Beside services, tasks only compete for resources. */
 const BACKGROUND_OPTIONS = { thinkMs: [500, 3000], tasksMax: 8 } as const;
 
@@ -195,9 +198,10 @@ export class TaskWorkload implements Workload {
         thinkMs: [10, slowestMs],
         tasksMax,
         run,
-        ...(this.hasBursts && BURST_OPTIONS),
         ...(this.hasServices && BACKGROUND_OPTIONS),
         ...(this.isDay && this.dayOptions(random.fork(`day ${run}`))),
+        ...(this.hasBursts && BURST_OPTIONS),
+        ...(this.hasBursts && this.isDay && SPARSE_BURSTS),
       });
       if (this.stopped) client.stopIssuing();
       return client;

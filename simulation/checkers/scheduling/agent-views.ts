@@ -14,6 +14,7 @@ import {
 } from '../../../protocol/resources/resources.ts';
 import type { AgentNode } from '../../nodes/agent.ts';
 import { type SchedulingOracle, TASKS } from '../../oracles/scheduling-oracle.ts';
+import { listAllocated } from './role-quota.ts';
 
 export interface AgentView {
   readonly agentId: AgentId;
@@ -46,7 +47,7 @@ export class AgentViews {
     return this.nodes.flatMap(({ process }) => {
       const agentId = process.actor?.agentId;
       if (agentId === undefined || !process.isRunning || oracle.maintained.has(agentId)) return [];
-      const allocated = [...oracle.launches.values()]
+      const allocated = listAllocated(oracle)
         .filter(({ node }) => node.agentId === agentId)
         .reduce((sum, { node }) => addResources(sum, node.resources), NOTHING);
       const free = subtractResources(this.total, allocated);

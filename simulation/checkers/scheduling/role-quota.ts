@@ -13,12 +13,20 @@ import {
 import type { ResourceRequest, Resources } from '../../../protocol/resources/resources.ts';
 import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
 import { parseQuota } from '../../../protocol/resources/role-quota.ts';
-import type { SchedulingOracle } from '../../oracles/scheduling-oracle.ts';
+import type { LiveLaunch, SchedulingOracle } from '../../oracles/scheduling-oracle.ts';
 
 /** The role and its ancestors, outermost first: `a`, `a/b`. */
 export function listRolePath(role: string): readonly string[] {
   const parts = role.split('/');
   return parts.map((_, index) => parts.slice(0, index + 1).join('/'));
+}
+
+/** Returns one launch for each allocation. The launches of a series share theirs. */
+export function listAllocated(oracle: SchedulingOracle): readonly LiveLaunch[] {
+  const bySeries = oracle.launches
+    .values()
+    .map((launch) => [launch.node.info.series ?? launch.attemptId, launch] as const);
+  return [...new Map(bySeries).values()];
 }
 
 export function sumAllocation(
@@ -27,7 +35,7 @@ export function sumAllocation(
 ): { held: Quantities; tasks: number } {
   const held: Tally = tally();
   let tasks = 0;
-  for (const { node } of oracle.launches.values()) {
+  for (const { node } of listAllocated(oracle)) {
     if (!`${node.role ?? DEFAULT_ROLE}/`.startsWith(`${role}/`)) continue;
     add(held, toQuantities(node.resources));
     // Tasks of offer-based frameworks have no user and do not count towards task limits.
