@@ -20,7 +20,7 @@ function createWorld() {
     expect([...processes.all.values()].filter(({ end }) => end === undefined)).toEqual([]);
     launch(spec, started);
     cluster.world.clock.after(Number(spec.env.MS ?? spec.env.MESOZOO_VALUE), () => {
-      if (processes.all.get(spec.sandbox)?.end === undefined)
+      if (processes.all.has(spec.sandbox) && processes.all.get(spec.sandbox)!.end === undefined)
         processes.end(spec.sandbox, { kind: 'exited', exitCode: 0 });
     });
   };
@@ -52,6 +52,32 @@ test('short tasks start in order and one at a time, and most of them in a series
     expect(cluster.listStates(id).join()).toBe(
       'TASK_QUEUED,TASK_STAGING,TASK_RUNNING,TASK_FINISHED',
     );
+});
+
+test('a series reports its updates together, including those of its first task', () => {
+  const { world, cluster, submitAll, runUntilStarted } = createWorld();
+  const ids = submitAll(new Array<number>(48).fill(8));
+  runUntilStarted(ids[8]!);
+  const countEvents = () => cluster.events.filter(({ state }) => state !== 'TASK_STAGING').length;
+  const before = countEvents();
+  runUntilStarted(ids[27]!);
+  expect(countEvents()).toBe(before);
+  world.run(100);
+  expect(cluster.get(ids[27]!).state).toBe('TASK_FINISHED');
+});
+
+test('the first attempt of a series does not run again after a host crash', () => {
+  const { world, cluster, host, submitAll, runUntilStarted } = createWorld();
+  const ids = submitAll([...short(8), 4000, ...short(5)]);
+  runUntilStarted(ids[8]!);
+  cluster.run(50);
+  const { sandbox } = world.processes.launches.at(-1)!;
+  // The wrapper's record of the start had not reached the disk.
+  world.processes.all.delete(sandbox);
+  host.bootId = 'second';
+  world.restartAgent();
+  world.run(1000);
+  expect(world.processes.launches.filter((one) => one.sandbox === sandbox)).toHaveLength(1);
 });
 
 test.each<[string, number, Partial<SubmitInput>]>([

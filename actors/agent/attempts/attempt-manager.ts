@@ -447,9 +447,14 @@ export class AttemptManager implements AttemptLookup {
     if (attempt.task?.executor === 'custom' && !isFinal(status.state)) return;
     if (attempt.stopping?.cause === 'abandoned') return;
     if (this.deps.updates.last(attemptId)?.state === status.state) return;
-    const isInSeries = attempt.task?.info.series !== undefined && attempt.stopping === undefined;
-    const canDefer = isInSeries && (!isFinal(status.state) || this.series.hasSuccessors(attempt));
+    const isPrefetched = attempt.task?.info.series !== undefined;
+    const isStart = !isFinal(status.state);
+    const canDefer =
+      attempt.stopping === undefined &&
+      (this.series.hasSuccessors(attempt) || (isPrefetched && isStart));
     this.deps.updates.create(attemptId, attempt.checks?.withResults(status) ?? status, canDefer);
+    // After a host crash, recovery would run the first attempt of a series again.
+    if (canDefer && isStart && !isPrefetched) this.deps.journal.whenSaved(() => undefined);
   }
 
   private startInSeries(attempt: Attempt): boolean {

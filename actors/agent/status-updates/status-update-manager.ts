@@ -41,7 +41,8 @@ interface Queue {
 }
 
 const RETRY_TICK_MS = 250;
-const CHECKPOINT_DELAY_MAX_MS = 100;
+/** Longer than a series is meant to take, so that most series report only at their end. */
+const CHECKPOINT_DELAY_MAX_MS = 250;
 /**
  * With this many launches pending the agent needs no new work, so updates may linger up to
  * `waitsMax` times as long.
