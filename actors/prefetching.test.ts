@@ -119,12 +119,22 @@ test('the tasks behind an unexpectedly long one are queued again, without a coun
   const ids = submitAll(withLongTask);
   runUntilStarted(ids[10]!);
   expect(cluster.get(ids[11]!).state).toBe('TASK_STAGING');
-  world.run(2000);
+  world.run(600);
   expect(cluster.get(ids[11]!)).toMatchObject({ state: 'TASK_QUEUED', attempts: 0 });
   world.run(5000);
   expect(listStarted()).toEqual(ids);
   expect(cluster.get(ids[11]!)).toMatchObject({ state: 'TASK_FINISHED', attempts: 1 });
   expect(world.processes.launches.filter(({ env }) => env.MESOZOO_RESTARTS)).toEqual([]);
+});
+
+test('tasks that are all slower than expected are returned after a second', () => {
+  const { world, cluster, submitAll, runUntilStarted } = createWorld();
+  const ids = submitAll([...short(8), ...new Array<number>(20).fill(100)]);
+  runUntilStarted(ids[8]!);
+  world.run(900);
+  expect(cluster.get(ids.at(-1)!).state).toBe('TASK_STAGING');
+  world.run(200);
+  expect(cluster.get(ids.at(-1)!).state).toBe('TASK_QUEUED');
 });
 
 test('a returned task is not prefetched again, because its attempt id has been used', () => {

@@ -9,6 +9,9 @@ import { type Attempt, isLive } from '../model/attempt.ts';
 import { insufficientResources } from '../model/launch-rejections.ts';
 import type { Verdict } from '../model/status.ts';
 
+/** How often a series is checked within `seriesWaitMs`. */
+const CHECKS = 4;
+
 export const returnedFromSeries: Verdict = insufficientResources(
   'it was sent to the agent in advance, and the tasks before it took longer than expected',
 );
@@ -56,7 +59,7 @@ export class SeriesManager {
   enqueue(attempt: Attempt): void {
     const series = this.getOrCreate(getSeriesId(attempt));
     series.waiting.add(attempt);
-    series.timer ??= this.deps.clock.after(limits.seriesWaitMs, () => this.returnWaiting(series));
+    series.timer ??= this.watch(series, 1);
   }
 
   /** Call for each attempt of a series that was running before the agent restarted. */
@@ -98,6 +101,17 @@ export class SeriesManager {
     const series: Series = { current: this.deps.getAttempt(id), waiting: new Set() };
     this.all.set(id, series);
     return series;
+  }
+
+  /** Returns the waiting attempts at the last check, or once one attempt has run between two. */
+  private watch(series: Series, check: number): Timer {
+    const { current } = series;
+    return this.deps.clock.after(limits.seriesWaitMs / CHECKS, () => {
+      // The first interval includes the launch of the series.
+      const isStuck = check > 1 && series.current === current;
+      if (isStuck || check === CHECKS) this.returnWaiting(series);
+      else series.timer = this.watch(series, check + 1);
+    });
   }
 
   private returnWaiting(series: Series): void {
