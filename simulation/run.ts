@@ -17,6 +17,7 @@ import type { Message } from './network/server.ts';
 import { type CoordNode, getCoordStatus, makeCoordNode } from './nodes/coord.ts';
 import { CLUSTER, type ClusterNode } from './nodes/node.ts';
 import { LogOracle } from './oracles/log-oracle.ts';
+import { startBeforeUpgrade } from './upgrade.ts';
 import { BackfillWorkload } from './workload/backfill.ts';
 import { FrameworkWorkload } from './workload/frameworks/frameworks.ts';
 import { OperatorsWorkload } from './workload/operators.ts';
@@ -212,7 +213,9 @@ class Simulation {
     const { world } = this;
     const profile = profiles[this.options.profile];
     const random = world.random.fork('plan');
-    for (const node of this.nodes)
+    if (profile.upgrade)
+      startBeforeUpgrade(world, this.logOracle, this.coords, random.between(3000, 20_000));
+    for (const node of this.nodes.slice(profile.upgrade ? this.coords.length : 0))
       world.scheduler.after(random.between(0, 300_000), () => node.process.start());
     world.runForMs(random.between(100, 2000), () => this.hasViolation);
     this.injector.start();

@@ -28,8 +28,8 @@ test(`${SEEDS} seeds find nothing`, async () => {
 
 /**
  * Lock violations have narrow time windows and need more seeds than the rotation gives them. `day`,
- * `restarts`, `busy`, `backfill`, `full-queue`, `shutdown`, `stateful` and those with bursts are not
- * in the rotation.
+ * `restarts`, `busy`, `backfill`, `full-queue`, `shutdown`, `stateful`, `upgrade` and those with
+ * bursts are not in the rotation.
  */
 test.each([
   { profile: 'locks', seeds: isLong ? 200 : 60 },
@@ -43,6 +43,7 @@ test.each([
   { profile: 'stateful', seeds: isLong ? 20 : 3 },
   { profile: 'bursts', seeds: isLong ? 3 : 1 },
   { profile: 'day-of-bursts', seeds: isLong ? 3 : 1 },
+  { profile: 'upgrade', seeds: isLong ? 20 : 4 },
 ] as const)('$seeds seeds of $profile find nothing', ({ profile, seeds }) => {
   // No campaign, because each of its processes spends seconds on compiling the actors again.
   for (let seed = 1; seed <= seeds; seed++)

@@ -234,9 +234,8 @@ test('a paused leader takes no requests from its successor, and sends nothing wh
   cluster.run(30_000);
   expect(first.actor.state()).toBe('contending');
   expect(cluster.ask('task.list', {}).tasks).toHaveLength(10);
-  expect([...cluster.coord.nodes.keys()].filter((path) => path.endsWith('/state'))).toHaveLength(
-    10,
-  );
+  const isTask = (path: string) => /^\/mesozoo\/tasks\/\w\w\/[^/]+$/.test(path);
+  expect([...cluster.coord.nodes.keys()].filter(isTask)).toHaveLength(10);
 });
 
 test('a leader that shuts down gracefully hands over at once', () => {

@@ -119,17 +119,15 @@ void runProcess({
             refuseSecondsMax: config.refuseSecondsMax,
             minAllocatable: config.minAllocatableResources,
           },
-          bundled: [
-            bundledTasks(ports, {
-              cluster: config.cluster,
-              masterId: config.id,
-              historyLimits: {
-                timeMs: config.historyDays * DAY_MS,
-                bytesMax: historyMib * 1024 ** 2,
-              },
-              retention: { count: config.endedTasksInTree },
-            }),
-          ],
+          bundled: bundledTasks(ports, {
+            cluster: config.cluster,
+            masterId: config.id,
+            historyLimits: {
+              timeMs: config.historyDays * DAY_MS,
+              bytesMax: historyMib * 1024 ** 2,
+            },
+            retention: { count: config.endedTasksInTree },
+          }),
         });
         return actor;
       },

@@ -1,5 +1,5 @@
 /**
- * A launched task as the leading master sees it, from the accepted offer until the framework
+ * A launched task as the leading master sees it, from its placement until the framework
  * acknowledges the terminal status. This is Mesos' notion of a task. Retrying with another launch
  * is up to the framework; the bundled framework does so in machines/scheduling/task.ts.
  */
@@ -25,7 +25,7 @@ export const launchMachine = setup({
     sendKill: () => undefined,
     /** Releases the launch's resources. */
     freeResources: () => undefined,
-    /** Deletes the launch's znode. */
+    /** Deletes the launch's record. */
     forget: () => undefined,
   },
   guards: { killWasRequested: ({ context }) => context.killRequested },

@@ -215,7 +215,7 @@ test.each([['ATTEMPT_STAGING'], ['ATTEMPT_STARTING'], ['ATTEMPT_RUNNING']] as co
 
 test.each([
   ['blocked', 'DEPENDENCIES_FINISHED', ['enqueue']],
-  ['queued', 'LAUNCHED', ['dequeue', 'launchAttempt']],
+  ['queued', 'LAUNCHED', ['dequeue']],
   ['queued', 'KILL_REQUESTED', ['dequeue', 'completeTask']],
   ['retrying', 'RETRY_DUE', ['cancelRetry', 'enqueue']],
   ['running', 'KILL_REQUESTED', ['killAttempt']],

@@ -52,8 +52,6 @@ export const taskMachine = setup({
     useAttempt: assign({ attemptsLeft: ({ context }) => context.attemptsLeft - 1 }),
     /** The attempt never ran, or was ended through no fault of the task, so it does not count. */
     refundAttempt: assign({ attemptsLeft: ({ context }) => context.attemptsLeft + 1 }),
-    /** Launches the attempt from the current offer. */
-    launchAttempt: () => undefined,
     recordKill: assign({ killRequested: true }),
     recordHold: assign({ held: true }),
     recordRelease: assign({ held: false }),
@@ -109,7 +107,7 @@ export const taskMachine = setup({
           entry: 'enqueue',
           exit: 'dequeue',
           on: {
-            LAUNCHED: { target: '#task.active.staging', actions: ['useAttempt', 'launchAttempt'] },
+            LAUNCHED: { target: '#task.active.staging', actions: 'useAttempt' },
             HELD: { target: 'held', actions: 'recordHold' },
           },
         },

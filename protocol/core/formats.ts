@@ -16,7 +16,7 @@ export const formatVersions = {
   /** The znodes and sessions inside a snapshot or a backup. */
   znodeTree: 1,
   /** The masters' records under `/mesozoo`. That znode's data is the cluster version. */
-  systemZnodes: 1,
+  systemZnodes: 2,
   /** The SQLite schema of the task history. */
   history: 1,
   /** An agent's identity file, which also stands for its checkpoint and its wrappers' records. */
@@ -45,6 +45,8 @@ export const previousFormatVersions = {
   coordProtocol: 1,
   /** An agent registers with this number until it has stored a cluster version of 1.1 or later. */
   agentProtocol: 8,
+  /** Every task has a state znode, and every launch of a task a znode of its own. */
+  systemZnodes: 1,
   /** Written until a service has named ports, which the proxy of release 1.0 would ignore. */
   proxyProtocol: 1,
 } as const satisfies Partial<Record<FormatName, number>>;

@@ -17,7 +17,7 @@
  *
  * `EXPLAIN`, `READ_OUTPUT`, `FOLLOW_OUTPUT` and `ATTACH` query a task or request. `EXEC` runs a
  * command inside a running task, like `mz.task.exec`. `SIGNAL` signals a running task, and replies
- * once its agent has done so. `AMEND` changes the time limit of a launched task, or suspends it.
+ * once its agent has done so.
  */
 
 import { z } from 'zod';
@@ -87,8 +87,6 @@ const request = z.object({
   gang: gang.optional(),
   /** The `max_completion_time` that the task will have. It lets the request backfill. */
   time_limit_seconds: z.number().positive().optional(),
-  /** Bundled frameworks only: the task may run in a series, in the allocation of another. */
-  may_prefetch: z.boolean().optional(),
   priority: z.int().min(-1_000_000).max(1_000_000).default(0),
   /**
    * Bundled frameworks only: within a priority, lower values go first. Requests of other frameworks
@@ -173,16 +171,6 @@ export const frameworkCall = z.discriminatedUnion('type', [
       kill_policy: z.object({ grace_period: nanoseconds.optional() }).optional(),
       /** The framework will run the task again. Only the task's `endReport` shows it. */
       requeues: z.boolean().optional(),
-    }),
-  }),
-  /** Bundled frameworks only. Without `max_completion_time`, the task has no time limit. */
-  z.object({
-    type: z.literal('AMEND'),
-    ...subscribed,
-    amend: z.object({
-      task_id: id,
-      max_completion_time: nanoseconds.optional(),
-      suspended: z.boolean().optional(),
     }),
   }),
   z.object({ type: z.literal('SHUTDOWN'), ...subscribed, shutdown: executorReference }),

@@ -30,8 +30,6 @@ export interface Offer {
     readonly resources: readonly MesosResource[];
     /** The rank within a gang. */
     readonly rank: number;
-    /** Bundled frameworks only: the requests that follow this one in a series. */
-    readonly prefetched?: readonly string[];
   }[];
 }
 

@@ -67,12 +67,18 @@ export const storedRequest = record({
 export const storedTask = record({
   order: count,
   submittedAtMs: numberIn(0, 1e14),
+  createdAtMs: optional(anyNumber),
   request: optional(storedRequest),
   element: optional(record({ array: anyText, position: integer() })),
 });
 
 export const storedTaskState = record({
-  chart: record({ value: anyText, attemptsLeft: anyNumber, killRequested: flag, held: flag }),
+  chart: record({
+    value: anyText,
+    attemptsLeft: anyNumber,
+    killRequested: optional(flag),
+    held: optional(flag),
+  }),
   attempts: count,
   endedAtMs: optional(anyNumber),
   changes: optional(anyRecord),
@@ -88,6 +94,7 @@ export const storedTaskState = record({
       endedAtMs: optional(anyNumber),
     }),
   ),
+  launches: optional(list(check((one) => one === null || anyRecord(one)))),
   history: list(anyRecord),
   task: optional(storedTask),
 });

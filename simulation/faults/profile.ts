@@ -54,6 +54,8 @@ export interface Profile {
   readonly backfill?: boolean;
   /** Adds masters and agents of its own, with large services beside a full batch queue. */
   readonly fullQueue?: boolean;
+  /** Starts at the cluster version 1.0, and finalizes the upgrade at a random time. */
+  readonly upgrade?: boolean;
   /** Adds an external framework. */
   readonly framework?: boolean;
   /** Adds users who deploy and change services, services whose agents shut down, or ones with state. */
@@ -91,6 +93,7 @@ export type ProfileName =
   | 'restarts'
   | 'bursts'
   | 'day-of-bursts'
+  | 'upgrade'
   | 'slow'
   | 'frameworks'
   | 'services'

@@ -36,9 +36,10 @@ export function makeMasterNode(
           version: 'simulated',
           digest: SYSTEM_DIGEST,
           policy: world.random.fork('policy').pick(policyNames),
-          bundled: [
-            bundledTasks(ports, { cluster: CLUSTER, masterId: `${name}-${run}` as MasterId }),
-          ],
+          bundled: bundledTasks(ports, {
+            cluster: CLUSTER,
+            masterId: `${name}-${run}` as MasterId,
+          }),
           // Short enough for the warm standby to scan during a run of a few seconds.
           timing: { standbyScanMs: 2_500, ...timing },
           injectedBugs,

@@ -9,10 +9,9 @@ import type { LaunchNode } from '../../actors/master/model/launch.ts';
 import { launchChart } from '../../actors/master/model/launch-chart.ts';
 import type { TaskStatus } from '../../protocol/frameworks/framework-events.ts';
 import type { Resources } from '../../protocol/resources/resources.ts';
-import type { ZnodeOperation } from '../../protocol/znodes/operations.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
 import type { Violations } from '../core/violations.ts';
 import { appliedOperations } from './applied-operations.ts';
+import { type LaunchChange, LaunchChanges } from './launch-changes.ts';
 import type { AppliedSlot } from './log-oracle.ts';
 import { findOvercommit } from './overcommit.ts';
 
@@ -36,6 +35,7 @@ export class LaunchOracle {
   private readonly total: Resources;
   private readonly nowMs: () => number;
   private readonly launches = new Map<string, KnownLaunch>();
+  private readonly changes = new LaunchChanges();
   private readonly holdersByAgent = new Map<string, Set<KnownLaunch>>();
 
   constructor(violations: Violations, total: Resources, nowMs: () => number) {
@@ -55,38 +55,30 @@ export class LaunchOracle {
 
   slot(applied: AppliedSlot): void {
     const touched = new Set<string>();
-    for (const operation of appliedOperations(applied)) {
-      const launch = this.operation(applied.slot, operation);
-      if (launch !== undefined) touched.add(launch.node.agentId);
-    }
+    for (const operation of appliedOperations(applied))
+      for (const change of this.changes.find(operation)) {
+        const launch = this.apply(applied.slot, change);
+        if (launch !== undefined) touched.add(launch.node.agentId);
+      }
     for (const agentId of touched) this.checkAgent(applied.slot, agentId);
   }
 
-  private operation(slot: number, operation: ZnodeOperation): KnownLaunch | undefined {
-    if (!('path' in operation)) return undefined;
-    const ids = parseLaunchPath(operation.path);
-    if (ids === undefined) return undefined;
-    const known = this.launches.get(ids.attemptId);
-    switch (operation.kind) {
-      case 'create':
-        return this.onCreate(slot, ids, parseNode(operation.data), known);
-      case 'set':
-        if (known !== undefined) this.onSet(slot, known, parseNode(operation.data));
-        return known;
-      case 'delete':
-        if (known !== undefined) {
-          known.deletedMs = this.nowMs();
-          this.liveLaunches(known.node.agentId).delete(known);
-        }
-        return known;
-      default:
-        return undefined;
+  private apply(slot: number, change: LaunchChange): KnownLaunch | undefined {
+    const { attemptId, node } = change;
+    const known = this.launches.get(attemptId);
+    if (known === undefined || known.deletedMs !== undefined)
+      return node && this.onCreate(slot, change, node, known);
+    if (node !== undefined) this.onSet(slot, known, node);
+    else {
+      known.deletedMs = this.nowMs();
+      this.liveLaunches(known.node.agentId).delete(known);
     }
+    return known;
   }
 
   private onCreate(
     slot: number,
-    { frameworkId, attemptId }: LaunchPath,
+    { frameworkId, attemptId }: LaunchChange,
     node: LaunchNode,
     previous: KnownLaunch | undefined,
   ): KnownLaunch {
@@ -150,20 +142,4 @@ export class LaunchOracle {
 
 export function hasEnded({ chart: { value, killRequested } }: LaunchNode): boolean {
   return launchChart.restore({ value, context: { killRequested } }).outerState === 'ended';
-}
-
-function parseNode(data: Uint8Array | null): LaunchNode {
-  return JSON.parse(new TextDecoder().decode(data ?? undefined)) as LaunchNode;
-}
-
-interface LaunchPath {
-  readonly frameworkId: string;
-  readonly attemptId: string;
-}
-
-const launchPath = new RegExp(`^${treePaths.frameworks}/([^/]+)/tasks/([^/]+)$`);
-
-function parseLaunchPath(path: string): LaunchPath | undefined {
-  const match = launchPath.exec(path);
-  return match === null ? undefined : { frameworkId: match[1]!, attemptId: match[2]! };
 }

@@ -2,6 +2,7 @@
  * Oracle for the scheduler's state, built from the applied log entries: operator settings, live
  * launches and queued tasks.
  */
+
 import type { LaunchNode } from '../../actors/master/model/launch.ts';
 import type { MaintenanceRecord } from '../../actors/master/state/maintenance.ts';
 import type { PolicySetting, RoleSettingsView } from '../../protocol/cluster/role-api.ts';
@@ -11,6 +12,7 @@ import { isFinal, type TaskState } from '../../protocol/tasks/task-states.ts';
 import type { ZnodeOperation } from '../../protocol/znodes/operations.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
 import { appliedOperations } from './applied-operations.ts';
+import { type LaunchChange, LaunchChanges } from './launch-changes.ts';
 import { hasEnded } from './launch-oracle.ts';
 import type { AppliedSlot } from './log-oracle.ts';
 
@@ -30,9 +32,6 @@ export interface Maintained {
   readonly sinceMs: number;
 }
 
-/** Id of the bundled framework that runs submitted tasks. */
-export const TASKS = 'tasks';
-
 export class SchedulingOracle {
   readonly roles = new Map<string, RoleSettingsView>();
   policy: PolicySetting | undefined;
@@ -43,6 +42,7 @@ export class SchedulingOracle {
   /** Queued tasks by task id. */
   readonly waiting = new Map<string, NamedRequest>();
   private readonly requests = new Map<string, NamedRequest>();
+  private readonly launchChanges = new LaunchChanges();
   private readonly nowMs: () => number;
   private readonly onLaunch: (launch: LiveLaunch) => void;
 
@@ -53,10 +53,12 @@ export class SchedulingOracle {
   }
 
   slot(applied: AppliedSlot): void {
-    for (const operation of appliedOperations(applied))
+    for (const operation of appliedOperations(applied)) {
       if (operation.kind === 'create' || operation.kind === 'set')
         this.onWrite(operation.path, operation.data);
       else if (operation.kind === 'delete') this.onDelete(operation);
+      for (const change of this.launchChanges.find(operation)) this.onLaunchChange(change);
+    }
   }
 
   /** Accepts a task id or an attempt id. */
@@ -74,16 +76,17 @@ export class SchedulingOracle {
     else if (kind === 'maintained') {
       const sinceMs = this.maintained.get(rest)?.sinceMs ?? this.nowMs();
       this.maintained.set(rest, { record: JSON.parse(text), sinceMs });
-    } else if (kind === 'task') this.requests.set(rest, JSON.parse(text).request);
-    else if (kind === 'state') this.onTaskState(rest, JSON.parse(text).state);
-    else this.onLaunchWrite(rest, JSON.parse(text));
+    } else if (kind === 'task') {
+      this.requests.set(rest, JSON.parse(text).request);
+      // Any other state follows in the same multi.
+      this.onTaskState(rest, 'TASK_QUEUED');
+    } else this.onTaskState(rest, JSON.parse(text).state);
   }
 
   private onDelete({ path }: Extract<ZnodeOperation, { kind: 'delete' }>): void {
     const [kind, rest] = parsePath(path);
     if (kind === 'role') this.roles.delete(rest);
     if (kind === 'maintained') this.maintained.delete(rest);
-    if (kind === 'launch') this.launches.delete(rest.split('/')[1]!);
   }
 
   private onTaskState(taskId: string, state: TaskState): void {
@@ -93,10 +96,9 @@ export class SchedulingOracle {
     if (isFinal(state)) this.requests.delete(taskId);
   }
 
-  private onLaunchWrite(ids: string, node: LaunchNode): void {
-    const [frameworkId, attemptId] = ids.split('/') as [string, string];
+  private onLaunchChange({ frameworkId, attemptId, node }: LaunchChange): void {
     const isNew = !this.launches.has(attemptId);
-    if (hasEnded(node)) this.launches.delete(attemptId);
+    if (node === undefined || hasEnded(node)) this.launches.delete(attemptId);
     else {
       const launch = { frameworkId, attemptId, node };
       this.launches.set(attemptId, launch);
@@ -110,7 +112,6 @@ const patterns = {
   maintained: new RegExp(`^${treePaths.maintenance}/(.+)$`),
   state: new RegExp(`^${treePaths.tasks}/[0-9a-f]{2}/([^/]+)/state$`),
   task: new RegExp(`^${treePaths.tasks}/[0-9a-f]{2}/([^/]+)$`),
-  launch: new RegExp(`^${treePaths.frameworks}/([^/]+)/tasks/([^/]+)$`),
   policy: new RegExp(`^${treePaths.policy}()$`),
 } as const;
 type Kind = keyof typeof patterns;

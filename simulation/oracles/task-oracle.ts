@@ -83,9 +83,12 @@ export class TaskOracle {
 
   private operation(slot: number, operation: ZnodeOperation, touched: Set<string>): void {
     if (operation.kind !== 'create' && operation.kind !== 'set') return;
-    const taskId = parseTaskId(operation.path);
+    const [, taskId, isState] = taskPath.exec(operation.path) ?? [];
     if (taskId === undefined) return;
-    const data = JSON.parse(new TextDecoder().decode(operation.data)) as TaskStateData;
+    // A task without a state znode is queued.
+    const data: TaskStateData = isState
+      ? JSON.parse(new TextDecoder().decode(operation.data))
+      : { state: 'TASK_QUEUED' };
     const before = this.states.get(taskId);
     if (before !== undefined && isFinal(before.state) && before.state !== data.state)
       this.violations.report(
@@ -124,7 +127,4 @@ export class TaskOracle {
   }
 }
 
-function parseTaskId(path: string): string | undefined {
-  const match = new RegExp(`^${treePaths.tasks}/[0-9a-f]{2}/([^/]+)/state$`).exec(path);
-  return match?.[1];
-}
+const taskPath = new RegExp(`^${treePaths.tasks}/[0-9a-f]{2}/([^/]+)(/state)?$`);

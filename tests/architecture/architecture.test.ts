@@ -143,6 +143,15 @@ describe('the rules reject', () => {
     expect(findViolations(files)).toEqual(['cli/sub/c.ts:1 closes a cycle: cli → cli/sub → cli']);
   });
 
+  test("a cycle of types in a task's lifecycle", () => {
+    const [a, b] = ['a', 'b'].map((name) => `actors/framework/tasks/lifecycle/${name}.ts`);
+    const files = [
+      { path: a!, text: "import { B } from './b.ts';" },
+      { path: b!, text: "import type { A } from './a.ts';" },
+    ];
+    expect(findViolations(files)).toEqual([`${b}:1 closes a cycle: ${a} → ${b} → ${a}`]);
+  });
+
   test('a sixteenth source file in a directory', () => {
     const files = Array.from({ length: 16 }, (_, index) => ({ path: `cli/${index}.ts`, text: '' }));
     expect(findViolations(files.slice(1))).toEqual([]);

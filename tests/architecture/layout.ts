@@ -4,6 +4,13 @@ import { listImports, type SourceFile, type Violation } from './source.ts';
 
 const DIRECTORY_FILES_MAX = 15;
 
+/** Where a task's way must read forward: here, files may not even import each other's types, unless they are records in `model/`. */
+const ACYCLIC_DIRECTORIES = [
+  'actors/framework/tasks/',
+  'actors/master/bundled/',
+  'actors/master/launches/',
+];
+
 const isTest = (path: string) => path.endsWith('.test.ts');
 
 interface Edge {
@@ -23,11 +30,13 @@ export function findLargeDirectories(files: readonly SourceFile[]): Violation[] 
     }));
 }
 
-/** Finds files that need each other in order to load. Type imports are erased, so they do not count. */
+/** Finds files that need each other in order to load. Type imports are erased, so they count only in ACYCLIC_DIRECTORIES. */
 export function findFileCycles(files: readonly SourceFile[]): Violation[] {
+  const isAcyclic = (path: string) =>
+    ACYCLIC_DIRECTORIES.some((one) => path.startsWith(one)) && !path.includes('/model/');
   const listEdges = (file: SourceFile) =>
     listImports(file)
-      .filter(({ isType }) => !isType)
+      .filter(({ isType, target }) => !isType || (isAcyclic(file.path) && isAcyclic(target)))
       .map(({ target, line }) => ({ to: target, path: file.path, line }));
   return findCycles(new Map(files.map((file) => [file.path, listEdges(file)])));
 }

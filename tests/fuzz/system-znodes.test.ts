@@ -50,7 +50,7 @@ test('values that contradict each other stop nothing else', { timeout: 1_800_000
 
 const getPath = (pattern: string) => [...tree.keys()].find((path) => RegExp(pattern).test(path))!;
 const taskPath = (name: string) => getPath(`/${getTaskId(name)}$`);
-const launchPath = (name: string) => getPath(`tasks/tasks/${getTaskId(name)}\\.`);
+const launchPath = getPath('frameworks/fw/tasks/.');
 const readText = (path: string) => Buffer.from(tree.get(path)!).toString();
 
 function damage(path: string, from: string | RegExp, to: string): Map<string, Uint8Array> {
@@ -64,9 +64,8 @@ test('a valid tree causes no warning', () => expect(recover(tree).warnings()).to
 test.each([
   [`${taskPath('held')}/state`, '"held":true', '"held":false', 'the task is held, but'],
   [`${taskPath('running')}/state`, '"attempt":', '"was":', 'it has no attempt of its own'],
-  [launchPath('running'), '"agentId":"a1"', '"agentId":"a2"', 'the launch names two agents'],
-  [launchPath('gang'), /"ports":\[\[\d+,\d+/, '"ports":[[31000,31009', 'has one of its ports'],
-  [launchPath('running'), '"value":"running","kill', '"value":"finished","kill', 'has no status'],
+  [launchPath, '"agentId":"a1"', '"agentId":"a2"', 'the launch names two agents'],
+  [launchPath, /"value":"\w+","kill/, '"value":"killing","kill', 'killRequested is false'],
   [getPath('roles/small'), '{', '[', 'JSON'],
 ])('%s is reported and kept, after %s became %s', (path, from, to, cause) => {
   const damaged = damage(path, from, to);
@@ -76,6 +75,32 @@ test.each([
   expect(warning).toContain(cause);
   expect(warning).toContain('correct or delete it');
   expect(cluster.coord.nodes.get(path)!.data).toEqual(damaged.get(path));
+});
+
+test.each([
+  ['running', '"phase":"running"', '"phase":"finished"'],
+  ['running', '"updateNumber":', '"updateNumber":-'],
+  ['gang', /"ports":\[\[\d+,\d+/g, '"ports":[[31000,31009'],
+])('the task %s runs again if its launch is invalid, after %s became %s', (name, from, to) => {
+  const { agent, ask } = recover(damage(`${taskPath(name)}/state`, from, to));
+  const task = ask('task.get', { taskId: getTaskId(name) });
+  expect(task).toMatchObject({ state: 'TASK_RUNNING', attempts: 2 });
+  expect(agent.abandoned).toContainEqual(expect.stringContaining(getTaskId(name)));
+});
+
+test('a task that replaces an invalid one does not inherit its state znode', () => {
+  const path = `${taskPath('held')}/state`;
+  const { cluster, ask } = recover(damage(path, '{', '['));
+  ask('task.submit', {
+    name: 'held',
+    idempotencyKey: 'held',
+    command: 'x',
+    resources: { cpus: 99 },
+  });
+  expect([cluster.coord.nodes.has(taskPath('held')), cluster.coord.nodes.has(path)]).toEqual([
+    true,
+    false,
+  ]);
 });
 
 test('the elements of an invalid array stay, and an invalid element has not finished', () => {
@@ -107,10 +132,10 @@ test('the main fields of the records are null', () => {
   exercise(new Map([...tree].map(([path, data]) => [path, damage(data)])));
 });
 
-/** The history stores an ended task's state in the same form. */
-const ended = records
-  .map(([, data]) => data)
-  .filter((data) => Buffer.from(data).includes('"task":{"order"'));
+/** The history stores an ended task's state together with its other znode. */
+const ended = [taskPath('ended')].map((path) =>
+  Buffer.from(`${readText(`${path}/state`).slice(0, -1)},"task":${readText(path)}}`),
+);
 const instancePath = '/services/web/one';
 const recipes = watchWithRecipes();
 

@@ -163,7 +163,7 @@ export class VirtualCluster {
             masterId,
             port,
             http: { host: common.ip },
-            bundled: [bundledTasks(ports, { cluster: CLUSTER, masterId })],
+            bundled: bundledTasks(ports, { cluster: CLUSTER, masterId }),
             ...options,
           },
         );

@@ -1,9 +1,7 @@
 /**
- * The interface between the master and a bundled framework: one that runs in the leading master's
- * process, for one leadership.
- *
- * It gets resources through a SchedulerLink like any other framework. But its writes go into the
- * same multi as the master's, and its endpoints are served and withdrawn with the leadership.
+ * The interface between the master and the bundled framework, which runs in the leading master's
+ * process, for one leadership. Its writes go into the same multis as the master's, and its
+ * endpoints are served and withdrawn with the leadership.
  */
 
 import type { z } from 'zod';
@@ -26,6 +24,7 @@ import type { SchedulerLink } from '../../shared/scheduler/scheduler-link.ts';
 import type { Sums, TimeWindow } from '../../shared/sliding-window.ts';
 import type { CoordClient } from '../contract.ts';
 import type { SkipRecord, TreeCache, TreeReader } from '../tree-reader.ts';
+import type { LaunchHost, LaunchListener, LaunchRecovery, StoredLaunch } from './launch-host.ts';
 import type { ServiceHost } from './service-host.ts';
 
 /**
@@ -104,6 +103,8 @@ export interface BundledDeps {
   readonly ports: Ports;
   readonly cluster: string;
   readonly epoch: Epoch;
+  readonly launches: LaunchHost;
+  /** For the scheduler calls that change nothing, such as EXPLAIN and READ_OUTPUT. It has no events. */
   readonly link: SchedulerLink;
   /** For reading the state that a previous leader wrote. */
   readonly client: CoordClient;
@@ -169,24 +170,20 @@ export interface PastAllocation {
 }
 
 export interface BundledFramework {
-  readonly id: FrameworkId;
-  readonly info: FrameworkInfo;
+  readonly attempts: LaunchListener;
   readonly handlers: EndpointHandlers<BundledEndpoint>;
-  /**
-   * Loads the state that the previous leader left. Calls `ready` once, when the framework can be
-   * subscribed.
-   */
-  recover(ready: () => void): void;
+  /** Loads the state that the previous leader left, and calls `ready` once. */
+  recover(launches: LaunchRecovery, ready: () => void): void;
   /** Called periodically. */
   tick(): void;
   /**
-   * The last chance in a turn to make scheduler calls. No state changes between this and
+   * The last chance in a turn to make requests. No state changes between this and
    * `takeChanges`.
    */
   beforeWrites(): void;
   /** True while its requests at the master are out of date. Nothing is allocated meanwhile. */
   isCatchingUp(): boolean;
-  /** Returns this turn's writes. They are committed before the master's own. */
+  /** Returns this turn's writes. */
   takeChanges(): Iterable<WriteGroup>;
   metrics(): TaskMetrics;
   /**
@@ -210,10 +207,11 @@ export interface BundledFramework {
   end(): void;
 }
 
-/** Creates a bundled framework for each leadership. Every master has one, leading or not. */
+/** Creates the bundled framework for each leadership. Every master has one, leading or not. */
 export interface BundledFrameworkFactory {
   readonly id: FrameworkId;
+  readonly info: FrameworkInfo;
   create(deps: BundledDeps): BundledFramework;
   /** Called on a standby: reads ahead the records that `recover` will need. */
-  preload(reader: TreeReader): void;
+  preload(reader: TreeReader, found: (launch: StoredLaunch) => void): void;
 }

@@ -51,7 +51,7 @@ export class SkippedRecords {
       else {
         // There may be more of these than fit into one multi.
         for (const write of group) yield* this.deleteChildren(write);
-        yield group.map((write) => this.overwrite(write));
+        yield group.flatMap((write) => [...this.deleteParts(write), this.overwrite(write)]);
       }
     }
   }
@@ -61,6 +61,14 @@ export class SkippedRecords {
     const prefix = `${parent}/`;
     for (const path of this.paths)
       if (path.startsWith(prefix)) yield [this.overwrite({ op: 'delete', path })];
+  }
+
+  /** A record that replaces a skipped one must not inherit its other znodes. */
+  private deleteParts({ op, path: parent }: Write): Write[] {
+    if (op !== 'create' || !this.causes.has(parent)) return [];
+    return [...this.paths]
+      .filter((path) => path.startsWith(`${parent}/`) && !this.causes.has(path))
+      .map((path) => this.overwrite({ op: 'delete', path }));
   }
 
   private overwrite(write: Write): Write {

@@ -1,7 +1,6 @@
 /**
  * The scheduler driver of a framework: Mesos' scheduler calls as methods and its events as
- * handlers. It is stateless, and works the same over NATS (nats-link.ts) and inside the master's
- * process.
+ * handlers. It is stateless; nats-link.ts has the subscription.
  */
 
 import type { z } from 'zod';
@@ -203,16 +202,6 @@ export class Scheduler {
       ...(requeues && { requeues }),
     };
     this.call({ type: 'KILL', kill }, callback);
-  }
-
-  /** Bundled frameworks only: replaces a task's time limit, and suspends or resumes it. */
-  amend(taskId: Id, timeoutSeconds: number | undefined, suspended: boolean | undefined): void {
-    const max_completion_time =
-      timeoutSeconds === undefined ? undefined : nanoseconds(timeoutSeconds);
-    this.call(
-      { type: 'AMEND', amend: { task_id: taskId, max_completion_time, suspended } },
-      undefined,
-    );
   }
 
   /**

@@ -17,17 +17,18 @@ import {
   type TaskStateNode,
 } from './model/task-codec.ts';
 import { requireConsistent } from './model/task-consistency.ts';
+import type { Orphan } from './store/task-store.ts';
 
 /** An array element that is turned into a task once its array has been read. */
 interface RecoveredElement {
   readonly id: TaskId;
   readonly node: TaskNode;
-  readonly state: TaskStateNode;
+  readonly state: TaskStateNode | undefined;
 }
 
 type RecoveredRecord = Task | RecoveredElement;
 
-type Restore = (tasks: readonly Task[], orphans: readonly TaskId[]) => Steps<void>;
+type Restore = (tasks: readonly Task[], orphans: readonly Orphan[]) => Steps<void>;
 
 export class TaskRecovery {
   /** The ids of tasks whose records were skipped. */
@@ -45,7 +46,7 @@ export class TaskRecovery {
   }
 
   /**
-   * Passes the tasks in submission order to `restore`, with the ids of orphaned elements, whose
+   * Passes the tasks in submission order to `restore`, with the orphaned elements, whose
    * array was never committed. Works in time slices, so that the master keeps its session, and then
    * calls `done`.
    */
@@ -72,17 +73,17 @@ export class TaskRecovery {
     // Empty the lists, which would otherwise keep the records in memory for the whole leadership.
     const tasks = this.tasks.splice(0);
     const arrays = new Map(this.arrays.splice(0).map((array) => [array.id, array]));
-    const orphans: TaskId[] = [];
+    const orphans: Orphan[] = [];
     yield* forEachInSteps(this.elements.splice(0), ({ id, node, state }) => {
       const arrayId = node.element!.array;
       const array = arrays.get(arrayId);
       try {
         assert(id.replace(/_\d+$/, '') === arrayId, `it is no element of the array ${arrayId}`);
         assert(!this.unreadable.has(arrayId), `the record of its array ${arrayId} is ignored`);
-        if (array === undefined) orphans.push(id);
+        if (array === undefined) orphans.push({ id, hasStateZnode: state !== undefined });
         else tasks.push(requireConsistent(restoreTask(id, node, state, array), state));
       } catch (error) {
-        this.skip(id, error, true);
+        this.skip(id, error, state !== undefined);
       }
     });
     // An array takes an element that is not in the tree for one that has finished and was archived.
@@ -124,28 +125,23 @@ export function readTasks(
   let last: TaskNode | undefined;
   const read: ReadRecord<RecoveredRecord> = (name, keep) => {
     const id = name as TaskId;
-    const collect = (node: TaskNode, state: TaskStateNode) => {
+    const collect = (node: TaskNode, state: TaskStateNode | undefined) => {
       if (node.element !== undefined) keep({ id, node, state });
       else {
         last = internSubtrees(node, last);
         keep(requireConsistent(restoreTask(id, last, state, undefined), state));
       }
     };
-    const get = (path: string, use: (data: Uint8Array) => void) =>
-      reader.get(path, (data) => {
+    reader.get(treePaths.taskState(id), (state) =>
+      reader.get(treePaths.task(id), (node) => {
         try {
-          assert(data !== undefined, `the znode ${path} is missing`);
-          use(data);
+          assert(node !== undefined, `the znode ${treePaths.task(id)} is missing`);
+          collect(decodeTaskNode(node), state && decodeTaskState(state));
         } catch (error) {
-          unreadable(id, error, data !== undefined || path === treePaths.task(id));
+          unreadable(id, error, state !== undefined);
         }
-      });
-    // The state znode of an ended task includes the task znode's data.
-    get(treePaths.taskState(id), (data) => {
-      const state = decodeTaskState(data);
-      if (state.task !== undefined) collect(state.task, state);
-      else get(treePaths.task(id), (node) => collect(decodeTaskNode(node), state));
-    });
+      }),
+    );
   };
   for (const bucket of taskBuckets) {
     const parent = `${treePaths.tasks}/${bucket}`;

@@ -1,15 +1,14 @@
 /**
- * The bundled framework `tasks`, which runs what is submitted on `mz.task.submit`. To the master it
- * is an ordinary framework: it sends REQUEST for resources, launches from the resulting offers with
- * ACCEPT, and acknowledges status updates. It persists its own state (tasks, dependencies, retries)
- * in the tree.
+ * The bundled framework `tasks`, which runs what is submitted on `mz.task.submit`. It persists its
+ * state (tasks with their launches, dependencies, retries) in the tree.
  *
  * A task's path: api/handlers.ts → submit/submit.ts → lifecycle/task-lifecycle.ts →
- * lifecycle/resource-requests.ts (REQUEST) → lifecycle/attempts.ts (ACCEPT, status updates).
+ * lifecycle/resource-requests.ts → the master's allocator → lifecycle/attempts.ts.
  */
 
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import type { FrameworkId, TaskId } from '../../../protocol/core/ids.ts';
+import { isFeatureEnabled } from '../../../protocol/core/cluster-version.ts';
+import type { FrameworkId } from '../../../protocol/core/ids.ts';
 import {
   type FrameworkInfo,
   REQUESTED_OFFERS,
@@ -24,6 +23,7 @@ import {
   type PastAllocation,
   type WriteGroup,
 } from '../../client/system/bundled-framework.ts';
+import type { LaunchRecovery } from '../../client/system/launch-host.ts';
 import { forEachInSteps, TimeSlicer } from '../../core/time-slicer.ts';
 import type { Ports } from '../../ports/actor.ts';
 import type { HistoryStore } from '../../ports/history-store.ts';
@@ -45,22 +45,37 @@ import { HistoryHealth } from './history/health.ts';
 import { MemoryHistory } from './history/memory-store.ts';
 import { defaultRetention, type Retention } from './history/options.ts';
 import { HistoryReplica, type ReplicaOptions } from './history/replica.ts';
+import { endIfUnlaunched, listStoredLaunches } from './launch-recovery.ts';
+import { addLaunchZnodes, type Backlogs, reconcileLaunchZnodes } from './launch-recovery-v1-0.ts';
+import { AttemptController } from './lifecycle/attempts.ts';
 import { TaskEventPublisher } from './lifecycle/events.ts';
 import { MetricsCollector } from './lifecycle/metrics.ts';
 import { ResourceRequests } from './lifecycle/resource-requests.ts';
 import { TaskLifecycle, type TaskObserver } from './lifecycle/task-lifecycle.ts';
 import type { Submission } from './model/submission.ts';
 import type { Task } from './model/task.ts';
+import { encodeTaskState, type StateEncoder } from './model/task-codec.ts';
+import { encodeEarlierTaskState } from './model/task-codec-v1-0.ts';
 import { authorizeSubmission } from './queries/authorization.ts';
 import { readTasks, TaskRecovery } from './recovery.ts';
 import { SearchService } from './search/search-service.ts';
 import { ArchivedTasks } from './store/archived-tasks.ts';
-import { TaskStore } from './store/task-store.ts';
+import { type Orphan, TaskStore } from './store/task-store.ts';
 import { TaskDirectories } from './submit/directories.ts';
 import { collectSecretIds } from './submit/secrets.ts';
 import { submitTask } from './submit/submit.ts';
 
 const ID = 'tasks' as FrameworkId;
+const INFO: FrameworkInfo = {
+  user: '',
+  name: 'tasks',
+  failover_timeout: 0,
+  capabilities: [
+    { type: REQUESTED_OFFERS },
+    { type: 'PARTITION_AWARE' },
+    { type: 'TASK_KILLING_STATE' },
+  ],
+};
 
 export interface TasksOptions extends ReplicaOptions {
   readonly retention?: Partial<Retention>;
@@ -80,23 +95,19 @@ export function bundledTasks(
   const retention = { ...defaultRetention, timeMs, ...options.retention };
   return {
     id: ID,
+    info: INFO,
     create: (deps) => new TasksFramework(deps, replica, retention),
-    preload: (reader) => readTasks(reader),
+    preload: (reader, found) =>
+      readTasks(reader, (task) => {
+        // An element's launch needs its array, and one that has not started will change soon.
+        if ('node' in task || task.attempt?.startedAtMs === undefined) return;
+        for (const launch of listStoredLaunches(task)) found(launch);
+      }),
   };
 }
 
 export class TasksFramework implements BundledFramework, TaskComponents, TaskObserver {
-  readonly id = ID;
-  readonly info: FrameworkInfo = {
-    user: '',
-    name: 'tasks',
-    failover_timeout: 0,
-    capabilities: [
-      { type: REQUESTED_OFFERS },
-      { type: 'PARTITION_AWARE' },
-      { type: 'TASK_KILLING_STATE' },
-    ],
-  };
+  readonly attempts: AttemptController;
   readonly handlers: EndpointHandlers<BundledEndpoint>;
   readonly deps: BundledDeps;
   readonly taskStore = new TaskStore();
@@ -132,18 +143,9 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.archiver = new Archiver(archiverDeps);
     this.health = new HistoryHealth(archiverDeps, this.archiver);
     this.subjects = createSubjects(deps.cluster);
-    this.scheduler = new Scheduler(deps.link, {
-      subscribed: () => {
-        this.lifecycle.leases.start();
-        this.lifecycle.attempts.reconcile(taskStore.all());
-      },
-      offers: (offers) => this.lifecycle.attempts.acceptOffers(offers),
-      update: (status) => this.lifecycle.attempts.onStatusUpdate(status),
-      callFailed: (call, error) =>
-        log.error('scheduler call failed', { type: call.type, error: error.message }),
-    });
+    this.scheduler = new Scheduler(deps.link, {});
     const { scheduler } = this;
-    this.requests = new ResourceRequests(scheduler, clock, deps.injectedBugs);
+    this.requests = new ResourceRequests(deps.launches, clock, deps.injectedBugs);
     this.events = new TaskEventPublisher(deps);
     this.output = new TaskIo(clock, scheduler);
     this.directories = new TaskDirectories({
@@ -157,18 +159,20 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
         if (this.requests.taskIds.has(task.id)) this.requests.enqueue(task);
       },
     });
-    this.lifecycle = new TaskLifecycle({
+    const lifecycleDeps = {
       clock,
       client: deps.client,
       slicer: deps.slicer,
       taskStore,
       metrics,
       inspection: deps.ports.inspection,
-      scheduler,
+      launches: deps.launches,
       requests: this.requests,
       events: this.events,
       observer: this,
-    });
+    };
+    this.lifecycle = new TaskLifecycle(lifecycleDeps);
+    this.attempts = new AttemptController({ ...lifecycleDeps, lifecycle: this.lifecycle });
     const readerDeps = { client: deps.client, skipRecord: deps.skipRecord, clock, log };
     this.recovery = new TaskRecovery({ ...readerDeps, cache: deps.memory });
     // Scheduled submissions have no client to reject: an oversized gang waits, and `explain` shows
@@ -208,35 +212,57 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     };
   }
 
-  recover(ready: () => void): void {
+  recover(launches: LaunchRecovery, ready: () => void): void {
     // No task should start whose session has ended while there was no leader.
-    const checkLeases = () => this.lifecycle.leases.poll(ready);
+    const checkLeases = () =>
+      this.lifecycle.leases.poll(() => {
+        this.lifecycle.leases.start();
+        ready();
+      });
     const recoverTasks = () =>
       this.recovery.start(
         this.archiver.accounting,
-        (...found) => this.restore(...found),
+        (...found) => this.restore(launches, ...found),
         checkLeases,
       );
     this.services.store.recover(() => this.schedules.store.recover(recoverTasks));
   }
 
-  private *restore(tasks: readonly Task[], orphans: readonly TaskId[]): Steps<void> {
-    const { taskStore, lifecycle } = this;
+  private *restore(
+    launches: LaunchRecovery,
+    tasks: readonly Task[],
+    orphans: readonly Orphan[],
+  ): Steps<void> {
+    const { taskStore, lifecycle, attempts, deps } = this;
     const arrays: Task[] = [];
     taskStore.skipNumbers(this.archiver.accounting.numbersUpTo);
-    for (const id of orphans) taskStore.removeOrphan(id);
+    for (const orphan of orphans) taskStore.removeOrphan(orphan);
     yield* forEachInSteps(tasks, (task) => {
       taskStore.addRecovered(task);
       if (task.element !== undefined) lifecycle.arrays.onElementRecovered(task);
       if (task.array !== undefined) arrays.push(task);
       this.metricsCollector.onRecovered(task);
     });
+    const active = tasks.filter(({ chart, array }) => chart.isActive && array === undefined);
+    const backlogs = new Map<Task, Backlogs>();
+    yield* forEachInSteps(active, (task) => {
+      if (task.storedLaunches === undefined) backlogs.set(task, addLaunchZnodes(launches, task));
+      for (const launch of listStoredLaunches(task, taskStore)) launches.add(launch);
+      task.storedLaunches = undefined;
+    });
+    yield* launches.load();
     this.schedules.onRecovered();
     this.notifications.onRecovered();
     yield* forEachInSteps(tasks, (task) => {
       if (!task.chart.isFinal) lifecycle.resume(task, this.recovery.unreadable);
     });
     for (const array of arrays) if (array.chart.isActive) lifecycle.resumeArray(array);
+    yield* forEachInSteps(active, (task) => {
+      const [backlog, atMs] = [backlogs.get(task), deps.ports.clock.wallMs()];
+      if (backlog !== undefined)
+        reconcileLaunchZnodes(deps.launches, attempts, task, backlog, atMs);
+      endIfUnlaunched(deps.launches, attempts, task, atMs);
+    });
     lifecycle.onRecovered();
     this.deps.secrets.watchUse({
       keptMs: this.historyMs,
@@ -257,7 +283,6 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.archiver.tick();
     this.health.tick();
     this.taskStore.archived?.tick();
-    this.requests.suppressIfIdle();
   }
 
   onTaskLaunched(task: Task): void {
@@ -285,10 +310,16 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   takeChanges(): Iterable<WriteGroup> {
     const acl = this.deps.privateAcl();
     const services = this.services.store.takeChanges();
+    const encodeState: StateEncoder = isFeatureEnabled(
+      'singleTaskRecord',
+      this.deps.serviceHost.clusterVersion(),
+    )
+      ? (task) => encodeTaskState(task, this.deps.launches)
+      : encodeEarlierTaskState;
     // Write a scheduled run's task before the schedule that records it.
     return concatWriteGroups([
       services.puts,
-      this.taskStore.takeChanges(acl),
+      this.taskStore.takeChanges(acl, encodeState),
       services.deletes,
       this.schedules.store.takeChanges(acl, this.deps.acl),
       this.archiver.takeChanges(),

@@ -223,7 +223,6 @@ export class FakeMaster {
         return { subject: `at ${call.attach.task_id.value}` };
       case 'EXEC':
       case 'SIGNAL':
-      case 'AMEND':
       case 'SHUTDOWN':
       case 'MESSAGE':
       case 'REQUEST':

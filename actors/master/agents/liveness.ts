@@ -14,9 +14,10 @@ import type { Clock, Logger } from '../../ports/actor.ts';
 import type { UserStore } from '../auth/user-store.ts';
 import { IDLE_TICKS, type MasterTiming } from '../config/options.ts';
 import type { LaunchDispatcher } from '../launches/dispatcher.ts';
-import type { LaunchLifecycle, TransitionDetails } from '../launches/lifecycle.ts';
+import type { LaunchLifecycle } from '../launches/lifecycle.ts';
 import type { Agent } from '../model/agent.ts';
 import { isConnected } from '../model/agent.ts';
+import type { TransitionDetails } from '../model/launch.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
@@ -278,7 +279,7 @@ export class LivenessMonitor {
   }
 }
 
-/** Each attempt changes a launch, and later in the turn its task. */
+/** Each attempt changes a launch and its task. */
 function weigh(attempts: number): number {
   return 1 + 2 * attempts;
 }

@@ -53,7 +53,7 @@ export interface MasterOptions {
   /**
    * Frameworks that run in the leader's process. The first one runs the tasks submitted over NATS.
    */
-  readonly bundled: readonly BundledFrameworkFactory[];
+  readonly bundled: BundledFrameworkFactory;
   readonly injectedBugs?: InjectedBugs;
 }
 

@@ -26,6 +26,7 @@ import {
   validateInfoSize,
   validateInfoUpdate,
 } from '../model/framework.ts';
+import type { LaunchOwner } from '../model/launch-owner.ts';
 import { OfferConstraintMatcher } from '../model/offer-constraints.ts';
 import { Filters } from '../model/offer-filters.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
@@ -57,6 +58,7 @@ export interface FrameworkManagerDeps {
   readonly leader: LeaderStatus;
   readonly launchLifecycle: LaunchLifecycle;
   readonly statuses: StatusSender;
+  readonly externalOwner: LaunchOwner;
   readonly operations: OperationStatusSender;
 }
 
@@ -109,43 +111,46 @@ export class FrameworkManager implements PermissionListener {
   authorizeCall(id: string, streamId: string, caller: Caller): Framework {
     const framework = this.getOrThrow(id);
     checkOwner(caller, framework);
-    // Bundled frameworks and those subscribed over HTTP may not call over NATS.
-    if (
-      framework.isBundled ||
-      framework.stream?.id !== streamId ||
-      framework.stream.usesMesosTiming
-    )
+    // A framework that has subscribed over HTTP may not call over NATS.
+    if (framework.stream?.id !== streamId || framework.stream.usesMesosTiming)
       throw new MesozooError('NOT_SUBSCRIBED');
     framework.stream.markAlive();
     return framework;
   }
 
+  /** Adds the bundled framework, which subscribes in `begin`. Call it before recovery. */
+  addBundled(id: FrameworkId, info: FrameworkInfo, launchOwner: LaunchOwner): Framework {
+    const described = { ...info, id: { value: id } };
+    const framework = this.create(id, LOCAL_USER, described, this.deps.clock.wallMs(), launchOwner);
+    framework.isBundled = true;
+    return framework;
+  }
+
   /** Restores a framework from its znode. */
-  recover(id: FrameworkId, node: FrameworkNode, isBundled: boolean): Framework {
-    const framework = this.create(
-      id,
-      node.owner ?? LOCAL_USER,
-      node.info,
-      isBundled,
-      node.subscribedAtMs,
-    );
+  recover(id: FrameworkId, node: FrameworkNode): Framework {
+    const bundled = this.store.get(id);
+    const framework =
+      bundled ?? this.create(id, node.owner ?? LOCAL_USER, node.info, node.subscribedAtMs);
     framework.registeredAtMs = node.registeredAtMs ?? node.subscribedAtMs;
     framework.tornDownAtMs = node.tornDownAtMs;
     this.store.markRecovered(framework, node);
     for (const status of node.operations ?? [])
       framework.operations.set(status.operation_id.value, status);
-    if (!node.tornDown || isBundled) return framework;
+    if (!node.tornDown || bundled !== undefined) return framework;
     framework.lifecycle.send({ type: 'TORN_DOWN' });
     // It has no launches left to kill.
     if (node.isCompleted) this.tearingDown.pop();
     return framework;
   }
 
-  /** Call after recovery: starts the reregistration timeout of external frameworks. */
-  begin(): void {
+  /** Call after recovery: activates `bundled`, and starts the reregistration timeout of the others. */
+  begin(bundled: Framework): void {
     for (const framework of this.store.all())
-      if (!framework.isBundled && !framework.isTornDown)
+      if (framework !== bundled && !framework.isTornDown)
         framework.lifecycle.send({ type: 'RECOVERED' });
+    bundled.lifecycle.send({ type: 'SUBSCRIBE_RECEIVED', failoverTimeoutMs: 0 });
+    bundled.lifecycle.send({ type: 'SUBSCRIBED' });
+    this.deps.eventBus.onFrameworkSubscribed(bundled);
   }
 
   /**
@@ -158,18 +163,15 @@ export class FrameworkManager implements PermissionListener {
     { framework_info: info, suppressed_roles = [], offer_constraints }: FrameworkDescription,
     caller: Caller,
     stream: (framework: Framework) => EventStream,
-    bundledAs: FrameworkId | undefined,
     onSubscribed: (framework: Framework) => void,
     onSuperseded: (error: MesozooError) => void,
   ): void {
     checkRoles(caller, info);
     const framework =
-      bundledAs !== undefined
-        ? (this.store.get(bundledAs) ?? this.create(bundledAs, caller.name, info, true, 0))
-        : info.id === undefined
-          ? this.createWithNewId(caller.name, info)
-          : this.getOrCreate(info.id.value as FrameworkId, caller.name, info);
-    if (framework.isBundled !== (bundledAs !== undefined))
+      info.id === undefined
+        ? this.createWithNewId(caller.name, info)
+        : this.getOrCreate(info.id.value as FrameworkId, caller.name, info);
+    if (framework.isBundled)
       throw new MesozooError(
         'NO_FRAMEWORK',
         `the framework id ${framework.id} is reserved for the cluster`,
@@ -302,7 +304,7 @@ export class FrameworkManager implements PermissionListener {
       if (framework.offerRoles.size > 0 && framework.filters.pollExpired())
         this.deps.allocator.resetOfferSearch(framework.id);
     for (const framework of [...this.store.all()])
-      if (framework.lifecycle.matches('subscribed') && !framework.stream!.tick())
+      if (framework.lifecycle.matches('subscribed') && framework.stream?.tick() === false)
         this.disconnect(framework);
   }
 
@@ -367,7 +369,7 @@ export class FrameworkManager implements PermissionListener {
   private getOrCreate(id: FrameworkId, owner: string, info: FrameworkInfo): Framework {
     if (this.store.has(id)) return this.getOrThrow(id);
     this.checkFrameworkLimit();
-    return this.create(id, owner, info, false, this.deps.clock.wallMs());
+    return this.create(id, owner, info, this.deps.clock.wallMs());
   }
 
   private checkFrameworkLimit(): void {
@@ -386,7 +388,7 @@ export class FrameworkManager implements PermissionListener {
       const suffix = Math.floor(random.next() * 2 ** 40).toString(36);
       const time = Math.floor(clock.wallMs()).toString(36);
       const id = `${/^[A-Za-z0-9]/.test(name) ? '' : 'f'}${name}-${time}${suffix}` as FrameworkId;
-      if (!this.store.has(id)) return this.create(id, owner, info, false, clock.wallMs());
+      if (!this.store.has(id)) return this.create(id, owner, info, clock.wallMs());
     }
   }
 
@@ -394,11 +396,18 @@ export class FrameworkManager implements PermissionListener {
     id: FrameworkId,
     owner: string,
     info: FrameworkInfo,
-    isBundled: boolean,
     subscribedAtMs: number,
+    launchOwner = this.deps.externalOwner,
   ): Framework {
     const { clock, inspection } = this.deps;
-    const framework = new Framework(id, owner, info, isBundled, subscribedAtMs, new Filters(clock));
+    const framework = new Framework(
+      id,
+      owner,
+      info,
+      launchOwner,
+      subscribedAtMs,
+      new Filters(clock),
+    );
     const input = { failoverTimeoutMs: info.failover_timeout * 1000 };
     const options = { id: CHART_PREFIX + id, clock: this.pausableClock, inspection, input };
     framework.lifecycle = new Lifecycle(this.chart, options);

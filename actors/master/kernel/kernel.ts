@@ -3,9 +3,9 @@
  * dependencies that it declares. layers.ts shows the layers.
  *
  * The path of a task:
- * 1. REQUEST: frameworks/calls/call-handler.ts enqueues the request in scheduling/allocator/allocator.ts.
- * 2. `endTurn` in leadership/leadership.ts runs the allocator; offers/offer-manager.ts turns its placements into offers.
- * 3. ACCEPT: frameworks/calls/accept.ts and frameworks/calls/launch.ts add a launch to state/launch-store.ts.
+ * 1. bundled/bundled-owner.ts, or a REQUEST call, enqueues a request in scheduling/allocator/allocator.ts.
+ * 2. `endTurn` in leadership/leadership.ts runs the allocator, and passes each placement to its owner (model/launch-owner.ts).
+ * 3. launches/lifecycle.ts starts the launch: at once for a submitted task, otherwise after an offer and its ACCEPT.
  * 4. `endTurn` commits the launch through persistence/write-batcher.ts.
  * 5. launches/dispatcher.ts then sends it to the agent through state/agent-messenger.ts.
  */

@@ -1,7 +1,7 @@
 /**
  * Constructs the components of a leadership, layer by layer from the bottom. Each function receives the layers below it,
- * so a component can only call downwards. The two upward calls go through interfaces: LedgerListener (the allocator) and
- * PermissionListener (the framework manager).
+ * so a component can only call downwards. The upward calls go through interfaces: LaunchOwner (the frameworks),
+ * LedgerListener (the allocator) and PermissionListener (the framework manager).
  */
 
 import type { Epoch } from '../../../protocol/core/ids.ts';
@@ -40,6 +40,7 @@ import { OperationStatusSender } from '../frameworks/operation-statuses.ts';
 import { BackfillStore } from '../launches/backfill-store.ts';
 import { LaunchDispatcher } from '../launches/dispatcher.ts';
 import { ExecutorManager } from '../launches/executors.ts';
+import { createExternalOwner } from '../launches/external-owner.ts';
 import { LaunchLifecycle } from '../launches/lifecycle.ts';
 import { Preemptor } from '../launches/preemptor.ts';
 import { StatusSender } from '../launches/status-sender.ts';
@@ -69,6 +70,7 @@ import { ClusterVersionStore } from '../state/cluster-version.ts';
 import { EventBus } from '../state/event-bus.ts';
 import { FrameworkStore } from '../state/framework-store.ts';
 import type { LaunchStore } from '../state/launch-store.ts';
+import { LaunchZnodes } from '../state/launch-znodes.ts';
 import { type LeaderLease, LeaderStatus } from '../state/leader-status.ts';
 import { MaintenanceStore } from '../state/maintenance.ts';
 import { MaintenanceSchedule } from '../state/maintenance-schedule.ts';
@@ -163,6 +165,7 @@ export function addStateLayer(
     agents,
     messenger,
     launches,
+    launchZnodes: new LaunchZnodes(),
     frameworkStore: new FrameworkStore(),
     schedule: new MaintenanceSchedule({ clock, log, agents, messenger }),
     eventBus: new EventBus(),
@@ -196,6 +199,7 @@ export function addLaunchLayer(below: ReturnType<typeof addOfferLayer>) {
     dispatcher,
     statuses,
     launchLifecycle,
+    externalOwner: createExternalOwner({ ...below, statuses }),
     updates: new StatusUpdateHandler({ ...below, launchLifecycle }),
     executors: new ExecutorManager({ ...below, launchLifecycle }),
     backfillStore: new BackfillStore(below),

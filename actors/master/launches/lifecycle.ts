@@ -1,22 +1,19 @@
 /**
  * Runs the launch lifecycle: sends an event to a launch's chart, executes the resulting actions,
- * and queues a status update for the framework. Nothing leaves the master before it is committed
+ * and reports the new state to the launch's owner. Nothing leaves the master before it is committed
  * (persistence/write-batcher.ts).
  */
 
 import { launchMachine } from '../../../machines/scheduling/launch.ts';
-import type { StatusUpdate } from '../../../protocol/agents/messages.ts';
 import { assert } from '../../../protocol/core/errors.ts';
-import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
 import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
-import type { TaskReason } from '../../../protocol/tasks/task-states.ts';
 import type { CommitSlicer } from '../../core/commit-slicer.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import { InspectedCollection } from '../../core/inspected-collection.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';
 import type { Framework } from '../model/framework.ts';
-import type { Launch } from '../model/launch.ts';
+import { getKillGraceMs, type Launch, type TransitionDetails } from '../model/launch.ts';
 import { type LaunchAction, type LaunchEventType, launchChart } from '../model/launch-chart.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
@@ -27,20 +24,6 @@ import type { LaunchStore } from '../state/launch-store.ts';
 import type { LaunchDispatcher } from './dispatcher.ts';
 import { leaveSeries, passOnAllocations, recordRunTime, updateRunTime } from './series.ts';
 import type { StatusSender } from './status-sender.ts';
-
-/** The time, reason and other details of a transition. */
-export interface TransitionDetails {
-  readonly atMs: number;
-  readonly source?: TaskStatus['source'];
-  readonly reason?: TaskReason;
-  readonly message?: string;
-  readonly exitCode?: number;
-  readonly notExecuted?: boolean;
-  readonly details?: StatusUpdate['details'];
-  readonly used?: StatusUpdate['used'];
-  readonly report?: string | undefined;
-  readonly signal?: string;
-}
 
 export interface LaunchLifecycleDeps {
   readonly slicer: CommitSlicer;
@@ -88,6 +71,16 @@ export class LaunchLifecycle {
     this.inspected?.unregister();
   }
 
+  /** Adds a new launch, and sends it to its agent once it is committed. */
+  start(launch: Launch): void {
+    const { ledger, launches, agents, eventBus, dispatcher } = this.deps;
+    updateRunTime(ledger, launch);
+    launches.add(launch);
+    agents.assign(launch.agentId, launch.attemptId, launch);
+    eventBus.onLaunched(launch);
+    dispatcher.launch(launch);
+  }
+
   accepts(launch: Launch, event: LaunchEventType): boolean {
     return launchChart.canHandle(launch.chart, event);
   }
@@ -106,16 +99,19 @@ export class LaunchLifecycle {
     this.deps.launches.markDirty(launch);
     if (launch.executor !== undefined && next.outerState === 'ended')
       this.deps.statuses.sendExecutorExit(launch, details);
-    if (launch.framework.isTornDown || launch.executor !== undefined) this.onAcknowledged(launch);
-    else if (next.state !== before.state) this.deps.statuses.add(launch, details);
-    if (this.deps.injectedBugs.has('launch-forgotten-before-acknowledgement'))
-      this.forgetAtOnce(launch);
+    const isReported = !launch.framework.isTornDown && launch.executor === undefined;
+    if (isReported && next.state !== before.state)
+      launch.framework.launchOwner.onStatus(launch, details);
+    this.forgetIfOver(
+      launch,
+      this.deps.injectedBugs.has('launch-forgotten-before-acknowledgement'),
+    );
   }
 
   /** Sends a status without a state change, for new check results or executor data. */
   sendStatus(launch: Launch, details: TransitionDetails): void {
     this.deps.launches.markDirty(launch);
-    this.deps.statuses.add(launch, details);
+    launch.framework.launchOwner.onStatus(launch, details);
   }
 
   /** Replaces the time limit of an active launch, and suspends or resumes it. Idempotent. */
@@ -128,6 +124,19 @@ export class LaunchLifecycle {
     launch.amendment = { revision: (amendment?.revision ?? 0) + 1, isSuspended };
     this.deps.launches.markDirty(launch);
     this.deps.dispatcher.amend(launch);
+  }
+
+  /** Kills an active launch for its framework. A repeated call can only shorten the grace period. */
+  kill(launch: Launch, graceMs: number | undefined, isRequeued: boolean | undefined): void {
+    // The framework's own kill takes precedence over a drain or preemption as the reported reason.
+    launch.evictionReason = undefined;
+    launch.isRequeued = isRequeued;
+    if (!launch.chart.context.killRequested) {
+      if (graceMs !== undefined) launch.killGraceMs = graceMs;
+      const atMs = this.deps.clock.wallMs();
+      this.send(launch, 'KILL_REQUESTED', { atMs, reason: 'REASON_TASK_KILLED' });
+    } else if (graceMs !== undefined && graceMs < getKillGraceMs(launch))
+      this.shortenKill(launch, graceMs);
   }
 
   /** Shortens the grace period of a kill that is in progress. */
@@ -143,8 +152,7 @@ export class LaunchLifecycle {
    */
   onAcknowledged(launch: Launch): void {
     this.deps.launches.markDirty(launch);
-    if (launch.chart.outerState === 'ended' && launch.pending.length === 0)
-      this.send(launch, 'END_ACKNOWLEDGED', { atMs: this.deps.clock.wallMs() });
+    this.forgetIfOver(launch);
   }
 
   /**
@@ -171,8 +179,8 @@ export class LaunchLifecycle {
     }
   }
 
-  private forgetAtOnce(launch: Launch): void {
-    if (launch.chart.outerState === 'ended' && !launch.framework.isBundled)
+  private forgetIfOver(launch: Launch, ignoresPending = false): void {
+    if (launch.chart.outerState === 'ended' && (launch.pending.length === 0 || ignoresPending))
       this.send(launch, 'END_ACKNOWLEDGED', { atMs: this.deps.clock.wallMs() });
   }
 

@@ -1,5 +1,5 @@
 /**
- * Delivers task status updates to frameworks: one per task at a time, in order, and resent until
+ * Delivers task status updates to external frameworks: one per task at a time, in order, and resent until
  * acknowledged. A status is committed before it leaves this process.
  */
 
@@ -15,10 +15,9 @@ import type { Clock } from '../../ports/actor.ts';
 import { buildContainerStatus } from '../../shared/scheduler/container-status.ts';
 import { deriveStatusUuid } from '../../shared/scheduler/status-uuid.ts';
 import type { Framework } from '../model/framework.ts';
-import type { Launch } from '../model/launch.ts';
+import type { Launch, TransitionDetails } from '../model/launch.ts';
 import type { EventBus } from '../state/event-bus.ts';
 import type { LaunchStore } from '../state/launch-store.ts';
-import type { TransitionDetails } from './lifecycle.ts';
 
 /** An unacknowledged status is resent after this time. */
 const REPEAT_MS = 10_000;
@@ -63,16 +62,20 @@ export class StatusSender {
     const state = launch.chart.state!;
     if (!supportsState(launch.framework, state)) {
       if (state === 'TASK_UNREACHABLE')
-        this.deps.eventBus.onStatus(launch, buildStatus(launch, state, transition));
+        this.deps.eventBus.onStatus(launch, buildMesosStatus(launch, state, transition));
       return;
     }
-    launch.statusCount += 1;
-    const uuid = deriveStatusUuid(launch.attemptId, launch.statusCount);
-    launch.pending.push({ ...buildStatus(launch, state, transition), uuid });
-    this.deps.eventBus.onStatus(launch, launch.pending.at(-1)!);
+    launch.pending.push(this.record(launch, buildMesosStatus(launch, state, transition)));
     // Keep the first status, which is already in flight.
     while (hasTooManyPending(launch)) launch.pending.splice(1, 1);
     if (launch.pending.length === 1) this.sendOldest(launch);
+  }
+
+  /** Returns the status with its uuid, and shows it in the operator API. */
+  record(launch: Launch, status: TaskStatus): TaskStatus {
+    const numbered = { ...status, uuid: deriveStatusUuid(launch.attemptId, ++launch.statusCount) };
+    this.deps.eventBus.onStatus(launch, numbered);
+    return numbered;
   }
 
   /** Sent once, best effort, as in Mesos. */
@@ -151,6 +154,21 @@ export function supportsState(framework: Framework, state: TaskState): boolean {
   return needed === undefined || framework.hasCapability(needed);
 }
 
+/** Adds the fields that only external frameworks read. */
+export function buildMesosStatus(
+  launch: Launch,
+  state: TaskState,
+  transition: TransitionDetails,
+): TaskStatus {
+  const status = buildStatus(launch, state, transition);
+  if (launch.updateNumber === 0) return status;
+  return {
+    executor_id: launch.info.task_id,
+    container_status: buildContainerStatus(launch),
+    ...status,
+  };
+}
+
 export function buildStatus(
   launch: Launch,
   state: TaskState,
@@ -162,12 +180,6 @@ export function buildStatus(
     state,
     source: transition.source ?? 'SOURCE_MASTER',
     timestamp: transition.atMs / 1000,
-    // A bundled framework reads neither field, and has very many tasks.
-    ...(launch.updateNumber > 0 &&
-      !launch.framework.isBundled && {
-        executor_id: launch.info.task_id,
-        container_status: buildContainerStatus(launch),
-      }),
     ...(launch.membership && { executor_id: { value: launch.membership.executorId } }),
     ...transition.details,
     ...(transition.reason !== undefined && { reason: transition.reason }),

@@ -1,13 +1,15 @@
 /** The steps of the scheduling loop that allocate resources and check their accounting. */
+
 import { createTimeLimit } from '../../core/time-slicer.ts';
 import type { Kernel } from '../kernel/kernel.ts';
 import { ALLOCATION_MS_PER_TURN, PLACEMENTS_PER_TURN } from '../scheduling/allocator/rounds.ts';
+import type { Placement } from '../scheduling/placement/request.ts';
 
 /**
- * Returns whether another turn could make more offers. Offer-based frameworks are served only if
+ * Returns whether another turn could place more. Offer-based frameworks are served only if
  * `isTickDue`, so that resources freed at about the same time make one offer.
  */
-export function makeOffers(kernel: Kernel, isTickDue: boolean): boolean {
+export function allocate(kernel: Kernel, isTickDue: boolean): boolean {
   const { clock } = kernel;
   const { instances } = kernel.allocator;
   if (!kernel.leader.isSettled()) {
@@ -22,8 +24,11 @@ export function makeOffers(kernel: Kernel, isTickDue: boolean): boolean {
     isOutOfTime: createTimeLimit(clock, ALLOCATION_MS_PER_TURN),
   });
   kernel.eventBus.allocationTimes.add(clock.monotonicMs() - beganMs);
-  const made = kernel.offers.sendOffers(allocation.placements);
-  const more = kernel.offerTimeouts.releaseContendedOffers(made) || allocation.more;
+  let { more } = allocation;
+  const getOwner = ({ frameworkId }: Placement) =>
+    kernel.frameworkStore.get(frameworkId)!.launchOwner;
+  for (const [owner, placements] of Map.groupBy(allocation.placements, getOwner))
+    more = owner.onPlaced(placements) || more;
   if (isTickDue && !more) kernel.preemptor.preempt(kernel.catalog.listener);
   return more;
 }

@@ -4,10 +4,8 @@
  * more.
  */
 
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import type { ClusterState, Metrics } from '../../../protocol/cluster/cluster-api.ts';
-import { assert } from '../../../protocol/core/errors.ts';
-import type { FrameworkId, RequestId } from '../../../protocol/core/ids.ts';
+import type { RequestId } from '../../../protocol/core/ids.ts';
 import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
 import {
   type BundledFramework,
@@ -15,22 +13,24 @@ import {
   type PastAllocation,
   type WriteGroup,
 } from '../../client/system/bundled-framework.ts';
+import type { LaunchRecovery } from '../../client/system/launch-host.ts';
 import { systemAcl } from '../../client/system-acl.ts';
 import type { SkipRecord, TreeCache } from '../../client/tree-reader.ts';
 import { NO_INJECTED_BUGS } from '../../core/injected-bugs.ts';
-import { createTimeLimit, forEachInSteps, TimeSlicer } from '../../core/time-slicer.ts';
+import { forEachInSteps } from '../../core/time-slicer.ts';
 import { msUntilAlignedTick } from '../../core/timer-coalescing.ts';
 import type { Subscription, Timer } from '../../ports/actor.ts';
-import { BundledLink } from '../api/bundled-link.ts';
 import { NatsDispatcher } from '../api/nats/dispatcher.ts';
 import { createHandlers } from '../api/nats/handlers.ts';
 import { AclMigration } from '../auth/acl-migration.ts';
+import { BundledOwner } from '../bundled/bundled-owner.ts';
+import { createQueryLink } from '../bundled/query-link.ts';
 import { IDLE_TICKS } from '../config/options.ts';
 import { createKernel, type Kernel, type ServingLeadership, tickKernel } from '../kernel/kernel.ts';
 import type { KernelDeps } from '../kernel/layers.ts';
 import type { Counts, LeaderMetricsInput } from '../metrics/prometheus.ts';
 import { SupervisorRelay } from '../relay/supervisors.ts';
-import { closeUnbalancedAgents, makeOffers } from './allocation.ts';
+import { allocate, closeUnbalancedAgents } from './allocation.ts';
 import type { RecoveredLaunches } from './recovered-launches.ts';
 import { Recovery } from './recovery.ts';
 import { createServiceHost } from './service-host.ts';
@@ -42,28 +42,16 @@ export interface LeadershipDeps extends KernelDeps {
   readonly recoveredLaunches: RecoveredLaunches;
 }
 
-/** Thousands of agents that return together cause an event for each of their tasks. */
-const EVENTS_MS_PER_TURN = 50;
-
-/** A bundled framework and its in-process connection. */
-interface Bundled {
-  readonly framework: BundledFramework;
-  readonly link: BundledLink;
-}
-
 export class Leadership implements ServingLeadership {
   readonly kernel: Kernel;
   readonly natsApi: NatsDispatcher;
   private readonly deps: LeadershipDeps;
   private readonly supervisors: SupervisorRelay;
   private readonly recovery: Recovery;
-  /**
-   * Launches are loaded in time slices: 100,000 at once would block the session's pings for
-   * seconds.
-   */
-  private readonly launchLoader: TimeSlicer;
   private readonly aclMigration: AclMigration;
-  private readonly bundled: readonly Bundled[];
+  private readonly bundledOwner: BundledOwner;
+  /** The framework that runs the tasks submitted over NATS. */
+  private readonly bundled: BundledFramework;
   private readonly acl: ReturnType<typeof systemAcl>;
   /** Wall time of the election. */
   readonly sinceMs: number;
@@ -94,36 +82,35 @@ export class Leadership implements ServingLeadership {
       afterCommit,
     });
     this.aclMigration = aclMigration;
-    this.bundled = options.bundled.map((factory) => {
-      const link = new BundledLink(this.kernel.calls);
-      const framework = factory.create({
-        ports: { ...ports, log },
-        cluster: options.cluster,
-        epoch,
-        link,
-        client,
-        memory: cache,
-        skipRecord,
-        acl: this.acl,
-        privateAcl: () => aclMigration.acl,
-        getCaller: (owner) => users.onBehalfOf(owner),
-        getAccount: (owner) => users.getAccount(owner),
-        getCredentialVersion: (name) => users.getCredentialVersion(name),
-        afterCommit,
-        backlog: () => writes.backlog(),
-        slicer: this.kernel.slicer,
-        seal,
-        secrets: this.kernel.secrets,
-        checkVolumes: (named, owner) => volumes.check(named, owner),
-        getVolumeId: (name, owner) => volumes.findNamed(name, owner)?.id,
-        getExpectedStartMs: (requestId) =>
-          this.kernel.forecast.getExpectedStartMs(requestId as RequestId),
-        directories,
-        serviceHost: createServiceHost(this.kernel, factory.id, options),
-        injectedBugs,
-      });
-      return { framework, link };
+    this.bundledOwner = new BundledOwner(this.kernel, options.bundled);
+    this.bundled = options.bundled.create({
+      ports: { ...ports, log },
+      cluster: options.cluster,
+      epoch,
+      launches: this.bundledOwner,
+      link: createQueryLink(this.kernel.calls, this.bundledOwner.framework),
+      client,
+      memory: cache,
+      skipRecord,
+      acl: this.acl,
+      privateAcl: () => aclMigration.acl,
+      getCaller: (owner) => users.onBehalfOf(owner),
+      getAccount: (owner) => users.getAccount(owner),
+      getCredentialVersion: (name) => users.getCredentialVersion(name),
+      afterCommit,
+      backlog: () => writes.backlog(),
+      slicer: this.kernel.slicer,
+      seal,
+      secrets: this.kernel.secrets,
+      checkVolumes: (named, owner) => volumes.check(named, owner),
+      getVolumeId: (name, owner) => volumes.findNamed(name, owner)?.id,
+      getExpectedStartMs: (requestId) =>
+        this.kernel.forecast.getExpectedStartMs(requestId as RequestId),
+      directories,
+      serviceHost: createServiceHost(this.kernel, options.bundled.id, options),
+      injectedBugs,
     });
+    this.bundledOwner.listener = this.bundled.attempts;
     this.supervisors = new SupervisorRelay(this.kernel);
     this.natsApi = new NatsDispatcher({
       cluster: options.cluster,
@@ -138,11 +125,10 @@ export class Leadership implements ServingLeadership {
       handlers: createHandlers({
         kernel: this.kernel,
         leadership: this,
-        tasks: this.taskFramework(),
+        tasks: this.bundled,
         supervisors: this.supervisors,
       }),
     });
-    this.launchLoader = new TimeSlicer(clock);
     this.recovery = new Recovery({
       client,
       cache,
@@ -162,10 +148,12 @@ export class Leadership implements ServingLeadership {
         aclMigration,
       ],
       reservations: ledger.reservations,
-      isBundled: (id) => this.isBundled(id),
+      bundledOwner: this.bundledOwner,
       recoveredLaunches: deps.recoveredLaunches,
       done: () =>
-        this.launchLoader.begin('launches', this.loadLaunches(), () => this.recoverBundled(0)),
+        this.bundled.recover(this.createLaunchRecovery(), () => {
+          if (!this.kernel.leader.ended) this.begin();
+        }),
     });
   }
 
@@ -175,8 +163,7 @@ export class Leadership implements ServingLeadership {
   }
 
   /**
-   * The scheduling loop. At the end of each turn it runs the allocator, makes offers and commits
-   * all changes.
+   * The scheduling loop. At the end of each turn it runs the allocator and commits all changes.
    */
   endTurn(): void {
     this.natsApi.serveHeld();
@@ -190,17 +177,13 @@ export class Leadership implements ServingLeadership {
     kernel.slicer.resume();
     kernel.executors.settle();
     kernel.frameworks.settle();
-    const isOutOfTime = createTimeLimit(kernel.clock, EVENTS_MS_PER_TURN);
-    const isFlushed = this.bundled.every(({ link }) => link.flush(isOutOfTime));
-    for (const { framework } of this.bundled) framework.beforeWrites();
-    // A bundled framework must answer an offer in the same turn, so none may wait behind other events.
-    let more = !isFlushed || this.bundled.some(({ framework }) => framework.isCatchingUp());
+    this.bundled.beforeWrites();
+    let more = this.bundled.isCatchingUp();
     if (!more) {
-      more = makeOffers(kernel, this.areOffersDue);
+      more = allocate(kernel, this.areOffersDue);
       this.areOffersDue &&= more;
     }
-    if (isFlushed) for (const { link } of this.bundled) link.flush();
-    for (const { framework } of this.bundled) framework.beforeWrites();
+    this.bundled.beforeWrites();
     kernel.updates.acknowledgeReceived();
     closeUnbalancedAgents(kernel);
     kernel.writes.send(kernel.skipped.adaptWrites(this.takeChanges()));
@@ -213,7 +196,6 @@ export class Leadership implements ServingLeadership {
     const { kernel } = this;
     kernel.leader.ended = true;
     this.recovery.cancel();
-    this.launchLoader.end();
     this.aclMigration.end();
     this.messages?.unsubscribe();
     kernel.clusterVersion.end();
@@ -224,7 +206,7 @@ export class Leadership implements ServingLeadership {
     this.supervisors.end();
     kernel.coords.end();
     kernel.directories.end();
-    for (const { framework } of this.bundled) framework.end();
+    this.bundled.end();
     kernel.launchLifecycle.end();
     kernel.agents.end();
     kernel.frameworks.end();
@@ -243,26 +225,26 @@ export class Leadership implements ServingLeadership {
       frameworks: this.kernel.frameworks.listViews(),
       warnings: this.warnings(),
       volumeWarnings: this.kernel.volumeController.listWarnings(),
-      tasks: this.taskFramework().countByState(),
+      tasks: this.bundled.countByState(),
     };
   }
 
   metrics(): Metrics {
-    return this.kernel.clusterMetrics.report(this.taskFramework()).metrics;
+    return this.kernel.clusterMetrics.report(this.bundled).metrics;
   }
 
   /** Returns the values for Prometheus. */
   getMetricsInput(): LeaderMetricsInput {
     return {
-      ...this.kernel.clusterMetrics.report(this.taskFramework()),
+      ...this.kernel.clusterMetrics.report(this.bundled),
       epoch: this.kernel.epoch,
-      queueAgeMs: this.taskFramework().queueAgeMs(this.deps.ports.clock.wallMs()),
+      queueAgeMs: this.bundled.queueAgeMs(this.deps.ports.clock.wallMs()),
       warnings: this.warnings().length,
       services: this.kernel.catalog.listener?.listMetrics() ?? [],
       volumes: this.kernel.volumeController.listUsage(),
       agents: countByState(this.kernel.agents.all(), ({ chart }) => chart.state),
       frameworks: countByState(this.kernel.frameworks.all(), ({ lifecycle }) => lifecycle.state()),
-      tasks: this.taskFramework().countByState(),
+      tasks: this.bundled.countByState(),
     };
   }
 
@@ -271,28 +253,17 @@ export class Leadership implements ServingLeadership {
   }
 
   private warnings(): readonly string[] {
-    return [...this.kernel.skipped.warnings(), ...this.taskFramework().warnings()];
-  }
-
-  /** Returns the framework that runs the tasks submitted over NATS. */
-  private taskFramework(): BundledFramework {
-    const first = this.bundled[0];
-    assert(first !== undefined, 'a master must have a bundled task framework');
-    return first.framework;
-  }
-
-  private isBundled(id: FrameworkId): boolean {
-    return this.bundled.some(({ framework }) => framework.id === id);
+    return [...this.kernel.skipped.warnings(), ...this.bundled.warnings()];
   }
 
   /**
-   * The order matters: a bundled framework's record of an attempt is committed before the launch.
-   * So an attempt without a launch znode was never sent to an agent, and every launch znode has its
-   * attempt.
+   * A batch may be split anywhere, so whatever releases resources is written before whatever may
+   * use them. The bundled framework orders its own writes in the same way.
    */
   private takeChanges(): Iterable<WriteGroup> {
     const { kernel } = this;
     const frameworks = kernel.frameworkStore.takeChanges(this.acl);
+    const launches = kernel.launchZnodes.takeChanges(this.aclMigration.acl);
     return concatWriteGroups([
       kernel.audit.takeChanges(this.acl),
       kernel.users.takeChanges(this.acl),
@@ -301,17 +272,34 @@ export class Leadership implements ServingLeadership {
       kernel.backfillStore.takeChanges(this.acl),
       kernel.usageStore.takeChanges(this.acl),
       kernel.ledger.reservations.takeChanges(this.acl),
-      ...this.bundled.map(({ framework }) => framework.takeChanges()),
       frameworks.records,
-      kernel.launches.takeChanges(this.aclMigration.acl),
+      launches.updates,
+      this.bundled.takeChanges(),
+      this.bundledOwner.znodes.takeChanges(this.aclMigration.acl),
+      launches.creations,
       frameworks.completions,
       this.aclMigration.takeChanges(),
     ]);
   }
 
+  private createLaunchRecovery(): LaunchRecovery {
+    const { recoveredLaunches } = this.deps;
+    const { framework, znodes } = this.bundledOwner;
+    const skip: SkipRecord = (...args) => this.kernel.skipped.add(...args);
+    recoveredLaunches.attach(framework);
+    return {
+      add: (stored) => recoveredLaunches.addStored(stored, framework, skip),
+      addFromZnode: (id) =>
+        znodes.claim(id, (found) => recoveredLaunches.addFound(found, framework)),
+      load: () => this.loadLaunches(),
+    };
+  }
+
+  /** Works in steps: 100,000 launches at once would block the session's pings for seconds. */
   private *loadLaunches(): Steps<void> {
     const { kernel } = this;
     const { recoveredLaunches } = this.deps;
+    this.bundledOwner.znodes.deleteUnclaimed();
     yield* recoveredLaunches.loadAll((path, error) => kernel.skipped.add(path, error));
     kernel.liveness.awaitAgents(recoveredLaunches.byAgent);
     recoveredLaunches.byAgent.clear();
@@ -326,46 +314,27 @@ export class Leadership implements ServingLeadership {
     kernel.clusterMetrics.addPastAllocations(held);
   }
 
-  /** Recovers the bundled frameworks sequentially. */
-  private recoverBundled(index: number): void {
-    const next = this.bundled[index];
-    if (next === undefined) this.begin();
-    else
-      next.framework.recover(() => {
-        if (!this.kernel.leader.ended) this.recoverBundled(index + 1);
-      });
-  }
-
   private begin(): void {
     const { kernel } = this;
     this.deps.cache.clear();
     kernel.log.info('recovered', { launches: kernel.launches.size });
     kernel.leader.startServing();
     adoptInstances(kernel);
-    for (const { framework } of this.bundled)
-      kernel.clusterMetrics.addPastAllocations(framework.pastAllocations());
+    kernel.clusterMetrics.addPastAllocations(this.bundled.pastAllocations());
     kernel.eventBus.recoveryMs = kernel.clock.wallMs() - this.sinceMs;
-    kernel.frameworks.begin();
+    kernel.frameworks.begin(this.bundledOwner.framework);
     kernel.launchLifecycle.startInspection();
     if (kernel.inspection !== undefined) kernel.agents.startInspection(kernel.inspection);
-    for (const { framework, link } of this.bundled)
-      kernel.frameworks.subscribe(
-        { framework_info: framework.info },
-        kernel.users.onBehalfOf(LOCAL_USER),
-        (found) => {
-          link.framework = found;
-          return link;
-        },
-        framework.id,
-        () => undefined,
-        (error) => this.deps.master.onLeadershipLost(error.message),
-      );
     this.messages = kernel.transport.subscribe(
       kernel.subjects.toMaster(this.deps.options.masterId),
       (delivery) => kernel.inbox.receive(delivery),
     );
     kernel.joinedHosts.begin((delivery, host) => kernel.inbox.receive(delivery, host));
-    kernel.clusterVersion.follow(kernel.client, () => kernel.registration.closeOutdatedAgents());
+    kernel.clusterVersion.follow(kernel.client, () => {
+      kernel.registration.closeOutdatedAgents();
+      this.bundledOwner.znodes.foldIfFinalized();
+    });
+    this.bundledOwner.znodes.foldIfFinalized();
     // Runs the first tick soon, for deadlines that expired while there was no leader.
     this.scheduleTick(false);
     this.deps.master.onRecovered();
@@ -373,9 +342,8 @@ export class Leadership implements ServingLeadership {
 
   /** Whether there is no launch, no pending task and no external framework. */
   private isIdle(): boolean {
-    const { launches, frameworks } = this.kernel;
-    if (launches.size > 0 || this.taskFramework().hasLiveTasks()) return false;
-    return [...frameworks.all()].every(({ id }) => this.isBundled(id));
+    const { launches, frameworkStore } = this.kernel;
+    return launches.size === 0 && !this.bundled.hasLiveTasks() && frameworkStore.size === 1;
   }
 
   private scheduleTick(isIdle = this.isIdle()): void {
@@ -386,7 +354,7 @@ export class Leadership implements ServingLeadership {
       if (kernel.leader.ended) return;
       tickKernel(kernel);
       this.areOffersDue = true;
-      for (const { framework } of this.bundled) framework.tick();
+      this.bundled.tick();
       this.scheduleTick();
     });
     this.idleTick = isIdle ? tick : undefined;

@@ -60,7 +60,6 @@ test('a standby loads the launches that persist, and unloads those that are gone
   reading(recoveredLaunches, 'loadAll');
   expect(recoveredLaunches.ledger.get(agentId)).toBeUndefined();
   expect([recoveredLaunches.launches.size, recoveredLaunches.byAgent.size]).toEqual([0, 0]);
-  expect([...recoveredLaunches.launches.takeChanges([])]).toEqual([]);
 });
 
 test('if a scan finds a launch and its successor, the successor gets the port and the id', () => {

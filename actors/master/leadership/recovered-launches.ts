@@ -3,11 +3,14 @@
  * leadership starts. A warm standby preloads the launches that are stable across two scans
  * (decision 54). When it is elected, it unloads those that are gone and loads the rest.
  */
+
 import type { AgentId, AttemptId, FrameworkId } from '../../../protocol/core/ids.ts';
 import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { LaunchRecord, StoredLaunch } from '../../client/system/launch-host.ts';
 import type { SkipRecord } from '../../client/tree-reader.ts';
 import { forEachInSteps } from '../../core/time-slicer.ts';
+import { restoreLaunch } from '../bundled/launch-record.ts';
 import { joinSeries, updateRunTime } from '../launches/series.ts';
 import type { Framework } from '../model/framework.ts';
 import {
@@ -26,7 +29,7 @@ import { LaunchStore } from '../state/launch-store.ts';
  * leader has recovered that.
  */
 type Launcher = Pick<Framework, 'id' | 'launches' | 'executors'>;
-type RecoveredLaunch = Launch & Pick<DecodedLaunch, 'lastScan' | 'isLoaded'>;
+type RecoveredLaunch = Launch & Pick<DecodedLaunch, 'lastScan' | 'isLoaded' | 'path'>;
 
 export class RecoveredLaunches {
   readonly ledger = new Ledger(new Roles());
@@ -36,6 +39,9 @@ export class RecoveredLaunches {
   private readonly launchers = new Map<FrameworkId, Launcher>();
   /** Active launches that follow another in a series. Only a leader allocates for them. */
   private readonly prefetched = new Set<Launch>();
+  /** The launches of submitted tasks, by the record that they were restored from. */
+  private readonly restored = new WeakMap<LaunchRecord, DecodedLaunch>();
+  private lastRestored: DecodedLaunch | undefined;
   /** Number of the current scan, starting at 1. */
   private scanNumber = 0;
   /**
@@ -50,7 +56,7 @@ export class RecoveredLaunches {
     return this.fresh.length > this.launches.size;
   }
 
-  /** Starts a scan. The caller then reports every launch znode to `addFound`. */
+  /** Starts a scan. The caller then reports every launch to `addFound` or `addStored`. */
   beginScan(): void {
     this.scanNumber += 1;
     this.confirmed = [];
@@ -61,6 +67,25 @@ export class RecoveredLaunches {
     const launcher = this.launchers.get(id) ?? { id, launches: new Map(), executors: new Map() };
     this.launchers.set(id, launcher);
     return launcher;
+  }
+
+  /** Gives a leader's framework the launches that were loaded before it existed. */
+  attach(framework: Framework): void {
+    const { launches, executors } = this.getLauncher(framework.id);
+    Object.assign(framework, { launches, executors });
+  }
+
+  /** Like `addFound`, for a launch in a task's record. */
+  addStored(stored: StoredLaunch, launcher: Launcher, skip: SkipRecord): void {
+    try {
+      this.lastRestored =
+        this.restored.get(stored.record) ?? restoreLaunch(stored, this.lastRestored);
+    } catch (error) {
+      skip(stored.path, error);
+      return;
+    }
+    this.restored.set(stored.record, this.lastRestored);
+    this.addFound(this.lastRestored, launcher);
   }
 
   /** An unchanged launch is reported as the same object as in the previous scan. */
@@ -105,7 +130,7 @@ export class RecoveredLaunches {
       (launch) => {
         const conflict = this.findConflict(launch);
         if (conflict === undefined) this.loadOne(launch);
-        else skip(treePaths.launch(launch.framework.id, launch.attemptId), conflict);
+        else skip(launch.path ?? treePaths.launch(launch.framework.id, launch.attemptId), conflict);
       },
     );
     for (const [id, { launches, executors }] of this.launchers)

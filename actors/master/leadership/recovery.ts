@@ -6,8 +6,9 @@
 import type { AttemptId, FrameworkId } from '../../../protocol/core/ids.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import { type ReadRecord, TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
+import type { BundledOwner } from '../bundled/bundled-owner.ts';
 import type { FrameworkManager } from '../frameworks/framework-manager.ts';
-import { decodeFramework, type Framework, type FrameworkNode } from '../model/framework.ts';
+import { decodeFramework, type FrameworkNode } from '../model/framework.ts';
 import { type DecodedLaunch, decodeLaunch } from '../model/launch.ts';
 import type { Reservations } from '../scheduling/ledger/reservations.ts';
 import type { RecoveredLaunches } from './recovered-launches.ts';
@@ -19,7 +20,7 @@ export interface RecoveryDeps extends TreeReaderDeps {
   /** Stores that recover their own znodes. */
   readonly stores: readonly { recover(reader: TreeReader): void }[];
   readonly reservations: Reservations;
-  readonly isBundled: (id: FrameworkId) => boolean;
+  readonly bundledOwner: BundledOwner;
   /** Receives the launches. */
   readonly recoveredLaunches: RecoveredLaunches;
   readonly done: () => void;
@@ -53,22 +54,21 @@ export class Recovery {
 
   private readFramework(id: FrameworkId): void {
     const { reader } = this;
+    const { bundledOwner, recoveredLaunches } = this.deps;
     const read = (data: Uint8Array, hasLaunchesZnode: boolean) => {
       // The next writes depend on which znodes exist, whatever the record says.
       const node = { ...this.decode(id, data), isCompleted: !hasLaunchesZnode };
-      const framework = this.recoverFramework(id, node);
-      readLaunches(reader, id, (found) => this.deps.recoveredLaunches.addFound(found, framework));
+      const framework = this.deps.frameworks.recover(id, node);
+      recoveredLaunches.attach(framework);
+      readLaunches(reader, id, (found) => {
+        if (framework === bundledOwner.framework) bundledOwner.znodes.onFound(found, framework);
+        else recoveredLaunches.addFound(found, framework);
+      });
     };
     reader.get(treePaths.framework(id), (data) => {
       if (data !== undefined)
         reader.get(treePaths.launches(id), (launches) => read(data, launches !== undefined));
     });
-  }
-
-  private recoverFramework(id: FrameworkId, node: FrameworkNode): Framework {
-    const framework = this.deps.frameworks.recover(id, node, this.deps.isBundled(id));
-    const { launches, executors } = this.deps.recoveredLaunches.getLauncher(id);
-    return Object.assign(framework, { launches, executors });
   }
 
   /**

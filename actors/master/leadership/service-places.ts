@@ -16,8 +16,8 @@ import type { PendingRequest } from '../scheduling/placement/request.ts';
 export function adoptInstances({ allocator, catalog, launches, ledger }: Kernel): void {
   const { listener } = catalog;
   allocator.instances.listener = listener;
-  for (const { framework, attemptId, allocations } of launches.all())
-    if (framework.isBundled && listener?.findPlaceId(attemptId) !== undefined)
+  for (const { attemptId, allocations } of launches.all())
+    if (listener?.findPlaceId(attemptId) !== undefined)
       for (const allocation of allocations) ledger.instances.add(allocation);
 }
 

@@ -52,7 +52,7 @@ function countRecords({ actor }: RunningMaster): number | undefined {
 
 test('the new leader reads only the changed znodes, and has the current state', () => {
   const { cluster, second, agent, tasks, start, takeOver } = waitingMaster();
-  expect(countRecords(second)).toBe(6);
+  expect(countRecords(second)).toBe(3);
   agent.finish(cluster.attempt(tasks.ends));
   cluster.ask('task.kill', { taskId: tasks.killed });
   const late = start('late');
@@ -79,7 +79,7 @@ test('deleted znodes are dropped from the cache', () => {
   const id = tasks.ends as TaskId;
   agent.finish(cluster.attempt(id));
   cluster.run(READ_MS);
-  expect(countRecords(second)).toBe(5);
+  expect(countRecords(second)).toBe(3);
   for (const path of [treePaths.taskState(id), treePaths.task(id)])
     cluster.coord.write('delete', { path });
   takeOver();

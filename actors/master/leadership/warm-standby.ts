@@ -15,7 +15,7 @@ import { RecoveredLaunches } from './recovered-launches.ts';
 import { readLaunches } from './recovery.ts';
 
 export class WarmStandby {
-  /** Number of tasks and launches that the last scan found. */
+  /** Number of tasks and launch znodes that the last scan found. */
   records = 0;
   private readonly ports: Ports;
   private readonly client: SessionClient;
@@ -72,7 +72,10 @@ export class WarmStandby {
         const launcher = recoveredLaunches.getLauncher(id as FrameworkId);
         readLaunches(reader, launcher.id, (found) => recoveredLaunches.addFound(found, launcher));
       });
-      for (const factory of bundled) factory.preload(reader);
+      const launcher = recoveredLaunches.getLauncher(bundled.id);
+      bundled.preload(reader, (found) =>
+        recoveredLaunches.addStored(found, launcher, () => undefined),
+      );
     };
     const onLoaded = () => {
       if (recoveredLaunches.isMostlyFresh && !isRepeated) return this.scan(true);

@@ -1,4 +1,4 @@
-/** Framework calls in the form in which the NATS, HTTP and in-process APIs pass them to the call handler. */
+/** Framework calls in the form in which the NATS and HTTP APIs pass them to the call handler. */
 import type {
   AcceptCall,
   CallReplies,

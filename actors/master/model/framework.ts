@@ -21,14 +21,16 @@ import { Activity } from './activity.ts';
 import type { Cause } from './causes.ts';
 import type { EventStream } from './event-stream.ts';
 import type { Launch } from './launch.ts';
+import type { LaunchOwner } from './launch-owner.ts';
 import type { Offer } from './offer.ts';
 import type { OfferConstraintMatcher } from './offer-constraints.ts';
 import type { Filters } from './offer-filters.ts';
 
 export class Framework {
   readonly id: FrameworkId;
-  /** Runs in the leading master's process. */
-  readonly isBundled: boolean;
+  /** Runs in the leading master's process, and has no stream. */
+  isBundled = false;
+  readonly launchOwner: LaunchOwner;
   /**
    * The authenticated user of its first subscription. Tasks of a bundled framework have their own
    * owners.
@@ -74,14 +76,14 @@ export class Framework {
     id: FrameworkId,
     owner: string,
     info: FrameworkInfo,
-    isBundled: boolean,
+    launchOwner: LaunchOwner,
     subscribedAtMs: number,
     filters: Filters,
   ) {
     this.id = id;
     this.owner = owner;
     this.info = info;
-    this.isBundled = isBundled;
+    this.launchOwner = launchOwner;
     this.subscribedAtMs = subscribedAtMs;
     this.filters = filters;
   }
@@ -187,7 +189,7 @@ export function qualifyRequestId(framework: Framework, id: string): RequestId {
   return (framework.isBundled ? id : `${framework.id}/${id}`) as RequestId;
 }
 
-/** Returns the id under which the framework made the request. */
+/** Returns the id under which an external framework made the request. */
 export function getRequestName(framework: Framework, id: RequestId): string {
-  return framework.isBundled ? id : id.slice(framework.id.length + 1);
+  return id.slice(framework.id.length + 1);
 }

@@ -1,6 +1,6 @@
 /**
- * The leading master's record of a launched task, and its znode format. The znode exists until the
- * framework acknowledges the terminal status.
+ * The leading master's record of a launched task, and the format of the znode that an external
+ * framework's launch has until its terminal status is acknowledged.
  */
 
 import { createHash } from 'node:crypto';
@@ -22,10 +22,8 @@ import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import type { CheckResults } from '../../../protocol/tasks/check-results.ts';
 import { getTaskGraceMs } from '../../../protocol/tasks/spec/task-info.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { TaskReason } from '../../../protocol/tasks/task-states.ts';
 import { storedLaunch } from '../../../protocol/znodes/stored-records.ts';
-import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import { internString, internSubtrees } from '../../shared/interning.ts';
 import type { Allocation } from '../scheduling/ledger/ledger.ts';
 import type { Framework } from './framework.ts';
@@ -43,6 +41,20 @@ type AmendMessage = Extract<MasterMessageBody, { type: 'amend' }>;
 export interface Amendment {
   readonly revision: number;
   readonly isSuspended?: boolean | undefined;
+}
+
+/** The time, reason and other details of a transition. */
+export interface TransitionDetails {
+  readonly atMs: number;
+  readonly source?: TaskStatus['source'];
+  readonly reason?: TaskReason;
+  readonly message?: string;
+  readonly exitCode?: number;
+  readonly notExecuted?: boolean;
+  readonly details?: StatusUpdate['details'];
+  readonly used?: StatusUpdate['used'];
+  readonly report?: string | undefined;
+  readonly signal?: string;
 }
 
 export interface Launch {
@@ -97,7 +109,7 @@ export interface Launch {
   measured?: AgentMessages['usage']['attempts'][number];
   /** Wall time of the last state change under this leader. */
   sinceMs?: number;
-  /** Whether the znode is committed. Nothing is sent to the agent before that. */
+  /** Whether the launch is committed. Nothing is sent to the agent before that. */
   isCommitted: boolean;
   /** The last committed amendment. A later one may still be lost with this leader. */
   committedAmendment?: AmendMessage | undefined;
@@ -140,8 +152,12 @@ export interface LaunchNode {
 }
 
 export function encodeLaunch(launch: Launch): Uint8Array {
+  return encodeRecord(toLaunchNode(launch));
+}
+
+export function toLaunchNode(launch: Launch): LaunchNode {
   const { info, agentId, resources, role, user, kind, priority, stagedAtMs, chart } = launch;
-  const node: LaunchNode = {
+  return {
     info,
     agentId,
     resources,
@@ -165,7 +181,6 @@ export function encodeLaunch(launch: Launch): Uint8Array {
     pending: launch.pending,
     history: launch.history?.map(({ state, timestamp }) => [state, timestamp]),
   };
-  return encodeRecord(node);
 }
 
 /**
@@ -175,11 +190,13 @@ export function encodeLaunch(launch: Launch): Uint8Array {
 export interface DecodedLaunch extends Omit<Launch, 'framework'> {
   readonly framework: unknown;
   /**
-   * These two fields belong to leadership/recovered-launches.ts. The last scan that found the
+   * These fields belong to leadership/recovered-launches.ts. The last scan that found the
    * launch; 0 if none has.
    */
   lastScan: number;
   isLoaded: boolean;
+  /** The znode that has its record, unless that is a launch znode. */
+  path?: string;
 }
 
 /**
@@ -191,7 +208,15 @@ export function decodeLaunch(
   data: Uint8Array,
   before?: DecodedLaunch,
 ): DecodedLaunch {
-  const node = decodeStored<LaunchNode>(data, storedLaunch);
+  return fromLaunchNode(attemptId, decodeStored<LaunchNode>(data, storedLaunch), before);
+}
+
+/** Throws InvariantError, as `decodeLaunch` does. */
+export function fromLaunchNode(
+  attemptId: AttemptId,
+  node: LaunchNode,
+  before?: DecodedLaunch,
+): DecodedLaunch {
   const { value, killRequested } = node.chart;
   requireConsistent(node);
   Object.assign(node.info.task_id, { value: internString(node.info.task_id.value) });
@@ -253,22 +278,7 @@ export function attachFramework(found: DecodedLaunch, framework: Framework): Lau
   return Object.assign(found, { framework });
 }
 
-export function buildCreateWrite(launch: Launch, acl: AclEntry[]): WriteGroup {
-  return [{ op: 'create', path: getLaunchPath(launch), data: encodeLaunch(launch), acl }];
-}
-
-export function buildUpdateWrite(launch: Launch): WriteGroup {
-  return [{ op: 'set', path: getLaunchPath(launch), data: encodeLaunch(launch) }];
-}
-
-export function buildDeleteWrite(launch: Launch): WriteGroup {
-  return [{ op: 'delete', path: getLaunchPath(launch) }];
-}
-
-function getLaunchPath({ framework, attemptId }: Launch): string {
-  return treePaths.launch(framework.id, attemptId);
-}
-
+/** Returns the user for whom the task runs. */
 export function getLaunchOwner({ framework, user }: Pick<Launch, 'framework' | 'user'>): string {
   return framework.isBundled ? user : framework.owner;
 }
@@ -278,17 +288,13 @@ export function getTaskId(attemptId: AttemptId): TaskId {
   return attemptId.slice(0, attemptId.indexOf('.')) as TaskId;
 }
 
-/** Bundled frameworks use attempt ids as task ids, and guarantee that they are unique. */
-const attemptForm = /^[A-Za-z0-9][A-Za-z0-9_-]{0,127}\.[A-Za-z0-9]{1,16}\.[A-Za-z0-9]{1,16}$/;
-
-/** Returns undefined if a bundled framework's task id is not a valid attempt id. */
+/** For an external framework. The bundled one uses attempt ids as task ids. */
 export function createAttemptId(
-  framework: Pick<Framework, 'id' | 'owner' | 'isBundled'>,
+  framework: Pick<Framework, 'id' | 'owner'>,
   taskId: string,
   atMs: number,
   count: number,
-): AttemptId | undefined {
-  if (framework.isBundled) return attemptForm.test(taskId) ? (taskId as AttemptId) : undefined;
+): AttemptId {
   const time = Math.floor(atMs).toString(36);
   return `${getAttemptIdPrefix(framework, taskId)}.${time}${count.toString(36)}.1` as AttemptId;
 }

@@ -12,13 +12,8 @@ export interface Offer {
   readonly framework: Framework;
   readonly agentId: AgentId;
   readonly role: string;
-  /**
-   * The unused allocations. For a bundled framework there is one per request; otherwise one per
-   * pool.
-   */
+  /** The unused allocations. ACCEPT merges those of one pool. */
   readonly allocations: Set<Allocation>;
-  /** The allocation for each of `requests`, in the same order. Prefetched requests come last, and have none. */
-  readonly requestAllocations: readonly Allocation[];
   /** The requests that the offer satisfies. They are queued again if it is rescinded. */
   readonly requests: readonly PendingRequest[];
   readonly madeAtMs: number;

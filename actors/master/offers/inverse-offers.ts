@@ -96,11 +96,11 @@ export class InverseOfferManager {
 
   private sendInverseOffer(framework: Framework, agentId: AgentId): void {
     const key = `${framework.id}/${agentId}`;
-    if (framework.isBundled || this.sent.has(key)) return;
+    if (framework.stream === undefined || this.sent.has(key)) return;
     const unavailability = this.deps.schedule.getUnavailability(agentId);
     if (unavailability === undefined || !framework.lifecycle.matches('subscribed')) return;
     const id = `${this.deps.epoch}-I${++this.made}`;
-    this.sent.set(key, { id, framework, stream: framework.stream!, agentId });
+    this.sent.set(key, { id, framework, stream: framework.stream, agentId });
     const offer: InverseOffer = {
       id: { value: id },
       framework_id: { value: framework.id },

@@ -75,7 +75,9 @@ export class OfferManager {
       made.push(offer);
       messages.set(framework, (messages.get(framework) ?? []).concat(message));
     }
-    for (const [framework, list] of messages) sendOfferEvents(framework, list);
+    for (const [framework, list] of messages)
+      for (const offers of splitIntoEvents(list))
+        framework.send({ type: 'OFFERS', offers: { offers } });
     return made;
   }
 
@@ -83,23 +85,17 @@ export class OfferManager {
     framework: Framework,
     placed: readonly Placement[],
   ): { readonly offer: Offer; readonly message: OfferMessage } {
-    const requests = [
-      ...placed.flatMap(({ request }) => request ?? []),
-      ...placed.flatMap(({ prefetched }) => prefetched ?? []),
-    ];
-    const getName = ({ requestId }: PendingRequest) => getRequestName(framework, requestId);
-    const answered = placed.flatMap(({ request, allocation, rank, prefetched }) =>
+    const requests = placed.flatMap(({ request }) => request ?? []);
+    const answered = placed.flatMap(({ request, allocation, rank }) =>
       request === undefined
         ? []
         : {
-            id: getName(request),
+            id: getRequestName(framework, request.requestId),
             resources: toMesosResources(allocation),
             rank,
-            ...(prefetched && { prefetched: prefetched.map(getName) }),
           },
     );
-    for (const { request, rank, prefetched = [] } of placed) {
-      for (const { requestId } of prefetched) framework.requests.delete(requestId);
+    for (const { request, rank } of placed) {
       if (request === undefined || rank > 0) continue;
       const waited = framework.requests.delete(request.requestId);
       assert(waited, `request ${request.requestId} was placed but is not pending`);
@@ -166,7 +162,7 @@ export class OfferManager {
       first!.wasOptimistic ||= other.wasOptimistic;
       this.close(other);
     }
-    if (!first!.framework.isBundled) this.mergeByPool(first!.allocations);
+    this.mergeByPool(first!.allocations);
     return first!;
   }
 
@@ -234,7 +230,6 @@ export class OfferManager {
       agentId: pool.agentId,
       role: account.role.name,
       allocations: new Set(allocations),
-      requestAllocations: allocations,
       requests,
       madeAtMs: this.deps.clock.monotonicMs(),
       unreserved: findUnreserved(allocations)?.resources ?? NOTHING,
@@ -270,14 +265,6 @@ export class OfferManager {
  */
 export function isAtOfferLimit(framework: Framework): boolean {
   return framework.offers.size >= limits.offersPerFramework || framework.optimisticOffers.size > 0;
-}
-
-function sendOfferEvents(framework: Framework, offers: readonly OfferMessage[]): void {
-  // In-process events have no size limit.
-  if (framework.isBundled) framework.send({ type: 'OFFERS', offers: { offers } });
-  else
-    for (const some of splitIntoEvents(offers))
-      framework.send({ type: 'OFFERS', offers: { offers: some } });
 }
 
 function* splitIntoEvents(offers: readonly OfferMessage[]): Generator<OfferMessage[]> {

@@ -231,7 +231,7 @@ export class AgentController {
     if (drain?.untilMs === undefined || nowMs < drain.untilMs) return;
     const graceMsMax = (drain.graceSecondsMax ?? Number.POSITIVE_INFINITY) * 1000;
     for (const [attemptId, launch] of [...agent.attempts]) {
-      if (launch.framework.isBundled && this.deps.isServiceInstance(attemptId)) continue;
+      if (this.deps.isServiceInstance(attemptId)) continue;
       if (graceMsMax < getKillGraceMs(launch)) launchLifecycle.shortenKill(launch, graceMsMax);
       if (launch.chart.context.killRequested || !launchLifecycle.accepts(launch, 'KILL_REQUESTED'))
         continue;
@@ -265,8 +265,8 @@ export class AgentController {
       return buildAbsentEntry(agentId, agent, record);
     const { hostname, total, available, attributes, attempts, drain } = view;
     const state = deriveAgentState(view);
-    const serviceInstances = [...(drain ? agent!.attempts : [])].filter(
-      ([attemptId, { framework }]) => framework.isBundled && this.deps.isServiceInstance(attemptId),
+    const serviceInstances = [...(drain ? agent!.attempts.keys() : [])].filter(
+      this.deps.isServiceInstance,
     ).length;
     const reserved = [...this.deps.ledger.reservations.on(agentId).values()].map(
       ({ reservation, resources }) => ({ role: reservation.role, resources }),

@@ -43,12 +43,12 @@ export class SmallCluster {
   private readonly agents: FakeAgent[] = [];
   private asked = 0;
 
-  constructor() {
+  constructor(clusterVersion = LATEST_CLUSTER_VERSION) {
     const { masters, root, agents, tasks, frameworks } = treePaths;
     const buckets = taskBuckets.map((bucket) => `${tasks}/${bucket}`);
     for (const path of [masters, root, agents, tasks, frameworks, ...buckets])
       this.coord.write('create', { path });
-    this.coord.write('set', { path: root, data: LATEST_CLUSTER_VERSION });
+    this.coord.write('set', { path: root, data: clusterVersion });
     this.client.subscribe('mz.task.events.*', ({ payload }) => {
       this.events.push(decode(payload).value as unknown as TaskEvent);
     });
@@ -84,14 +84,12 @@ export class SmallCluster {
         port: 5050,
         version: '0',
         digest: 'system:secret',
-        bundled: [
-          bundledTasks(hosted, {
-            cluster: 'mz',
-            masterId: id as MasterId,
-            retention,
-            historyLimits,
-          }),
-        ],
+        bundled: bundledTasks(hosted, {
+          cluster: 'mz',
+          masterId: id as MasterId,
+          retention,
+          historyLimits,
+        }),
         ...options,
       });
       return actor;
@@ -208,12 +206,12 @@ export class SmallCluster {
     return buildAttemptId({ id: taskId as TaskId, ...decodeTaskNode(data) }, number);
   }
 
-  /** Returns the state in the task's state znode. */
+  /** Returns the state in the task's znodes. */
   stateInTree(taskId: string): string | undefined {
-    for (const [path, node] of this.coord.nodes)
-      if (path.endsWith(`/${taskId}/state`))
-        return (JSON.parse(new TextDecoder().decode(node.data)) as { state: string }).state;
-    return undefined;
+    const { nodes } = this.coord;
+    const data = nodes.get(treePaths.taskState(taskId as TaskId))?.data;
+    if (data !== undefined) return JSON.parse(new TextDecoder().decode(data)).state;
+    return nodes.has(treePaths.task(taskId as TaskId)) ? 'TASK_QUEUED' : undefined;
   }
 
   run(forMs: number): void {

@@ -1,7 +1,4 @@
-/**
- * A framework's connection to the leading master: over NATS (`framework/sdk/`) or inside the
- * master's process (`master/api/`). Both behave the same.
- */
+/** A framework's connection to the leading master. */
 import type { MesozooError } from '../../../protocol/core/errors.ts';
 import type {
   CallReply,
@@ -22,10 +19,7 @@ export type CallResult<Type extends CallType> =
   /** After an indefinite error the call may have taken effect. */
   | { readonly ok: false; readonly error: MesozooError };
 
-/**
- * Implemented by `BundledLink` (master/api/bundled-link.ts), which the task framework uses, and by
- * `NatsLink` (framework/sdk/nats-link.ts). Calls end in master/frameworks/calls/call-handler.ts.
- */
+/** Calls end in master/frameworks/calls/call-handler.ts. */
 export interface SchedulerLink {
   /**
    * `answer` is called once, possibly before this returns. Without a subscription the call fails

@@ -2,20 +2,14 @@
 
 import type { WriteGroup } from '../../../actors/client/system/bundled-framework.ts';
 import { systemAcl } from '../../../actors/client/system-acl.ts';
-import { toTaskInfo } from '../../../actors/framework/tasks/lifecycle/translation.ts';
 import { taskChart } from '../../../actors/framework/tasks/model/chart.ts';
 import { buildAttemptId } from '../../../actors/framework/tasks/model/identity.ts';
 import type { Task } from '../../../actors/framework/tasks/model/task.ts';
-import { buildCreateWrites as creationOfTask } from '../../../actors/framework/tasks/model/task-codec.ts';
-import type { Framework } from '../../../actors/master/model/framework.ts';
-import { buildCreateWrite as creationOfLaunch } from '../../../actors/master/model/launch.ts';
-import { launchChart } from '../../../actors/master/model/launch-chart.ts';
+import { buildWrites, encodeTaskState } from '../../../actors/framework/tasks/model/task-codec.ts';
+import type { LaunchRecordFields } from '../../../actors/master/bundled/launch-record.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import type { AgentId, AttemptId, FrameworkId, TaskId } from '../../../protocol/core/ids.ts';
-import type { FrameworkInfo, TaskInfo } from '../../../protocol/frameworks/framework-api.ts';
-import type { Offer } from '../../../protocol/frameworks/framework-events.ts';
+import type { AgentId, AttemptId, TaskId } from '../../../protocol/core/ids.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
-import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
 import { submitRequest } from '../../../protocol/tasks/task-request.ts';
 
 export const RESOURCES: Resources = { cpus: 1, mem: 1024, disk: 0, gpus: 0, ports: [] };
@@ -24,14 +18,6 @@ const REQUEST = submitRequest.parse({
   command: './work',
   resources: { cpus: RESOURCES.cpus, mem: RESOURCES.mem },
 });
-const framework = {
-  id: 'tasks' as FrameworkId,
-  isBundled: true,
-  info: { user: '', name: 'tasks', failover_timeout: 0 } as FrameworkInfo,
-  subscribedAtMs: 0,
-  isTornDown: false,
-  operations: new Map(),
-} as Framework;
 
 export function buildAgentId(index: number): AgentId {
   return `agent-${index}` as AgentId;
@@ -72,25 +58,12 @@ export function buildRunningTask(
     openDependencies: 0,
     pins: 0,
   };
-  const offer = { agent_id: { value: agentId } } as unknown as Offer;
-  const launch = {
-    framework,
-    attemptId,
-    agentId,
-    resources: RESOURCES,
-    info: toTaskInfo(task, task.attempt!, offer, 0) as TaskInfo,
-    role: DEFAULT_ROLE,
-    user: LOCAL_USER,
+  const record: LaunchRecordFields = {
+    phase: 'running',
     kind: request.name,
-    priority: 0,
-    chart: launchChart.restore({ value: 'running', context: { killRequested: false } }),
-    stagedAtMs: atMs,
     updateNumber: 2,
-    statusCount: 2,
-    pending: [],
-    allocations: [],
-    isCommitted: true,
+    statuses: 2,
   };
-  const acl = systemAcl(digest);
-  return { attemptId, records: [...creationOfTask(task, acl), ...creationOfLaunch(launch, acl)] };
+  const encodeState = () => encodeTaskState(task, { getRecord: () => record });
+  return { attemptId, records: buildWrites(task, 'create', systemAcl(digest), encodeState) };
 }

@@ -13,7 +13,8 @@ import {
   subtractResources,
 } from '../../../protocol/resources/resources.ts';
 import type { AgentNode } from '../../nodes/agent.ts';
-import { type SchedulingOracle, TASKS } from '../../oracles/scheduling-oracle.ts';
+import { TASKS } from '../../oracles/launch-changes.ts';
+import type { SchedulingOracle } from '../../oracles/scheduling-oracle.ts';
 import { listAllocated } from './role-quota.ts';
 
 export interface AgentView {

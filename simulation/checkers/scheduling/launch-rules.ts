@@ -4,7 +4,8 @@
  */
 import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
 import type { Violations } from '../../core/violations.ts';
-import { type LiveLaunch, type SchedulingOracle, TASKS } from '../../oracles/scheduling-oracle.ts';
+import { TASKS } from '../../oracles/launch-changes.ts';
+import type { LiveLaunch, SchedulingOracle } from '../../oracles/scheduling-oracle.ts';
 import { type AgentViews, countColocated } from './agent-views.ts';
 import { findExceededLimit } from './role-quota.ts';
 

@@ -6,7 +6,7 @@ import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { SignalTarget, TaskSignal } from '../../../../protocol/tasks/spec/signals.ts';
 import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
-import { isLive } from '../lifecycle/statuses.ts';
+import { listLaunched } from '../lifecycle/launches.ts';
 import type { Task } from '../model/task.ts';
 
 /**
@@ -22,11 +22,7 @@ export function signalTask(
 ): void {
   if (task.chart.isFinal)
     throw new MesozooError('TASK_ENDED', `task ${task.id} has ended as ${task.chart.state}`);
-  const running = [...(task.array?.live.values() ?? [task])].flatMap(({ chart, attempt }) =>
-    chart.isActive && attempt !== undefined
-      ? (attempt.ranks?.filter(isLive) ?? [attempt]).map(({ attemptId }) => attemptId)
-      : [],
-  );
+  const running = [...(task.array?.live.values() ?? [task])].flatMap(listLaunched);
   let pending = running.length;
   let signalled = 0;
   let unanswered = 0;
@@ -38,7 +34,7 @@ export function signalTask(
     else refuse(new MesozooError('NOT_RUNNING', `task ${task.id} is not running`));
   };
   if (pending === 0) finish();
-  for (const value of running)
+  for (const { attemptId: value } of running)
     scheduler.signal({ taskId: { value }, signal, to }, (result) => {
       if (result.ok) signalled += 1;
       else if (result.error.code !== 'NOT_RUNNING') unanswered += 1;

@@ -36,7 +36,7 @@ export function suspendTask(deps: ChangeDeps, task: Task, isSuspended: boolean):
       attempt.suspensions = [...suspensions.slice(1 - SUSPENSIONS_MAX), [suspendedAtMs, nowMs]];
     attempt.suspendedAtMs = isSuspended ? nowMs : undefined;
     deps.taskStore.changed(each, each.chart.state);
-    deps.lifecycle.attempts.amend(each);
+    deps.lifecycle.amend(each);
   }
   return task;
 }

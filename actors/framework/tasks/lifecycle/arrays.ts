@@ -16,10 +16,10 @@ import { createTaskChart } from '../model/chart.ts';
 import { sumSpent } from '../model/earlier-attempts.ts';
 import { applyChanges, buildElementRequest } from '../model/request.ts';
 import type { Task, TransitionDetails } from '../model/task.ts';
+import type { TaskTransitions } from '../model/transitions.ts';
 import { createRunnableFilter } from '../store/dependencies.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import type { ResourceRequests } from './resource-requests.ts';
-import type { TaskLifecycle } from './task-lifecycle.ts';
 
 /**
  * The maximum number of queued elements per array: enough to use the resources that one turn frees.
@@ -32,7 +32,7 @@ export interface ArrayControllerDeps {
   readonly slicer: CommitSlicer;
   readonly clock: Clock;
   readonly taskStore: TaskStore;
-  readonly lifecycle: TaskLifecycle;
+  readonly lifecycle: TaskTransitions;
   readonly requests: ResourceRequests;
 }
 

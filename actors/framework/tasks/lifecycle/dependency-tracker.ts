@@ -6,15 +6,15 @@ import type { Clock } from '../../../ports/actor.ts';
 import { type Condition, evaluateAll } from '../model/condition.ts';
 import { recordChanges } from '../model/request.ts';
 import type { Task, TransitionDetails } from '../model/task.ts';
+import type { TaskTransitions } from '../model/transitions.ts';
 import { resolveConditions } from '../store/dependencies.ts';
 import type { TaskStore } from '../store/task-store.ts';
-import type { TaskLifecycle } from './task-lifecycle.ts';
 
 export interface DependencyTrackerDeps {
   readonly slicer: CommitSlicer;
   readonly clock: Clock;
   readonly taskStore: TaskStore;
-  readonly lifecycle: TaskLifecycle;
+  readonly lifecycle: Pick<TaskTransitions, 'send' | 'unblock'>;
 }
 
 export class DependencyTracker {

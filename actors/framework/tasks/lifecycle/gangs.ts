@@ -7,17 +7,18 @@
 
 import type { TaskStatus } from '../../../../protocol/frameworks/framework-events.ts';
 import type { Used } from '../../../../protocol/tasks/task-views.ts';
-import type { Scheduler } from '../../sdk/scheduler.ts';
+import type { LaunchHost } from '../../../client/system/launch-host.ts';
 import type { TaskEventType } from '../model/chart.ts';
-import { type Attempt, type Gang, getKillGraceMs, type Rank, type Task } from '../model/task.ts';
+import type { Attempt, Gang, Rank, Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
+import { killLaunches } from './launches.ts';
 import { isLive, toDetails, toTaskEvent } from './statuses.ts';
 import type { TaskLifecycle } from './task-lifecycle.ts';
 
 export interface GangControllerDeps {
   readonly taskStore: TaskStore;
   readonly lifecycle: TaskLifecycle;
-  readonly scheduler: Scheduler;
+  readonly launches: LaunchHost;
   /** All ranks have started. */
   readonly started: (task: Task, attempt: Attempt, atMs: number) => void;
 }
@@ -30,25 +31,13 @@ export class GangController {
   }
 
   applyStatus(task: Task, gang: Gang, rank: Rank, status: TaskStatus): void {
-    if (status.reason === 'REASON_RECONCILIATION') {
-      // Other changes arrive as regular updates; only a return from TASK_UNREACHABLE is applied
-      // here.
-      if (rank.state === 'TASK_UNREACHABLE' && isLive(status)) rank.state = status.state;
-      const mustKill = gang.firstFailure !== undefined || task.chart.state === 'TASK_KILLING';
-      if (mustKill && isLive(status) && status.state !== 'TASK_KILLING') this.kill(task, rank);
-    } else {
-      this.recordStatus(gang, rank, status);
-      const endsAll =
-        rank.state !== 'TASK_FINISHED' ||
-        (task.request.gang?.endsWithFirst && rank === gang.ranks[0]);
-      const isCause = gang.firstFailure === undefined || explainsFailure(task, gang, status);
-      if (!isLive(rank) && endsAll && isCause) this.recordFirstFailure(task, gang, rank, status);
-    }
+    this.recordStatus(gang, rank, status);
+    const endsAll =
+      rank.state !== 'TASK_FINISHED' ||
+      (task.request.gang?.endsWithFirst && rank === gang.ranks[0]);
+    const isCause = gang.firstFailure === undefined || explainsFailure(task, gang, status);
+    if (!isLive(rank) && endsAll && isCause) this.recordFirstFailure(task, gang, rank, status);
     this.updateTaskState(task, gang, status);
-  }
-
-  killAll(task: Task, gang: Gang): void {
-    for (const rank of gang.ranks) if (isLive(rank)) this.kill(task, rank);
   }
 
   private recordStatus(gang: Gang, rank: Rank, status: TaskStatus): void {
@@ -77,7 +66,7 @@ export class GangController {
     };
     gang.exitCode = rank.exitCode;
     gang.signal = rank.signal;
-    this.killAll(task, gang);
+    killLaunches(this.deps.launches, task);
   }
 
   /** Derives the task's state from the states of its ranks. */
@@ -107,12 +96,6 @@ export class GangController {
     const atMs = Math.max(...gang.ranks.map(({ startedAtMs }) => startedAtMs!));
     gang.startedAtMs = atMs;
     started(task, gang, atMs);
-  }
-
-  private kill(task: Task, { attemptId }: Rank): void {
-    const graceSeconds = getKillGraceMs(task) / 1000;
-    const requeues = task.chart.value === 'requeueing';
-    this.deps.scheduler.kill({ value: attemptId }, { graceSeconds, requeues });
   }
 }
 

@@ -11,9 +11,9 @@ import type { CoordClient } from '../../../client/contract.ts';
 import type { CommitSlicer } from '../../../core/commit-slicer.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { Task } from '../model/task.ts';
+import type { TaskTransitions } from '../model/transitions.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { SessionChecker } from './session-checker.ts';
-import type { TaskLifecycle } from './task-lifecycle.ts';
 
 const POLL_INTERVAL_MS = 1_000;
 
@@ -24,7 +24,7 @@ export interface LeaseTrackerDeps {
   readonly clock: Clock;
   readonly client: Pick<CoordClient, 'request'>;
   readonly taskStore: TaskStore;
-  readonly lifecycle: TaskLifecycle;
+  readonly lifecycle: Pick<TaskTransitions, 'kill'>;
 }
 
 export class LeaseTracker {
@@ -107,7 +107,7 @@ export class LeaseTracker {
     this.sessions.check(ids, onChecked, finish);
   }
 
-  /** Called once the framework has subscribed, because it cannot kill an attempt earlier. */
+  /** Called once all recovered tasks are tracked. */
   start(): void {
     this.isStarted = this.isCatchingUp = true;
     this.killMarked();

@@ -1,10 +1,10 @@
-/** Keeps one resource request at the master for each queued task, and sends the REQUEST calls. */
+/** Keeps one resource request at the master for each queued task. */
 
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
+import type { LaunchHost, PlacementRequest } from '../../../client/system/launch-host.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import type { RequestInput, Scheduler } from '../../sdk/scheduler.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import { mayPrefetch } from './prefetcher.ts';
 import { toResourceRequest } from './translation.ts';
@@ -14,18 +14,17 @@ const FLUSH_MAX = { requests: 5000, ms: 30 } as const;
 const REQUESTS_PER_CALL = 250;
 
 export class ResourceRequests {
-  private readonly scheduler: Scheduler;
+  private readonly host: LaunchHost;
   private readonly clock: Clock;
   private readonly injectedBugs: BundledDeps['injectedBugs'];
   /** The tasks whose request the master has, or will have at the end of the turn. */
   private readonly queued = new Set<TaskId>();
-  private readonly unsent = new Map<TaskId, RequestInput>();
+  private readonly unsent = new Map<TaskId, PlacementRequest>();
   private readonly withdrawn: TaskId[] = [];
-  private isSuppressed = false;
 
-  constructor(scheduler: Scheduler, clock: Clock, injectedBugs: BundledDeps['injectedBugs']) {
+  constructor(host: LaunchHost, clock: Clock, injectedBugs: BundledDeps['injectedBugs']) {
     this.clock = clock;
-    this.scheduler = scheduler;
+    this.host = host;
     this.injectedBugs = injectedBugs;
   }
 
@@ -38,8 +37,8 @@ export class ResourceRequests {
   }
 
   /**
-   * Adds or replaces the task's request. `flush` sends it, the master's call-handler.ts passes it to
-   * the allocator, and the resulting offer arrives in attempts.ts. `agentId` restricts it to one agent.
+   * Adds or replaces the task's request. `flush` passes it to the allocator, and the resulting
+   * placement arrives in attempts.ts. `agentId` restricts it to one agent.
    */
   enqueue(task: Task, agentId?: string): void {
     const { id, order, element } = task;
@@ -55,17 +54,22 @@ export class ResourceRequests {
       };
     // With a unique kind per task, `unique` and `atMost` constraints never apply.
     if (this.injectedBugs.has('class-not-notified')) request.kind = id;
-    this.unsent.set(id, { id, order: position, may_prefetch: mayPrefetch(task), ...request });
+    this.unsent.set(id, {
+      id,
+      order: position,
+      mayPrefetch: mayPrefetch(task),
+      ...request,
+    } as PlacementRequest);
   }
 
-  /** Withdraws the task's request, unless an offer has already satisfied it. */
+  /** Withdraws the task's request, unless it has already been placed. */
   dequeue(task: Task): void {
     const { id } = task;
     if (!this.queued.delete(id)) return;
     if (!this.unsent.delete(id)) this.withdrawn.push(id);
   }
 
-  /** Marks the task's request as satisfied by an offer. Returns false if it had been withdrawn. */
+  /** Marks the task's request as placed. Returns false if it had been withdrawn. */
   fulfill({ id }: Task): boolean {
     return this.queued.delete(id);
   }
@@ -77,19 +81,9 @@ export class ResourceRequests {
     for (let sent = 0; withdrawn.length + unsent.size > 0; ) {
       const requests = [...unsent.values().take(REQUESTS_PER_CALL)];
       for (const { id } of requests) unsent.delete(id as TaskId);
-      this.scheduler.request(requests, withdrawn.splice(0));
+      this.host.request(requests, withdrawn.splice(0));
       sent += requests.length;
       if (sent >= FLUSH_MAX.requests || clock.monotonicMs() > untilMs) break;
     }
-    if (this.queued.size === 0 || !this.isSuppressed) return;
-    this.isSuppressed = false;
-    this.scheduler.revive();
-  }
-
-  /** Called periodically instead of every turn, so that a short gap between tasks causes no SUPPRESS. */
-  suppressIfIdle(): void {
-    if (this.queued.size > 0 || this.isSuppressed) return;
-    this.isSuppressed = true;
-    this.scheduler.suppress();
   }
 }

@@ -37,7 +37,7 @@ export function toTaskEvent(
   { state, reason }: TaskStatus,
 ): TaskEventType {
   const isRejected = reason !== undefined && refusalReasons.includes(reason);
-  // TASK_UNKNOWN: the attempt was recorded, but the leader failed before launching it.
+  // TASK_UNKNOWN: a new leader has found no launch for the attempt.
   if (state === 'TASK_LOST' && (isRejected || reason === 'REASON_TASK_UNKNOWN'))
     return 'ATTEMPT_REFUSED';
   const isEvicted = reason === 'REASON_AGENT_DRAINING' || reason === 'REASON_CONTAINER_PREEMPTED';
@@ -50,6 +50,20 @@ export function toTaskEvent(
   if (isLostWithAgent && request.requeue !== false && losses < limits.lossesPerTask)
     return 'AGENT_LOST';
   return eventsByState[state]!;
+}
+
+/** Builds a status that does not come from a launch. */
+export function buildMasterStatus(
+  { attemptId }: { readonly attemptId: string },
+  atMs: number,
+  fields: Pick<TaskStatus, 'state' | 'reason' | 'message'>,
+): TaskStatus {
+  return {
+    task_id: { value: attemptId },
+    source: 'SOURCE_MASTER',
+    timestamp: atMs / 1000,
+    ...fields,
+  };
 }
 
 export function toDetails({

@@ -8,18 +8,19 @@ import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
 import type { TaskState } from '../../../../protocol/tasks/task-states.ts';
 import { formatTaskNumber } from '../../../../protocol/tasks/text/task-label.ts';
 import type { CoordClient } from '../../../client/contract.ts';
+import type { LaunchHost } from '../../../client/system/launch-host.ts';
 import type { CommitSlicer } from '../../../core/commit-slicer.ts';
 import { InspectedCollection } from '../../../core/inspected-collection.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { Inspection } from '../../../ports/inspection.ts';
-import type { Scheduler } from '../../sdk/scheduler.ts';
 import { createTaskChart, type TaskAction, type TaskEventType, taskChart } from '../model/chart.ts';
 import { addHistory, getKillGraceMs, type Task, type TransitionDetails } from '../model/task.ts';
+import type { TaskTransitions } from '../model/transitions.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { ArrayController } from './arrays.ts';
-import { AttemptController } from './attempts.ts';
 import { DependencyTracker } from './dependency-tracker.ts';
 import type { TaskEventPublisher } from './events.ts';
+import { amendLaunches, killLaunches } from './launches.ts';
 import { LeaseTracker } from './lease-tracker.ts';
 import type { MetricsCollector } from './metrics.ts';
 import type { ResourceRequests } from './resource-requests.ts';
@@ -35,7 +36,7 @@ export interface LifecycleDeps {
   readonly client: Pick<CoordClient, 'request'>;
   readonly taskStore: TaskStore;
   readonly metrics: MetricsCollector;
-  readonly scheduler: Scheduler;
+  readonly launches: LaunchHost;
   readonly requests: ResourceRequests;
   readonly events: TaskEventPublisher;
   readonly observer: TaskObserver;
@@ -48,9 +49,8 @@ export interface TaskObserver {
   onTaskEnded(task: Task): void;
 }
 
-export class TaskLifecycle {
+export class TaskLifecycle implements TaskTransitions {
   readonly arrays: ArrayController;
-  readonly attempts: AttemptController;
   readonly leases: LeaseTracker;
   private readonly deps: LifecycleDeps;
   private readonly dependencies: DependencyTracker;
@@ -65,7 +65,6 @@ export class TaskLifecycle {
     this.deps = deps;
     const shared = { ...deps, lifecycle: this };
     this.arrays = new ArrayController(shared);
-    this.attempts = new AttemptController(shared);
     this.dependencies = new DependencyTracker(shared);
     this.leases = new LeaseTracker(shared);
   }
@@ -100,7 +99,6 @@ export class TaskLifecycle {
     return taskChart.canHandle(task.chart, event);
   }
 
-  /** Throws InvariantError if the task's current state does not accept the event. */
   send(task: Task, event: TaskEventType, details: TransitionDetails): void {
     const before = task.chart;
     const { next, actions } = taskChart.advance(before, event);
@@ -127,7 +125,6 @@ export class TaskLifecycle {
     this.dependencies.propagate();
   }
 
-  /** Adds a validated new task to the store, and queues it unless it is blocked. */
   admit(task: Task, details: TransitionDetails): void {
     this.deps.taskStore.addNew(task);
     this.inspected?.added(task);
@@ -138,7 +135,6 @@ export class TaskLifecycle {
     if (task.history.length === 0) this.recordState(task, details);
   }
 
-  /** Starts a new statechart for an ended task, with all of its retries. A hold is kept. */
   reopen(task: Task): void {
     const { taskStore, metrics, clock } = this.deps;
     const { chart: before, array, request } = task;
@@ -159,7 +155,6 @@ export class TaskLifecycle {
     if (task.chart.state === 'TASK_BLOCKED') this.recordState(task, details);
   }
 
-  /** Called when all dependencies of a blocked task are satisfied. */
   unblock(task: Task, details: TransitionDetails): void {
     // Re-arm the begin timer: it may have fired before the clock was set back.
     this.armTimers(task);
@@ -187,7 +182,6 @@ export class TaskLifecycle {
     else this.arrays.advance(array);
   }
 
-  /** Replaces the request of a task that has not ended. */
   change(task: Task, request: TaskRequest): void {
     const { metrics, taskStore, clock } = this.deps;
     const before = task.request;
@@ -198,7 +192,7 @@ export class TaskLifecycle {
     const { value } = task.chart;
     const details = { atMs: clock.wallMs() };
     if (task.chart.isActive) {
-      if (request.timeoutSeconds !== before.timeoutSeconds) this.attempts.amend(task);
+      if (request.timeoutSeconds !== before.timeoutSeconds) this.amend(task);
     } else if (
       request.dependsOn !== before.dependsOn ||
       request.dependsOnAny !== before.dependsOnAny
@@ -210,7 +204,11 @@ export class TaskLifecycle {
     else if (value === 'queued') this.enqueue(task);
   }
 
-  /** Re-evaluates the tasks that depend on individual elements of the array. */
+  /** Applies a changed time limit or suspension to the task's running attempt. */
+  amend(task: Task): void {
+    amendLaunches(this.deps.launches, task);
+  }
+
   onElementsEnded(array: Task): void {
     if (array.dependents === undefined) return;
     this.dependencies.markEnded(array);
@@ -224,7 +222,6 @@ export class TaskLifecycle {
       this.deps.events.publishState(task, details, task.attempt?.attemptId);
   }
 
-  /** Requests that a task be killed. A repeated request can only shorten the grace period. */
   kill(task: Task, graceSeconds: number | undefined): void {
     if (task.array !== undefined) task.array.killGraceSeconds = graceSeconds;
     else if (task.chart.isActive && graceSeconds !== undefined) {
@@ -291,12 +288,8 @@ export class TaskLifecycle {
         this.retries.set(task, undefined);
         task.retryAtMs = undefined;
         return;
-      case 'launchAttempt':
-        // An array has no attempts; its elements do.
-        if (task.array === undefined) this.attempts.launchAttempt(task);
-        return;
       case 'killAttempt':
-        if (task.array === undefined) this.attempts.killAttempt(task);
+        if (task.array === undefined) killLaunches(this.deps.launches, task);
         else this.stopArray(task);
         return;
       case 'freeResources':
@@ -320,7 +313,7 @@ export class TaskLifecycle {
   private shortenKill(task: Task, graceMs: number): void {
     task.attempt!.killGraceMs = graceMs;
     this.deps.taskStore.changed(task, task.chart.state);
-    this.attempts.killAttempt(task);
+    killLaunches(this.deps.launches, task);
   }
 
   private stopArray(array: Task): void {

@@ -1,11 +1,11 @@
 /**
- * Translates a task request into the two messages of the scheduler API: a resource request (when
- * and where to run) for REQUEST, and a `TaskInfo` (what to run) for ACCEPT.
+ * Translates a task request for the master: into a resource request (when and where to run), and
+ * into a `TaskInfo` (what to run).
  */
 
 import { parseJoinedHost } from '../../../../protocol/agents/agent-ids.ts';
 import type { AgentId } from '../../../../protocol/core/ids.ts';
-import type { Offer } from '../../../../protocol/frameworks/framework-events.ts';
+import type { TaskInfo } from '../../../../protocol/frameworks/framework-api.ts';
 import { EVERYWHERE } from '../../../../protocol/resources/constraints.ts';
 import { DEFAULT_CPUS } from '../../../../protocol/resources/defaults.ts';
 import { toMesos } from '../../../../protocol/resources/mesos-resources.ts';
@@ -17,7 +17,7 @@ import {
 import { UNLIMITED } from '../../../../protocol/tasks/spec/task-limits.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
 import { MISSING_DIRECTORY } from '../../../client/system/bundled-framework.ts';
-import type { RequestInput, TaskInfoInput } from '../../sdk/scheduler.ts';
+import type { RequestInput } from '../../sdk/scheduler.ts';
 import { taskInfo } from '../../sdk/task-info.ts';
 import { resolveOutputFiles } from '../files/file-names.ts';
 import { declareArtifacts } from '../files/files.ts';
@@ -31,28 +31,23 @@ import {
 } from '../model/task.ts';
 
 /**
- * Builds the `TaskInfo` for one rank of an attempt. `inputs` is true if the task receives artifacts
- * of its dependencies.
+ * Builds the `TaskInfo` for one rank of the current attempt. `inputs` is true if the task receives
+ * artifacts of its dependencies. A new leader builds it again from the task's record.
  */
-export function toTaskInfo(
-  task: Task,
-  attempt: Attempt,
-  offer: Offer,
-  rank: number,
-  inputs = false,
-): TaskInfoInput {
+export function toTaskInfo(task: Task, rank: number, inputs: boolean): TaskInfo {
   const { request } = task;
-  const { attemptId, resources } = attempt.ranks?.[rank] ?? attempt;
+  const attempt = task.attempt!;
+  const { attemptId, agentId, resources } = attempt.ranks?.[rank] ?? attempt;
   // Only rank 0 of a gang gets the client's input.
   const { stdin, terminal } = rank === 0 ? request : {};
   const { sealed, secretsId } = getSubmittedTask(task).payload ?? {};
   const elementNumber = getElementNumber(task);
   const run = { number: task.order, elementNumber, request, attempt, rank };
-  return taskInfo({
+  const info = taskInfo({
     // The execution fields pass through unchanged, except for those overridden below.
     ...request,
     id: attemptId,
-    on: offer,
+    on: { agent_id: { value: agentId } },
     resources,
     labels: undefined,
     output: resolveOutputFiles(run),
@@ -72,15 +67,11 @@ export function toTaskInfo(
       ...buildNodeVariables(attempt.ranks ?? [attempt], rank),
       ...(isGang(attempt) && buildGangVariables(attempt, rank)),
     },
-  });
+  }) as TaskInfo;
+  return attempt.series === undefined ? info : { ...info, series: attempt.series };
 }
 
 type AgentNames = Pick<Attempt, 'hostname' | 'nodeName'>;
-
-export function getAgentNames({ hostname, attributes }: Offer): AgentNames {
-  const nodeName = attributes.find(({ name }) => name === 'nodeName')?.text.value;
-  return { hostname, ...(nodeName && { nodeName }) };
-}
 
 /** Returns undefined if the node names are the hostnames. */
 function buildNodeVariables(ranks: readonly AgentNames[], rank: number) {

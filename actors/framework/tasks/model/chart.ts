@@ -13,7 +13,6 @@ const taskActions = [
   'dequeue',
   'scheduleRetry',
   'cancelRetry',
-  'launchAttempt',
   'killAttempt',
   'freeResources',
   'completeTask',

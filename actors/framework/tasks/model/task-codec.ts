@@ -1,10 +1,12 @@
-/** Encodes a task as two znodes, an immutable one and one for its state, and decodes them. */
+/**
+ * Encodes a task as two znodes, an immutable one and one for its state, and decodes them. A task
+ * that was queued at once and has not changed since has no state znode.
+ */
 
 import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
 import { decodeStored } from '../../../../protocol/core/checks.ts';
 import { encodeRecord } from '../../../../protocol/core/codec.ts';
 import type { AgentId, TaskId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
 import type { NotificationView } from '../../../../protocol/tasks/task-completion.ts';
 import type { TaskChanges, TaskRequest } from '../../../../protocol/tasks/task-request.ts';
 import type { TaskReason, TaskState } from '../../../../protocol/tasks/task-states.ts';
@@ -12,7 +14,8 @@ import type { HistoryEntry } from '../../../../protocol/tasks/task-views.ts';
 import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
 import { storedTask, storedTaskState } from '../../../../protocol/znodes/stored-records.ts';
-import type { WriteGroup } from '../../../client/system/bundled-framework.ts';
+import type { Write, WriteGroup } from '../../../client/system/bundled-framework.ts';
+import type { LaunchHost, LaunchRecord } from '../../../client/system/launch-host.ts';
 import { type ArrayNode, ArrayProgress } from './array-progress.ts';
 import { type TaskPhase, taskChart } from './chart.ts';
 import { applyChanges, buildElementRequest } from './request.ts';
@@ -23,6 +26,8 @@ import type { ArrayElement, Attempt, EarlierAttempts, Task } from './task.ts';
 export interface TaskNode {
   readonly order: number;
   readonly submittedAtMs: number;
+  /** For an element, whose `submittedAtMs` is its array's. */
+  readonly createdAtMs?: number | undefined;
   /** Omitted for an element, which shares its array's request, owner, payload and directory. */
   readonly request?: TaskRequest;
   /** Omitted for the user `local`. */
@@ -39,8 +44,8 @@ export interface TaskStateNode {
   readonly chart: {
     readonly value: TaskPhase;
     readonly attemptsLeft: number;
-    readonly killRequested: boolean;
-    readonly held: boolean;
+    readonly killRequested?: boolean | undefined;
+    readonly held?: boolean | undefined;
   };
   readonly attempts: number;
   readonly losses?: number;
@@ -51,6 +56,8 @@ export interface TaskStateNode {
   readonly heldBy?: string | undefined;
   readonly priorityMax?: number | undefined;
   readonly attempt?: Attempt;
+  /** While the attempt is active: the master's state of each rank; null for one that has ended. */
+  readonly launches?: readonly (LaunchRecord | null)[] | undefined;
   readonly earlier?: EarlierAttempts;
   readonly history: readonly HistoryEntry[];
   readonly retryAtMs?: number;
@@ -61,13 +68,12 @@ export interface TaskStateNode {
   readonly signal?: string;
   readonly array?: ArrayNode;
   readonly notification?: NotificationView;
-  /** For an ended task: a copy of its TaskNode, so that recovery needs only one read. */
-  readonly task?: TaskNode;
+  /** A copy of the TaskNode: in the history, and in what release 1.0 wrote for an ended task. */
+  readonly task?: TaskNode | undefined;
 }
 
-function encodeTaskNode(task: Task): Uint8Array {
-  return encodeRecord(toTaskNode(task));
-}
+/** Returns undefined if the task needs no state znode. */
+export type StateEncoder = (task: Task) => Uint8Array | undefined;
 
 export function toTaskNode(task: Task): TaskNode {
   const { order, submittedAtMs, element, payload, directoryAgents } = task;
@@ -75,15 +81,52 @@ export function toTaskNode(task: Task): TaskNode {
   const owner = task.owner === LOCAL_USER ? undefined : task.owner;
   if (element === undefined)
     return { order, submittedAtMs, request, owner, payload, directoryAgents };
-  return { order, submittedAtMs, element: { ...element, array: element.array.id } };
+  const createdAtMs = task.history[0]?.atMs;
+  return { order, submittedAtMs, createdAtMs, element: { ...element, array: element.array.id } };
 }
 
-function encodeTaskState(task: Task): Uint8Array {
-  const state = toStateNode(task);
-  const bytes = encodeRecord(state);
-  if (state.task === undefined || bytes.length <= limits.taskRequestBytes) return bytes;
-  // Two copies of a large request would not fit into one write.
-  return encodeRecord({ ...state, task: undefined });
+export function encodeTaskState(
+  task: Task,
+  host: Pick<LaunchHost, 'getRecord'>,
+): Uint8Array | undefined {
+  const node = toStateNode(task);
+  if (!task.hasStateZnode && isInitial(task, node)) return undefined;
+  const { attempt, chart } = task;
+  const { attemptsLeft, killRequested, held } = chart.context;
+  const ranks = chart.isActive && attempt !== undefined ? (attempt.ranks ?? [attempt]) : undefined;
+  return encodeRecord(
+    Object.assign(node, {
+      chart: {
+        value: chart.value,
+        attemptsLeft,
+        killRequested: killRequested || undefined,
+        held: held || undefined,
+      },
+      launches: ranks?.map(({ attemptId }) => host.getRecord(attemptId) ?? null),
+    }),
+  );
+}
+
+/** Whether `buildInitialState` restores the task. */
+function isInitial(
+  task: Task,
+  { state, chart, attempts, history, ...others }: TaskStateNode,
+): boolean {
+  return (
+    chart.value === 'queued' &&
+    history.length === 1 &&
+    (task.element !== undefined || history[0]!.atMs === task.submittedAtMs) &&
+    Object.values(others).every((value) => value === undefined)
+  );
+}
+
+function buildInitialState(node: TaskNode, { retry }: TaskRequest): TaskStateNode {
+  return {
+    state: 'TASK_QUEUED',
+    chart: { value: 'queued', attemptsLeft: retry.attempts },
+    attempts: 0,
+    history: [{ state: 'TASK_QUEUED', atMs: node.createdAtMs ?? node.submittedAtMs }],
+  };
 }
 
 export function toStateNode(task: Task): TaskStateNode {
@@ -118,8 +161,6 @@ export function toStateNode(task: Task): TaskStateNode {
       used: task.array.used,
       unsuccessful: task.array.unsuccessful.pack(),
     },
-    // The values of an array may already fill a znode.
-    task: task.chart.isFinal && task.array === undefined ? toTaskNode(task) : undefined,
   };
 }
 
@@ -140,13 +181,14 @@ export function decodeTaskNode(node: Uint8Array): TaskNode {
 export function restoreTask(
   id: TaskId,
   node: TaskNode,
-  stored: TaskStateNode,
+  state: TaskStateNode | undefined,
   array: Task | undefined,
 ): Task {
   const { order, submittedAtMs, element, payload, directoryAgents } = node;
   const request =
     array === undefined ? node.request! : buildElementRequest(array, element!.position);
-  const { value, attemptsLeft, killRequested, held } = stored.chart;
+  const stored = state ?? buildInitialState(node, request);
+  const { value, attemptsLeft, killRequested = false, held = false } = stored.chart;
   return {
     id,
     owner: array?.owner ?? node.owner ?? LOCAL_USER,
@@ -176,32 +218,33 @@ export function restoreTask(
     exitCode: stored.exitCode,
     signal: stored.signal,
     notification: stored.notification,
+    hasStateZnode: state !== undefined,
+    storedLaunches: stored.launches,
     openDependencies: 0,
     pins: 0,
   };
 }
 
-export function buildCreateWrites(task: Task, acl: AclEntry[]): WriteGroup {
-  return [
-    { op: 'create', path: treePaths.task(task.id), data: encodeTaskNode(task), acl },
-    { op: 'create', path: treePaths.taskState(task.id), data: encodeTaskState(task), acl },
-  ];
+/** `op` says how the immutable znode is written, if at all. The group may be empty. */
+export function buildWrites(
+  task: Task,
+  op: 'create' | 'set' | undefined,
+  acl: AclEntry[],
+  encodeState: StateEncoder,
+): WriteGroup {
+  const writes: Write[] = [];
+  const add = (isNew: boolean, path: string, data: Uint8Array) =>
+    writes.push(isNew ? { op: 'create', path, data, acl } : { op: 'set', path, data });
+  if (op !== undefined)
+    add(op === 'create', treePaths.task(task.id), encodeRecord(toTaskNode(task)));
+  const state = encodeState(task);
+  if (state === undefined) return writes;
+  add(!task.hasStateZnode, treePaths.taskState(task.id), state);
+  task.hasStateZnode = true;
+  return writes;
 }
 
-export function buildReplaceWrites(task: Task): WriteGroup {
-  return [
-    { op: 'set', path: treePaths.task(task.id), data: encodeTaskNode(task) },
-    { op: 'set', path: treePaths.taskState(task.id), data: encodeTaskState(task) },
-  ];
-}
-
-export function buildUpdateWrites(task: Task): WriteGroup {
-  return [{ op: 'set', path: treePaths.taskState(task.id), data: encodeTaskState(task) }];
-}
-
-export function buildDeleteWrites(id: TaskId): WriteGroup {
-  return [
-    { op: 'delete', path: treePaths.taskState(id) },
-    { op: 'delete', path: treePaths.task(id) },
-  ];
+export function buildDeleteWrites(id: TaskId, hasStateZnode = true): WriteGroup {
+  const paths = [...(hasStateZnode ? [treePaths.taskState(id)] : []), treePaths.task(id)];
+  return paths.map((path) => ({ op: 'delete', path }));
 }

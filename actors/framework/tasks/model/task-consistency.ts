@@ -8,13 +8,13 @@ import type { TaskStateNode } from './task-codec.ts';
 const NOT_FOR_ARRAYS: readonly TaskPhase[] = ['held', 'retrying', 'requeueing', 'unreachable'];
 
 /** Throws an error that names the contradiction. */
-export function requireConsistent(task: Task, stored: TaskStateNode): Task {
+export function requireConsistent(task: Task, stored: TaskStateNode | undefined): Task {
   const { id, chart, array, element, attempt, request } = task;
   const { value, context } = chart;
   const check = (holds: boolean, contradiction: string) => {
     if (!holds) throw new Error(`the task is ${value}, but ${contradiction}`);
   };
-  check(stored.state === chart.state, 'its field state says otherwise');
+  check(stored === undefined || stored.state === chart.state, 'its field state says otherwise');
   if (element !== undefined) {
     const index = element.array.array!.elements.at(element.position);
     check(id === `${element.array.id}_${index}`, 'its position is that of another element');
@@ -23,7 +23,7 @@ export function requireConsistent(task: Task, stored: TaskStateNode): Task {
   if (array !== undefined) {
     const { count } = array.elements;
     check(!NOT_FOR_ARRAYS.includes(value) && attempt === undefined, 'it is an array');
-    check(stored.array !== undefined, 'the progress of its array is missing');
+    check(stored?.array !== undefined, 'the progress of its array is missing');
     const isInside = array.next <= count && array.early.isBelow(count);
     check(isInside && array.unsuccessful.isBelow(count), `it has only ${count} elements`);
   }

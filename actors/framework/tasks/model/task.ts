@@ -12,6 +12,7 @@ import type {
   RankView,
   Used,
 } from '../../../../protocol/tasks/task-views.ts';
+import type { LaunchRecord } from '../../../client/system/launch-host.ts';
 import type { ArrayProgress } from './array-progress.ts';
 import type { TaskChart, TaskEventType } from './chart.ts';
 import type { Condition } from './condition.ts';
@@ -87,6 +88,10 @@ export interface Task {
   signal?: string;
 
   // The remaining fields are not persisted.
+  /** Unset until the task's state znode is written. */
+  hasStateZnode?: boolean;
+  /** During recovery: see `TaskStateNode.launches`. */
+  storedLaunches?: readonly (LaunchRecord | null)[] | undefined;
   /** The tasks that wait for this one, by condition. */
   dependents?: Map<Condition, Task>;
   openDependencies: number;

@@ -1,9 +1,11 @@
 /** Tests the writes for the changes of one turn, and their order. */
+
 import { expect, test } from 'vitest';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { submitRequest } from '../../../../protocol/tasks/task-request.ts';
 import { type TaskPhase, taskChart } from '../model/chart.ts';
 import type { Task } from '../model/task.ts';
+import { encodeEarlierTaskState } from '../model/task-codec-v1-0.ts';
 import { TaskStore } from './task-store.ts';
 
 let lastNumber = 0;
@@ -22,11 +24,12 @@ function createTask(id: string, value: TaskPhase): Task {
     history: [],
     openDependencies: 0,
     pins: 0,
+    hasStateZnode: true,
   };
 }
 
 function written(taskStore: TaskStore): string[] {
-  return [...taskStore.takeChanges([])].map((group) => {
+  return [...taskStore.takeChanges([], encodeEarlierTaskState)].map((group) => {
     const { op, path } = group[0]!;
     return `${op} ${path.replace('/state', '').split('/').at(-1)}`;
   });
@@ -45,7 +48,7 @@ test('a task that was launched is written after all others', () => {
 
 test('a new task overwrites an orphan that was removed in the same turn', () => {
   const taskStore = new TaskStore();
-  for (const id of ['key', 'other']) taskStore.removeOrphan(id as TaskId);
+  for (const id of ['key', 'other']) taskStore.removeOrphan({ id: id as TaskId });
   taskStore.addNew(createTask('key', 'queued'));
   expect(written(taskStore)).toEqual(['set key', 'delete other']);
 });

@@ -11,12 +11,7 @@ import type { WriteGroup } from '../../../client/system/bundled-framework.ts';
 import { countUncreated } from '../model/array-progress.ts';
 import { withoutContent } from '../model/submission.ts';
 import { getLastNumber, type Task } from '../model/task.ts';
-import {
-  buildCreateWrites,
-  buildDeleteWrites,
-  buildReplaceWrites,
-  buildUpdateWrites,
-} from '../model/task-codec.ts';
+import { buildDeleteWrites, buildWrites, type StateEncoder } from '../model/task-codec.ts';
 import type { ArchivedTasks } from './archived-tasks.ts';
 
 /**
@@ -24,9 +19,11 @@ import type { ArchivedTasks } from './archived-tasks.ts';
  * `reopened`: an update of a task whose znodes say that it has ended.
  */
 type Change = 'created' | 'updated' | 'reopened' | 'replaced' | 'removed';
+/** An element whose array was never committed. */
+export type Orphan = Pick<Task, 'id' | 'hasStateZnode'>;
 type Changes = Map<
   TaskId,
-  { task: Task; kind: Exclude<Change, 'removed'> } | { task: Pick<Task, 'id'>; kind: 'removed' }
+  { task: Task; kind: Exclude<Change, 'removed'> } | { task: Orphan; kind: 'removed' }
 >;
 
 export class TaskStore {
@@ -110,8 +107,10 @@ export class TaskStore {
 
   addNew(task: Task): void {
     this.insert(task);
-    const before = this.dirty.get(task.id)?.kind;
-    this.dirty.set(task.id, { task, kind: before === 'removed' ? 'replaced' : 'created' });
+    const before = this.dirty.get(task.id);
+    const isReplaced = before?.kind === 'removed';
+    if (isReplaced) task.hasStateZnode = before.task.hasStateZnode;
+    this.dirty.set(task.id, { task, kind: isReplaced ? 'replaced' : 'created' });
   }
 
   /**
@@ -124,8 +123,13 @@ export class TaskStore {
       this.adjustCount(task, after, 1);
       if (task.chart.isFinal) this.recordEnd(task);
     }
-    if (!this.dirty.has(task.id)) this.dirty.set(task.id, { task, kind: 'updated' });
+    this.markDirty(task);
     for (const listener of this.changeListeners) listener(task);
+  }
+
+  /** Writes the task again, although only the record of one of its launches has changed. */
+  markDirty(task: Task): void {
+    if (!this.dirty.has(task.id)) this.dirty.set(task.id, { task, kind: 'updated' });
   }
 
   /** Like `changed`, for an ended task that waits again. */
@@ -158,15 +162,15 @@ export class TaskStore {
   }
 
   /** Deletes the znodes of a task that exists only in the tree. */
-  removeOrphan(id: TaskId): void {
-    this.dirty.set(id, { task: { id }, kind: 'removed' });
+  removeOrphan(task: Orphan): void {
+    this.dirty.set(task.id, { task, kind: 'removed' });
   }
 
   /** Returns the pending changes as lazily encoded writes, one group per task. */
-  takeChanges(acl: AclEntry[]): Iterable<WriteGroup> {
+  takeChanges(acl: AclEntry[], encodeState: StateEncoder): Iterable<WriteGroup> {
     const changes = this.dirty;
     this.dirty = new Map();
-    return encodeChanges(changes, acl);
+    return encodeChanges(changes, acl, encodeState);
   }
 
   /** Counts as a search does: an array by its elements, including those not yet created. */
@@ -230,22 +234,23 @@ function* visitUpTo(
  * Writes arrays after their elements, so that every element that an array records as created
  * exists. A reopened array goes first, so that no ended array has a live element.
  */
-function* encodeChanges(changes: Changes, acl: AclEntry[]): Generator<WriteGroup> {
+function* encodeChanges(
+  changes: Changes,
+  acl: AclEntry[],
+  encodeState: StateEncoder,
+): Generator<WriteGroup> {
   const arrays: WriteGroup[] = [];
   for (const change of changes.values()) {
     if (change.kind === 'removed') continue;
-    const group = encodeChange(change.task, change.kind, acl);
+    const op =
+      change.kind === 'created' ? 'create' : change.kind === 'replaced' ? 'set' : undefined;
+    const group = buildWrites(change.task, op, acl, encodeState);
     if (change.task.array === undefined || change.kind === 'reopened') yield group;
     else arrays.push(group);
   }
   yield* arrays;
   for (const { task, kind } of changes.values())
-    if (kind === 'removed') yield buildDeleteWrites(task.id);
-}
-
-function encodeChange(task: Task, kind: Exclude<Change, 'removed'>, acl: AclEntry[]): WriteGroup {
-  if (kind === 'created') return buildCreateWrites(task, acl);
-  return kind === 'replaced' ? buildReplaceWrites(task) : buildUpdateWrites(task);
+    if (kind === 'removed') yield buildDeleteWrites(task.id, task.hasStateZnode);
 }
 
 /** Looks up a task in memory or in the history. Throws NO_TASK or NO_HISTORY. */

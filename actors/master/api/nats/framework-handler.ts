@@ -102,7 +102,6 @@ function subscribe(
       subscriptions.add(call.events, { framework, stream });
       return stream;
     },
-    undefined,
     (framework) => answer(framework, framework.stream!),
     superseded,
   );

@@ -3,7 +3,6 @@ import type { Overview } from '../../../../protocol/cluster/overview-api.ts';
 import { toAmounts, toQuantities } from '../../../../protocol/resources/quantities.ts';
 import type { BundledFramework } from '../../../client/system/bundled-framework.ts';
 import type { Kernel } from '../../kernel/kernel.ts';
-import { getRequestName } from '../../model/framework.ts';
 import { type AgentRowCache, buildColumns, countByState, sumResources } from './agent-rows.ts';
 import { buildFrameworkRow } from './framework-rows.ts';
 
@@ -62,7 +61,7 @@ function listUnschedulable({ allocator, frameworks }: Kernel): Overview['unsched
   return Array.from(groups.take(ALERTS_MAX), ({ first, size }) => {
     const { frameworkId, requestId, role, resources } = first!.request;
     const framework = frameworks.get(frameworkId)!;
-    const taskId = framework.isBundled ? getRequestName(framework, requestId) : undefined;
+    const taskId = framework.isBundled ? requestId : undefined;
     return {
       frameworkId,
       taskId,

@@ -133,7 +133,7 @@ export class AcceptHandler {
     this.deps.offers.close(offer);
     // An offer for a request may be in any role. Filters matter only in the framework's own roles,
     // where it gets unsolicited offers.
-    if (framework.isBundled || !framework.roles.includes(role)) return;
+    if (!framework.roles.includes(role)) return;
     const { refuseSeconds, refuseSecondsMax } = this.deps.settings;
     const filterSeconds = seconds >= 0 ? Math.min(seconds, refuseSecondsMax) : refuseSeconds;
     framework.filters.add(role, agentId, resources, filterSeconds);

@@ -11,7 +11,6 @@ import type {
 import { fromMesos } from '../../../../protocol/resources/mesos-resources.ts';
 import { DEFAULT_ROLE, normalizeRole } from '../../../../protocol/resources/role-names.ts';
 import { getPolicyGraceMs } from '../../../../protocol/tasks/spec/task-info.ts';
-import type { Clock } from '../../../ports/actor.ts';
 import { requirePermission, requirePriority } from '../../../shared/auth/caller.ts';
 import type { Respond } from '../../../shared/scheduler/handlers.ts';
 import type { UserStore } from '../../auth/user-store.ts';
@@ -21,7 +20,7 @@ import type { StatusSender } from '../../launches/status-sender.ts';
 import type { MutatingCall } from '../../model/calls.ts';
 import type { Framework } from '../../model/framework.ts';
 import { qualifyRequestId } from '../../model/framework.ts';
-import { getKillGraceMs } from '../../model/launch.ts';
+import { getLaunchOwner } from '../../model/launch.ts';
 import type { InverseOfferManager } from '../../offers/inverse-offers.ts';
 import type { OfferBackoff } from '../../offers/offer-backoff.ts';
 import type { OfferTimeouts } from '../../offers/offer-timeouts.ts';
@@ -40,7 +39,6 @@ import type { Reconciler } from './reconcile.ts';
 import { listOperationTasks } from './reserve.ts';
 
 export interface CallHandlerDeps {
-  readonly clock: Clock;
   readonly allocator: Allocator;
   readonly frameworks: FrameworkManager;
   readonly acceptHandler: AcceptHandler;
@@ -126,7 +124,7 @@ export class CallHandler {
   apply(framework: Framework, call: MutatingCall): void {
     const { acceptHandler, reconciler, frameworks, offerBackoff, offerTimeouts, rateLimiter } =
       this.deps;
-    if (!framework.isBundled) rateLimiter.charge(framework, countItems(framework, call));
+    rateLimiter.charge(framework, countItems(framework, call));
     framework.activity.recordCall(call);
     if (call.type === 'ACCEPT' || call.type === 'DECLINE') offerTimeouts.onOfferAnswered(framework);
     switch (call.type) {
@@ -166,9 +164,6 @@ export class CallHandler {
       case 'KILL':
         this.kill(framework, call);
         break;
-      case 'AMEND':
-        this.amend(framework, call);
-        break;
       case 'SHUTDOWN':
         this.deps.executors.shutDown(framework, call.shutdown);
         break;
@@ -200,34 +195,10 @@ export class CallHandler {
   }
 
   private kill(framework: Framework, { kill }: CallOf<'KILL'>): void {
-    const { clock, launchLifecycle } = this.deps;
     const launch = framework.launches.get(kill.task_id.value);
-    if (launch === undefined || launch.chart.outerState !== 'active') {
-      this.deps.reconciler.reconcileTask(framework, kill);
-      return;
-    }
-    // The framework's own kill takes precedence over a drain or preemption as the reported reason.
-    launch.evictionReason = undefined;
-    launch.isRequeued = kill.requeues;
-    const graceMs = getPolicyGraceMs(kill.kill_policy);
-    if (graceMs !== undefined) {
-      if (!launch.chart.context.killRequested) launch.killGraceMs = graceMs;
-      else if (graceMs < getKillGraceMs(launch)) launchLifecycle.shortenKill(launch, graceMs);
-    }
-    if (launchLifecycle.accepts(launch, 'KILL_REQUESTED') && !launch.chart.context.killRequested)
-      launchLifecycle.send(launch, 'KILL_REQUESTED', {
-        atMs: clock.wallMs(),
-        reason: 'REASON_TASK_KILLED',
-      });
-  }
-
-  /** Another framework could extend its tasks at will, and so delay reserved requests. */
-  private amend(framework: Framework, { amend }: CallOf<'AMEND'>): void {
-    if (!framework.isBundled)
-      throw new MesozooError('BAD_REQUEST', 'AMEND: only for submitted tasks (mz.task.change)');
-    const launch = framework.launches.get(amend.task_id.value);
     if (launch?.chart.isActive)
-      this.deps.launchLifecycle.amend(launch, amend.max_completion_time, amend.suspended);
+      this.deps.launchLifecycle.kill(launch, getPolicyGraceMs(kill.kill_policy), kill.requeues);
+    else this.deps.reconciler.reconcileTask(framework, kill);
   }
 
   private acknowledge(framework: Framework, { acknowledge }: CallOf<'ACKNOWLEDGE'>): void {
@@ -238,9 +209,8 @@ export class CallHandler {
   }
 
   private request(framework: Framework, { request }: CallOf<'REQUEST'>): void {
-    const { allocator } = this.deps;
     const { requests = [], withdraw = [] } = request;
-    if (!framework.isBundled && requests.some(({ gang }) => gang !== undefined))
+    if (requests.some(({ gang }) => gang !== undefined))
       throw new MesozooError(
         'BAD_REQUEST',
         'gang: only supported for submitted tasks (mz.task.submit); a framework should hold offers until it has enough',
@@ -254,26 +224,26 @@ export class CallHandler {
     const newRequests = requests.filter(
       ({ id }) => id !== undefined && !framework.requests.has(qualifyRequestId(framework, id)),
     );
-    if (!framework.isBundled) this.checkRequestLimits(framework, newRequests.length);
-    for (const id of withdraw) {
-      const requestId = qualifyRequestId(framework, id);
-      if (framework.requests.delete(requestId)) allocator.dequeue(requestId);
-    }
+    this.checkRequestLimits(framework, newRequests.length);
+    for (const id of withdraw) this.withdraw(framework, qualifyRequestId(framework, id));
     for (const requested of requests) {
       // A request without an id is a hint, which the allocator ignores.
       if (requested.id === undefined) continue;
       const requestId = qualifyRequestId(framework, requested.id);
-      // A repeated request replaces the earlier one.
-      if (framework.requests.has(requestId)) allocator.dequeue(requestId);
-      const order = framework.isBundled ? (requested.order ?? 0) : this.lastOrder + 1;
-      this.lastOrder = Math.max(this.lastOrder, order);
-      let waiting = this.createRequest(framework, requestId, requested, order);
-      // No field of a call makes a request that of an instance.
-      const placeId = framework.isBundled && allocator.instances.listener?.findPlaceId(requestId);
-      if (placeId) waiting = { ...waiting, instance: { placeId, isTask: true } };
-      framework.requests.set(requestId, waiting);
-      allocator.enqueue(waiting);
+      this.enqueue(framework, this.createRequest(framework, requestId, requested));
     }
+  }
+
+  /** A repeated request replaces the earlier one. */
+  enqueue(framework: Framework, request: PendingRequest): void {
+    this.withdraw(framework, request.requestId);
+    this.lastOrder = Math.max(this.lastOrder, request.order);
+    framework.requests.set(request.requestId, request);
+    this.deps.allocator.enqueue(request);
+  }
+
+  withdraw(framework: Framework, requestId: RequestId): void {
+    if (framework.requests.delete(requestId)) this.deps.allocator.dequeue(requestId);
   }
 
   /**
@@ -298,7 +268,7 @@ export class CallHandler {
     if (requested.volumes === undefined) return requested;
     const more = this.deps.volumes.buildConstraints(
       requested.volumes,
-      framework.isBundled ? getRequestUser(framework, requested) : framework.owner,
+      getLaunchOwner({ framework, user: getRequestUser(framework, requested) }),
     );
     return { ...requested, constraints: [...requested.constraints, ...more] };
   }
@@ -325,7 +295,7 @@ function toPendingRequest(
   const { constraints = [], agent_id: agentId, resources = [], port_count: ports = 0 } = requested;
   const onAgent = agentId && { attribute: 'agentId', equals: agentId.value };
   const user = getRequestUser(framework, requested);
-  const owner = framework.isBundled ? user : framework.owner;
+  const owner = getLaunchOwner({ framework, user });
   return {
     requestId,
     frameworkId: framework.id,
@@ -341,7 +311,6 @@ function toPendingRequest(
     placement: requested.placement,
     exclusive: requested.exclusive,
     gang: requested.gang,
-    mayPrefetch: framework.isBundled && requested.may_prefetch,
     timeLimitMs: requested.time_limit_seconds && Math.round(requested.time_limit_seconds * 1000),
   };
 }

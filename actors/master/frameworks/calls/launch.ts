@@ -1,9 +1,8 @@
 /**
  * Handles LAUNCH and LAUNCH_GROUP: validates the tasks, splits their resources off the offer, and
- * hands the new launches to the dispatcher.
+ * starts the new launches.
  */
 
-import { assert } from '../../../../protocol/core/errors.ts';
 import type { AttemptId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { type TaskInfo, taskInfo } from '../../../../protocol/frameworks/framework-api.ts';
@@ -12,10 +11,9 @@ import { contains, NOTHING, type Resources } from '../../../../protocol/resource
 import { getImage } from '../../../../protocol/tasks/spec/container-info.ts';
 import { validateLimits } from '../../../../protocol/tasks/spec/task-limits.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import type { LaunchDispatcher } from '../../launches/dispatcher.ts';
-import { joinSeries, updateRunTime } from '../../launches/series.ts';
+import type { LaunchLifecycle } from '../../launches/lifecycle.ts';
 import type { Framework } from '../../model/framework.ts';
-import { createAttemptId, encodeLaunch, getTaskId, type Launch } from '../../model/launch.ts';
+import { createAttemptId, encodeLaunch, type Launch } from '../../model/launch.ts';
 import { newLaunchChart } from '../../model/launch-chart.ts';
 import { listRemainingResources, type Offer } from '../../model/offer.ts';
 import { getPoolKey, sumByReservation } from '../../scheduling/ledger/by-reservation.ts';
@@ -24,10 +22,6 @@ import {
   attemptsPerAgentMax,
   type Ledger,
 } from '../../scheduling/ledger/ledger.ts';
-import { toKind } from '../../scheduling/placement/request.ts';
-import type { AgentRegistry } from '../../state/agent-registry.ts';
-import type { EventBus } from '../../state/event-bus.ts';
-import type { LaunchStore } from '../../state/launch-store.ts';
 import type { VolumeManager } from '../../volumes/volume-manager.ts';
 import { executorToTaskInfo, type RequestedExecutor, readExecutor } from './executor-info.ts';
 import {
@@ -40,16 +34,13 @@ import {
 
 export interface LaunchHandlerDeps {
   readonly clock: Clock;
-  readonly agents: AgentRegistry;
   readonly ledger: Ledger;
-  readonly launches: LaunchStore;
   readonly volumes: VolumeManager;
-  readonly eventBus: EventBus;
-  readonly dispatcher: LaunchDispatcher;
+  readonly launchLifecycle: LaunchLifecycle;
 }
 
 /** Leaves space in the launch's znode for unacknowledged status updates. */
-const LAUNCH_BYTES_MAX = 440 * 1024;
+export const LAUNCH_BYTES_MAX = 440 * 1024;
 
 const TOO_MUCH = rejectAsInvalid(
   'the task uses more than was offered, or than is left of the offer',
@@ -83,8 +74,7 @@ export class LaunchHandler {
     const { framework } = offer;
     const tasks: Plan[] = [];
     for (const input of inputs) {
-      // Tasks of a bundled framework need no validation.
-      const info = framework.isBundled ? (input as TaskInfo) : readTask(input);
+      const info = readTask(input);
       if (typeof info === 'string') return rejectAsInvalid(info);
       const { value } = info.task_id;
       if (tasks.some((other) => other.info.task_id.value === value))
@@ -131,12 +121,7 @@ export class LaunchHandler {
   }
 
   private newAttemptId(framework: Framework, taskId: string): AttemptId {
-    const attemptId = createAttemptId(framework, taskId, this.deps.clock.wallMs(), ++this.count);
-    assert(
-      attemptId !== undefined,
-      `task id ${taskId} of a bundled framework is not a valid attempt id`,
-    );
-    return attemptId;
+    return createAttemptId(framework, taskId, this.deps.clock.wallMs(), ++this.count);
   }
 
   private createLaunches(offer: Offer, plans: readonly Plan[]): Rejection | undefined {
@@ -161,15 +146,7 @@ export class LaunchHandler {
       undo();
       return rejectAsInvalid(`the task is larger than ${LAUNCH_BYTES_MAX} bytes`);
     }
-    for (const launch of created) {
-      const first = this.findFirstOfSeries(launch.info);
-      if (first !== undefined) joinSeries(launch, first);
-      updateRunTime(this.deps.ledger, launch);
-      this.deps.launches.add(launch);
-      this.deps.agents.assign(launch.agentId, launch.attemptId, launch);
-      this.deps.eventBus.onLaunched(launch);
-      this.deps.dispatcher.launch(launch);
-    }
+    for (const launch of created) this.deps.launchLifecycle.start(launch);
     return undefined;
   }
 
@@ -193,17 +170,12 @@ export class LaunchHandler {
         cause,
       );
     }
-    const owner = framework.isBundled
-      ? (this.findFirstOfSeries(info) ?? findRequestAllocation(offer, plan.attemptId)).user
-      : framework.owner;
     const error =
-      (framework.isBundled ? undefined : validateNoSealedData(info)) ??
+      validateUnprivileged(info) ??
       validateCommand(plan) ??
-      this.deps.volumes.validate(agentId, info, owner);
+      this.deps.volumes.validate(agentId, info, framework.owner);
     if (error !== undefined) return rejectAsInvalid(error);
-    if (!framework.isBundled && !this.fitsOffer(offer, info)) return TOO_MUCH;
-    // A submitted task that specifies only a limit may be allocated more than that.
-    if (framework.isBundled) return undefined;
+    if (!this.fitsOffer(offer, info)) return TOO_MUCH;
     const { cpus, mem } = info.limits ?? {};
     const limitError = validateLimits(resources, { cpus: cpus?.value, mem: mem?.value });
     return limitError === undefined ? undefined : rejectAsInvalid(limitError);
@@ -213,15 +185,15 @@ export class LaunchHandler {
     const { agentId, framework } = offer;
     const { attemptId, info, executor, membership } = plan;
     const resources = fromMesos(info.resources);
-    const rejection = this.validateSeries(offer, info) ?? this.validate(offer, plan, resources);
+    const rejection = this.validate(offer, plan, resources);
     if (rejection !== undefined) return rejection;
-    if (framework.endedLaunches >= limits.terminalUpdatesPerFramework && !framework.isBundled)
+    if (framework.endedLaunches >= limits.terminalUpdatesPerFramework)
       return rejectAsLost(
         'REASON_INSUFFICIENT_RESOURCES',
         `${framework.endedLaunches} tasks of the framework have ended without an acknowledgement: acknowledge their updates first`,
       );
-    const allocations = info.series === undefined ? this.takeFromOffer(offer, attemptId, info) : [];
-    const first = allocations[0] ?? this.findFirstOfSeries(info);
+    const allocations = this.takeFromOffer(offer, info);
+    const [first] = allocations;
     if (first === undefined)
       return rejectAsLost(
         'REASON_INSUFFICIENT_RESOURCES',
@@ -237,7 +209,7 @@ export class LaunchHandler {
       resources,
       role: offer.role,
       user: first.user,
-      kind: info.series === undefined ? first.kind : toKind(first.user, info.name),
+      kind: first.kind,
       priority: first.priority,
       stagedAtMs: this.deps.clock.wallMs(),
       chart: newLaunchChart(),
@@ -249,23 +221,6 @@ export class LaunchHandler {
     };
   }
 
-  private findFirstOfSeries({ series }: TaskInfo): Launch | undefined {
-    return series === undefined ? undefined : this.deps.launches.get(series as AttemptId);
-  }
-
-  private validateSeries({ framework, agentId }: Offer, info: TaskInfo): Rejection | undefined {
-    if (info.series === undefined) return undefined;
-    if (!framework.isBundled)
-      return rejectAsInvalid('only submitted tasks may have the field "series": remove it');
-    const first = this.findFirstOfSeries(info);
-    const isFull = (this.deps.agents.get(agentId)?.attempts.size ?? 0) >= attemptsPerAgentMax;
-    if (first?.agentId === agentId && first.chart.isActive && !isFull) return undefined;
-    return rejectAsLost(
-      'REASON_INSUFFICIENT_RESOURCES',
-      `it cannot join the series ${info.series}`,
-    );
-  }
-
   private fitsOffer({ allocations }: Offer, info: TaskInfo): boolean {
     const offered = new Map(
       [...allocations].map((allocation) => [getPoolKey(allocation.pool), allocation]),
@@ -275,17 +230,9 @@ export class LaunchHandler {
     );
   }
 
-  /**
-   * Takes the task's resources out of the offer; returns none if the agent has too many attempts.
-   * For a bundled framework, each task takes the allocation that was made for its request.
-   */
-  private takeFromOffer(offer: Offer, attemptId: AttemptId, info: TaskInfo): readonly Allocation[] {
-    const { allocations, framework } = offer;
-    if (framework.isBundled) {
-      const allocation = findRequestAllocation(offer, attemptId);
-      allocations.delete(allocation);
-      return [allocation];
-    }
+  /** Takes the task's resources out of the offer; returns none if the agent has too many attempts. */
+  private takeFromOffer(offer: Offer, info: TaskInfo): readonly Allocation[] {
+    const { allocations } = offer;
     const taken: Allocation[] = [];
     for (const [key, resources] of sumByReservation(info.resources)) {
       // A launch that needs no resources, like many executors, splits an empty allocation off any
@@ -302,32 +249,14 @@ export class LaunchHandler {
     return taken;
   }
 
-  /**
-   * For an external framework, merges the allocations back, so that the next task can be split off
-   * the whole.
-   */
-  private returnToOffer({ framework, allocations }: Offer, taken: readonly Allocation[]): void {
+  /** Merges the allocations back, so that the next task can be split off the whole. */
+  private returnToOffer({ allocations }: Offer, taken: readonly Allocation[]): void {
     for (const allocation of taken) {
       const whole = [...allocations].find(({ pool }) => pool === allocation.pool);
-      if (framework.isBundled || whole === undefined) allocations.add(allocation);
+      if (whole === undefined) allocations.add(allocation);
       else this.deps.ledger.merge(whole, allocation);
     }
   }
-}
-
-/** Returns the allocation that was offered to a bundled framework for this task. */
-function findRequestAllocation(
-  { requests, requestAllocations, allocations }: Offer,
-  attemptId: AttemptId,
-): Allocation {
-  const taskId: string = getTaskId(attemptId);
-  // Ranks of a gang may share an agent; their allocations there are interchangeable.
-  const index = requests.findIndex(
-    ({ requestId }, at) => requestId === taskId && allocations.has(requestAllocations[at]!),
-  );
-  const allocation = requestAllocations[index];
-  assert(allocation !== undefined, `the offer has no allocation for attempt ${attemptId}`);
-  return allocation;
 }
 
 function rejectAsTooLarge(offer: Offer, plans: readonly Plan[]): Rejection {
@@ -348,16 +277,15 @@ function readTask(input: unknown): TaskInfo | string {
   return `the field ${path.join('.')} is not valid: ${message}`;
 }
 
-/**
- * Otherwise a framework could copy the sealed variables of another user's task and have them
- * decrypted into its own.
- */
-function validateNoSealedData({ command }: TaskInfo): string | undefined {
+function validateUnprivileged({ command, series }: TaskInfo): string | undefined {
+  if (series !== undefined) return 'only submitted tasks may have the field "series": remove it';
+  // A framework could copy the sealed variables of another user's task, and have them decrypted
+  // into its own.
   if ((command?.sealed ?? command?.secrets ?? command?.secrets_id) === undefined) return undefined;
   return 'only submitted tasks may have sealed variables or secrets: use a plain environment';
 }
 
-function validateCommand({ info, executor, membership }: Plan): string | undefined {
+export function validateCommand({ info, executor, membership }: Plan): string | undefined {
   if (executor !== undefined) return undefined;
   if (membership?.isCustom)
     return info.volumes?.length || info.resources.some(({ disk }) => disk)

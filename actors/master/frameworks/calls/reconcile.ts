@@ -8,7 +8,7 @@ import type { TaskStatus } from '../../../../protocol/frameworks/framework-event
 import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 import type { CommitSlicer } from '../../../core/commit-slicer.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import { buildStatus } from '../../launches/status-sender.ts';
+import { buildMesosStatus } from '../../launches/status-sender.ts';
 import type { Cause } from '../../model/causes.ts';
 import type { Framework } from '../../model/framework.ts';
 import type { AgentRegistry } from '../../state/agent-registry.ts';
@@ -32,9 +32,7 @@ export class Reconciler {
 
   /** An empty list means all active tasks (implicit reconciliation). */
   reconcileTasks(framework: Framework, requested: readonly Named<'task_id'>[]): void {
-    // A bundled framework sends its ids in slices already.
-    if (framework.isBundled) for (const task of requested) this.reconcileTask(framework, task);
-    else this.deps.slicer.run(framework, this.reconcileEach(framework, requested));
+    this.deps.slicer.run(framework, this.reconcileEach(framework, requested));
   }
 
   private *reconcileEach(
@@ -60,7 +58,7 @@ export class Reconciler {
       framework.send(
         {
           type: 'UPDATE',
-          update: { status: buildStatus(launch, launch.chart.state!, transition) },
+          update: { status: buildMesosStatus(launch, launch.chart.state!, transition) },
         },
         { kind: 'latest', unacknowledged: launch.pending[0]?.state },
       );

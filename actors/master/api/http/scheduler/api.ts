@@ -84,7 +84,6 @@ function subscribe(
       description,
       caller,
       (framework) => stream.of(framework),
-      undefined,
       onSubscribed,
       noop,
     );

@@ -1,0 +1,86 @@
+/**
+ * How the bundled framework runs attempts through the master's kernel. Calls in both directions are
+ * synchronous, so a task and its launches change together and share one record (decision 99).
+ */
+import type { AgentId, AttemptId, TaskId } from '../../../protocol/core/ids.ts';
+import type { ResourcesRequest, TaskInfo } from '../../../protocol/frameworks/framework-api.ts';
+import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
+import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
+import type { Resources } from '../../../protocol/resources/resources.ts';
+
+/** A task's resource request. Its id is that of the task. */
+export interface PlacementRequest extends ResourcesRequest {
+  /** The task may run in a series, in the allocation of another. */
+  readonly mayPrefetch: boolean;
+}
+
+/** The resources that the allocator has given to a task, or to one rank of a gang. */
+export interface TaskPlacement {
+  readonly taskId: TaskId;
+  readonly agentId: AgentId;
+  readonly hostname: string;
+  readonly nodeName: string | undefined;
+  readonly resources: Resources;
+  /** The tasks that follow this one in the same resources, as a series. */
+  readonly prefetched: readonly TaskId[];
+}
+
+/** The kernel's state of an active launch, as JSON. The framework stores it without reading it. */
+export type LaunchRecord = object;
+
+/** Implemented by master/bundled/bundled-owner.ts. */
+export interface LaunchHost {
+  /** Adds or replaces resource requests. */
+  request(requests: readonly PlacementRequest[], withdrawn: readonly TaskId[]): void;
+  /**
+   * Call within `onPlaced`. The launch is sent after the turn's commit. With `info.series`, it
+   * shares the placement of that launch. Returns the terminal status of a rejected launch.
+   */
+  launch(placement: TaskPlacement, info: TaskInfo): TaskStatus | undefined;
+  /** A repeated call can only shorten the grace period. Ignored for an ended launch. */
+  kill(attemptId: AttemptId, graceMs: number, isRequeued: boolean): void;
+  /** Replaces the time limit, and suspends or resumes the launch. Ignored for an ended launch. */
+  amend(attemptId: AttemptId, limit: TaskInfo['max_completion_time'], isSuspended?: boolean): void;
+  isActive(attemptId: AttemptId): boolean;
+  /** Returns undefined for an ended launch. */
+  getRecord(attemptId: AttemptId): LaunchRecord | undefined;
+}
+
+/** Implemented by the bundled framework. */
+export interface LaunchListener {
+  /** A gang's placements are in rank order. Those that are not launched now are released. */
+  onPlaced(placements: readonly TaskPlacement[]): void;
+  /** Each status is reported once. TASK_KILLING may be reported from within `LaunchHost.kill`. */
+  onStatus(status: TaskStatus): void;
+  /** The next commit must include the launch's record. */
+  persist(attemptId: AttemptId): void;
+}
+
+/** An active launch, as its task's record describes it. */
+export interface StoredLaunch {
+  readonly record: LaunchRecord;
+  /** The znode that has the record. */
+  readonly path: string;
+  readonly user: string;
+  readonly resources: Resources;
+  readonly stagedAtMs: number;
+  /** Not called for a record that the master has preloaded as a standby. May throw. */
+  buildInfo(): TaskInfo;
+}
+
+/** What release 1.0's launch znode knows and its task may not. */
+export interface LaunchBacklog {
+  /** The unacknowledged statuses, oldest first. */
+  readonly pending: readonly TaskStatus[];
+  readonly state: TaskStatus['state'] | undefined;
+}
+
+/** The new leader's side of the bundled framework's recovery. */
+export interface LaunchRecovery {
+  /** Reports and skips an invalid record. */
+  add(launch: StoredLaunch): void;
+  /** Like `add`, for an attempt whose task has no launch records. Undefined if it has no znode. */
+  addFromZnode(attemptId: AttemptId): LaunchBacklog | undefined;
+  /** Call after the last `add`, and before the first call of the LaunchHost. */
+  load(): Steps<void>;
+}

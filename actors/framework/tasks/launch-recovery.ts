@@ -1,0 +1,39 @@
+/** Recovery after a failover: gives the master the launches that the tasks' records describe. */
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { LaunchHost, StoredLaunch } from '../../client/system/launch-host.ts';
+import { findProducers } from './files/files.ts';
+import type { AttemptController } from './lifecycle/attempts.ts';
+import { listLaunched } from './lifecycle/launches.ts';
+import { buildMasterStatus, isLive } from './lifecycle/statuses.ts';
+import { toTaskInfo } from './lifecycle/translation.ts';
+import type { Task } from './model/task.ts';
+import type { TaskStore } from './store/task-store.ts';
+
+/** Without a store, the task must have started: it then needs no inputs any more. */
+export function* listStoredLaunches(task: Task, taskStore?: TaskStore): Generator<StoredLaunch> {
+  const { attempt, storedLaunches = [], owner: user } = task;
+  if (!task.chart.isActive || attempt === undefined) return;
+  const { ranks, stagedAtMs, startedAtMs } = attempt;
+  const path = treePaths.taskState(task.id);
+  const hasInputs = () => startedAtMs === undefined && findProducers(taskStore!, task).length > 0;
+  for (const [rank, launched] of (ranks ?? [attempt]).entries()) {
+    const record = storedLaunches[rank];
+    if (!record || ('state' in launched && !isLive(launched))) continue;
+    const buildInfo = () => toTaskInfo(task, rank, hasInputs());
+    yield { record, path, user, resources: launched.resources, stagedAtMs, buildInfo };
+  }
+}
+
+/** Ends the attempt, without counting it, if one of its launches was not recovered. */
+export function endIfUnlaunched(
+  host: LaunchHost,
+  attempts: AttemptController,
+  task: Task,
+  atMs: number,
+): void {
+  const message = 'the new leading master has no valid record of its launch';
+  const fields = { state: 'TASK_LOST', reason: 'REASON_TASK_UNKNOWN', message } as const;
+  for (const launched of listLaunched(task))
+    if (!host.isActive(launched.attemptId))
+      attempts.onStatus(buildMasterStatus(launched, atMs, fields));
+}

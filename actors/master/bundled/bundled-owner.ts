@@ -1,0 +1,192 @@
+/**
+ * The owner of the bundled framework's launches. It launches a placement in the turn that made it,
+ * reports each status with a call, and has the framework store a launch in its task's record.
+ */
+import { assert } from '../../../protocol/core/errors.ts';
+import type { AttemptId, RequestId, TaskId } from '../../../protocol/core/ids.ts';
+import type { TaskInfo } from '../../../protocol/frameworks/framework-api.ts';
+import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
+import type { BundledFrameworkFactory } from '../../client/system/bundled-framework.ts';
+import type {
+  LaunchHost,
+  LaunchListener,
+  LaunchRecord,
+  PlacementRequest,
+  TaskPlacement,
+} from '../../client/system/launch-host.ts';
+import { LAUNCH_BYTES_MAX, validateCommand } from '../frameworks/calls/launch.ts';
+import { type Rejection, rejectAsInvalid, rejectAsLost } from '../frameworks/calls/rejections.ts';
+import type { Kernel } from '../kernel/kernel.ts';
+import { joinSeries } from '../launches/series.ts';
+import { buildStatus } from '../launches/status-sender.ts';
+import type { Framework } from '../model/framework.ts';
+import type { Launch, TransitionDetails } from '../model/launch.ts';
+import { newLaunchChart } from '../model/launch-chart.ts';
+import type { LaunchChange, LaunchOwner } from '../model/launch-owner.ts';
+import { toMesosResources } from '../model/offer.ts';
+import { type Allocation, attemptsPerAgentMax } from '../scheduling/ledger/ledger.ts';
+import { type PendingRequest, type Placement, toKind } from '../scheduling/placement/request.ts';
+import { toLaunchRecord } from './launch-record.ts';
+import { EarlierLaunchZnodes } from './launch-znodes-v1-0.ts';
+
+type Placed = TaskPlacement & { readonly allocation: Allocation; readonly ranks: number };
+
+/** Each rank's record repeats its reservation, and all must fit into the task's state znode. */
+const RESERVATION_BYTES_MAX = 128 * 1024;
+
+export class BundledOwner implements LaunchOwner, LaunchHost {
+  readonly framework: Framework;
+  readonly znodes: EarlierLaunchZnodes;
+  /** Set once the framework has been created, which needs this object. */
+  listener!: LaunchListener;
+  private readonly kernel: Kernel;
+  /** The allocations of the current `onPlaced` that no launch has taken yet. */
+  private readonly unused = new Set<Allocation>();
+
+  constructor(kernel: Kernel, { id, info }: BundledFrameworkFactory) {
+    this.kernel = kernel;
+    this.framework = kernel.frameworks.addBundled(id, info, this);
+    this.znodes = new EarlierLaunchZnodes(kernel);
+  }
+
+  request(requests: readonly PlacementRequest[], withdrawn: readonly TaskId[]): void {
+    const { calls, allocator } = this.kernel;
+    for (const id of withdrawn) calls.withdraw(this.framework, id as string as RequestId);
+    for (const requested of requests) {
+      const id = requested.id as RequestId;
+      const request = calls.createRequest(this.framework, id, requested, requested.order);
+      const placeId = allocator.instances.listener?.findPlaceId(id);
+      const instance = placeId === undefined ? undefined : { placeId, isTask: true };
+      calls.enqueue(
+        this.framework,
+        Object.assign(request, { instance, mayPrefetch: requested.mayPrefetch }),
+      );
+    }
+  }
+
+  onPlaced(placements: readonly Placement[]): boolean {
+    const { agents, ledger } = this.kernel;
+    const takeId = ({ requestId }: PendingRequest) => {
+      this.framework.requests.delete(requestId);
+      return requestId as string as TaskId;
+    };
+    const placed = placements.map(({ request, allocation, prefetched = [] }): Placed => {
+      const { agentId } = allocation.pool;
+      const { hostname, attributes } = agents.get(agentId)!.info!;
+      this.unused.add(allocation);
+      return {
+        taskId: takeId(request!),
+        agentId,
+        hostname,
+        nodeName: attributes.nodeName,
+        resources: allocation.resources,
+        prefetched: prefetched.map(takeId),
+        allocation,
+        ranks: request!.gang?.ranks ?? 1,
+      };
+    });
+    this.listener.onPlaced(placed);
+    for (const allocation of this.unused) ledger.release(allocation);
+    this.unused.clear();
+    return false;
+  }
+
+  launch(placement: TaskPlacement, info: TaskInfo): TaskStatus | undefined {
+    const { clock, launchLifecycle } = this.kernel;
+    const { allocation, agentId, resources } = placement as Placed;
+    const first = info.series === undefined ? undefined : this.find(info.series as AttemptId);
+    const launch: Launch = {
+      framework: this.framework,
+      attemptId: info.task_id.value as AttemptId,
+      info: allocation.pool.reservation
+        ? { ...info, resources: [...toMesosResources(allocation)] }
+        : info,
+      agentId,
+      resources,
+      role: allocation.account.role.name,
+      user: allocation.user,
+      kind: first === undefined ? allocation.kind : toKind(allocation.user, info.name),
+      priority: allocation.priority,
+      stagedAtMs: clock.wallMs(),
+      chart: newLaunchChart(),
+      updateNumber: 0,
+      statusCount: 0,
+      pending: [],
+      isCommitted: false,
+      allocations: first === undefined ? [allocation] : [],
+    };
+    const rejection = this.validate(launch, first, placement as Placed);
+    if (rejection !== undefined) {
+      const { state, ...cause } = rejection;
+      const status = buildStatus(launch, state, { ...cause, atMs: launch.stagedAtMs });
+      this.framework.activity.recordTerminalStatus(status, this.framework);
+      return status;
+    }
+    if (first !== undefined) joinSeries(launch, first);
+    else assert(this.unused.delete(allocation), `attempt ${launch.attemptId} has no placement`);
+    launchLifecycle.start(launch);
+    return undefined;
+  }
+
+  onStatus(launch: Launch, details: TransitionDetails): void {
+    const status = buildStatus(launch, launch.chart.state!, details);
+    this.listener.onStatus(this.kernel.statuses.record(launch, status));
+  }
+
+  kill(attemptId: AttemptId, graceMs: number, isRequeued: boolean): void {
+    const launch = this.find(attemptId);
+    if (launch !== undefined) this.kernel.launchLifecycle.kill(launch, graceMs, isRequeued);
+  }
+
+  amend(attemptId: AttemptId, limit: TaskInfo['max_completion_time'], isSuspended?: boolean): void {
+    const launch = this.find(attemptId);
+    if (launch !== undefined) this.kernel.launchLifecycle.amend(launch, limit, isSuspended);
+  }
+
+  persist(launch: Launch, change: LaunchChange): void {
+    // The terminal status has already changed the task.
+    if (change !== 'removed') this.listener.persist(launch.attemptId);
+    this.znodes.persist(launch, change);
+  }
+
+  isActive(attemptId: AttemptId): boolean {
+    return this.find(attemptId) !== undefined;
+  }
+
+  getRecord(attemptId: AttemptId): LaunchRecord | undefined {
+    const launch = this.find(attemptId);
+    return launch && toLaunchRecord(launch);
+  }
+
+  private find(attemptId: AttemptId): Launch | undefined {
+    const launch = this.framework.launches.get(attemptId);
+    return launch?.chart.isActive ? launch : undefined;
+  }
+
+  private validate(
+    launch: Launch,
+    first: Launch | undefined,
+    { allocation, ranks }: Placed,
+  ): Rejection | undefined {
+    const { agents, volumes } = this.kernel;
+    const { info, agentId, user } = launch;
+    const isFull = agents.get(agentId)!.attempts.size >= attemptsPerAgentMax;
+    if (info.series !== undefined && (first === undefined || isFull))
+      return rejectAsLost(
+        'REASON_INSUFFICIENT_RESOURCES',
+        `it cannot join the series ${info.series}`,
+      );
+    if (allocation.pool.reservation && ranks * measureJson(info.resources) > RESERVATION_BYTES_MAX)
+      return rejectAsInvalid(
+        `its reservation on the agent ${agentId} is too large to store for ${ranks} ranks: give the reservation fewer labels`,
+      );
+    if (measureJson(info) > LAUNCH_BYTES_MAX)
+      return rejectAsInvalid(`the task is larger than ${LAUNCH_BYTES_MAX} bytes`);
+    const error = validateCommand(launch) ?? volumes.validate(agentId, info, user);
+    return error === undefined ? undefined : rejectAsInvalid(error);
+  }
+}
+
+function measureJson(value: object): number {
+  return Buffer.byteLength(JSON.stringify(value));
+}

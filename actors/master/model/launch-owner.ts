@@ -1,0 +1,23 @@
+/**
+ * The owner of a launch: how the kernel reaches the framework that it runs a task for. An external
+ * framework has launches/external-owner.ts, and the bundled one bundled/bundled-owner.ts.
+ */
+import type { Placement } from '../scheduling/placement/request.ts';
+import type { Launch, TransitionDetails } from './launch.ts';
+
+export type LaunchChange = 'created' | 'updated' | 'removed';
+
+export interface LaunchOwner {
+  /**
+   * Takes over the allocations of one pass of the allocator. Returns true if another pass could
+   * place more.
+   */
+  onPlaced(placements: readonly Placement[]): boolean;
+  /**
+   * Reports the launch's current state. An ended launch is kept while it has `pending` statuses.
+   * The owner may kill launches meanwhile, also this one.
+   */
+  onStatus(launch: Launch, details: TransitionDetails): void;
+  /** Makes the change part of the next commit. */
+  persist(launch: Launch, change: LaunchChange): void;
+}
