@@ -26,4 +26,6 @@ export interface HostShutdown {
   withdraw(endpointId: string, state: 'draining' | 'stopping'): boolean;
   /** Whether the operator has asked not to wait. */
   isHurried(): boolean;
+  /** Returns the time until the init system kills the agent, or Infinity. Too slow for polling. */
+  readTimeLeftMs(): number;
 }

@@ -5,6 +5,7 @@ import { type Command, Option } from 'commander';
 import { version } from '../../runtime/process/version.ts';
 import { startAtBoot, stopAtBoot, writeReadyFile } from '../../supervisor/boot/at-boot.ts';
 import { enterServerScope } from '../../supervisor/boot/server-scope.ts';
+import { removeShutdownUnit, startShutdownUnit } from '../../supervisor/boot/shutdown-unit.ts';
 import { stopCluster } from '../../supervisor/children/stop-cluster.ts';
 import { resolveDataDirectory, type UpOptions } from '../../supervisor/config/options.ts';
 import { resumeReplacement } from '../../supervisor/config/replacement.ts';
@@ -18,6 +19,8 @@ import { isDetached, notifyParentReady, startDetached, writeDetached } from './d
 import { showExample } from './example.ts';
 import { printSummary, printUnitLogins } from './summary.ts';
 import { createTerminal, type Terminal, wantsColour, writeStdout } from './terminal.ts';
+
+const COMMAND_PATH = fileURLToPath(new URL('../mesozoo', import.meta.url));
 
 /** Overrides the options that concern only the first supervisor of a process. */
 const AFTER_HANDOVER = {
@@ -156,7 +159,9 @@ export async function runUp(
     if (handover === undefined) printSummary({ terminal, options, data, command }, ready);
     writeReadyFile(data);
     notifyParentReady();
+    await removeShutdownUnit(data);
   });
+  await startShutdownUnit(data, COMMAND_PATH, terminal);
   process.exit(exitCode);
 }
 
@@ -167,8 +172,7 @@ export async function runUp(
 function linkIfInteractive({ link }: UpOptions): CommandLocation | undefined {
   const isInteractive =
     process.stdin.isTTY && process.stdout.isTTY && (process.env.CI ?? '') === '';
-  const program = fileURLToPath(new URL('../mesozoo', import.meta.url));
-  return link && isInteractive ? linkCommand(program, process.env) : undefined;
+  return link && isInteractive ? linkCommand(COMMAND_PATH, process.env) : undefined;
 }
 
 export function addDown(program: Command): void {
@@ -182,6 +186,7 @@ export function addDown(program: Command): void {
     .action(async (rawOptions: { data?: string; now?: boolean; notAtBoot?: boolean }) => {
       const [data, terminal] = [resolveDataDirectory(rawOptions), createStdoutTerminal()];
       await stopCluster(data, terminal, rawOptions.now);
+      await removeShutdownUnit(data);
       stopAtBoot(data, rawOptions.notAtBoot === true, terminal);
     });
 }

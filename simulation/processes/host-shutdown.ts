@@ -31,6 +31,7 @@ export class SimulatedShutdown {
         return !proxy.uses(endpointId);
       },
       isHurried: () => false,
+      readTimeLeftMs: () => Infinity,
     };
   }
 }

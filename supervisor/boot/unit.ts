@@ -92,7 +92,7 @@ export function renderEnvironment(env: Readonly<Record<string, string | undefine
 }
 
 /** Quotes one word of a list according to systemd.syntax(7), which differs from shell quoting. */
-function quoteWord(text: string): string {
+export function quoteWord(text: string): string {
   return /^[\w/.,:=@+-]+$/.test(text) ? text : `"${escapeSpecifiers(text).replaceAll('"', '\\"')}"`;
 }
 

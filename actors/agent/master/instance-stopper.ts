@@ -18,6 +18,8 @@ import { type Attempt, getInstance, getKillGraceMs, isLive } from '../model/atte
 import type { Registration } from './registration.ts';
 
 const POLL_MS = 200;
+/** What the agent and the servers need for their own stop, before the init system kills them. */
+const EXIT_RESERVE_MS = 10_000;
 /** For the catalog of a 1.0 master, or a lost one. */
 const DEFAULT_SETTINGS: StopSettings = {
   dependsOn: [],
@@ -45,6 +47,8 @@ interface Entry extends Omit<StoppingInstance, 'status'> {
   /** The master retires the instance, as far as is known until then. */
   leaseEndMs: number;
   withdrawnAtMs?: number;
+  /** Its grace period has been shortened to end at the deadline. */
+  isLimited?: boolean;
 }
 
 export class InstanceStopper {
@@ -52,6 +56,8 @@ export class InstanceStopper {
   private readonly entries: readonly Entry[];
   private readonly settings: ReadonlyMap<string, StopSettings | undefined>;
   private readonly beganAtMs: number;
+  /** Monotonic time by which all instances must have ended. Usually Infinity. */
+  private readonly deadlineMs: number;
   private announcedCount = 0;
 
   constructor(deps: InstanceStopperDeps, attempts: readonly Attempt[]) {
@@ -61,6 +67,8 @@ export class InstanceStopper {
     this.entries = attempts.map((attempt) => ({ ...getInstance(attempt)!, attempt, leaseEndMs }));
     const catalog = attempts.length > 0 ? deps.host?.readCatalog() : undefined;
     this.settings = new Map(catalog?.map(({ name, stop }) => [name, stop]));
+    const leftMs = catalog === undefined ? Infinity : deps.host!.readTimeLeftMs();
+    this.deadlineMs = deps.clock.monotonicMs() + leftMs - Math.min(EXIT_RESERVE_MS, leftMs / 4);
   }
 
   /** Returns the instances that the master is asked to retire. */
@@ -110,8 +118,14 @@ export class InstanceStopper {
     const settings = this.settings.get(service) ?? DEFAULT_SETTINGS;
     // A change of the grace period may have reached only the catalog.
     const graceMs = Math.max(getKillGraceMs(attempt), settings.graceSeconds * 1000);
+    const leftMs = this.deadlineMs - this.deps.clock.monotonicMs();
+    // Before a deadline, the signal and the grace period matter more than the order and the drain.
+    const isDue = leftMs <= Math.min(graceMs, (this.deadlineMs - this.beganAtMs) / 2);
     if (host?.isHurried()) this.signal(entry, Math.min(graceMs, hurriedGraceMs));
-    else if (attempt.stopping === undefined) {
+    else if (leftMs < graceMs && (isDue || attempt.stopping !== undefined)) {
+      if (!entry.isLimited) this.signal(entry, Math.max(0, Math.floor(leftMs / 1000) * 1000));
+      entry.isLimited = true;
+    } else if (attempt.stopping === undefined) {
       const dependents = injectedBugs.has('dependents-not-awaited')
         ? []
         : this.listAwaitedDependents(service, candidates);

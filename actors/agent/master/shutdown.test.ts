@@ -65,10 +65,8 @@ it('an instance that no master retires gets its full grace period, and a batch t
   expect(world.agent.shutdownReport?.killed).toEqual([{ name: 'db[0]', graceSeconds: 60 }]);
 });
 
-it.each([
-  ['ada', 'TASK_RUNNING'],
-  ['eve', 'TASK_KILLED'],
-])("after two minutes, ada's service with a slow dependent of %s is in %s", (owner, state) => {
+/** Stops an agent with ada's `db`, while another agent waits for a dependent of `owner`. */
+function stopBesideDependent(owner: string, timeLeftMs = Infinity, killGraceMs = 30_000) {
   const times = { delaySeconds: 0, timeoutSeconds: 0, graceSeconds: 0 };
   const entry = { listeners: [], endpoints: [], countsRequests: false };
   const hostShutdown: HostShutdown = {
@@ -83,10 +81,37 @@ it.each([
     publish: () => undefined,
     withdraw: () => true,
     isHurried: () => false,
+    readTimeLeftMs: () => timeLeftMs,
   };
   const world = AgentWorld.registered({ tasksAtStop: () => 'end', hostShutdown });
-  world.launch('db.1', { info: { command: DB_COMMAND } });
+  world.launch('db.1', { killGraceMs, info: { command: DB_COMMAND } });
   world.stop();
+  return world;
+}
+
+it.each([
+  [30, 80, 30],
+  [600, 55, 55],
+])(
+  'with two minutes left, a grace period of %i s begins after %i s and lasts about %i s',
+  (graceSeconds, waitSeconds, grantedSeconds) => {
+    const world = stopBesideDependent('ada', 120_000, graceSeconds * 1000);
+    const { onSignal } = world.processes;
+    world.processes.onSignal = (one, signal) => signal === 'SIGKILL' && onSignal(one, signal);
+    world.run(waitSeconds * 1000 - 1000);
+    expect(world.states('db.1').at(-1)).toBe('TASK_RUNNING');
+    world.run(grantedSeconds * 1000 - 1000);
+    expect(world.states('db.1').at(-1)).toBe('TASK_KILLING');
+    world.run(3000);
+    expect(world.updates('db.1').at(-1)?.message).toContain('killed after its grace period');
+  },
+);
+
+it.each([
+  ['ada', 'TASK_RUNNING'],
+  ['eve', 'TASK_KILLED'],
+])("after two minutes, ada's service with a slow dependent of %s is in %s", (owner, state) => {
+  const world = stopBesideDependent(owner);
   world.run(110_000);
   expect(world.states('db.1').at(-1)).toBe('TASK_RUNNING');
   world.run(20_000);

@@ -2,7 +2,7 @@
  * Finds the systemd unit of this process, and moves processes into transient scopes. Only for hosts
  * with systemd and cgroup v2. See docs/decisions/0082-slice-and-task-scope.md.
  */
-import { execFile, spawn } from 'node:child_process';
+import { execFile, spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { userInfo } from 'node:os';
@@ -89,8 +89,28 @@ export async function readProperties(
 ): Promise<Partial<Record<string, string>>> {
   const manager = managerUid === 0 ? '--system' : '--user';
   const args = [manager, 'show', `--property=${names.join()}`, '--', name];
-  const output = await run('systemctl', args).catch(() => '');
+  const output = await runSystemdProgram('systemctl', args).catch(() => '');
   return Object.fromEntries(output.split('\n').map((line) => line.split('=')));
+}
+
+/**
+ * Returns the time until the system manager kills this process, if it is stopping the unit or the
+ * user manager that contains the process. Otherwise returns Infinity. Blocks while it asks.
+ */
+export function readStopTimeLeftMs(): number {
+  const [, name, kind] = /\/([^/]+\.(service|scope))(?:\/|$)/.exec(readCgroup('self')) ?? [];
+  if (name === undefined || !existsSync('/run/systemd/system')) return Infinity;
+  const label = name.replace(/[^a-z\d]/gi, (each) => `_${each.charCodeAt(0).toString(16)}`);
+  const get = (type: string, ...names: string[]) => {
+    const object = [MANAGER[0]!, `${MANAGER[1]}/unit/${label}`, `${MANAGER[0]}.${type}`];
+    const args = ['--timeout=5', 'get-property', ...object, ...names];
+    // Each line has a type code and a value.
+    return spawnSync('busctl', args, { encoding: 'utf8' }).stdout?.match(/\S+$/gm) ?? [];
+  };
+  const [state, sinceUs] = get('Unit', 'ActiveState', 'StateChangeTimestampMonotonic');
+  if (state !== '"deactivating"') return Infinity;
+  const [timeoutUs = Infinity] = get(kind === 'scope' ? 'Scope' : 'Service', 'TimeoutStopUSec');
+  return (Number(sinceUs) + Number(timeoutUs) - Number(process.hrtime.bigint() / 1000n)) / 1000;
 }
 
 /**
@@ -105,7 +125,11 @@ export function hasLastingManager(unit: Unit): boolean {
 /** Starts this account's user manager for good, if polkit allows that, and waits for it. */
 export async function enableLinger(): Promise<void> {
   try {
-    await run('loginctl', ['--no-ask-password', 'enable-linger', String(process.getuid!())]);
+    await runSystemdProgram('loginctl', [
+      '--no-ask-password',
+      'enable-linger',
+      String(process.getuid!()),
+    ]);
     await waitFor(() => existsSync(`/run/user/${process.getuid!()}/bus`));
   } catch {
     // The caller checks `hasLastingManager`, and names the command for root.
@@ -213,11 +237,18 @@ async function waitFor(condition: () => unknown): Promise<void> {
 
 function callManager(method: string, args: readonly unknown[]): Promise<string> {
   const manager = process.getuid!() === 0 ? '--system' : '--user';
-  return run('busctl', [manager, '--', 'call', ...MANAGER, method, ...args.map(String)]);
+  return runSystemdProgram('busctl', [
+    manager,
+    '--',
+    'call',
+    ...MANAGER,
+    method,
+    ...args.map(String),
+  ]);
 }
 
 /** Rejects with UNAVAILABLE and the program's message. */
-async function run(program: string, args: readonly string[]): Promise<string> {
+export async function runSystemdProgram(program: string, args: readonly string[]): Promise<string> {
   // A service has no XDG_RUNTIME_DIR, and after `su` it may be another account's.
   const env = { PATH: process.env.PATH, XDG_RUNTIME_DIR: `/run/user/${process.getuid!()}` };
   try {

@@ -23,6 +23,7 @@ import {
   receiveMessages,
   sendMessage,
 } from '../../proxy/control.ts';
+import { readStopTimeLeftMs } from '../cgroups/systemd.ts';
 import { sendSignal } from '../linux/signals.ts';
 import { HURRY_SIGNAL } from './shutdown-report.ts';
 import { readUptime } from './uptime.ts';
@@ -117,6 +118,10 @@ export class LocalHostShutdown implements HostShutdown {
 
   isHurried(): boolean {
     return this.hasHurrySignal;
+  }
+
+  readTimeLeftMs(): number {
+    return readStopTimeLeftMs();
   }
 
   close(): void {

@@ -53,9 +53,9 @@ export class ShutdownTrigger {
     }
   }
 
-  /** Call when the agent begins to stop. An ordinary signal may be part of the host's shutdown. */
+  /** Call when the agent begins to stop. An ordinary signal or a cleanup may be part of the host's shutdown. */
   chooseTasks(): TasksAtStop {
-    if (!this.onlyCleansUp && !this.wasSignalled && isHostStopping()) this.tasks = 'requeue';
+    if (!this.wasSignalled && isHostStopping()) this.tasks = 'requeue';
     return this.tasks;
   }
 

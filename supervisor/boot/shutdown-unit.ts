@@ -1,0 +1,87 @@
+/**
+ * Instances outlive a supervisor that keeps its tasks, as after `systemctl stop`. Until the next
+ * start, a transient unit runs `mesozoo down` if the host shuts down, before systemd would signal
+ * all their processes at once (decision 88).
+ */
+import { existsSync } from 'node:fs';
+import {
+  deriveScopeName,
+  findOwnUnit,
+  runSystemdProgram,
+} from '../../runtime/agent/cgroups/systemd.ts';
+import { HOST_STATE_SCRIPT, isHostStopping } from '../../runtime/basics/host-state.ts';
+import { readCatalog } from '../../runtime/proxy/control.ts';
+import type { DataDirectory } from '../config/data-directory.ts';
+import { isAlive } from '../core/process-identity.ts';
+import type { Reporter } from '../core/reporter.ts';
+import { quoteWord } from './unit.ts';
+
+const MANAGER = process.getuid?.() === 0 ? '--system' : '--user';
+/** The unit also stops when it is removed, which must not stop the cluster. */
+const STOP_SCRIPT =
+  '[ "$(/bin/sh "$HOST_STATE")" != stopping ] || exec "$PROGRAM" down --data "$DATA"';
+
+/** Call before a supervisor exits. `program` is the `mesozoo` command. Never rejects. */
+export async function startShutdownUnit(
+  data: DataDirectory,
+  program: string,
+  reporter: Reporter,
+): Promise<void> {
+  // A stop that ends the tasks deletes the catalog.
+  if (!hasSystemd() || readCatalog(data.resolve('proxy')).names.length === 0) return;
+  try {
+    const { supervisor } = data.readProcesses();
+    if ((supervisor && supervisor.pid !== process.pid && isAlive(supervisor)) || isHostStopping())
+      return;
+    await removeShutdownUnit(data);
+    const { PATH = '' } = process.env;
+    const env = {
+      PATH,
+      STOP_SCRIPT,
+      HOST_STATE: HOST_STATE_SCRIPT,
+      PROGRAM: program,
+      DATA: data.path,
+    };
+    const properties = [
+      'ExecStop=/bin/sh -c ${STOP_SCRIPT}',
+      'TimeoutStopSec=infinity',
+      `After=network.target docker.service ${(await listScopes()).join(' ')}`,
+      `RequiresMountsFor=${quoteWord(data.path)} ${quoteWord(program)}`,
+    ];
+    await runSystemdProgram('systemd-run', [
+      ...[MANAGER, `--unit=${getUnitName(data)}`, '--remain-after-exit', '--collect'],
+      `--description=mesozoo services of ${data.path}`,
+      ...Object.entries(env).map(([name, value]) => `--setenv=${name}=${value}`),
+      ...properties.map((property) => `--property=${property}`),
+      '/bin/true',
+    ]);
+  } catch (error) {
+    reporter.error(
+      `a shutdown of this host would not stop the services in order (${(error as Error).message}): start the cluster again, or run "mesozoo down" first`,
+    );
+  }
+}
+
+/** Never rejects. */
+export async function removeShutdownUnit(data: DataDirectory): Promise<void> {
+  // During a shutdown, the caller may be the unit's own command.
+  if (!hasSystemd() || isHostStopping()) return;
+  // Usually there is no such unit.
+  await runSystemdProgram('systemctl', [MANAGER, 'stop', getUnitName(data)]).catch(() => undefined);
+}
+
+/** Returns the scopes that may hold tasks or the proxy. systemd stops them after the unit. */
+async function listScopes(): Promise<string[]> {
+  const args = [MANAGER, 'list-units', '--plain', '--no-legend', '--full', 'mesozoo-*.scope'];
+  const scopes = (await runSystemdProgram('systemctl', args)).match(/^\S+/gm) ?? [];
+  const own = findOwnUnit()?.name;
+  return own?.endsWith('.scope') ? [...scopes, own] : scopes;
+}
+
+function getUnitName({ path }: DataDirectory): string {
+  return deriveScopeName('mesozoo-shutdown', path).replace(/scope$/, 'service');
+}
+
+function hasSystemd(): boolean {
+  return existsSync('/run/systemd/system');
+}
