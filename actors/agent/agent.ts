@@ -179,6 +179,7 @@ export class AgentActor implements Actor {
         this.updates.restartRetries(!complete);
       },
       stateChanged: () => this.presence.changed(),
+      onVersionStored: () => this.chooseSandboxLayout(),
       settleAttempts: () => this.shutdown?.begin(),
       listEndingInstances: () => this.shutdown?.instances?.listForMaster(),
       leave: () => this.leave(),
@@ -226,6 +227,7 @@ export class AgentActor implements Actor {
 
   start(): void {
     const { transport } = this.ports;
+    this.chooseSandboxLayout();
     this.sandboxes.adopt((sandbox) => this.replayed?.attempts.has(sandbox as AttemptId) === true);
     this.sandboxes.killOrphans(this.log);
     this.ports.files?.open(this.agentId, [...(this.replayed?.attempts.keys() ?? [])]);
@@ -346,6 +348,10 @@ export class AgentActor implements Actor {
         return registration.isAdmitted && ports.transport.isConnected() ? undefined : 'NO_MASTER';
       },
     });
+  }
+
+  private chooseSandboxLayout(): void {
+    if (this.registration.writesFiles2) this.ports.processes.allowCompactSandboxes?.();
   }
 
   private recovered(): void {

@@ -210,6 +210,7 @@ void runProcess({
         http.close();
         files.close();
         hostShutdown.close();
+        cgroups.listAndPrune();
         proxy?.close();
         // A shared proxy is stopped by the supervisor, after all of its agents.
         if (stop.tasks !== 'keep' && !config.proxyDirectory) await stopProxy(proxyDirectory);

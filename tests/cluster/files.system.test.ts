@@ -10,6 +10,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { listSandboxes } from '../../runtime/agent/sandbox/layout.ts';
 import { DataDirectory } from '../../supervisor/config/data-directory.ts';
 import { startCluster, type TestCluster } from './harness.ts';
 
@@ -56,7 +57,7 @@ async function runOk(commandLine: string): Promise<string> {
 const waitUntil = (condition: () => boolean) => vi.waitUntil(condition, { timeout: 150_000 });
 const sandboxesPath = (path = '') => join(cluster.directory, 'agent-1/sandboxes', path);
 const findSandbox = (taskId: string) =>
-  readdirSync(sandboxesPath()).find((name) => name.startsWith(taskId));
+  listSandboxes(sandboxesPath()).find((name) => name.startsWith(taskId));
 const isTrashEmpty = () =>
   !readdirSync(sandboxesPath()).some((name) => name.startsWith('.removed-'));
 const nextRequest = async () => (await once(server, 'request'))[1] as ServerResponse;
@@ -135,7 +136,7 @@ describe('large output', { timeout: 180_000 }, () => {
     await cluster.kill('agent-1');
     await runOk('touch go');
     await waitUntil(() => {
-      const { size, blocks } = statSync(sandboxesPath(`${findSandbox(taskId)}/work/stdout`));
+      const { size, blocks } = statSync(sandboxesPath(`work/${findSandbox(taskId)}/stdout`));
       return size > 1024 * MIB && blocks * 512 < 2 * MIB;
     });
     cluster.start('agent-1');

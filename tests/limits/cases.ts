@@ -36,7 +36,7 @@ export const cleanupCases: Cases = {
     const { output } = await fixture.run(`${closed}; realpath "$TMPDIR"`, { sandbox: 'closed.1' });
     assert(!existsSync(output.trim()));
     fixture.processes.removeSandbox('closed.1');
-    await until(() => readdirSync(join(fixture.data, 'sandboxes')).length === 0);
+    await until(() => listEntries(fixture) === '.runs,.tmp,work');
   },
 
   async 'a stopped wrapper or launcher blocks nothing'(fixture) {
@@ -99,7 +99,7 @@ export const cleanupCases: Cases = {
     fixture.restart({ isolation: 'none' });
     assert.deepEqual(await task.end(), { kind: 'vanished' });
     assert(!lives(daemon));
-    await until(() => !existsSync(join(fixture.data, 'sandboxes', task.sandbox, 'tmp')));
+    await until(() => !existsSync(join(fixture.data, 'sandboxes/.tmp', task.sandbox)));
   },
 
   async 'TMPDIR is private, short enough for sockets, and removed at the exit'(fixture) {
@@ -108,7 +108,7 @@ export const cleanupCases: Cases = {
       const directory = dirname(output.trim());
       assert.match(directory, /^(?=.*mesozoo).{1,60}$/);
       assert.equal(lstatSync(directory, { throwIfNoEntry: false }), undefined);
-      assert(!existsSync(join(fixture.data, 'sandboxes', sandbox, 'tmp')));
+      assert(!existsSync(join(fixture.data, 'sandboxes/.tmp', sandbox)));
     }
   },
 };
@@ -140,7 +140,7 @@ export const limitCases: Cases = {
     assert.equal(modest.output(), `${50 * MIB}\n`);
   },
 
-  async 'each command of a series has its own cgroups and counters'(fixture) {
+  async 'each of several brief commands has its own cgroups and counters'(fixture) {
     const seen = new Set<string>();
     for (const mib of [1, 1, 1, 100, 1, 1]) {
       const end = await fixture.run(`cat /proc/self/cgroup; ${take(mib)}; exit 1`, small);
@@ -188,7 +188,7 @@ export const limitCases: Cases = {
     await until(() => fixture.processes.usage(identity)!.memBytes > 19 * MIB);
   },
 
-  async 'agents with equal sandbox names have separate cgroups, and an empty parent is removed'(
+  async 'agents with equal sandbox names have separate cgroups, and the parent lasts as long as its agent'(
     fixture,
   ) {
     const task = await fixture.start(AWAIT_GO, small);
@@ -199,7 +199,9 @@ export const limitCases: Cases = {
     assert(groups.every((group) => existsSync(group)));
     task.go();
     assert.partialDeepStrictEqual(await task.end(), { exitCode: 0 });
-    assert(!groups.some((group) => existsSync(dirname(group))));
+    assert(groups.every((group) => !existsSync(group) && existsSync(dirname(group))));
+    fixture.processes.close();
+    await until(() => !groups.some((group) => existsSync(dirname(group))));
   },
 
   async 'a failed launch leaves no cgroup'(fixture) {
@@ -217,4 +219,10 @@ export const limitCases: Cases = {
 
 function listCgroups(fixture: ProcessFixture, sandbox: string): string[] {
   return fixture.cgroups.find(`task-${sandbox}`)!.listJoinFiles().map(dirname);
+}
+
+/** Does not descend into the trash, which changes meanwhile. */
+function listEntries({ data }: ProcessFixture): string {
+  const list = (path: string) => readdirSync(join(data, 'sandboxes', path));
+  return ['', '.runs', '.tmp', 'work'].flatMap(list).sort().join();
 }

@@ -10,6 +10,7 @@ import type { LaunchSpec, ProcessEnd, ProcessIdentity } from '../../actors/ports
 import { silentLog } from '../../actors/testing/silent-log.ts';
 import { CgroupManager, type CgroupOptions } from '../../runtime/agent/cgroups/cgroup-manager.ts';
 import { LinuxProcesses } from '../../runtime/agent/processes/processes.ts';
+import { getWorkDirectory } from '../../runtime/agent/sandbox/layout.ts';
 
 /** A shell line that waits for the file `go`, and does not outlive its fixture. */
 export const AWAIT_GO = 'until [ -e go ] || [ ! -e stdout ]; do sleep 0.05; done';
@@ -33,6 +34,7 @@ export class ProcessFixture {
     this.processes?.close();
     this.cgroups = new CgroupManager({ ...options, data: this.data });
     this.processes = new LinuxProcesses(join(this.data, 'sandboxes'), silentLog, this.cgroups);
+    this.processes.allowCompactSandboxes();
   }
 
   /** Rejects with the LaunchFailure. */
@@ -48,7 +50,8 @@ export class ProcessFixture {
       this.processes.launch(spec, (result) => ('failure' in result ? fail(result) : done(result))),
     );
     this.launched.push(identity);
-    const file = (name: string) => join(this.data, 'sandboxes', sandbox, 'work', name);
+    const file = (name: string) =>
+      join(getWorkDirectory(join(this.data, 'sandboxes', sandbox)), name);
     const output = () => readFileSync(file('stdout'), 'utf8');
     return {
       sandbox,

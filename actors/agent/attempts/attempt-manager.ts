@@ -345,7 +345,8 @@ export class AttemptManager implements AttemptLookup {
     attempt.deadline?.cancel();
     this.allocated = subtractResources(this.allocated, resources);
     const status = attempt.end ?? getNeverStartedStatus(attempt);
-    if (task?.executor === 'process')
+    const isRoutine = task?.info.series !== undefined && status.state === 'TASK_FINISHED';
+    if (task?.executor === 'process' && !isRoutine)
       this.deps.log.info('attempt ended', { attemptId, state: status.state });
     // Hooks first, so that an executor's tasks end before the executor does.
     this.hooks.ended(attempt, status);

@@ -67,6 +67,7 @@ export interface RegistrationDeps {
     complete: boolean,
   ) => void;
   readonly stateChanged: () => void;
+  readonly onVersionStored: () => void;
   readonly settleAttempts: () => void;
   /** Returns the instances of services that a shutdown waits for. */
   readonly listEndingInstances: () => AttemptReport['attemptId'][] | undefined;
@@ -334,6 +335,7 @@ export class Registration {
     // A newer epoch may be on its way to disk, and must not be overwritten.
     saveIdentity(this.deps.storage, { ...this.identity, epoch: this.highestEpoch }, () => {
       this.storedVersion = clusterVersion;
+      this.deps.onVersionStored();
       this.deps.log.info('cluster version stored', { clusterVersion });
     });
   }

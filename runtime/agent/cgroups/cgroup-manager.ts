@@ -1,6 +1,7 @@
 /**
  * Manages the cgroups of one agent. Task cgroups share a parent that is named after the agent's
- * data directory, so agents on one host never collide. The parent exists only while a task runs.
+ * data directory, so agents on one host never collide. The parent is created with the first task, and
+ * removed once the agent and its tasks have ended.
  * See docs/decisions/0034-wrapper-managed-cgroups.md.
  */
 import { createHash } from 'node:crypto';
@@ -63,6 +64,7 @@ export class CgroupManager {
   readonly allowance: Allowance;
   /** The memory of all tasks together, once `limitAllTasks` has set it. */
   sharedMiB: number | undefined;
+  private unappliedLimits: Settings = [];
   private readonly baseAllowance: Allowance;
   private readonly probed: ProbeResult;
   private readonly parents: ByController;
@@ -129,16 +131,32 @@ export class CgroupManager {
       processes: Math.max(processes - PROCESSES_RESERVED, processes / 2) / agentsPerHost,
     }).filter(([file]) => getController(file) in parents);
     this.fields.parentSettings = joinWithTabs([...this.parentSettings(), ...limits]);
-    // The parent exists already if tasks have survived a restart. A limit below their present use
-    // would kill them, so it waits for the next parent.
-    const isBelowUse = Number(read(`${parents.memory}/memory.current`)) > offeredMiB * MIB;
-    for (const [file, value] of limits)
-      if (!(file === 'memory.max' && isBelowUse))
+    this.unappliedLimits = limits;
+    this.applyLimits();
+  }
+
+  /**
+   * The parent exists already if tasks have survived a restart. A memory limit below their present
+   * use would kill them, so it waits for a later launch.
+   */
+  private applyLimits(): void {
+    const { parents } = this;
+    const usageFile = this.probed.version === 1 ? 'memory.usage_in_bytes' : 'memory.current';
+    const isBelowUse = ([file, value]: Settings[number]) =>
+      getController(file) === 'memory' &&
+      Number(value) > 0 &&
+      Number(read(`${parents.memory}/${usageFile}`)) > Number(value);
+    const waiting = this.unappliedLimits.filter(isBelowUse);
+    // With cgroup v1 the kernel frees cached pages, and refuses the limit if that is not enough.
+    for (const [file, value] of this.unappliedLimits)
+      if (file !== 'memory.max' || waiting.length === 0)
         tryToWrite(`${parents[getController(file) as Controller]}/${file}`, value);
+    this.unappliedLimits = waiting;
   }
 
   /** Builds the wrapper's cgroup request, omitting limits that the host cannot enforce. */
   buildRequest(name: string, spec: Pick<LaunchSpec, 'cgroupLimits' | 'devices'>): CgroupRequest {
+    this.applyLimits();
     const { version, files } = this.probed;
     const settings = buildSettings(version, spec).filter(([file]) => files.has(file));
     const { parents, withDevices, parentSettings } = this.fields;

@@ -27,8 +27,9 @@ import { findReloadTargets } from '../linux/signal-targets.ts';
 import { sendSignal } from '../linux/signals.ts';
 import { Termination } from '../linux/termination.ts';
 import { LinuxProcesses } from '../processes/processes.ts';
+import { getFullWork, getWorkDirectory } from '../sandbox/layout.ts';
 import { replaceFile } from '../sandbox/replace-file.ts';
-import { findStarted, getWorkDirectory } from '../sandbox/runs.ts';
+import { findStarted } from '../sandbox/runs.ts';
 import { buildExecSpec, findSandboxCommand, prepareSandbox, probeSandbox } from './bubblewrap.ts';
 import { findBridgeAddress } from './docker/bridge.ts';
 import { ContainerCheckpoint } from './docker/checkpoint.ts';
@@ -248,7 +249,7 @@ export class ContainerProcesses extends LinuxProcesses {
     signal: AbortSignal,
   ): Promise<PreparedLaunch> {
     const user = await this.resolveOtherUser(spec.user);
-    const work = getWorkDirectory(join(this.sandboxesRoot, spec.sandbox));
+    const work = getFullWork(join(this.sandboxesRoot, spec.sandbox));
     const mounts = await findMounts(addWorkingDirectory(container.mounts, spec.directory), user);
     const prelude = [...container.prelude, ...buildSourceCreationLines(mounts, work)];
     const checkpointDirectory = this.getCheckpoint(spec.sandbox).directory;

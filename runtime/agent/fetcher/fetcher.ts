@@ -14,7 +14,7 @@ import { getUriFileName, parseUri, type Uri } from '../../../protocol/tasks/spec
 import { makeTraversable } from '../../storage/traversable.ts';
 import { toFileError } from '../file-readers/file-errors.ts';
 import type { User } from '../host/users.ts';
-import { getWorkDirectory } from '../sandbox/runs.ts';
+import { getFullWork } from '../sandbox/layout.ts';
 import { TRASH_PREFIX } from '../sandbox/trash.ts';
 import { FetchCache } from './cache.ts';
 import { type FetchSettings, FIRST_DESCRIPTOR, type Item } from './job.ts';
@@ -67,7 +67,7 @@ export class Fetcher {
     const settings = { user: fetch.user, stallMs, bytesMax: fetch.diskMiB * MIB || bytesMax };
     // The trash prefix makes the next agent process delete it after a crash.
     const staging = join(sandboxes, TRASH_PREFIX + randomUUID());
-    const work = getWorkDirectory(join(sandboxes, fetch.attemptId));
+    const work = getFullWork(join(sandboxes, fetch.attemptId));
     const deadline = new AbortController();
     const timeoutMs = Math.min(this.options.timeoutMs, fetch.timeoutMs ?? Number.POSITIVE_INFINITY);
     const timer = setTimeout(() => deadline.abort(timeoutError(timeoutMs)), timeoutMs);

@@ -70,7 +70,9 @@ export const operations = {
   ): Promise<FileChunk> {
     const found = await find(roots, path, mounts);
     const piece = await readChunk(found, offset, length);
-    const dropped = /\/work\/std(out|err)$/.test(found) ? getDroppedBytes(found, piece.data) : 0;
+    const dropped = /\/work\/([^/]+\/)?std(out|err)$/.test(found)
+      ? getDroppedBytes(found, piece.data)
+      : 0;
     if (dropped <= offset) return piece;
     throw new MesozooError(
       'NO_FILE',

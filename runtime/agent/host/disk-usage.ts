@@ -1,32 +1,27 @@
-/** Lists the sandboxes in a directory and measures their disk usage. */
-import { lstatSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+/** Measures the disk usage of directories. */
 import { runProgram } from '../wrapper/launcher.ts';
 
-/** Returns the names, oldest first. */
-export function listSandboxes(root: string): readonly string[] {
-  const getModifiedAtMs = (name: string) =>
-    lstatSync(join(root, name), { throwIfNoEntry: false })?.mtimeMs ?? 0;
-  return readdirSync(root)
-    .filter((name) => !name.startsWith('.'))
-    .map((name) => ({ name, atMs: getModifiedAtMs(name) }))
-    .sort((a, b) => a.atMs - b.atMs)
-    .map(({ name }) => name);
-}
-
 /**
- * Uses du(1), because a task may have left a million files. Reports partial results if du fails.
+ * Sums the paths that `getPaths` gives for each name, relative to `root` or absolute. Uses du(1),
+ * because a task may have left a million files. Reports partial results if du fails.
  */
-export function measureSandboxes(
+export function measureDirectories(
   root: string,
   names: readonly string[],
   measured: (bytes: ReadonlyMap<string, number>) => void,
+  getPaths = (name: string): readonly string[] => [name],
 ): void {
-  const report = (output: string) => {
-    const lines = [...output.matchAll(/^(\d+)\s+(.+)$/gm)];
-    measured(new Map(lines.map(([, kibibytes, name]) => [name!, Number(kibibytes) * 1024])));
-  };
-  void runProgram(['du', '-skx', '--', ...names], { directory: root }).then(({ output }) =>
-    report(output),
+  const owners = new Map(
+    names.flatMap((name) => getPaths(name).map((path) => [path.replace(`${root}/`, ''), name])),
+  );
+  void runProgram(['du', '-skx', '--', ...owners.keys()], { directory: root }).then(
+    ({ output }) => {
+      const sizes = new Map<string, number>();
+      for (const [, kibibytes, path] of output.matchAll(/^(\d+)\s+(.+)$/gm)) {
+        const name = owners.get(path!);
+        if (name !== undefined) sizes.set(name, (sizes.get(name) ?? 0) + Number(kibibytes) * 1024);
+      }
+      measured(sizes);
+    },
   );
 }

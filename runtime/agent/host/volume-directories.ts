@@ -6,7 +6,7 @@ import { chownSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync } fro
 import { join, resolve } from 'node:path';
 import type { VolumeDirectories } from '../../../actors/ports/volume-directories.ts';
 import { makeTraversable } from '../../storage/traversable.ts';
-import { measureSandboxes } from './disk-usage.ts';
+import { measureDirectories } from './disk-usage.ts';
 import { removeDirectories } from './remove-directories.ts';
 import { type User, UserResolver } from './users.ts';
 
@@ -31,7 +31,7 @@ export function openVolumeDirectories(directory: string): VolumeDirectories {
           'failure' in found ? setImmediate(done, found.failure) : makeFor(found),
         );
     },
-    measure: (ids, done) => measureSandboxes(root, ids, done),
+    measure: (ids, done) => measureDirectories(root, ids, done),
     remove: (id, done) => void removeDirectories([join(root, id)]).then(done),
   };
 }

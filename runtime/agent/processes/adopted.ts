@@ -85,21 +85,21 @@ export class AdoptedProcessPoller {
   private isRunning(entry: Watched): boolean {
     if (entry.exitRecord !== undefined) return false;
     const { tree } = entry;
-    const { runDirectory, wrapperPid } = tree.started;
+    const { run, wrapperPid } = tree.started;
     entry.wasRunning = tree.leader() !== undefined;
-    if (entry.wasRunning || tree.findPredating(readRelayPid(runDirectory))) return true;
+    if (entry.wasRunning || tree.findPredating(readRelayPid(run))) return true;
     // The order matters: a wrapper writes its exit record before it exits.
     const hasWrapper = tree.findPredating(wrapperPid) !== undefined;
     const isRebooted = !tree.isOfThisBoot();
     const end = { kind: 'vanished', ...(isRebooted && { duringShutdown: isRebooted }) } as const;
     entry.exitRecord =
-      readEnd(runDirectory, isRebooted) ?? (hasWrapper ? undefined : { end, isClean: false });
+      readEnd(run, isRebooted) ?? (hasWrapper ? undefined : { end, isClean: false });
     return entry.exitRecord === undefined;
   }
 
   private isCleared(entry: Watched): boolean {
     const { tree } = entry;
-    const run = tree.started.runDirectory;
+    const run = tree.started.run;
     if (hasGrace(run) && tree.members().length > 0) return false;
     if (tree.killRemaining()) return true;
     if (++entry.kills < KILLS_MAX) return false;

@@ -215,11 +215,11 @@ describe('a terminal', () => {
   it('has not ended for the next agent while its last output is in transit', async () => {
     const identity = await launch('kill -STOP $$; echo last', { input: size });
     await until(() => readStat(identity.pid)?.state === 'T');
-    const { wrapperPid, runDirectory } = findStarted(join(root, 'task.1'))!;
+    const { wrapperPid, run } = findStarted(join(root, 'task.1'))!;
     const carriers = -readStat(wrapperPid)!.group;
     process.kill(carriers, 'SIGSTOP');
     for (const pid of [wrapperPid, identity.pid]) process.kill(pid, 'SIGCONT');
-    await until(() => readEnd(runDirectory) !== undefined);
+    await until(() => readEnd(run) !== undefined);
     const shownAtEnd = endOf(identity, open()).then(output);
     await new Promise(setImmediate); // the first poll
     process.kill(carriers, 'SIGCONT');

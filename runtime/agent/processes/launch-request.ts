@@ -7,6 +7,7 @@ import { assert, MesozooError } from '../../../protocol/core/errors.ts';
 import type { CgroupRequest } from '../cgroups/cgroup-manager.ts';
 import { computeOomAdjustment } from '../cgroups/oom-score.ts';
 import type { User } from '../host/users.ts';
+import { getRecordPath } from '../sandbox/layout.ts';
 import type { TemporaryDirectory } from '../sandbox/temporary.ts';
 import type { WrapperRequest } from '../wrapper/request.ts';
 
@@ -49,12 +50,15 @@ export function buildWrapperRequest(
     throw new MesozooError('LAUNCH_FAILED', 'only an agent that runs as root can change the user');
   const environment = buildEnvironment(spec, context);
   const toCreate = joinFiles === undefined ? temporary : undefined;
+  const owner = isOtherAccount(user) ? [user.uid, user.gid, ...user.groups].join(' ') : '';
   const fields = [
-    ...[run, work, spec.directory ?? work, spec.umask ?? ''],
-    isOtherAccount(user) ? [user.uid, user.gid, ...user.groups].join(' ') : '',
+    ...[getRecordPath(run, ''), work, spec.directory ?? work, spec.umask ?? ''],
+    owner,
     spec.runsAsAgent ? 'keeps' : '',
     typeof spec.input === 'object' ? 'terminal' : '',
-    buildLimits(spec, context),
+    // Killing a container's relay would free no memory, and lose the container's output.
+    spec.runsAsAgent ? '' : String(computeOomAdjustment(spec, context.sharedMiB)),
+    buildLimits(spec),
     ...[toCreate?.directory ?? '', toCreate?.link ?? ''],
     ...groups,
     joinFiles?.join('\t') ?? '',
@@ -66,7 +70,7 @@ export function buildWrapperRequest(
     validateField(name);
     validateField(value);
   });
-  return { fields, environment };
+  return { fields, environment, affinity: `${owner} ${groups[3]}` };
 }
 
 export function isOtherAccount(user: User | undefined): user is User {
@@ -84,18 +88,10 @@ function buildEnvironment({ env, directory }: LaunchSpec, { work, temporary }: R
     .set('PWD', directory ?? work);
 }
 
-function buildLimits(spec: LaunchSpec, { sharedMiB }: RunContext): string {
-  const { limits } = spec;
-  // Killing a container's relay would free no memory, and lose the container's output.
-  const oom = spec.runsAsAgent ? [] : [`oom_score_adj::${computeOomAdjustment(spec, sharedMiB)}`];
-  // The adjustment comes first, because writing it needs a file descriptor.
-  return oom
-    .concat(
-      LIMITS.flatMap(({ field, name, resource, unit }) =>
-        limits?.[field] === undefined ? [] : [`${name}:${resource}:${limits[field] * unit}`],
-      ),
-    )
-    .join();
+function buildLimits({ limits }: LaunchSpec): string {
+  return LIMITS.flatMap(({ field, name, resource, unit }) =>
+    limits?.[field] === undefined ? [] : [`${name}:${resource}:${limits[field] * unit}`],
+  ).join();
 }
 
 /** UTF-8 needs at most three bytes per UTF-16 code unit, so short strings skip the byte count. */

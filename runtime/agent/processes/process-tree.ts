@@ -3,7 +3,6 @@
  * the members are the wrapper's descendants; if the wrapper was killed too, they are the processes
  * in the command's session or with its sandbox in their environment.
  */
-import { dirname } from 'node:path';
 import type { ProcessUsage } from '../../../actors/ports/processes.ts';
 import {
   isInStep,
@@ -22,13 +21,8 @@ import {
 } from '../linux/proc.ts';
 import type { ProcessTable } from '../linux/process-table.ts';
 import { sendSignal } from '../linux/signals.ts';
-import {
-  getCgroupName,
-  getWorkDirectory,
-  readEnd,
-  type StartRecord,
-  setGrace,
-} from '../sandbox/runs.ts';
+import { getCgroupName, getWorkOfRun } from '../sandbox/layout.ts';
+import { readEnd, type StartRecord, setGrace } from '../sandbox/runs.ts';
 
 /**
  * How often the usage of an apparently idle command is reused: a coarse CPU clock can miss a short
@@ -59,7 +53,7 @@ export class ProcessTree {
 
   get group(): Cgroup | undefined {
     this.found ??= {
-      group: this.hostContext.cgroups?.find(getCgroupName(this.started.runDirectory)),
+      group: this.hostContext.cgroups?.find(getCgroupName(this.started.run)),
     };
     return this.found.group;
   }
@@ -95,7 +89,7 @@ export class ProcessTree {
       return;
     }
     if (to === undefined && (signal === 'SIGTERM' || signal === 'SIGKILL'))
-      setGrace(this.started.runDirectory, signal === 'SIGTERM');
+      setGrace(this.started.run, signal === 'SIGTERM');
     this.hostContext.table.invalidate();
     const targets =
       to === undefined || to === 'all'
@@ -145,10 +139,10 @@ export class ProcessTree {
 
   /** Without a cgroup, a step that an exec command started is not among the members. */
   private findStepProcesses(to: 'steps' | number): Set<number> {
-    const { runDirectory, startTime } = this.started;
+    const { run, startTime } = this.started;
     const others =
       this.group === undefined && this.leader() !== undefined
-        ? this.hostContext.table.listBySandbox(getWorkDirectory(dirname(runDirectory)), startTime)
+        ? this.hostContext.table.listBySandbox(getWorkOfRun(run), startTime)
         : [];
     const pids = [...this.members(), ...others].map(({ pid }) => pid);
     return new Set(pids.filter((pid) => isInStep(readEnvironment(pid), to)));
@@ -164,17 +158,15 @@ export class ProcessTree {
     const { table } = this.hostContext;
     // This run started nothing, so any process with its sandbox belongs to a later run.
     if (this.started.identity.pid === 0) return [];
-    const { wrapperPid, runDirectory, startTime } = this.started;
+    const { wrapperPid, run, startTime } = this.started;
     const hasWrapper =
       leader === undefined
-        ? !this.hasLeftWrapper &&
-          this.findPredating(wrapperPid) &&
-          readEnd(runDirectory) === undefined
+        ? !this.hasLeftWrapper && this.findPredating(wrapperPid) && readEnd(run) === undefined
         : leader.parent === wrapperPid;
     const found = new Set([
       ...(hasWrapper
         ? table.listDescendants(wrapperPid)
-        : table.listBySandbox(getWorkDirectory(dirname(runDirectory)), startTime)),
+        : table.listBySandbox(getWorkOfRun(run), startTime)),
       ...(leader === undefined ? [] : table.listSession(leader.pid)),
     ]);
     return [...found].filter((stat) => stat.startTime >= startTime);

@@ -6,7 +6,7 @@
  * other commands.
  */
 import { lstatSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import type { Logger, TcpEnds } from '../../../actors/ports/actor.ts';
 import type { ExecHandlers, ExecProcess } from '../../../actors/ports/exec.ts';
 import type {
@@ -26,22 +26,29 @@ import { hasPeerEnd } from '../../net/tcp-ends.ts';
 import { makeTraversable } from '../../storage/traversable.ts';
 import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
 import { DirectoryProber } from '../file-readers/directory-prober.ts';
-import { listSandboxes, measureSandboxes } from '../host/disk-usage.ts';
+import { measureDirectories } from '../host/disk-usage.ts';
 import { type User, type UserLookupResult, UserResolver } from '../host/users.ts';
 import { type ProcessStat, readBootId, readKernelUnits } from '../linux/proc.ts';
 import { ProcessTable } from '../linux/process-table.ts';
 import { prepareTerminals, resizeTerminal } from '../linux/terminal.ts';
+import {
+  createRun,
+  getCgroupName,
+  getFullWork,
+  getRunOfCgroup,
+  getSandboxOfRun,
+  getWorkDirectory,
+  getWorkOfRun,
+  listSandboxes,
+  removeSandbox,
+} from '../sandbox/layout.ts';
 import { parseLimitation } from '../sandbox/limitation.ts';
 import { readOutputFile } from '../sandbox/output-file.ts';
 import { writeFiles } from '../sandbox/payload-files.ts';
 import {
-  createRun,
   type ExitRecord,
   findOrFence,
   findStarted,
-  getCgroupName,
-  getRunOfCgroup,
-  getWorkDirectory,
   parseEnd,
   parseStarted,
   readStarted,
@@ -90,6 +97,9 @@ export class LinuxProcesses implements Processes {
   private readonly trees = new Map<string, ProcessTree>();
   /** Maps each exec command to the sandbox of the task in which it runs. */
   private readonly execCommands = new Map<ExecProcess, string>();
+  /** By sandbox. */
+  private readonly watchedRuns = new Map<string, string>();
+  private allowsCompact = false;
 
   /**
    * All sandboxes are stored under `root`, which is created if missing. Without `cgroups`, no
@@ -149,11 +159,13 @@ export class LinuxProcesses implements Processes {
       return;
     }
     const tree = this.getProcessTree(started);
+    this.watchedRuns.set(sandbox, started.run);
     const finish = (end: ProcessEnd) => {
+      this.watchedRuns.delete(sandbox);
       tree.close();
       this.trees.delete(getIdentityKey(started.identity));
       for (const [command, host] of this.execCommands) if (host === sandbox) command.destroy();
-      if (end.kind === 'vanished') this.temporary.remove(started.runDirectory);
+      if (end.kind === 'vanished') this.temporary.remove(started.run);
       ended(end);
     };
     if (child === undefined) {
@@ -186,7 +198,7 @@ export class LinuxProcesses implements Processes {
 
   openInput(sandbox: string, handlers: PipeHandlers): Pipe | undefined {
     const started = findStarted(this.getSandboxPath(sandbox));
-    return started && openInput(started.runDirectory, handlers);
+    return started && openInput(started.run, handlers);
   }
 
   isPeerOf(identity: ProcessIdentity, connection: TcpEnds): boolean {
@@ -198,7 +210,7 @@ export class LinuxProcesses implements Processes {
 
   protected startGrace(identity: ProcessIdentity): void {
     const tree = this.trees.get(getIdentityKey(identity));
-    if (tree !== undefined) setGrace(tree.started.runDirectory, true);
+    if (tree !== undefined) setGrace(tree.started.run, true);
   }
 
   /** The main process comes first. */
@@ -237,11 +249,20 @@ export class LinuxProcesses implements Processes {
 
   readonly listSandboxes = () => listSandboxes(this.root);
 
-  readonly measureSandboxes: Processes['measureSandboxes'] = (...args) =>
-    measureSandboxes(this.root, ...args);
+  readonly measureSandboxes: Processes['measureSandboxes'] = (names, measured) =>
+    measureDirectories(this.root, names, measured, (name) => {
+      const sandbox = `${this.root}/${name}`;
+      const [run, work] = [this.watchedRuns.get(name), getWorkDirectory(sandbox)];
+      if (work === getFullWork(sandbox)) return [sandbox];
+      return run === undefined ? [work] : [work, this.temporary.find(run)];
+    });
 
   removeSandbox(sandbox: string): void {
-    this.trash.add(this.getSandboxPath(sandbox));
+    removeSandbox(this.getSandboxPath(sandbox), (directory) => this.trash.add(directory));
+  }
+
+  allowCompactSandboxes(): void {
+    this.allowsCompact = true;
   }
 
   /** Stops watching; the commands keep running. */
@@ -280,16 +301,17 @@ export class LinuxProcesses implements Processes {
 
   private prepareRun(spec: LaunchSpec, user: User | undefined): RunContext {
     const sandbox = this.getSandboxPath(spec.sandbox);
-    const work = getWorkDirectory(sandbox);
+    const work = getFullWork(sandbox);
     // An interrupted launch already gave the directory to the user, who may have planted links
     // where root is about to write.
     if (isOtherAccount(user) && lstatSync(work, { throwIfNoEntry: false })?.uid === user.uid)
       this.trash.add(work);
-    const run = createRun(sandbox);
+    const mayBeCompact = this.allowsCompact && spec.input === undefined;
+    const run = createRun(sandbox, mayBeCompact, (directory) => this.trash.add(directory));
     const temporary = this.temporary.choose(run, isOtherAccount(user));
     return {
       run,
-      work,
+      work: getWorkOfRun(run),
       temporary,
       groups: this.hostContext.cgroups?.buildRequest(getCgroupName(run), spec),
       sharedMiB: this.hostContext.cgroups?.sharedMiB,
@@ -304,7 +326,7 @@ export class LinuxProcesses implements Processes {
     if (user !== undefined && 'failure' in user)
       throw new MesozooError('LAUNCH_FAILED', user.failure);
     const { started, group } = this.getRunningTree(spec.sandbox);
-    const [run, work] = [started.runDirectory, getWorkDirectory(this.getSandboxPath(spec.sandbox))];
+    const [run, work] = [started.run, getWorkOfRun(started.run)];
     const temporary = this.temporary.choose(run, isOtherAccount(user));
     const entrances = group?.listJoinFiles() ?? [];
     return {
@@ -368,7 +390,7 @@ export class LinuxProcesses implements Processes {
     if (tree.leader() !== undefined) return;
     // Fence off a wrapper that is still starting, so that it cannot use cgroups that are being
     // removed.
-    if (started === undefined && findOrFence(dirname(run))?.runDirectory === run) return;
+    if (started === undefined && findOrFence(getSandboxOfRun(run))?.run === run) return;
     this.adopted.add(tree, () => this.temporary.remove(run));
   }
 

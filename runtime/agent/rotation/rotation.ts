@@ -12,7 +12,7 @@ import type { OutputRotation } from '../../../actors/ports/task-files.ts';
 import { lowerPriority } from '../../basics/cpu-priority.ts';
 import { measureDiskSpace } from '../host/disk-space.ts';
 import { findProgram } from '../linux/programs.ts';
-import { getWorkDirectory } from '../sandbox/runs.ts';
+import { getWorkDirectory } from '../sandbox/layout.ts';
 import { ReaderOffsets } from './reader-offsets.ts';
 
 const FALLOCATE: Partial<Record<NodeJS.Architecture, number>> = {

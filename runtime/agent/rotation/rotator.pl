@@ -12,7 +12,7 @@
 #   release SANDBOX STREAM            end the hold
 # The first failure to punch a hole is reported on standard output.
 #
-# The link SANDBOX/STREAM.dropped records the length of the hole before it is punched (../sandbox/output-file.ts).
+# The link STREAM.dropped records the length of the hole before it is punched (../sandbox/output-file.ts).
 use strict;
 
 my ($root, $keep, $claim, $FALLOCATE) = (@ENV{qw(SANDBOXES KEEP_BYTES CLAIM)}, $ENV{FALLOCATE} + 0);
@@ -86,9 +86,15 @@ sub check {
   punch_hole($sandbox, $_) for grep { is_large($sandbox, $_) } @STREAMS;
 }
 
-sub is_large {
+# Returns the paths of the output file and of its link (../sandbox/layout.ts).
+sub locate {
   my ($sandbox, $stream) = @_;
-  my $blocks = (lstat "$root/$sandbox/work/$stream")[12];
+  return "$root/work/$sandbox/$stream", "$root/.runs/$sandbox\@$stream.dropped" if -d "$root/work/$sandbox";
+  return "$root/$sandbox/work/$stream", "$root/$sandbox/$stream.dropped";
+}
+
+sub is_large {
+  my $blocks = (lstat((locate(@_))[0]))[12];
   return $blocks * 512 > $keep + 2 * $STEP_BYTES;
 }
 
@@ -103,7 +109,7 @@ sub punch_hole {
     $end = $offset if $offset < $end;
   }
   $end -= $end % $STEP_BYTES;
-  my $record = "$root/$sandbox/$stream.dropped";
+  my $record = (locate($sandbox, $stream))[1];
   # Check the file, not the record: the task may have truncated it since, as `echo >/dev/stdout` does.
   return if $end <= sysseek $file, 0, $SEEK_DATA;
   my $before = readlink($record) // 0;
@@ -125,7 +131,7 @@ sub find_hold {
 # The task owns the directory, so links and special files in place of the output are ignored.
 sub open_output {
   my ($sandbox, $stream, $mode) = @_;
-  sysopen my $file, "$root/$sandbox/work/$stream", $mode + $ENV{OPEN_FLAGS} or return;
+  sysopen my $file, (locate($sandbox, $stream))[0], $mode + $ENV{OPEN_FLAGS} or return;
   return -f $file && (stat _)[3] == 1 ? $file : undef;
 }
 

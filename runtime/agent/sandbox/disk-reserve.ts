@@ -5,11 +5,12 @@
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import type { Logger } from '../../../actors/ports/actor.ts';
-import { listSandboxes, measureSandboxes } from '../host/disk-usage.ts';
+import { measureDirectories } from '../host/disk-usage.ts';
 import { removeDirectories } from '../host/remove-directories.ts';
-import { findStarted, getWorkDirectory, readEnd } from './runs.ts';
+import { getWorkDirectory, listSandboxes } from './layout.ts';
+import { findStarted, readEnd } from './runs.ts';
 
 const MIB = 1024 * 1024;
 const RESERVE_BYTES = 4 * MIB;
@@ -45,20 +46,21 @@ export async function freeDiskForStartup(
     .slice(-MEASURED_MAX)
     .filter((name) => hasEnded(join(sandboxes, name)));
   if (ended.length === 0) return;
+  const getWork = (name: string) => getWorkDirectory(`${resolve(sandboxes)}/${name}`);
   const sizes = await new Promise<ReadonlyMap<string, number>>((measured) =>
-    measureSandboxes(sandboxes, ended, measured),
+    measureDirectories(sandboxes, ended, measured, (name) => [getWork(name)]),
   );
   const bytesOf = (name: string) => sizes.get(name) ?? 0;
   for (const sandbox of ended.sort((a, b) => bytesOf(b) - bytesOf(a))) {
     if (!isFull() || bytesOf(sandbox) < FULL_BELOW_BYTES) return;
     log.warn('the disk is full; removing the files of a finished attempt', { sandbox });
-    await removeDirectories([getWorkDirectory(sandbox)], sandboxes);
+    await removeDirectories([getWork(sandbox)]);
   }
 }
 
 function hasEnded(sandbox: string): boolean {
   const started = findStarted(sandbox);
-  return started !== undefined && readEnd(started.runDirectory) !== undefined;
+  return started !== undefined && readEnd(started.run) !== undefined;
 }
 
 /**

@@ -11,7 +11,7 @@ import {
   readlinkSync,
   readSync,
 } from 'node:fs';
-import { basename, join } from 'node:path';
+import { getDroppedRecordPath } from './layout.ts';
 
 /** If rotation has dropped the bytes at `offset`, the result starts at `from` instead. */
 export function readOutputFile(
@@ -34,7 +34,7 @@ export function readOutputFile(
 export function getDroppedBytes(path: string, bytes: Uint8Array): number {
   if (!Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes(0)) return 0;
   try {
-    const dropped = Number(readlinkSync(join(path, '../..', `${basename(path)}.dropped`)));
+    const dropped = Number(readlinkSync(getDroppedRecordPath(path)));
     // A smaller size means that the task has truncated the file since.
     return dropped <= lstatSync(path).size ? dropped : 0;
   } catch {

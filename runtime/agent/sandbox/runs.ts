@@ -1,27 +1,13 @@
-/**
- * The directory layout of one sandbox. `work` belongs to the command: it is the working directory,
- * and holds stdout and stderr. Beside it, each launch has a `run.<n>` directory that the command
- * cannot access, where the wrapper records the start and the exit (wrapper.pl). A second run exists
- * only if the first was interrupted before it started anything.
- */
+/** The records of a run (layout.ts), in which the wrapper stores the start and the exit (wrapper.pl). */
 
-import {
-  lstatSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  symlinkSync,
-  unlinkSync,
-} from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { lstatSync, mkdirSync, readFileSync, readlinkSync, symlinkSync, unlinkSync } from 'node:fs';
 import type { ProcessEnd, ProcessIdentity } from '../../../actors/ports/processes.ts';
-import { makeTraversable } from '../../storage/traversable.ts';
 import { getSignalName } from '../linux/signals.ts';
+import { getRecordPath, listRuns } from './layout.ts';
 import { parseLimitation } from './limitation.ts';
 
 export interface StartRecord {
-  readonly runDirectory: string;
+  readonly run: string;
   readonly identity: ProcessIdentity;
   readonly startTime: number;
   readonly bootId: string;
@@ -34,17 +20,10 @@ export interface ExitRecord {
   readonly isClean: boolean;
 }
 
-/**
- * Paths on the launch path are concatenated, because `join` normalizes them character by character.
- */
-export function getWorkDirectory(sandbox: string): string {
-  return `${sandbox}/work`;
-}
-
 /** Returns the start record of an earlier launch, whether or not its command still runs. */
 export function findStarted(sandbox: string): StartRecord | undefined {
-  for (const number of runNumbers(sandbox)) {
-    const started = readStarted(runDirectory(sandbox, number));
+  for (const run of listRuns(sandbox)) {
+    const started = readStarted(run);
     if (started !== undefined) return started;
   }
   return undefined;
@@ -56,29 +35,19 @@ export function findStarted(sandbox: string): StartRecord | undefined {
  * only one can succeed.
  */
 export function findOrFence(sandbox: string): StartRecord | undefined {
-  const [last] = runNumbers(sandbox);
+  const [last] = listRuns(sandbox);
   if (last === undefined) return undefined;
   try {
-    mkdirSync(join(runDirectory(sandbox, last), 'started'));
+    mkdirSync(getRecordPath(last, 'started'));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
   }
   return findStarted(sandbox);
 }
 
-/** Creates the next run directory, and the sandbox if it is missing. */
-export function createRun(sandbox: string): string {
-  const [last = 0] = runNumbers(sandbox);
-  const directory = runDirectory(sandbox, last + 1);
-  makeTraversable(sandbox);
-  mkdirSync(directory, { mode: 0o700 });
-  mkdirSync(getWorkDirectory(sandbox), { recursive: true, mode: 0o700 });
-  return directory;
-}
-
 /** Returns undefined while the command runs, or if its wrapper was killed. */
 export function readEnd(run: string, isRebooted = false): ExitRecord | undefined {
-  const path = join(run, 'exit');
+  const path = getRecordPath(run, 'exit');
   const record = lstatSync(path, { throwIfNoEntry: false });
   return record && parseEnd(readlinkSync(path), Math.floor(record.mtimeMs), isRebooted);
 }
@@ -88,7 +57,7 @@ export function readEnd(run: string, isRebooted = false): ExitRecord | undefined
  * undefined without a terminal.
  */
 export function readRelayPid(run: string): number | undefined {
-  return Number(readIfExists(join(run, 'relay-pid'))) || undefined;
+  return Number(readIfExists(getRecordPath(run, 'relay-pid'))) || undefined;
 }
 
 /**
@@ -97,33 +66,15 @@ export function readRelayPid(run: string): number | undefined {
  */
 export function setGrace(run: string, isActive: boolean): void {
   try {
-    if (isActive) symlinkSync('given', join(run, 'grace'));
-    else unlinkSync(join(run, 'grace'));
+    if (isActive) symlinkSync('given', getRecordPath(run, 'grace'));
+    else unlinkSync(getRecordPath(run, 'grace'));
   } catch {
     // The marker is already in that state, or the disk is full. The signal is sent regardless.
   }
 }
 
 export function hasGrace(run: string): boolean {
-  return lstatSync(join(run, 'grace'), { throwIfNoEntry: false }) !== undefined;
-}
-
-/**
- * Makes a run's names unique: the wrapper of an earlier run may still be active, and removes its
- * own.
- */
-export function getRunSuffix(run: string): string {
-  return run.endsWith('/run.1') ? '' : `@${run.slice(run.lastIndexOf('.') + 1)}`;
-}
-
-/** Returns the name of a run's cgroups. The prefix avoids collisions with control files. */
-export function getCgroupName(run: string): string {
-  return `task-${basename(dirname(run))}${getRunSuffix(run)}`;
-}
-
-export function getRunOfCgroup(root: string, name: string): string {
-  const [sandbox, number = 1] = name.slice('task-'.length).split('@');
-  return runDirectory(join(root, sandbox!), Number(number));
+  return lstatSync(getRecordPath(run, 'grace'), { throwIfNoEntry: false }) !== undefined;
 }
 
 /**
@@ -163,7 +114,7 @@ function parseProcessEnd(record: string): ProcessEnd {
 export function parseStarted(run: string, record: string): StartRecord {
   const [pid, startTime, parent, bootId = 'unknown'] = record.split(' ');
   return {
-    runDirectory: run,
+    run,
     identity: { pid: Number(pid), startedAt: `${startTime}@${bootId}` },
     startTime: Number(startTime),
     bootId,
@@ -172,22 +123,9 @@ export function parseStarted(run: string, record: string): StartRecord {
 }
 
 export function readStarted(run: string): StartRecord | undefined {
-  const path = join(run, 'started');
+  const path = getRecordPath(run, 'started');
   const claim = lstatSync(path, { throwIfNoEntry: false });
   return claim?.isSymbolicLink() ? parseStarted(run, readlinkSync(path)) : undefined;
-}
-
-/** Returns the run numbers, latest first. */
-function runNumbers(sandbox: string): number[] {
-  if (lstatSync(sandbox, { throwIfNoEntry: false }) === undefined) return [];
-  return readdirSync(sandbox)
-    .filter((name) => name.startsWith('run.'))
-    .map((name) => Number(name.slice('run.'.length)))
-    .sort((a, b) => b - a);
-}
-
-function runDirectory(sandbox: string, number: number): string {
-  return `${sandbox}/run.${number}`;
 }
 
 function readIfExists(path: string): string | undefined {

@@ -1,9 +1,12 @@
-/** Chooses a command's TMPDIR. The wrapper creates it, and removes it after the exit. */
+/**
+ * Chooses a command's TMPDIR. The wrapper creates it and removes it after the exit, or passes it on
+ * to its next command if it is empty. It then renames only the link, if there is one.
+ */
 import { hash } from 'node:crypto';
-import { lstatSync, realpathSync, statSync } from 'node:fs';
+import { lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { removeDirectories } from '../host/remove-directories.ts';
-import { getRunSuffix } from './runs.ts';
+import { getTemporaryOfRun } from './layout.ts';
 
 /**
  * Programs create Unix sockets in TMPDIR, and socket paths are limited to 107 bytes; Chromium
@@ -30,14 +33,27 @@ export class TemporaryDirectories {
   /** Chooses a directory in the sandbox, unless the task's account could not reach it by path. */
   choose(run: string, isOtherAccount: boolean): TemporaryDirectory {
     if (isOtherAccount && !this.isOpenToOthers) return { directory: this.getExternalPath(run) };
-    const directory = `${dirname(run)}/tmp${getRunSuffix(run)}`;
+    const directory = getTemporaryOfRun(run);
     if (Buffer.byteLength(directory) <= PATH_BYTES_MAX) return { directory };
     return { directory, link: this.getExternalPath(run) };
   }
 
+  /** Returns the directory among the sandboxes that a running command uses, if it has one. */
+  find(run: string): string {
+    const [own, link] = [getTemporaryOfRun(run), this.getExternalPath(run)];
+    try {
+      // Anybody may create a link with this name once the wrapper has removed its own.
+      const target = lstatSync(link).uid === process.getuid!() ? readlinkSync(link) : '';
+      if (dirname(target) === dirname(own)) return target;
+    } catch {
+      // There is no link.
+    }
+    return own;
+  }
+
   /** Cleans up after a wrapper that was killed. */
   remove(run: string): void {
-    const left = [this.choose(run, false).directory, this.getExternalPath(run)].filter((path) =>
+    const left = [this.find(run), this.getExternalPath(run)].filter((path) =>
       lstatSync(path, { throwIfNoEntry: false }),
     );
     if (left.length > 0) void removeDirectories(left);

@@ -4,7 +4,7 @@ import type { Logger } from '../../../actors/ports/actor.ts';
 import type { FileAccessError, SandboxFiles } from '../../../actors/ports/sandbox-files.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import type { ReaderPool } from '../file-readers/reader-pool.ts';
-import { getWorkDirectory } from '../sandbox/runs.ts';
+import { getWorkDirectory } from '../sandbox/layout.ts';
 
 /** `sandboxes` is the absolute path of the directory of all sandboxes. */
 export function createSandboxFiles(

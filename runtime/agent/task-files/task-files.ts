@@ -37,7 +37,7 @@ import { ReaderPool } from '../file-readers/reader-pool.ts';
 import { measureDiskSpace } from '../host/disk-space.ts';
 import { OutputRotator } from '../rotation/rotation.ts';
 import { adjustReserve } from '../sandbox/disk-reserve.ts';
-import { getWorkDirectory } from '../sandbox/runs.ts';
+import { getWorkDirectory } from '../sandbox/layout.ts';
 import { ArtifactStore } from './artifact-store.ts';
 import { type FileRequester, isTransient, post, RETRY_TIMEOUT_MS, withRetries } from './client.ts';
 import { formatEndReport } from './end-report.ts';

@@ -123,7 +123,7 @@ sub remove_cgroups {
   return 1;
 }
 
-# Fails harmlessly while other commands have cgroups under these parents.
+# Called when a wrapper exits, normally with its agent. Fails harmlessly while other commands have cgroups under these parents.
 sub remove_parents {
   rmdir for @parents;
 }

@@ -5,6 +5,8 @@ export interface WrapperRequest {
   /** Everything but the environment, in the order that `read_request` in wrapper.pl expects. */
   readonly fields: readonly string[];
   readonly environment: ReadonlyMap<string, string>;
+  /** A wrapper can reuse the cgroups of its previous request if that had the same affinity. */
+  readonly affinity: string;
 }
 
 /**

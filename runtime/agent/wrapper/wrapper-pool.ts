@@ -39,8 +39,13 @@ export class WrapperPool {
   }
 
   private dispatch(): void {
-    while (this.waiting.length > 0 && this.idle.length > 0)
-      this.idle.pop()!.submit(this.waiting.shift()!);
+    while (this.waiting.length > 0 && this.idle.length > 0) {
+      const job = this.waiting.shift()!;
+      const { affinity } = job.request;
+      const similar = this.idle.findLastIndex((one) => one.lastRequest?.affinity === affinity);
+      // Otherwise take the one that has been idle longest: the others may still be of use.
+      this.idle.splice(Math.max(0, similar), 1)[0]!.submit(job);
+    }
     while (this.waiting.length > 0 && this.starting === undefined && this.timer === undefined) {
       const dueMs = Math.min(this.freedAtMs + REUSE_WAIT_MS, this.grownAtMs + GROWTH_MS);
       if (performance.now() >= dueMs) this.grow(this.waiting.shift()!);

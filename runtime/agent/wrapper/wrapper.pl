@@ -13,7 +13,7 @@
 #                                    process remains, the limit that the command exceeded (cgroups.pl), and the
 #                                    answer of host-state.sh
 #
-# The same records are stored in the run directory as the symbolic links `started` and `exit`, because creating a link is
+# The same records are stored in the symbolic links `started` and `exit` of the run, because creating a link is
 # atomic and fails if the name exists. The agent creates a *directory* `started` to fence off a run that has not started
 # yet (runs.ts). The process that writes `started` is the one that executes the command, so no command runs unrecorded.
 use strict;
@@ -27,13 +27,15 @@ require "$HERE/$_" for qw(launcher.pl cgroups.pl exec.pl);
 my $HOST_STATE_SCRIPT = read_file("$HERE/../../basics/host-state.sh");
 my ($AGENT_PATH) = map {/^PATH=(.*)/s} @numbers;
 
-my ($ENOENT, $TIOCSCTTY, $PR_SET_CHILD_SUBREAPER, $WNOHANG) = (2, 0x540E, 36, 1);
+my ($ENOENT, $TIOCSCTTY, $PR_SET_CHILD_SUBREAPER, $WNOHANG, $SIG_SETMASK) = (2, 0x540E, 36, 1, 2);
+my ($AT_FDCWD, $O_RDONLY, $O_WRONLY, $O_CLOEXEC) = (-100, 0, 1, 0x80000);
 my @IGNORED = qw(HUP INT TERM QUIT USR1 USR2);
-# Commands that follow each other within this time form a series, and may reuse the cgroups.
-my $SERIES_SECONDS = 0.5;
+my ($IGNORED_SET, $EMPTY_SET) = (pack('Q', 0x4A07), pack('Q', 0));
+# A brief command that follows another within this time may leave its cgroups and TMPDIR to the next. A tick is 10 ms.
+my ($IDLE_SECONDS, $BRIEF_TICKS) = (0.5, 50);
 # A process that survives SIGKILL this long is blocked on a device or has changed its user.
 my $KILL_SECONDS = 5;
-my ($is_in_series, $microseconds, $kib_max, @temporary);
+my ($is_busy, $microseconds, $kib_max, $up_at, $temporary_for, @temporary);
 
 $SIG{$_} = 'IGNORE' for @IGNORED;
 open our $agent, '+<&=', 3 or die "descriptor 3: $!\n";
@@ -46,6 +48,9 @@ my $wrapper = $$;
 %ENV = ();
 # As a subreaper, the wrapper inherits orphans from any session, so having no children means that nothing remains.
 syscall $NUMBER{prctl}, $PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0;
+# Blocked signals show as pending, and a command gets all of them back with one system call.
+syscall $NUMBER{sigprocmask}, $SIG_SETMASK, $IGNORED_SET, 0, 8;
+restore_signals();
 run_exec(@exec_args) if @exec_args;
 reply('ready');
 while (my $request = read_request()) {
@@ -54,9 +59,10 @@ while (my $request = read_request()) {
   close STDERR;
   reply("ended $end");
   last if $end !~ / clean/;
-  $is_in_series = select(my $descriptor_3 = "\x08", undef, undef, $SERIES_SECONDS) > 0;
-  remove_cgroups() and remove_parents() unless $is_in_series;
+  $is_busy = select(my $descriptor_3 = "\x08", undef, undef, $IDLE_SECONDS) > 0;
+  remove_temporary(), remove_cgroups() unless $is_busy;
 }
+remove_temporary();
 remove_cgroups() and remove_parents();
 
 # Returns nothing if the agent disconnects, even in mid-message. Never reads ahead: the next message may be for
@@ -70,10 +76,11 @@ sub read_message {
 
 sub read_request {
   my %request;
-  ( @request{qw(run work directory umask owner keeps_account terminal limits tmp tmp_link)},
+  ( @request{qw(records work directory umask owner keeps_account terminal oom_adjustment limits tmp tmp_link)},
     @request{qw(parents parent_settings group settings join_files)},
     my $count, my @rest
   ) = read_message() or return;
+  $request{limits} = [map { [split /:/] } split /,/, $request{limits}];
   $request{argv} = [splice @rest, 0, $count];
   # The environment is a delta from the previous command: first the names to remove, then the changed pairs.
   my $gone = shift @rest;
@@ -84,35 +91,39 @@ sub read_request {
 
 sub run {
   my ($request) = @_;
-  my $started_at = time;
+  my $started_at = syscall $NUMBER{times}, 0;
   ($microseconds, $kib_max) = (0, 0);
   my $pid = eval { start($request) } or report_failure($@);
   my $status = $pid ? await_exit($pid) : 125;
   # Honor the grace period: a shell dies of SIGTERM at once, while a server that it started may still be saving.
   my $has_leftovers;
-  pause(0.02) while $has_leftovers = has_children() and -l "$request->{run}/grace";
+  pause(0.02) while $has_leftovers = has_children() and -l "$request->{records}grace";
   my @exceeded = exceeded_limits();
-  my $is_brief = $is_in_series && time - $started_at <= 1;
-  my $is_clean = $is_brief && $pid && !$has_leftovers && !@exceeded && can_reuse_cgroups() || kill_remaining();
-  remove_parents() unless $is_brief;
-  # The question takes longer than a short command does.
-  my @host_state = $status || time != $started_at ? read_host_state() : ();
-  remove_temporary();
+  my $now = syscall $NUMBER{times}, 0;
+  my $may_reuse = $is_busy && $now - $started_at < $BRIEF_TICKS && $pid && !$has_leftovers && !@exceeded;
+  my $is_clean = $may_reuse && can_reuse_cgroups() || kill_remaining();
+  # The question takes longer than a brief command does, so it is skipped without a sign of a shutdown (decision 83).
+  syscall $NUMBER{sigpending}, my $pending = $EMPTY_SET, 8;
+  my $is_calm = $status < 128 && $pending eq $EMPTY_SET && $now - ($status ? $up_at : $started_at) < $BRIEF_TICKS;
+  my @host_state = $is_calm ? () : read_host_state();
+  $up_at = "@host_state" eq 'stopping' ? 0 : $now unless $is_calm;
+  remove_temporary() unless $may_reuse and is_temporary_unused();
   my $end = join ' ', $status, $microseconds, $kib_max, $is_clean ? 'clean' : (), @exceeded, @host_state;
-  symlink $end, "$request->{run}/exit";
+  symlink $end, "$request->{records}exit";
   return $end;
 }
 
 sub read_host_state {
   local %ENV = (PATH => $AGENT_PATH // '/usr/bin:/bin');
+  local @SIG{@IGNORED} = map {'IGNORE'} @IGNORED;
   open my $answer, '-|', '/bin/sh', '-c', $HOST_STATE_SCRIPT or return;
   return split ' ', readline $answer;
 }
 
 sub start {
   my ($request) = @_;
-  open_outputs($request);
   create_temporary($request);
+  open_outputs($request);
   create_cgroups($request);
   my $pid = fork // die "failed to fork a process: $!\n";
   return $pid if $pid;
@@ -131,16 +142,25 @@ sub open_outputs {
   chown(@owner[0, 1], \*STDOUT, \*STDERR, $work) == 3 or die "$work could not be given to its user: $!\n";
 }
 
+# Reusing the previous command's directory takes one rename, instead of creating and removing two files.
 sub create_temporary {
   my ($directory, $link, $owner) = @{ $_[0] }{qw(tmp tmp_link owner)};
+  my $purpose = join ' ', $owner, length $link, substr $directory, 0, rindex $directory, '/';
+  return $temporary[-1] = $link || $directory
+    if @temporary and $purpose eq $temporary_for and rename $temporary[-1], $link || $directory;
+  remove_temporary();
   return unless length $directory;
   mkdir $directory, 0700 or die "$directory: $!\n";
-  @temporary = $directory;
-  my @owner = (split ' ', $owner)[0, 1];
-  chown @owner, $directory if $owner;
+  ($temporary_for, @temporary) = ($purpose, $directory);
+  chown +(split ' ', $owner)[0, 1], $directory if $owner;
   return unless length $link;
   symlink $directory, $link or die "$link: $!\n";
   push @temporary, $link;
+}
+
+sub is_temporary_unused {
+  my $list;
+  return (lstat $temporary[0])[2] == 040700 && opendir($list, $temporary[0]) && (() = readdir $list) == 2;
 }
 
 sub remove_temporary {
@@ -149,15 +169,13 @@ sub remove_temporary {
   return if rmdir $directory;
   # The command's variables must not affect a program that runs as the agent.
   local %ENV = (PATH => '/usr/bin:/bin');
-  open STDERR, '>', '/dev/null';
   # The same steps as in ../host/remove-directories.ts.
-  my @remove = (qw(rm -rf --one-file-system --), $directory);
-  return if system(@remove) == 0 or $> == 0;
-  system qw(chmod -Rf u+rwX --), $directory;
-  system @remove;
+  my $remove = 'rm -rf --one-file-system -- "$0"';
+  system 'sh', '-c', "exec 2>/dev/null; $remove || [ $> = 0 ] || { chmod -Rf u+rwX -- \"\$0\"; $remove; }", $directory;
 }
 
-# Runs in the child, where every written page is copied, so it does only what cannot be done before the fork.
+# Runs in the child, where each page of Perl's code and data costs a page fault. So the usual path avoids regular
+# expressions, `split` and `open`, which together cost half as much as running /bin/true.
 sub become_command {
   my ($request) = @_;
   syscall $NUMBER{setsid};
@@ -166,10 +184,11 @@ sub become_command {
   enter_directory($request, $uid);
   umask oct $request->{umask} if length $request->{umask};
   my $started = join ' ', $$, start_time(), $wrapper, $boot;
-  set_limit(split /:/) for split /,/, $request->{limits};
-  restore_signals();
+  call_on_file('write', '/proc/self/oom_score_adj', $O_WRONLY, $request->{oom_adjustment}) if $request->{oom_adjustment};
+  set_limit(@$_) for @{ $request->{limits} };
+  syscall $NUMBER{sigprocmask}, $SIG_SETMASK, $EMPTY_SET, 0, 8;
   join_cgroups();
-  symlink $started, "$request->{run}/started" or die "$request->{run}/started: $!\n" unless @exec_args;
+  symlink $started, "$request->{records}started" or die "$request->{records}started: $!\n" unless @exec_args;
   set_uids($uid, $uid, $uid) if defined $uid;
   reply("started $started") unless @exec_args;
   execute($request->{argv});
@@ -214,15 +233,22 @@ sub attach_terminal {
   ioctl STDIN, $TIOCSCTTY, 0 and open STDOUT, '>&', 0 and open STDERR, '>&', 0 or die "the terminal: $!\n";
 }
 
+# The start time is field 22. The wrapper's name has no space.
 sub start_time {
-  open my $file, '<:unix', '/proc/self/stat' or die "/proc/self/stat: $!\n";
-  sysread $file, my $stat, 1024;
-  return $stat =~ /\)(?: \S+){19} (\d+)/ ? $1 : die "failed to parse /proc/self/stat\n";
+  my ($stat, $at) = (call_on_file('read', '/proc/self/stat', $O_RDONLY, ' ' x 512) // die("/proc/self/stat: $!\n"), 0);
+  $at = 1 + index $stat, ' ', $at for 1 .. 21;
+  return substr $stat, $at, index($stat, ' ', $at) - $at;
+}
+
+# Reads into the buffer or writes it, and returns it. The descriptor stays open until the exec.
+sub call_on_file {
+  my ($call, $path, $mode, $buffer) = @_;
+  my $descriptor = syscall $NUMBER{openat}, $AT_FDCWD, $path, $mode | $O_CLOEXEC;
+  return $descriptor >= 0 && syscall($NUMBER{$call}, $descriptor, $buffer, length $buffer) > 0 ? $buffer : undef;
 }
 
 sub set_limit {
   my ($name, $resource, $value) = @_;
-  return eval { syswrite open_to_write("/proc/self/$name"), $value } if $name eq 'oom_score_adj';
   my $soft_and_hard = pack 'QQ', $value, $value;
   syscall($NUMBER{prlimit}, 0, $resource + 0, $soft_and_hard, 0) == 0 or die "$name could not be set to $value: $!\n";
 }

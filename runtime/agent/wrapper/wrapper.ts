@@ -37,12 +37,12 @@ export interface WrapperOptions {
 export class Wrapper {
   /** The number of jobs submitted so far. */
   jobs = 0;
+  lastRequest: WrapperRequest | undefined;
   private readonly options: WrapperOptions;
   private socket: Socket | undefined;
   private isRetired = false;
   private current: { job: Job; hasStarted?: true; failure?: string; end?: string } | undefined;
   private buffered = '';
-  private lastRequest: WrapperRequest | undefined;
 
   constructor(options: WrapperOptions) {
     this.options = options;

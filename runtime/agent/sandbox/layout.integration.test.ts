@@ -1,0 +1,122 @@
+/** Tests the compact layout, and its coexistence with the full one, with real wrappers. */
+import { chmodSync, existsSync, globSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { LaunchSpec, ProcessEnd, ProcessIdentity } from '../../../actors/ports/processes.ts';
+import { silentLog } from '../../../actors/testing/silent-log.ts';
+import { buildWrapperRequest } from '../processes/launch-request.ts';
+import { LinuxProcesses } from '../processes/processes.ts';
+import { OutputRotator } from '../rotation/rotation.ts';
+import { Wrapper } from '../wrapper/wrapper.ts';
+import { createRun, getWorkDirectory, getWorkOfRun } from './layout.ts';
+
+const POLL = { timeout: 30_000 };
+const AWAIT_GO = 'until [ -e go ] || [ ! -e stdout ]; do sleep 0.02; done';
+let directory: string;
+let root: string;
+let processes: LinuxProcesses;
+
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'mesozoo-layout-'));
+  chmodSync(directory, 0o711);
+  root = join(directory, 'sandboxes');
+  processes = new LinuxProcesses(root, silentLog);
+});
+afterEach(() => {
+  processes.close();
+  rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+});
+
+function start(sandbox: string, command: string, more: Partial<LaunchSpec> = {}) {
+  const spec = { sandbox, argv: ['/bin/sh', '-c', command], env: { PATH: '/bin' }, ...more };
+  return new Promise((done) => processes.launch(spec, done)) as Promise<ProcessIdentity>;
+}
+
+const watch = (sandbox: string, identity: ProcessIdentity) =>
+  new Promise<ProcessEnd>((ended) => processes.watch(sandbox, identity, ended));
+const read = (sandbox: string) =>
+  new TextDecoder().decode(processes.readOutput(sandbox, 'stdout', 0, 1000)?.bytes);
+const go = (sandbox: string) => mkdirSync(join(getWorkDirectory(join(root, sandbox)), 'go'));
+
+async function run(sandbox: string, command: string, more: Partial<LaunchSpec> = {}) {
+  await watch(sandbox, await start(sandbox, command, more));
+  return read(sandbox).trim();
+}
+
+test('a plain command leaves one directory, two files and two records, until they are removed', async () => {
+  processes.allowCompactSandboxes();
+  expect(await run('a.1', 'pwd')).toBe(`${root}/work/a.1`);
+  const list = () => globSync(['*/*', '*/*/*', '.runs/*', '.tmp/*'], { cwd: root }).sort();
+  expect(list().join(' ')).toBe(
+    '.runs/a.1@exit .runs/a.1@started work/a.1 work/a.1/stderr work/a.1/stdout',
+  );
+  expect(await start('a.1', 'true')).toEqual({ failure: expect.stringContaining('used already') });
+  processes.removeSandbox('a.1');
+  expect([list(), processes.listSandboxes()]).toEqual([[], []]);
+});
+
+test('the next agent finds commands of both layouts, and the full one is the default', async () => {
+  const identities = [await start('old.1', `pwd; ${AWAIT_GO}; exit 3`)];
+  processes.allowCompactSandboxes();
+  identities.push(await start('new.1', `pwd; ${AWAIT_GO}; exit 3`));
+  processes.close();
+  processes = new LinuxProcesses(root, silentLog);
+  expect(processes.listSandboxes().toSorted()).toEqual(['new.1', 'old.1']);
+  for (const [index, name] of ['old.1', 'new.1'].entries()) {
+    expect(processes.find(name)).toEqual(identities[index]);
+    go(name);
+    expect(await watch(name, identities[index]!)).toMatchObject({ exitCode: 3 });
+  }
+  expect([read('old.1'), read('new.1')]).toEqual([`${root}/old.1/work\n`, `${root}/work/new.1\n`]);
+});
+
+test('an interrupted launch is fenced off, and the next one gets a new work directory', async () => {
+  processes.allowCompactSandboxes();
+  const first = createRun(join(root, 'a.1'), true, () => undefined);
+  expect(processes.find('a.1')).toBeUndefined();
+  const spec = { sandbox: 'a.1', argv: ['/bin/mkdir', join(directory, 'ran')], env: {} };
+  const request = buildWrapperRequest(spec, { run: first, work: getWorkOfRun(first) }, undefined);
+  const late = new Wrapper({});
+  const said = new Promise((done) =>
+    late.submit({ request, failed: done, started: done, ended: done }),
+  );
+  late.retire();
+  expect(await said).toContain('File exists');
+  expect(await run('a.1', 'pwd')).toBe(`${root}/a.1/work`);
+  expect([existsSync(join(directory, 'ran')), processes.listSandboxes()]).toEqual([false, ['a.1']]);
+});
+
+test.each([
+  ['a short path', 'a'],
+  ['a link', 'long'.repeat(15)],
+])('a reused TMPDIR with %s is empty and private, is measured, and is removed', async (_, name) => {
+  processes.allowCompactSandboxes();
+  const look = 'cd "$TMPDIR" && ls -A && stat -c %a .';
+  for (const [index, damage] of [':', ':', ':', 'touch x', ':', 'chmod 777 .', ':', ':'].entries())
+    expect(await run(`${name}.${index}`, `${look}; ${damage}`)).toBe('700');
+  const last = `${name}.last`;
+  const fill = 'head -c 999999 /dev/urandom >"$TMPDIR/x"; echo "$TMPDIR"';
+  const ended = watch(last, await start(last, `${fill}; ${AWAIT_GO}`));
+  await expect.poll(() => read(last), POLL).not.toBe('');
+  const sizes = await new Promise<ReadonlyMap<string, number>>((done) =>
+    processes.measureSandboxes([last], done),
+  );
+  expect(sizes.get(last)).toBeGreaterThan(900_000);
+  go(last);
+  await ended;
+  await run(`${name}.idle`, ':');
+  await expect.poll(() => globSync('.tmp/*', { cwd: root }), POLL).toEqual([]);
+  expect(existsSync(read(last).trim())).toBe(false);
+});
+
+test('the output of a compact sandbox is rotated, and a reader learns of the gap', async () => {
+  processes.allowCompactSandboxes();
+  const rotator = new OutputRotator({ sandboxes: root, keepBytes: 65_536, log: silentLog });
+  await run('a.1', 'yes | head -c 1000000');
+  rotator.started('a.1');
+  await expect
+    .poll(() => processes.readOutput('a.1', 'stdout', 0, 10)?.from, POLL)
+    .toBeGreaterThan(0);
+  rotator.close();
+});
