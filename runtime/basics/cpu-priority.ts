@@ -6,9 +6,10 @@
  * Linux keeps a nice value for each thread, and one for each session's autogroup. Outside cpu
  * cgroups, only the autogroup's counts against other sessions (sched(7)).
  */
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { getPriority, setPriority } from 'node:os';
 import { MesozooError } from '../../protocol/core/errors.ts';
+import { readStat } from './process-stat.ts';
 
 /** Ten nice levels are a factor of about nine in cpu weight. */
 const DEFAULT_LEVELS = 10;
@@ -71,12 +72,7 @@ function setNice(pid: number, nice: number): boolean {
 }
 
 function isSessionLeader(pid: number): boolean {
-  let session: string | undefined;
-  succeeds(() => {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
-    session = stat.slice(stat.lastIndexOf(')') + 2).split(' ')[3];
-  });
-  return session === String(pid);
+  return readStat(pid)?.session === pid;
 }
 
 /** Priorities are best effort: the right may be missing, and the process may have exited. */

@@ -162,6 +162,7 @@ const unsavedFiles = new Set<string>();
  */
 async function saveFile(name: string, content: string): Promise<boolean> {
   try {
+    // Not `replaceFileSync`, because a slow disk must not stall the connections.
     await writeFile(`${name}.new`, content);
     await rename(`${name}.new`, name);
     unsavedFiles.delete(name);

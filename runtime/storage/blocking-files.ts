@@ -1,5 +1,5 @@
 /**
- * Synchronous file operations of the Storage port, for startup, recovery and small reads. They
+ * Synchronous file operations, for startup, recovery and small files. They
  * throw the errors of `node:fs`.
  */
 import {
@@ -9,8 +9,11 @@ import {
   ftruncateSync,
   openSync,
   readSync,
+  renameSync,
+  writeFileSync,
   writeSync,
 } from 'node:fs';
+import { dirname } from 'node:path';
 
 /** Returns fewer bytes if the file ends early. Without `length`, reads to the end. */
 export function readRangeSync(
@@ -45,6 +48,26 @@ export function truncateAndSync(path: string, bytes: number, rewriteFrom: number
       done += writeSync(descriptor, unsynced, done, length - done, rewriteFrom + done);
     fsyncSync(descriptor);
   });
+}
+
+export interface ReplaceOptions {
+  /** The permissions before the umask. Default: only the owner can read the file. */
+  readonly mode?: number;
+  /** The new content survives a power failure. */
+  readonly isSynced?: boolean;
+  /** The file that is written first, on the same file system. Concurrent writers each need one. */
+  readonly draft?: string;
+}
+
+/** Replaces a small file, so that a reader sees either the old or the new content. */
+export function replaceFileSync(
+  path: string,
+  content: string,
+  { mode = 0o600, isSynced = false, draft = `${path}.new` }: ReplaceOptions = {},
+): void {
+  writeFileSync(draft, content, { mode, flush: isSynced });
+  renameSync(draft, path);
+  if (isSynced) syncDirectorySync(dirname(path));
 }
 
 export function syncDirectorySync(directory: string): void {

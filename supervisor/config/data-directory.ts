@@ -3,25 +3,13 @@
  * its secrets, and the running processes.
  */
 import { randomBytes } from 'node:crypto';
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  watch,
-  watchFile,
-  writeFileSync,
-} from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { existsSync, mkdirSync, readdirSync, readFileSync, watch, watchFile } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { formatVersions } from '../../protocol/core/formats.ts';
 import { isOlderRelease, version } from '../../runtime/process/version.ts';
-import { syncDirectorySync } from '../../runtime/storage/blocking-files.ts';
+import { replaceFileSync } from '../../runtime/storage/blocking-files.ts';
 import { makeTraversable } from '../../runtime/storage/traversable.ts';
 import type { ProcessIdentity } from '../core/process-identity.ts';
 import { closeNewDisks, isEmptyDirectory } from './mount-points.ts';
@@ -366,16 +354,6 @@ export class DataDirectory {
 
   /** Replaces a file atomically. Only the owner can read it. */
   writeText(name: string, text: string, synced = true): void {
-    const path = this.resolve(name);
-    const descriptor = openSync(`${path}.new`, 'w', 0o600);
-    try {
-      // Not writeSync, which may write only part of the text on a nearly full disk.
-      writeFileSync(descriptor, text);
-      if (synced) fsyncSync(descriptor);
-    } finally {
-      closeSync(descriptor);
-    }
-    renameSync(`${path}.new`, path);
-    if (synced) syncDirectorySync(dirname(path));
+    replaceFileSync(this.resolve(name), text, { isSynced: synced });
   }
 }

@@ -1,6 +1,7 @@
 /** Identifies a process by its pid and start time, because pids are reused. */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { isGone, readStat } from '../../runtime/basics/process-stat.ts';
 
 export interface ProcessIdentity {
   readonly pid: number;
@@ -14,21 +15,9 @@ export function readStartTime(pid: number): string | undefined {
   return probe.status === 0 ? probe.stdout.trim() || undefined : undefined;
 }
 
-/**
- * Reads field 22 of /proc/PID/stat, in ticks since boot. The command name before it may contain
- * spaces and parentheses.
- */
 function readProcStartTime(pid: number): string | undefined {
-  let stat: string;
-  try {
-    stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-  } catch {
-    return undefined;
-  }
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  const [state, ticks] = [fields[0], fields[19]];
-  if (state === 'Z' || state === 'X' || ticks === undefined) return undefined;
-  return `${readBootId()}-${ticks}`;
+  const stat = readStat(pid);
+  return isGone(stat) ? undefined : `${readBootId()}-${stat!.startTime}`;
 }
 
 let cachedBootId: string | undefined;

@@ -14,9 +14,9 @@ import { countCompleteUtf8Bytes, pack, toJsonData } from '../../protocol/core/co
 import { extract } from '../../runtime/agent/fetcher/archives.ts';
 import { WriteBudget } from '../../runtime/agent/fetcher/budget.ts';
 import { SafeTree } from '../../runtime/agent/fetcher/tree.ts';
-import { parseStat } from '../../runtime/agent/linux/proc.ts';
 import { readOutputFile } from '../../runtime/agent/sandbox/output-file.ts';
 import { parseEnd, parseStarted } from '../../runtime/agent/sandbox/runs.ts';
+import { parseStat } from '../../runtime/basics/process-stat.ts';
 import { proxyFiles, readCatalog } from '../../runtime/proxy/control.ts';
 import { DnsZone } from '../../runtime/proxy/dns-zone.ts';
 import { buildEntry } from '../../runtime/proxy/testing/fixture.ts';

@@ -3,11 +3,12 @@
  * the current one. The default path is `~/.config/mesozoo/config.json` ($XDG_CONFIG_HOME);
  * `--config` or MESOZOO_CONFIG override it.
  */
-import { chmodSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { getHomeDirectory } from '../../../runtime/auth/current-account.ts';
 import { didYouMean } from '../../../runtime/basics/suggest.ts';
+import { replaceFileSync } from '../../../runtime/storage/blocking-files.ts';
 import type { Config, ContextEntry } from './config-schema.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -49,12 +50,12 @@ export async function readConfigFile(path: string): Promise<Config | undefined> 
 
 /** Replaces the file atomically. Only its owner can read it. */
 export function writeConfigFile(path: string, config: Config): void {
-  const temporary = `${path}.${process.pid}.new`;
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-    writeFileSync(temporary, `${JSON.stringify(config, undefined, 2)}\n`, { mode: 0o600 });
-    chmodSync(temporary, 0o600);
-    renameSync(temporary, path);
+    const draft = `${path}.${process.pid}.new`;
+    // A file that a killed process has left would keep its permissions.
+    rmSync(draft, { force: true });
+    replaceFileSync(path, `${JSON.stringify(config, undefined, 2)}\n`, { draft });
   } catch (cause) {
     throw new MesozooError(
       'BAD_ARGUMENT',

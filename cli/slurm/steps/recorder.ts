@@ -1,9 +1,10 @@
 /** Numbers a job's steps, and writes their start and end to its report (../records/report.ts). */
-import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { IndexSet } from '../../../protocol/tasks/arrays/index-ranges.ts';
+import { replaceFileSync } from '../../../runtime/storage/blocking-files.ts';
 import {
   formatReport,
   parseReport,
@@ -91,8 +92,8 @@ async function updateReport(
       .filter(({ pid }) => pid > 0 && !existsSync(`/proc/${pid}`))
       .map((step) => toEnded(step, constants.signals.SIGKILL));
     const step = build(before);
-    writeFileSync(draft, formatReport([...killed, step].reduce(withRecord, before)));
-    renameSync(draft, path);
+    const report = [...killed, step].reduce(withRecord, before);
+    replaceFileSync(path, formatReport(report), { draft, mode: 0o666 });
     return step;
   } finally {
     lock.close();

@@ -5,19 +5,13 @@
  * See docs/decisions/0034-wrapper-managed-cgroups.md.
  */
 import { createHash } from 'node:crypto';
-import {
-  existsSync,
-  readFileSync,
-  realpathSync,
-  renameSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import type { Capability } from '../../../actors/agent/model/capabilities.ts';
 import type { LaunchSpec } from '../../../actors/ports/processes.ts';
 import { anyText, list, parseChecked, table } from '../../../protocol/core/checks.ts';
+import { replaceFileSync } from '../../storage/blocking-files.ts';
 import { type Allowance, listAncestry, readAllowance } from './allowance.ts';
 import { Cgroup } from './cgroup.ts';
 import { listChildCgroups, read, remove, tryToWrite } from './files.ts';
@@ -213,10 +207,7 @@ function recordParents(parents: ByController, file: string, name: string): ByCon
       Object.values(other).some((parent) => parent.endsWith(`/${name}`) && existsSync(parent)),
   );
   const all = Object.keys(parents).length > 0 ? [...former, parents] : former;
-  if (JSON.stringify(all) !== JSON.stringify(saved)) {
-    writeFileSync(`${file}.new`, JSON.stringify(all), { mode: 0o600 });
-    renameSync(`${file}.new`, file);
-  }
+  if (JSON.stringify(all) !== JSON.stringify(saved)) replaceFileSync(file, JSON.stringify(all));
   return all;
 }
 

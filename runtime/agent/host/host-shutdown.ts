@@ -2,7 +2,7 @@
  * Implements the HostShutdown port. Each agent that shuts down keeps a progress file in the
  * directory of the host's proxy, which the other agents, the supervisor and `mesozoo down` read.
  */
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { basename, join, resolve } from 'node:path';
 import type { HostShutdown, StoppingInstance } from '../../../actors/ports/host-shutdown.ts';
@@ -23,6 +23,7 @@ import {
   receiveMessages,
   sendMessage,
 } from '../../proxy/control.ts';
+import { replaceFileSync } from '../../storage/blocking-files.ts';
 import { readStopTimeLeftMs } from '../cgroups/systemd.ts';
 import { sendSignal } from '../linux/signals.ts';
 import { HURRY_SIGNAL } from './shutdown-report.ts';
@@ -92,8 +93,7 @@ export class LocalHostShutdown implements HostShutdown {
     const progress = { pid: process.pid, uptime: readUptime(), instances };
     try {
       if (instances.length > 0) mkdirSync(this.directory, { recursive: true, mode: 0o700 });
-      writeFileSync(`${this.file}.new`, JSON.stringify(progress));
-      renameSync(`${this.file}.new`, this.file);
+      replaceFileSync(this.file, JSON.stringify(progress), { mode: 0o666 });
     } catch {
       // Without the directory nobody waits for the file. A full disk must not end the shutdown.
     }

@@ -30,7 +30,9 @@ afterEach(() => {
 
 function start(sandbox: string, command: string, more: Partial<LaunchSpec> = {}) {
   const spec = { sandbox, argv: ['/bin/sh', '-c', command], env: { PATH: '/bin' }, ...more };
-  return new Promise((done) => processes.launch(spec, done)) as Promise<ProcessIdentity>;
+  return new Promise<ProcessIdentity>((done) =>
+    processes.launch(spec, (result) => done(result as ProcessIdentity)),
+  );
 }
 
 const watch = (sandbox: string, identity: ProcessIdentity) =>

@@ -6,7 +6,7 @@
  * removes the container. relay.pl writes `started`, or `refused` with the engine's response, and
  * `interrupted` if the engine went down and may have stopped the container.
  */
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { ContainerIdentity } from '../../../../actors/ports/containers.ts';
 import type { ProcessEnd } from '../../../../actors/ports/processes.ts';
@@ -22,6 +22,7 @@ import {
   record,
   union,
 } from '../../../../protocol/core/checks.ts';
+import { replaceFileSync } from '../../../storage/blocking-files.ts';
 import { makeTraversable } from '../../../storage/traversable.ts';
 import type { CreatedContainer } from '../launch/prepared.ts';
 import { objectId, parseErrorMessage } from './engine.ts';
@@ -94,11 +95,9 @@ export class ContainerCheckpoint {
 
   /** Throws file system errors. */
   write<Name extends keyof Contents>(name: Name, content: Contents[Name]): void {
-    const path = join(this.directory, name);
     makeTraversable(dirname(this.directory));
     mkdirSync(this.directory, { recursive: true, mode: 0o700 });
-    writeFileSync(`${path}.new`, JSON.stringify(content));
-    renameSync(`${path}.new`, path);
+    replaceFileSync(join(this.directory, name), JSON.stringify(content));
   }
 
   private readText(name: string): string {
