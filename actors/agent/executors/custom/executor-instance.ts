@@ -1,5 +1,6 @@
 /** One custom executor: its statechart, its subscription and its tasks. */
 
+import { deliveryMachine } from '../../../../machines/agent/delivery.ts';
 import { executorMachine } from '../../../../machines/agent/executor.ts';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { AttemptId } from '../../../../protocol/core/ids.ts';
@@ -37,11 +38,7 @@ export interface ExecutorInstanceDeps {
 interface Task {
   readonly attempt: Attempt;
   readonly ended: (status: Status) => void;
-  /**
-   * A task is delivered only after its start is checkpointed, so it is never delivered twice after
-   * a crash.
-   */
-  delivery: 'saving' | 'due' | 'given';
+  readonly delivery: Lifecycle<typeof deliveryMachine>;
   isKillSent: boolean;
 }
 
@@ -108,7 +105,7 @@ export class ExecutorInstance {
     for (const { status } of unacknowledged_updates) this.acceptUpdate(status);
     const known = new Set(unacknowledged_tasks.map(({ task_id }) => task_id.value));
     for (const task of this.tasks.values()) {
-      if (task.delivery !== 'given') continue;
+      if (!task.delivery.matches('delivered')) continue;
       const { attemptId, stopping } = task.attempt;
       task.isKillSent = false;
       // The updates of an abandoned attempt were discarded, so assume that it had some.
@@ -133,19 +130,21 @@ export class ExecutorInstance {
 
   /** Adds a task. One that is already running was recovered, and may have been delivered. */
   add(attempt: Attempt, ended: Task['ended']): void {
-    const delivery = attempt.lifecycle.matches('running') ? 'given' : 'saving';
+    const id = `delivery.${attempt.attemptId}`;
+    const delivery = new Lifecycle(deliveryMachine, { id, clock: this.deps.clock });
     const task: Task = { attempt, ended, delivery, isKillSent: false };
     this.tasks.set(attempt.attemptId, task);
     this.fitToTasks();
-    if (delivery === 'saving')
+    if (attempt.lifecycle.matches('running')) delivery.send({ type: 'ADOPTED' });
+    else
       this.deps.journal.whenSaved(() => {
-        task.delivery = 'due';
+        delivery.send({ type: 'CHECKPOINTED' });
         this.deliver(task);
       });
   }
 
   wasDelivered(attemptId: AttemptId): boolean {
-    return this.tasks.get(attemptId)?.delivery === 'given';
+    return this.tasks.get(attemptId)?.delivery.matches('delivered') === true;
   }
 
   /**
@@ -155,7 +154,7 @@ export class ExecutorInstance {
     const task = this.tasks.get(attemptId);
     if (task === undefined || task.isKillSent) return;
     task.isKillSent = true;
-    if (task.delivery !== 'given') {
+    if (!task.delivery.matches('delivered')) {
       this.deps.clock.after(0, () => this.end(task, getNeverStartedStatus(task.attempt)));
       return;
     }
@@ -220,9 +219,10 @@ export class ExecutorInstance {
   private deliver({ attempt }: Task): void {
     const { group } = attempt.task!.membership!;
     const all = (group ?? [attempt.attemptId]).map((attemptId) => this.tasks.get(attemptId));
-    const isDue = (task?: Task): task is Task => task?.delivery === 'due' && !task.attempt.stopping;
+    const isDue = (task?: Task): task is Task =>
+      task?.delivery.matches('pending') === true && !task.attempt.stopping;
     if (!this.lifecycle.matches('subscribed') || !all.every(isDue)) return;
-    for (const task of all) task.delivery = 'given';
+    for (const task of all) task.delivery.send({ type: 'SENT' });
     // Uses the validated ExecutorInfo; the copy in the task was not validated.
     const executor = this.attempt.task!.program!.executor_info;
     const tasks = all.map((task) => ({ ...task.attempt.task!.forExecutor!, executor }));
@@ -238,7 +238,7 @@ export class ExecutorInstance {
     const { updates, journal } = this.deps;
     const { task_id, uuid } = reported;
     const task = [...this.tasks.values()].find(
-      (one) => one.delivery === 'given' && getTaskId(one) === task_id.value,
+      (one) => one.delivery.matches('delivered') && getTaskId(one) === task_id.value,
     );
     if (task !== undefined && !this.uuids.includes(uuid)) {
       const { attemptId, stopping } = task.attempt;
