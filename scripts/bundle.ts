@@ -35,6 +35,7 @@ const { COMMANDS, toDirectoryName } = require('../cli/launcher/bundle-loader.cjs
 const root = fileURLToPath(new URL('../', import.meta.url));
 const BUILD_INPUTS = ['scripts/bundle.ts', 'package-lock.json'];
 const COMMAND_LINE = 'cli/main.ts';
+export const CLIENT = 'cli/client.ts';
 /** Entry points, relative to web/, of the scripts that a master serves to browsers. */
 const WEB_ENTRIES = ['/cluster/main.ts', '/main.ts'];
 /** How long outdated chunks are kept: a command that is still running may load them. */
@@ -44,7 +45,7 @@ const isOwnSource = (id: string) => id.startsWith(root) && !id.startsWith(`${roo
 
 /** Builds every program into a subdirectory of `directory`, which must be inside the repository. */
 export async function bundleAll(directory: string): Promise<void> {
-  for (const program of [COMMANDS, COMMAND_LINE, ...Object.values(programSources)])
+  for (const program of [COMMANDS, COMMAND_LINE, CLIENT, ...Object.values(programSources)])
     await bundleProgram(directory, program);
 }
 

@@ -1,15 +1,29 @@
 /**
- * Runs before `npm pack` and builds the bundles in dist/. An installed package needs them: it has
+ * Runs before `npm pack` and builds the bundles and the client's types in dist/. An installed package needs them: it has
  * no bundler, and Node strips no types inside node_modules.
  */
-import { rmSync, writeFileSync } from 'node:fs';
+import { execFile } from 'node:child_process';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { COMMIT_FILE, readCommit } from '../runtime/process/commit.ts';
-import { bundleAll } from './bundle.ts';
+import { bundleAll, CLIENT } from './bundle.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const dist = join(root, 'dist');
 rmSync(dist, { recursive: true, force: true });
-await bundleAll(dist);
+await Promise.all([emitClientTypes(), bundleAll(dist)]);
 writeFileSync(join(root, COMMIT_FILE), readCommit(root) ?? '');
+
+async function emitClientTypes(): Promise<void> {
+  const compiler = join(root, 'node_modules/typescript/bin/tsc');
+  // A clone that only runs a cluster has no compiler, but packs itself for the hosts that join.
+  if (!existsSync(compiler))
+    return console.warn('The package will lack the types of mesozoo/client: run "npm install".');
+  const options = [
+    '--ignoreConfig --strict --module nodenext --target esnext --types node',
+    '--noCheck --declaration --emitDeclarationOnly --rootDir . --outDir dist/types',
+  ].flatMap((line) => line.split(' '));
+  await promisify(execFile)(process.execPath, [compiler, ...options, CLIENT], { cwd: root });
+}

@@ -36,6 +36,11 @@ function runProgram(source) {
   require(file);
 }
 
+/** Returns the exports of a module that runs in another program's process. */
+function loadLibrary(source) {
+  return require(findBundle(relative(root, source)) ?? source);
+}
+
 function runSources(source) {
   require('node:module').enableCompileCache(join(cache, 'compiled'));
   void import(source);
@@ -128,4 +133,4 @@ function findRow(table, line, column) {
   return low - 1;
 }
 
-module.exports = { COMMANDS, runCommand, runProgram, toDirectoryName };
+module.exports = { COMMANDS, loadLibrary, runCommand, runProgram, toDirectoryName };

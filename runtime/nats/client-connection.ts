@@ -87,7 +87,11 @@ export async function connectCluster(
   options: { readonly timeoutMs?: number } = {},
 ): Promise<Connection> {
   const { url, cluster, credentials, tls } = address;
-  const { promise: loginRevoked, resolve: revokeLogin } = Promise.withResolvers<MesozooError>();
+  // `mesozoo/client` also runs on Node 20, which lacks Promise.withResolvers.
+  let revokeLogin: (error: MesozooError) => void = noop;
+  const loginRevoked = new Promise<MesozooError>((resolve) => {
+    revokeLogin = resolve;
+  });
   const connected = await connectUser({
     url,
     credentials,

@@ -30,6 +30,7 @@ beforeAll(async () => {
   cluster = await startCluster({ masters: 1, agents: 1 });
   directory = mkdtempSync(join(tmpdir(), 'mesozoo-guides-'));
   mkdirSync(join(directory, 'node_modules'));
+  symlinkSync(root, join(directory, 'node_modules', 'mesozoo'));
   // The packages as the tests see them, because `npm run test:newest` replaces one.
   for (const name of ['nats', 'msgpackr'])
     symlinkSync(
@@ -64,6 +65,7 @@ function run(program: string, args: readonly string[], path = ''): Promise<RunRe
       ...process.env,
       PATH: `${path}:${process.env.PATH}`,
       NATS_URL: cluster.natsUrl,
+      MESOZOO_NATS: cluster.natsUrl,
       NO_COLOR: '1',
     },
   });
@@ -161,25 +163,23 @@ kill() {
   });
 });
 
-describe.each([
-  'publish-tasks.md',
-  'publish-tasks-javascript.md',
-  'publish-tasks-python.md',
-  'publish-tasks-go.md',
-])('%s', (name) => {
-  it('uses only existing subjects', () => {
-    const patterns = subjectTable.map(({ pattern }) => pattern.split('.'));
-    const subjects = [
-      ...readGuide(name).matchAll(/\bmz\.((?:task|znode|session)\.[a-z.]*[a-z])/g),
-    ].map(([, subject]) => subject!.split('.'));
-    expect(subjects.length).toBeGreaterThan(10);
-    for (const subject of subjects)
-      expect(
-        patterns.some((pattern) => subject.every((token, index) => pattern[index] === token)),
-        subject.join('.'),
-      ).toBe(true);
-  });
-});
+describe.each(['publish-tasks.md', 'publish-tasks-python.md', 'publish-tasks-go.md'])(
+  '%s',
+  (name) => {
+    it('uses only existing subjects', () => {
+      const patterns = subjectTable.map(({ pattern }) => pattern.split('.'));
+      const subjects = [
+        ...readGuide(name).matchAll(/\bmz\.((?:task|znode|session)\.[a-z.]*[a-z])/g),
+      ].map(([, subject]) => subject!.split('.'));
+      expect(subjects.length).toBeGreaterThan(10);
+      for (const subject of subjects)
+        expect(
+          patterns.some((pattern) => subject.every((token, index) => pattern[index] === token)),
+          subject.join('.'),
+        ).toBe(true);
+    });
+  },
+);
 
 /**
  * Returns the text between the bracket at `from` and its closing bracket, without nested brackets.

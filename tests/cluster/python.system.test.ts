@@ -1,4 +1,4 @@
-/** The module of examples/python and its guide, with the real nats-py on a real cluster. */
+/** The module of integrations/python and its guide, with the real nats-py on a real cluster. */
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -6,11 +6,12 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { taskRequests } from '../../protocol/tasks/task-api.ts';
 import { taskStates } from '../../protocol/tasks/task-states.ts';
-import { ensurePythonModule } from '../support/python.ts';
+import { releaseVersion } from '../../runtime/process/version.ts';
+import { ensurePythonModule, findPython } from '../support/python.ts';
 import { startCluster, type TestCluster } from './harness.ts';
 
 const root = resolve(import.meta.dirname, '../..');
-const cwd = join(root, 'examples/python');
+const cwd = join(root, 'integrations/python');
 let cluster: TestCluster;
 let bin: string;
 
@@ -29,11 +30,39 @@ it("the module's unit tests pass", async () => {
   expect((await python('-m', 'unittest')).stderr).toMatch(/Ran [1-9]\d* tests.*\n\nOK\n/);
 }, 120_000);
 
-it("the guide's example prints the documented output", async () => {
+it("the guide's example prints the documented output, after pip install", async () => {
   const guide = readFileSync(join(root, 'docs/guides/python-module.md'), 'utf8');
   const [, code, printed] = /```python\n(.*?)```\s*```text\n(.*?)```/s.exec(guide)!;
-  expect((await python('-c', code!)).stdout).toBe(printed);
-}, 120_000);
+  const options = {
+    cwd: cluster.directory,
+    env: { ...process.env, MESOZOO_NATS: cluster.natsUrl },
+  };
+  const run = (program: string, ...args: string[]) => promisify(execFile)(program, args, options);
+  const installed = join(cluster.directory, 'venv/bin/python');
+  await run(findPython()!, '-m', 'venv', '--without-pip', 'venv');
+  await run(
+    join(bin, 'python'),
+    '-m',
+    'pip',
+    '--python',
+    installed,
+    'install',
+    '--no-compile',
+    cwd,
+  );
+  expect((await run(installed, '-c', code!)).stdout).toBe(printed);
+  const metadata = await run(
+    installed,
+    '-c',
+    "import importlib.metadata as m; print(m.version('mesozoo'))",
+  );
+  expect(metadata.stdout.trim()).toBe(releaseVersion.replace('-dev', '.dev0'));
+}, 240_000);
+
+it('the path that release 1.0 documented still has the module', () => {
+  const read = (path: string) => readFileSync(join(root, path), 'utf8');
+  expect(read('examples/python/mesozoo.py')).toBe(read('integrations/python/mesozoo/__init__.py'));
+});
 
 it("the module's types list all task states, and only existing fields", async () => {
   const { stdout } = await python(

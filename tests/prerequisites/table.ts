@@ -262,7 +262,7 @@ const table = {
     },
   },
   'npm package': {
-    suites: [...HOST_SUITES, 'tests/cluster/join-leave.', 'tests/operations/'],
+    suites: [...HOST_SUITES, 'tests/client/', 'tests/cluster/join-leave.', 'tests/operations/'],
     download: ["mesozoo's own npm package", () => buildArchives(getArchivesDirectory(''))],
   },
   /** Only where user-mode-linux does not run. */

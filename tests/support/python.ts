@@ -33,7 +33,7 @@ export async function ensureVirtualenv(
   return bin;
 }
 
-/** Returns the bin directory of a virtualenv with what examples/python needs. */
+/** Returns the bin directory of a virtualenv with what the Python module needs. */
 export function ensurePythonModule(): Promise<string> {
   const requirements = resolve(import.meta.dirname, '../../examples/python/requirements.txt');
   return ensureVirtualenv('python-module', requirements);

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import type { CommandDeps } from '../../core/run-command.ts';
 import { createTimeParser } from '../../format/times.ts';
 import { addTaskAction } from '../../tasks/actions.ts';
-import { createRunKey } from '../../tasks/jobs/run.ts';
+import { createRunKey } from '../../tasks/requests.ts';
 import { addChangeOptions, buildChanges, type ChangeOptions } from './change.ts';
 
 export function addRetry(program: Command, deps: CommandDeps): void {

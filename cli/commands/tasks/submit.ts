@@ -29,7 +29,6 @@ import {
 import { waitForArray } from '../../tasks/arrays/run.ts';
 import { withInput } from '../../tasks/attached/requested-input.ts';
 import { runSession } from '../../tasks/attached/session.ts';
-import { submitTask } from '../../tasks/jobs/run.ts';
 import {
   addCheckOptions,
   buildCheckFields,
@@ -65,6 +64,7 @@ import {
   type SubmitEnvironment,
 } from '../../tasks/options/submit-environment.ts';
 import { warnOfUnenforcedLimits } from '../../tasks/options/unenforced-limits.ts';
+import { submitTask } from '../../tasks/requests.ts';
 import { reportTaskEnd, taskToExitCode } from '../../tasks/task-end.ts';
 import { abbreviateExplanation, formatPlan } from './explain.ts';
 import { type JobOptions, submitFile } from './submit-job.ts';

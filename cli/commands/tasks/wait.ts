@@ -4,7 +4,6 @@ import type { Command } from 'commander';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { parseIndices } from '../../../protocol/tasks/arrays/index-ranges.ts';
-import type { TaskSummary, WaitReply } from '../../../protocol/tasks/task-completion.ts';
 import { isFinal } from '../../../protocol/tasks/task-states.ts';
 import type { TaskView } from '../../../protocol/tasks/task-views.ts';
 import { formatFailure } from '../../../protocol/tasks/text/format-result.ts';
@@ -18,6 +17,7 @@ import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { findLiveTask, listTasks } from '../../tasks/lookup.ts';
+import { waitForTasks } from '../../tasks/requests.ts';
 import { taskToExitCode } from '../../tasks/task-end.ts';
 
 interface Options {
@@ -27,22 +27,8 @@ interface Options {
 
 /** The same code as timeout(1). */
 const TIMED_OUT = 124;
-/**
- * The duration of one long poll. A killed leader never replies; that is detected after this time
- * plus the slack.
- */
-const LONG_POLL_MS = 3_000;
-const SLACK_MS = 2_000;
-const RETRY_MS = 250;
 /** A gap of this length separates one batch of tasks from the next. */
 const BATCH_GAP_MS = 3_600_000;
-const TRANSIENT_ERRORS = [
-  'UNAVAILABLE',
-  'NOT_LEADER',
-  'TIMEOUT',
-  'CONNECTION_LOST',
-  'TOO_MANY_REQUESTS',
-];
 
 export function addWait(program: Command, deps: CommandDeps): void {
   const command = program
@@ -85,18 +71,9 @@ async function runWait(
       'BAD_ARGUMENT',
       `--any supports at most ${limits.tasksPerWait} tasks; select fewer`,
     );
-  const tasks: TaskSummary[] = [];
-  let ended = true;
-  for (let from = 0; from < ids.length; from += limits.tasksPerWait) {
-    const reply = await pollUntilEnded(
-      context,
-      ids.slice(from, from + limits.tasksPerWait),
-      any,
-      untilMs,
-    );
-    tasks.push(...reply.tasks);
-    ended &&= reply.ended;
-  }
+  const onNoAnswer = () => context.report('mesozoo: no master is responding; still waiting');
+  const timeoutSeconds = (untilMs - connection.ports.clock.monotonicMs()) / 1000;
+  const { tasks, ended } = await waitForTasks(connection, ids, { any, timeoutSeconds, onNoAnswer });
   if (context.json) context.printJson(tasks);
   else
     for (const task of tasks) {
@@ -151,35 +128,4 @@ function selectLatestBatch(tasks: readonly TaskView[]): TaskView[] {
     batch.push(task);
   }
   return batch.reverse();
-}
-
-/**
- * Long-polls until the tasks end or `untilMs` (monotonic) passes. Keeps trying while no master
- * leads, because tasks keep running then.
- */
-async function pollUntilEnded(
-  { connection: { request, subjects, ports }, report }: Context,
-  taskIds: readonly string[],
-  any: boolean,
-  untilMs: number,
-): Promise<WaitReply> {
-  const { clock } = ports;
-  let reply: WaitReply = { ended: false, tasks: [] };
-  let hasWarned = false;
-  do {
-    const roundMs = Math.max(0, Math.min(LONG_POLL_MS, untilMs - clock.monotonicMs()));
-    try {
-      reply = await request<WaitReply>(
-        subjects.task('wait'),
-        { taskIds, any, timeoutSeconds: roundMs / 1000 },
-        { deadlineMs: roundMs + SLACK_MS, retryTimeoutMs: 0, isLongRunning: true },
-      );
-    } catch (error) {
-      if (!(error instanceof MesozooError && TRANSIENT_ERRORS.includes(error.code))) throw error;
-      if (!hasWarned) report('mesozoo: no master is responding; still waiting');
-      hasWarned = true;
-      await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
-    }
-  } while (!reply.ended && clock.monotonicMs() < untilMs);
-  return reply;
 }

@@ -3,17 +3,13 @@
  */
 
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
-import type { MesozooError } from '../../../protocol/core/errors.ts';
-import { AUTOMATIC_KEY_PREFIX } from '../../../protocol/tasks/history-api.ts';
-import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
 import { isFinal, type TaskState } from '../../../protocol/tasks/task-states.ts';
 import type { TaskEvent, TaskView } from '../../../protocol/tasks/task-views.ts';
 import { formatExit } from '../../../protocol/tasks/text/format-result.ts';
 import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
-import { readRandomBytes } from '../../../runtime/basics/entropy.ts';
 import type { Connection, RequestOptions } from '../../../runtime/nats/client-connection.ts';
 import { sanitize } from '../../format/sanitize.ts';
+import { createRunKey, killUnlessEnded, submitTask } from '../requests.ts';
 import { followTask, formatDroppedOutput, type Stream, watchTaskEvents } from '../stream.ts';
 import type { Job } from './job.ts';
 import { type SubmittedTask, submitJob } from './submit.ts';
@@ -32,11 +28,6 @@ export interface JobListener {
 }
 
 /**
- * Allows for a leader election. Resending after a lost reply is safe because of the idempotency
- * key.
- */
-const SUBMIT: RequestOptions = { idempotent: true, retryTimeoutMs: 30_000 };
-/**
  * For concurrent submissions, which may overload the master. The deadline is long, because
  * resending a request that is merely slow adds load. Requests lost in a failover are still resent.
  */
@@ -49,18 +40,6 @@ const SUBMIT_PIPELINED: RequestOptions = {
 /** How many tasks are followed concurrently. The output of the others is read later. */
 const FOLLOWED_AT_ONCE = 32;
 
-export function submitTask(
-  connection: Connection,
-  request: SubmitInput,
-  options = SUBMIT,
-): Promise<TaskReplies['submit']> {
-  return connection.request(
-    connection.subjects.task('submit'),
-    request.idempotencyKey === undefined ? { ...request, idempotencyKey: createRunKey() } : request,
-    options,
-  );
-}
-
 /** Submits all tasks of a job; see `submitJob`. */
 export function submitTasks(
   connection: Connection,
@@ -71,18 +50,8 @@ export function submitTasks(
     owner: connection.owner,
     signal,
     submit: (request) => submitTask(connection, request, SUBMIT_PIPELINED),
-    kill: (taskId) =>
-      connection
-        .request<void>(connection.subjects.task('kill'), { taskId }, { idempotent: true })
-        .catch((error: MesozooError) => {
-          if (error.code !== 'TASK_ENDED') throw error;
-        }),
+    kill: (taskId) => killUnlessEnded(connection, taskId),
   });
-}
-
-/** Returns a random idempotency key. For a job it is the common prefix of the tasks' keys. */
-export function createRunKey(): string {
-  return `${AUTOMATIC_KEY_PREFIX}${Buffer.from(readRandomBytes(9)).toString('base64url')}`;
 }
 
 /** Resolves with the ended tasks, in the job's order. */

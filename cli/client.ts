@@ -1,0 +1,363 @@
+/**
+ * The entry point for programs that run tasks (`import … from 'mesozoo/client'`). It finds the
+ * cluster, logs in, submits, waits and follows with the command line's own functions (decision 101).
+ */
+
+import { EventEmitter, on } from 'node:events';
+import type { z } from 'zod';
+import { MesozooError } from '../protocol/core/errors.ts';
+import type { TaskReplies, TaskRequestName, taskRequests } from '../protocol/tasks/task-api.ts';
+import type { TaskSummary } from '../protocol/tasks/task-completion.ts';
+import type { SubmitInput } from '../protocol/tasks/task-request.ts';
+import { isFinal } from '../protocol/tasks/task-states.ts';
+import type { TaskEvent, TaskView } from '../protocol/tasks/task-views.ts';
+import {
+  type Connection,
+  connectCluster,
+  NoConnectionError,
+} from '../runtime/nats/client-connection.ts';
+import { resolveAddress } from './core/config/address.ts';
+import { listTaskPages } from './tasks/lookup.ts';
+import { killUnlessEnded, submitTask, waitForTasks } from './tasks/requests.ts';
+import { followTask, type TaskStreamOptions, watchTaskEvents } from './tasks/stream.ts';
+
+export type { ErrorCode } from '../protocol/core/errors.ts';
+export type { TaskState } from '../protocol/tasks/task-states.ts';
+export type { SubmitInput, TaskEvent, TaskSummary, TaskView };
+export { isFinal, MesozooError };
+
+/** The first four are the command line's options of the same names, and have its defaults. */
+export interface ConnectOptions {
+  /** Comma-separated URLs, such as `nats://user:password@host:4222` or `tls://…`. */
+  readonly nats?: string | undefined;
+  readonly cluster?: string | undefined;
+  readonly context?: string | undefined;
+  readonly config?: string | undefined;
+  /** How long a request is repeated while no master answers (default 60). */
+  readonly retrySeconds?: number | undefined;
+}
+
+/** A task's id, its number, or an object with its id, such as the result of `submit`. */
+export type TaskReference = string | number | { readonly taskId: string };
+/** The fields of `mz.task.<Name>`. */
+export type RequestOf<Name extends TaskRequestName> = z.input<(typeof taskRequests)[Name]>;
+export type ReplyOf<Name extends TaskRequestName> = TaskReplies[Name];
+
+export interface Abortable {
+  /** Makes the call fail with the signal's reason. The task is not affected. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface WaitOptions extends Abortable {
+  /** Default: no limit, also while no master answers. */
+  readonly timeoutSeconds?: number | undefined;
+}
+
+export interface OutputOptions extends Abortable {
+  readonly stream?: 'stdout' | 'stderr' | undefined;
+  /** For a gang (default 0). */
+  readonly rank?: number | undefined;
+}
+
+export interface OutputChunk {
+  readonly stream: 'stdout' | 'stderr';
+  readonly data: Uint8Array;
+  /** Set, with empty `data`, in place of output that the agent has already discarded. */
+  readonly droppedBytes?: number;
+}
+
+/**
+ * Every method fails with a MesozooError, whose `definite` is false if the request may have had its
+ * effect. Aborting a call or closing the client makes it fail with an AbortError instead.
+ */
+export interface Client {
+  /** Resolves once the task is stored. However often the request is repeated, it makes one task. */
+  submit(request: SubmitInput): Promise<ReplyOf<'submit'>>;
+  get(task: TaskReference): Promise<TaskView>;
+  /** Resolves when the task has ended, in whatever state. Rejects with TIMEOUT. */
+  wait(task: TaskReference, options?: WaitOptions): Promise<TaskSummary>;
+  /** Like `wait`. The results are in the order of `tasks`, without duplicates. */
+  waitAll(tasks: readonly TaskReference[], options?: WaitOptions): Promise<TaskSummary[]>;
+  /** Returns what the last attempt has written to one stream (default: stdout) so far, as UTF-8. */
+  output(task: TaskReference, options?: OutputOptions): Promise<string>;
+  /** Yields the output of both streams, or of one, from its start until the task has ended. */
+  follow(task: TaskReference, options?: OutputOptions): AsyncIterable<OutputChunk>;
+  /**
+   * Yields a task's current state and then its changes, up to its final state. Without a task, it
+   * yields the changes of all your tasks from this call until `close`. NATS may lose a change, but the final
+   * state of a single task always arrives.
+   */
+  events(task?: TaskReference, options?: Abortable): AsyncIterable<TaskEvent>;
+  /** Yields all matching tasks, including archived ones. */
+  list(filter?: RequestOf<'list'>): AsyncIterable<TaskView>;
+  /** Also resolves if the task has ended. `wait` tells when its process has. */
+  kill(task: TaskReference, options?: { readonly graceSeconds?: number }): Promise<void>;
+  /** Sends `mz.task.<name>`. After a lost reply, only an `idempotent` request is repeated. */
+  request<Name extends TaskRequestName>(
+    name: Name,
+    request: RequestOf<Name>,
+    options?: { readonly idempotent?: boolean },
+  ): Promise<ReplyOf<Name>>;
+  /** Tasks keep running. Until it is closed, the client keeps the process alive. */
+  close(): Promise<void>;
+}
+
+const RETRY_SECONDS = 60;
+
+/**
+ * Rejects with UNAVAILABLE if no NATS server answers, AUTH_FAILED if it refuses the login, and
+ * BAD_ARGUMENT for an invalid option or configuration file.
+ */
+export async function connect(options: ConnectOptions = {}): Promise<Client> {
+  const { address, warnings } = await resolveAddress(options, process.env);
+  for (const warning of warnings) process.emitWarning(warning);
+  try {
+    return new TaskClient(await connectCluster(address), options.retrySeconds ?? RETRY_SECONDS);
+  } catch (cause) {
+    if (!(cause instanceof NoConnectionError)) throw cause;
+    throw new MesozooError('UNAVAILABLE', cause.message, { cause });
+  }
+}
+
+class TaskClient implements Client {
+  private readonly connection: Connection;
+  private readonly retryTimeoutMs: number;
+  private readonly calls = new Set<AbortController>();
+  private readonly closed = new DOMException('the client has been closed', 'AbortError');
+  /** Why no further call is possible. */
+  private failure: Error | undefined;
+
+  constructor(connection: Connection, retrySeconds: number) {
+    this.connection = connection;
+    this.retryTimeoutMs = retrySeconds * 1000;
+    void connection.loginRevoked?.then((error) => this.failCalls(error));
+  }
+
+  submit(request: SubmitInput) {
+    return this.call((connection) => submitTask(connection, request));
+  }
+
+  get(task: TaskReference) {
+    return this.call((connection) => getTask(connection, task));
+  }
+
+  async wait(task: TaskReference, options?: WaitOptions) {
+    return (await this.waitAll([task], options))[0]!;
+  }
+
+  async waitAll(tasks: readonly TaskReference[], { timeoutSeconds, signal }: WaitOptions = {}) {
+    const ids = [...new Set(tasks.map(toTaskId))];
+    const reply = await this.call(
+      (connection) => waitForTasks(connection, ids, { timeoutSeconds }),
+      signal,
+    );
+    if (reply.ended) return [...reply.tasks];
+    const what = ids.length === 1 ? `task ${ids[0]} has` : `some of ${ids.length} tasks have`;
+    throw new MesozooError('TIMEOUT', `${what} not ended within ${timeoutSeconds} s`);
+  }
+
+  async output(task: TaskReference, { stream = 'stdout', rank, signal }: OutputOptions = {}) {
+    const parts: Uint8Array[] = [];
+    const options = { streams: [stream], rank, untilEnd: false };
+    await this.call(
+      (connection) =>
+        readOutput(connection, toTaskId(task), options, ({ data }) => parts.push(data)),
+      signal,
+    );
+    return Buffer.concat(parts).toString();
+  }
+
+  follow(task: TaskReference, { stream, rank, signal: outer }: OutputOptions = {}) {
+    const streams = stream ? [stream] : (['stdout', 'stderr'] as const);
+    return this.iterate<OutputChunk>(async (emit, connection, signal) => {
+      // Subjects contain the id, and not the number.
+      const { taskId } = await getTask(connection, task);
+      await readOutput(connection, taskId, { streams, rank, signal, untilEnd: true }, emit);
+    }, outer);
+  }
+
+  events(task?: TaskReference, options: Abortable = {}) {
+    return this.iterate<TaskEvent>(
+      (emit, connection, signal) => {
+        if (task !== undefined) return followEvents(connection, task, emit, signal);
+        const subscription = watchTaskEvents(connection, undefined, emit);
+        signal.addEventListener('abort', () => subscription.unsubscribe());
+        return new Promise(() => undefined);
+      },
+      options.signal,
+      task === undefined,
+    );
+  }
+
+  async *list(filter: RequestOf<'list'> = {}) {
+    const request = (_: string, body: object) =>
+      this.request('list', body, { idempotent: true }) as Promise<never>;
+    for await (const { tasks } of listTaskPages({ ...this.connection, request }, filter))
+      yield* tasks;
+  }
+
+  kill(task: TaskReference, options: { readonly graceSeconds?: number } = {}) {
+    return this.call((connection) => killUnlessEnded(connection, toTaskId(task), options));
+  }
+
+  request<Name extends TaskRequestName>(
+    name: Name,
+    request: RequestOf<Name>,
+    options: { readonly idempotent?: boolean } = {},
+  ) {
+    // `wait` and `exec` reply only after the time that the request allows them.
+    const { timeoutSeconds = 30 } = request as { timeoutSeconds?: number };
+    const deadlineMs = name === 'wait' || name === 'exec' ? (timeoutSeconds + 5) * 1000 : undefined;
+    return this.call((connection) =>
+      connection.request<ReplyOf<Name>>(connection.subjects.task(name), request, {
+        ...options,
+        deadlineMs,
+      }),
+    );
+  }
+
+  close() {
+    this.failCalls(this.closed);
+    return this.connection.close();
+  }
+
+  private failCalls(error: Error): void {
+    this.failure ??= error;
+    for (const call of this.calls) call.abort(error);
+  }
+
+  /**
+   * Gives `run` a connection with this client's patience, and a signal that aborts when the call
+   * has settled. The connection then refuses requests, which ends any loop that is left.
+   */
+  private async call<Result>(
+    run: (connection: Connection, signal: AbortSignal) => Promise<Result>,
+    outer?: AbortSignal,
+  ): Promise<Result> {
+    if (this.failure !== undefined) throw this.failure;
+    outer?.throwIfAborted();
+    const call = new AbortController();
+    const { signal } = call;
+    const request: Connection['request'] = async (subject, body, options = {}) => {
+      signal.throwIfAborted();
+      // A long poll repeats itself, and watches its own time limit.
+      const retryTimeoutMs = options.isLongRunning ? 0 : this.retryTimeoutMs;
+      return this.connection.request(subject, body, { ...options, retryTimeoutMs });
+    };
+    const abort = () => call.abort(outer?.reason);
+    outer?.addEventListener('abort', abort);
+    this.calls.add(call);
+    try {
+      return await new Promise((resolve, reject) => {
+        signal.addEventListener('abort', () => reject(signal.reason));
+        run({ ...this.connection, request }, signal).then(resolve, reject);
+      });
+    } finally {
+      outer?.removeEventListener('abort', abort);
+      this.calls.delete(call);
+      abort();
+    }
+  }
+
+  /** Starts `run` at once, and buffers what it emits. Leaving the loop aborts it. */
+  private iterate<Item>(
+    run: (emit: (item: Item) => void, connection: Connection, signal: AbortSignal) => Promise<void>,
+    outer: AbortSignal | undefined,
+    endsWithClient = false,
+  ): AsyncIterable<Item> {
+    const emitter = new EventEmitter();
+    const items = on(emitter, 'item', { close: ['end'] });
+    const left = new AbortController();
+    const emit = (item: Item) => void emitter.emit('item', item);
+    this.call(
+      (connection, signal) => run(emit, connection, signal),
+      AbortSignal.any(outer ? [outer, left.signal] : [left.signal]),
+    ).then(
+      () => emitter.emit('end'),
+      (error) => {
+        const isEnd = left.signal.aborted || (endsWithClient && error === this.closed);
+        emitter.emit(isEnd ? 'end' : 'error', error);
+      },
+    );
+    return (async function* () {
+      try {
+        for await (const [item] of items) yield item;
+      } finally {
+        left.abort();
+      }
+    })();
+  }
+}
+
+function toTaskId(task: TaskReference): string {
+  return typeof task === 'object' ? task.taskId : String(task);
+}
+
+function getTask({ request, subjects }: Connection, task: TaskReference): Promise<TaskView> {
+  return request(subjects.task('get'), { taskId: toTaskId(task) }, { idempotent: true });
+}
+
+/** Rejects if a task that has run has output that cannot be read. */
+async function readOutput(
+  connection: Connection,
+  taskId: string,
+  options: TaskStreamOptions,
+  emit: (chunk: OutputChunk) => void,
+): Promise<void> {
+  let missed: MesozooError | undefined;
+  await followTask(
+    connection,
+    taskId,
+    { ...options, waitsForOutput: options.untilEnd },
+    {
+      output: (stream, data) => emit({ stream, data }),
+      dropped: (stream, droppedBytes) => emit({ stream, data: new Uint8Array(0), droppedBytes }),
+      missed: (error) => {
+        missed = error;
+      },
+    },
+  );
+  if (missed !== undefined) throw missed;
+}
+
+/** The first and the final state come from requests, which are repeated if they are lost. */
+async function followEvents(
+  connection: Connection,
+  task: TaskReference,
+  emit: (event: TaskEvent) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  const { taskId } = await getTask(connection, task);
+  let last: TaskEvent | undefined;
+  const report = (event: TaskEvent) => {
+    if (last !== undefined && isFinal(last.state)) return;
+    last = event;
+    emit(event);
+  };
+  // An event that precedes the first reply is not newer than that reply.
+  const subscription = watchTaskEvents(connection, taskId, (event) => last && report(event));
+  signal.addEventListener('abort', () => subscription.unsubscribe());
+  const changed = (view: TaskView) =>
+    (last === undefined || isFinal(view.state)) && report(toEvent(view));
+  await followTask(connection, taskId, { streams: [], untilEnd: true, signal }, { changed });
+}
+
+function toEvent(task: TaskView): TaskEvent {
+  const { taskId, number, name, state, reason, message, exitCode, signal, attempt } = task;
+  const atMs = task.history.at(-1)?.atMs ?? task.submittedAtMs;
+  const { attemptId, agentId, used } = attempt ?? {};
+  return {
+    taskId,
+    number,
+    name,
+    state,
+    atMs,
+    reason,
+    message,
+    exitCode,
+    signal,
+    attemptId,
+    agentId,
+    used,
+  };
+}

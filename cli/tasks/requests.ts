@@ -1,0 +1,101 @@
+/** Submits tasks and waits for them, across the failover of a master. */
+
+import { MesozooError } from '../../protocol/core/errors.ts';
+import { limits } from '../../protocol/core/limits.ts';
+import { AUTOMATIC_KEY_PREFIX } from '../../protocol/tasks/history-api.ts';
+import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
+import type { TaskSummary, WaitReply } from '../../protocol/tasks/task-completion.ts';
+import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
+import { readRandomBytes } from '../../runtime/basics/entropy.ts';
+import type { Connection, RequestOptions } from '../../runtime/nats/client-connection.ts';
+
+/**
+ * Allows for a leader election. Resending after a lost reply is safe because of the idempotency
+ * key.
+ */
+const SUBMIT: RequestOptions = { idempotent: true, retryTimeoutMs: 30_000 };
+/**
+ * The duration of one long poll. A killed leader never replies; that is detected after this time
+ * plus the slack.
+ */
+const LONG_POLL_MS = 3_000;
+const SLACK_MS = 2_000;
+const RETRY_MS = 250;
+const TRANSIENT_ERRORS = [
+  'UNAVAILABLE',
+  'NOT_LEADER',
+  'TIMEOUT',
+  'CONNECTION_LOST',
+  'TOO_MANY_REQUESTS',
+];
+
+export function submitTask(
+  connection: Connection,
+  request: SubmitInput,
+  options = SUBMIT,
+): Promise<TaskReplies['submit']> {
+  return connection.request(
+    connection.subjects.task('submit'),
+    request.idempotencyKey === undefined ? { ...request, idempotencyKey: createRunKey() } : request,
+    options,
+  );
+}
+
+/** Returns a random idempotency key. For a job it is the common prefix of the tasks' keys. */
+export function createRunKey(): string {
+  return `${AUTOMATIC_KEY_PREFIX}${Buffer.from(readRandomBytes(9)).toString('base64url')}`;
+}
+
+export async function killUnlessEnded(
+  { request, subjects }: Connection,
+  taskId: string,
+  options: { readonly graceSeconds?: number } = {},
+): Promise<void> {
+  try {
+    await request(subjects.task('kill'), { ...options, taskId }, { idempotent: true });
+  } catch (error) {
+    if ((error as MesozooError).code !== 'TASK_ENDED') throw error;
+  }
+}
+
+interface WaitOptions {
+  /** Waits only for the first task to end, of at most `limits.tasksPerWait`. */
+  readonly any?: boolean;
+  readonly timeoutSeconds?: number | undefined;
+  /** Called at most once. */
+  onNoAnswer?(): void;
+}
+
+/** Long-polls. Keeps trying while no master leads, because tasks keep running then. */
+export async function waitForTasks(
+  { request, subjects, ports: { clock } }: Connection,
+  ids: readonly string[],
+  { any = false, timeoutSeconds = Number.POSITIVE_INFINITY, onNoAnswer }: WaitOptions,
+): Promise<WaitReply> {
+  const untilMs = clock.monotonicMs() + timeoutSeconds * 1000;
+  const tasks: TaskSummary[] = [];
+  let ended = true;
+  let hasWarned = false;
+  for (let from = 0; from < ids.length; from += limits.tasksPerWait) {
+    const taskIds = ids.slice(from, from + limits.tasksPerWait);
+    let reply: WaitReply = { ended: false, tasks: [] };
+    do {
+      const roundMs = Math.max(0, Math.min(LONG_POLL_MS, untilMs - clock.monotonicMs()));
+      try {
+        reply = await request<WaitReply>(
+          subjects.task('wait'),
+          { taskIds, any, timeoutSeconds: roundMs / 1000 },
+          { deadlineMs: roundMs + SLACK_MS, retryTimeoutMs: 0, isLongRunning: true },
+        );
+      } catch (error) {
+        if (!(error instanceof MesozooError && TRANSIENT_ERRORS.includes(error.code))) throw error;
+        if (!hasWarned) onNoAnswer?.();
+        hasWarned = true;
+        await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
+      }
+    } while (!reply.ended && clock.monotonicMs() < untilMs);
+    tasks.push(...reply.tasks);
+    ended &&= reply.ended;
+  }
+  return { ended, tasks };
+}

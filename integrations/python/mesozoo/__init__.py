@@ -1,0 +1,414 @@
+"""The task API of mesozoo, for Python 3.11 and later. It is one file, and needs only nats-py.
+
+Requests and replies are dictionaries with the fields in docs/reference/subjects.md.
+Times called `...AtMs` are milliseconds since 1970; memory and disk are in MiB.
+"""
+
+import asyncio
+import base64
+import json
+import math
+import os
+import re
+import secrets
+import socket
+import ssl
+import sys
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import asynccontextmanager, contextmanager
+from pathlib import Path
+from typing import Any, Literal, NotRequired, Required, TypedDict, Unpack, cast
+from urllib.parse import unquote, urlsplit
+
+import nats
+import nats.errors
+from nats.aio.client import Client
+
+State = Literal[
+    "TASK_BLOCKED",
+    "TASK_QUEUED",
+    "TASK_STAGING",
+    "TASK_STARTING",
+    "TASK_RUNNING",
+    "TASK_KILLING",
+    "TASK_UNREACHABLE",
+    "TASK_FINISHED",
+    "TASK_FAILED",
+    "TASK_KILLED",
+    "TASK_ERROR",
+    "TASK_LOST",
+]
+
+
+class Array(TypedDict, total=False):
+    indices: str
+    values: Sequence[str]
+    atOnce: int
+    maxFails: int
+
+
+class Dependency(TypedDict, total=False):
+    taskId: Required[str]
+    when: Literal["finished", "failed", "ended"]
+    elements: str
+
+
+class Output(TypedDict, total=False):
+    stdout: str
+    stderr: str
+    append: bool
+
+
+class Retry(TypedDict, total=False):
+    attempts: int
+    delaySeconds: float
+
+
+class Request(TypedDict, total=False):
+    """The request of `mz.task.submit`: a name, and either `command` (for /bin/sh) or `argv`."""
+
+    name: Required[str]
+    command: str
+    argv: Sequence[str]
+    env: Mapping[str, str]
+    sealedEnv: Mapping[str, str]
+    secrets: Mapping[str, str]
+    cwd: str
+    umask: str
+    keepsReport: bool
+    failsOnOom: bool
+    terminatesCommandOnly: bool
+    killSignal: str
+    dependsOnAny: bool
+    files: Sequence[Mapping[str, str | bool]]
+    output: Output
+    artifacts: Sequence[str]
+    resources: Mapping[str, float]
+    array: Array
+    gang: Mapping[str, int]
+    dependsOn: Sequence[str | Dependency]
+    beginAtMs: int
+    deadlineAtMs: int
+    lease: Mapping[Literal["session", "taskId"], str]
+    held: bool
+    singleton: bool
+    exclusive: bool
+    queue: str
+    priority: int
+    constraints: Sequence[Mapping[str, object]]
+    placement: Literal["pack", "spread"]
+    user: str
+    limits: Mapping[str, int]
+    retry: Retry
+    requeue: bool
+    timeoutSeconds: float
+    timeoutWarning: Mapping[str, object]
+    killGraceSeconds: float
+    labels: Mapping[str, str]
+    notify: str
+    idempotencyKey: str
+
+
+class Filter(TypedDict, total=False):
+    """The filter of `mz.task.list`. `name` may contain `*` and `?`; `array` selects elements."""
+
+    states: Sequence[State]
+    name: str
+    queue: str
+    owner: str
+    array: str
+    sinceMs: float
+
+
+class ArrayCounts(TypedDict):
+    elements: int
+    waiting: int
+    running: int
+    finished: int
+    unsuccessful: int
+    expanded: int
+    unsuccessfulIndices: NotRequired[str]
+
+
+class Summary(TypedDict):
+    taskId: str
+    number: int
+    name: str
+    state: State
+    attempts: int
+    endedAtMs: NotRequired[int]
+    exitCode: NotRequired[int]
+    signal: NotRequired[str]
+    reason: NotRequired[str]
+    message: NotRequired[str]
+    array: NotRequired[ArrayCounts]
+
+
+class Task(Summary):
+    owner: str
+    request: Request
+    submittedAtMs: int
+    history: list[dict[str, Any]]
+    attempt: NotRequired[dict[str, Any]]
+    notification: NotRequired[dict[str, Any]]
+
+
+class MesozooError(Exception):
+    """`code` is listed in docs/reference/errors.md. If `definite`, the request had no effect."""
+
+    def __init__(self, code: str, message: str, definite: bool) -> None:
+        super().__init__(f"{code}: {message}")
+        self.code = code
+        self.definite = definite
+
+
+_REJECTED = {"UNAVAILABLE", "NOT_LEADER", "TOO_MANY_REQUESTS"}
+_INDEFINITE = {"TIMEOUT", "CONNECTION_LOST"}
+_CREDENTIALS = {"user", "token", "user_credentials", "nkeys_seed", "nkeys_seed_str"}
+_REPLY_SECONDS = 6
+_WAIT_SECONDS = 3
+_TASKS_PER_WAIT = 1000
+
+
+class Cluster:
+    """All methods raise MesozooError: if rejected, or after `retry_seconds` without a leader."""
+
+    def __init__(self, connection: Client, name: str = "mz", retry_seconds: float = 60) -> None:
+        self.connection = connection
+        self.name = name
+        self.retry_seconds = retry_seconds
+        self.log_in_again: Callable[[], Awaitable[Client]] | None = None
+        self._login_lock = asyncio.Lock()
+
+    async def submit(self, *, here: bool = False, **request: Unpack[Request]) -> str:
+        """Returns the task id. With `here`, the task runs in this directory and environment."""
+        with _submit_environment(request, here) as full_request:
+            # With a key, a retry after a lost reply returns the same task.
+            keyed = {"idempotencyKey": f"mesozoo-auto/{secrets.token_hex(16)}", **full_request}
+            return str((await self.request("task.submit", keyed, idempotent=True))["taskId"])
+
+    async def wait(self, *task_ids: str, timeout_seconds: float = math.inf) -> list[Summary]:
+        """Returns the results in argument order. On TimeoutError, the tasks keep running."""
+        until = time.monotonic() + timeout_seconds
+        ended: dict[str, Summary] = {}
+        while rest := [each for each in task_ids if each not in ended]:
+            seconds = max(0, min(_WAIT_SECONDS, until - time.monotonic()))
+            request = {"taskIds": rest[:_TASKS_PER_WAIT], "timeoutSeconds": seconds}
+            reply = await self.request("task.wait", request, idempotent=True)
+            if reply["ended"]:
+                ended.update((task["taskId"], task) for task in reply["tasks"])
+            elif time.monotonic() >= until:
+                raise TimeoutError(f"not all tasks have ended after {timeout_seconds} s")
+        return [ended[each] for each in task_ids]
+
+    async def get(self, task_id: str) -> Task:
+        """Element 7 of an array has the id `f"{task_id}_7"`, in all methods."""
+        return cast(Task, await self.request("task.get", {"taskId": task_id}, idempotent=True))
+
+    async def tasks(self, **filters: Unpack[Filter]) -> AsyncIterator[Task]:
+        """Iterates over all matching tasks in id order."""
+        request = dict(filters)
+        while True:
+            page = await self.request("task.list", request, idempotent=True)
+            for task in page["tasks"]:
+                yield task
+            if not page["more"] or not page["tasks"]:
+                return
+            request["after"] = page["tasks"][-1]["taskId"]
+
+    async def output(self, task_id: str, stream: Literal["stdout", "stderr"] = "stdout") -> bytes:
+        """Returns the output of the last attempt so far, or its retained tail if it is long."""
+        written = bytearray()
+        offset = 0
+        while True:
+            request = {"taskId": task_id, "stream": stream, "offset": offset}
+            chunk = await self.request("task.output", request, idempotent=True)
+            data = chunk.get("data", "").encode() or base64.b64decode(chunk.get("dataBase64", ""))
+            written += data
+            offset = chunk["offset"] + len(data)
+            if not data or offset >= chunk["size"]:
+                return bytes(written)
+
+    async def explain(self, task_id: str) -> str:
+        """Explains the task's state in one sentence."""
+        reply = await self.request("task.explain", {"taskId": task_id}, idempotent=True)
+        return str(reply["summary"])
+
+    async def kill(self, task_id: str) -> None:
+        """Returns without waiting for the task to end. Ignores a task that has already ended."""
+        try:
+            await self.request("task.kill", {"taskId": task_id}, idempotent=True)
+        except MesozooError as error:
+            if error.code != "TASK_ENDED":
+                raise
+
+    async def hold(self, task_id: str) -> None:
+        """Keeps a waiting task from starting until it is released."""
+        await self.request("task.hold", {"taskId": task_id}, idempotent=True)
+
+    async def release(self, task_id: str) -> None:
+        """Lets a held task start."""
+        await self.request("task.release", {"taskId": task_id})
+
+    async def retry(self, task_id: str, **changes: object) -> str:
+        """Reruns an ended task, or an array's unsuccessful elements. Returns the new task's id.
+
+        `changes` are those of `mz.task.change`, for example `resources={"mem": 500}`.
+        """
+        key = f"mesozoo-auto/{secrets.token_hex(16)}"
+        request: dict[str, object] = {"taskId": task_id, "idempotencyKey": key}
+        if changes:
+            request["changes"] = changes
+        return str((await self.request("task.retry", request, idempotent=True))["taskId"])
+
+    async def schedule(
+        self,
+        expression: str,
+        *,
+        time_zone: str = "UTC",
+        here: bool = False,
+        **task: Unpack[Request],
+    ) -> dict[str, Any]:
+        """Adds a schedule under the task's name, and returns it: `nextAtMs` is its first run."""
+        with _submit_environment(task, here) as full_request:
+            request = {"schedule": expression, "timeZone": time_zone, "task": full_request}
+            return await self.request("cron.add", request, idempotent=True)
+
+    async def run_schedule(self, name: str) -> list[str]:
+        """Runs a schedule now, in addition to its due times. Returns the ids of its tasks."""
+        reply = await self.request("cron.run", {"name": name})
+        return [task["taskId"] for task in reply["tasks"]]
+
+    async def request(
+        self, subject: str, request: Mapping[str, object], *, idempotent: bool = False
+    ) -> dict[str, Any]:
+        """Sends any request, such as "task.change". Set `idempotent` if it is safe to repeat."""
+        until = time.monotonic() + self.retry_seconds
+        definite = True
+        while True:
+            try:
+                return await self._request_once(f"{self.name}.{subject}", request)
+            except MesozooError as error:
+                # An earlier attempt whose reply was lost may have taken effect.
+                error.definite = definite = definite and error.definite
+                retryable = error.code in _REJECTED or (idempotent and error.code in _INDEFINITE)
+                if not retryable or time.monotonic() >= until:
+                    raise
+            await asyncio.sleep(0.2)
+
+    async def _request_once(self, subject: str, request: Mapping[str, object]) -> dict[str, Any]:
+        # os.environ is a Mapping, but not a dict.
+        payload = json.dumps(request, default=dict).encode()
+        async with self._login_lock:
+            # The password may have been rotated.
+            if not self.connection.is_connected and self.log_in_again:
+                self.connection = await self.log_in_again()
+        try:
+            message = await self.connection.request(subject, payload, timeout=_REPLY_SECONDS)
+        except nats.errors.NoRespondersError as cause:
+            raise MesozooError("UNAVAILABLE", f"no master listens on {subject}", True) from cause
+        except nats.errors.TimeoutError as cause:
+            raise MesozooError("TIMEOUT", f"no reply on {subject}", False) from cause
+        except nats.errors.MaxPayloadError as cause:
+            raise MesozooError("PAYLOAD_TOO_LARGE", "request is too large", True) from cause
+        reply: dict[str, Any] = json.loads(message.data)
+        if error := reply.get("error"):
+            raise MesozooError(error["code"], error["message"], error["definite"])
+        return reply
+
+
+@asynccontextmanager
+async def connect(servers: str | None = None, **options: Any) -> AsyncIterator[Cluster]:
+    """Connects to `servers`, MESOZOO_NATS or localhost. `options` go to nats.connect.
+
+    Without credentials, authenticates as the local Unix account; a rejection raises MesozooError.
+    """
+    servers = servers or os.environ.get("MESOZOO_NATS") or "nats://127.0.0.1:4222"
+    here = re.fullmatch(r"(?:nats://)?(?:127\.0\.0\.1|localhost)(?::(\d+))?", servers)
+    login = None
+    if here and sys.platform == "linux" and not _CREDENTIALS & options.keys():
+        port = int(here[1] or 4222)
+        if login := await asyncio.to_thread(_authenticate_locally, port):
+            servers, options = f"nats://127.0.0.1:{port}", {**options, **login}
+    first = urlsplit(servers.split(",")[0])
+    if first.username and first.password:
+        options = {"user": unquote(first.username), "password": unquote(first.password), **options}
+        servers = re.sub(r"//[^@,]*@", "//", servers)
+    if first.scheme == "tls" and (authority := os.environ.get("MESOZOO_CA")):
+        options = {"tls": _create_tls_context(authority), **options}
+    name = os.environ.get("MESOZOO_CLUSTER") or "mz"
+    if (owner := _get_owner(options)) != "local":
+        token = re.sub(r"[^A-Za-z0-9_-]", lambda sign: f"~{ord(sign[0]):x}", owner)
+        name, options = f"{name}.as.{token}", {"inbox_prefix": f"_MZ_INBOX.user.{token}", **options}
+    urls = servers.split(",")
+
+    async def log_in_again() -> Client:
+        renewed = await asyncio.to_thread(_authenticate_locally, port)
+        options.update(renewed or {})
+        if cluster.connection.is_closed:
+            return await nats.connect(urls, **options)
+        cluster.connection.options.update(user=options["user"], password=options["password"])
+        return cluster.connection
+
+    cluster = Cluster(await nats.connect(urls, **options), name)
+    cluster.log_in_again = log_in_again if login else None
+    try:
+        yield cluster
+    finally:
+        cluster.log_in_again = None
+        await cluster.connection.close()
+
+
+def _get_owner(login: Mapping[str, Any]) -> str:
+    """Cluster users have passwords of this form; any other login acts as the user `local`."""
+    is_user = re.fullmatch(r"u_[0-9a-f]{40}", login.get("password") or "")
+    return str(login["user"]).rpartition("~")[2] if is_user else "local"
+
+
+def _authenticate_locally(port: int) -> dict[str, str] | None:
+    """Proves our Unix account to the supervisor's login server by creating a directory."""
+    in_task = "local" if "MESOZOO_TASK_ID" in os.environ else None
+    owner = os.environ.get("MESOZOO_OWNER") or in_task
+    try:
+        with socket.socket(socket.AF_UNIX) as server, server.makefile() as lines:
+            server.settimeout(15)
+            server.connect(f"\0mesozoo-login-{port}")
+            server.sendall(json.dumps({"owner": owner}).encode() + b"\n")
+            proof = Path(json.loads(lines.readline())["directory"], f"for-port-{port}")
+            proof.mkdir(0o1700)
+            account = proof.owner()
+            server.sendall(b"{}\n")
+            reply = json.loads(lines.readline())
+    except (OSError, ValueError, KeyError):
+        return None
+    if error := reply.get("error"):
+        raise MesozooError(error["code"], error["message"], error["definite"])
+    login: dict[str, str] | None = reply.get("login")
+    # Any user could run a fake login server and hand out their own login, so check it.
+    if login and _get_owner(login) in (owner, "local", account):
+        return {"user": login["user"], "password": login["password"]}
+    return None
+
+
+def _create_tls_context(authority: str) -> ssl.SSLContext:
+    """MESOZOO_CA is the path of a PEM file, or the certificate in base64."""
+    if authority.startswith("/"):
+        return ssl.create_default_context(cafile=authority)
+    return ssl.create_default_context(cadata=base64.b64decode(authority))
+
+
+@contextmanager
+def _submit_environment(request: Request, here: bool) -> Iterator[Mapping[str, object]]:
+    """Creates a marker file, by which agents distinguish this directory from a namesake."""
+    if not here:
+        yield request
+        return
+    marker = Path(request.get("cwd", ".")).absolute() / f".mesozoo-{secrets.token_hex(16)}"
+    marker.touch()
+    try:
+        variables = {**os.environ, **request.get("sealedEnv", {})}
+        directory = {"cwd": str(marker.parent), "cwdMarker": marker.name}
+        yield {**request, **directory, "sealedEnv": variables}
+    finally:
+        marker.unlink()
