@@ -20,7 +20,7 @@ import { addClusterOptions } from '../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../core/run-command.ts';
 import { formatState } from '../format/labels.ts';
 import { findLiveTask, findTask } from './lookup.ts';
-import { selectTasks } from './selector.ts';
+import { selectTasks, splitByRun } from './selector.ts';
 
 /**
  * An action on tasks. Its name is both the command and the request that is sent for a single task.
@@ -114,29 +114,37 @@ async function runOnEach(
   let failed = false;
   for (const word of words) {
     try {
-      const { task, elements } = await selectTasks(
+      const selection = await selectTasks(
         connection,
         word,
         action === 'retry' ? findTask : findLiveTask,
       );
-      if (elements !== undefined && action !== 'kill' && action !== 'retry')
+      if (selection.elements !== undefined && action !== 'kill' && action !== 'retry')
         throw new MesozooError(
           'BAD_ARGUMENT',
-          `${action} takes a whole array, or one of the elements listed by: mesozoo ps --array ${task.number}`,
+          `${action} takes a whole array, or one of the elements listed by: mesozoo ps --array ${selection.task.number}`,
         );
-      const reply = await connection.request<TaskReplies['kill']>(
-        connection.subjects.task(action),
-        { taskId: task.taskId, ...(elements && { elements }), ...(await fields()) },
-        { idempotent: true },
-      );
-      done.push(reply);
-      // A retry is a new task, with a number of its own.
-      const number = formatTaskNumber(action === 'retry' ? reply : task);
-      if (action === 'retry' && (task.request.stdin ?? task.request.terminal) !== undefined)
-        context.report(
-          `mesozoo: the task's stdin was not saved; to provide input, run: mesozoo attach ${number}`,
+      const parts =
+        action === 'retry' ? await splitByRun(connection, word, selection, 'skip') : [selection];
+      for (const { task, elements } of parts) {
+        const reply = await connection.request<TaskReplies['kill']>(
+          connection.subjects.task(action),
+          {
+            taskId: task.taskId,
+            ...(elements && elements !== task.request.env.MESOZOO_INDEX && { elements }),
+            ...(await fields()),
+          },
+          { idempotent: true },
         );
-      if (!context.json) context.print(`${number} ${task.name} ${formatState(reply.state)}\n`);
+        done.push(reply);
+        // A retry is a new task, with a number of its own.
+        const number = formatTaskNumber(action === 'retry' ? reply : task);
+        if (action === 'retry' && (task.request.stdin ?? task.request.terminal) !== undefined)
+          context.report(
+            `mesozoo: the task's stdin was not saved; to provide input, run: mesozoo attach ${number}`,
+          );
+        if (!context.json) context.print(`${number} ${task.name} ${formatState(reply.state)}\n`);
+      }
     } catch (error) {
       // Continue with the other tasks after a definite error. Any other error means that the
       // cluster is unavailable.

@@ -68,7 +68,11 @@ export async function resolveElements(
   connection: Connection,
   word: string,
   task: TaskView,
-): Promise<{ readonly indices: Indices | undefined; getElementId(index: number): string }> {
+): Promise<{
+  readonly indices: Indices | undefined;
+  findRun(index: number): TaskView;
+  getElementId(index: number): string;
+}> {
   const runs: { run: TaskView; indices: Indices | undefined }[] = [];
   for (let run: TaskView | undefined = task; run !== undefined; ) {
     const { array, labels }: TaskView['request'] = run.request;
@@ -77,14 +81,18 @@ export async function resolveElements(
     const earlier = await getTask(connection, labels.retryOf.replace(/_\d+$/, ''));
     run = earlier !== undefined && earlier.number < run.number ? earlier : undefined;
   }
+  const isElement = (run: TaskView, index: number) =>
+    !run.request.array && run.request.env.MESOZOO_INDEX === String(index);
+  const findRun = (index: number) =>
+    runs.find(
+      ({ run, indices }) => indices?.positionOf(index) !== undefined || isElement(run, index),
+    )?.run ?? task;
   return {
     indices: runs.findLast(({ indices }) => indices !== undefined)?.indices,
+    findRun,
     getElementId: (index) => {
-      for (const { run, indices } of runs) {
-        if (indices?.positionOf(index) !== undefined) return `${run.taskId}_${index}`;
-        if (run.request.env.MESOZOO_INDEX === String(index)) return run.taskId;
-      }
-      return `${task.taskId}_${index}`;
+      const run = findRun(index);
+      return isElement(run, index) ? run.taskId : `${run.taskId}_${index}`;
     },
   };
 }

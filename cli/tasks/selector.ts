@@ -2,12 +2,13 @@
 import { MesozooError } from '../../protocol/core/errors.ts';
 import {
   getArrayIndices,
+  IndexSet,
   type Indices,
   parseIndices,
 } from '../../protocol/tasks/arrays/index-ranges.ts';
 import type { TaskView } from '../../protocol/tasks/task-views.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
-import { findTask, listTaskPages } from './lookup.ts';
+import { findTask, listTaskPages, resolveElements } from './lookup.ts';
 
 export interface Selection {
   readonly task: TaskView;
@@ -32,9 +33,39 @@ export async function selectTasks(
       'BAD_REQUEST',
       `"${range}" is not a valid range: write ${name}_[1-5] or ${name}_[1,3,7-9]`,
     );
-  if (task.array === undefined)
+  const isRetriedElement = name === task.name && task.request.env.MESOZOO_INDEX !== undefined;
+  if (task.array === undefined && !isRetriedElement)
     throw new MesozooError('BAD_REQUEST', `${name} is not an array: remove _[${range}]`);
   return { task, indices, elements: range };
+}
+
+/**
+ * Splits a selection by the runs in which its elements ran last, if `word` is the name of a retried
+ * array. The task of such a part may be the retry of one element, which is no array. Indices that
+ * the array lacks are skipped, or keep the selection whole, so that the master refuses it.
+ */
+export async function splitByRun(
+  connection: Connection,
+  word: string,
+  selection: Selection,
+  missing: 'skip' | 'keep',
+): Promise<Selection[]> {
+  const { task, indices } = selection;
+  if (indices === undefined || task.request.labels?.retryOf === undefined) return [selection];
+  const name = word === task.name ? word : word.replace(/_(\[.*\]|\d+)$/, '');
+  const { indices: all, findRun } = await resolveElements(connection, name, task);
+  const byRun = new Map<TaskView, IndexSet>();
+  for (const index of all ?? []) {
+    if (indices.positionOf(index) === undefined) continue;
+    const run = findRun(index);
+    byRun
+      .set(run, byRun.get(run) ?? new IndexSet())
+      .get(run)!
+      .add(index);
+  }
+  const count = [...byRun.values()].reduce((sum, { size }) => sum + size, 0);
+  if (count === 0 || (missing === 'keep' && count < indices.count)) return [selection];
+  return [...byRun].map(([run, some]) => ({ task: run, elements: some.toString() }));
 }
 
 /** Treats `TASK_7` as a one-element range while that element has not been created as a task yet. */
@@ -53,8 +84,8 @@ async function selectOne(
         ? undefined
         : await selectTasks(connection, asRange, find).catch(rethrowUnlessNotFound);
     if (
-      selection === undefined ||
-      getArrayIndices(selection.task.request.array!).positionOf(selection.indices!.at(0)) ===
+      selection?.task.request.array === undefined ||
+      getArrayIndices(selection.task.request.array).positionOf(selection.indices!.at(0)) ===
         undefined
     )
       throw error;

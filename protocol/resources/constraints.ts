@@ -83,3 +83,19 @@ function validatePattern(pattern: string): string | undefined {
     return 'a regular expression in RE2 syntax';
   }
 }
+
+/** Neither a task's nor a user's name has this character. */
+const GROUP_SEPARATOR = '\0';
+
+/**
+ * Returns the kind of a group's members. They count as tasks of `kind`, but do not keep each other
+ * from running by a rule on EVERYWHERE: the elements of a singleton array are one task.
+ */
+export function toGroupKind(kind: string, group: number): string {
+  return `${kind}${GROUP_SEPARATOR}${group}`;
+}
+
+export function omitGroup(kind: string): string {
+  const at = kind.indexOf(GROUP_SEPARATOR);
+  return at < 0 ? kind : kind.slice(0, at);
+}

@@ -3,7 +3,7 @@
  * so run a singleton twice or skip a migration. They are refused until the upgrade is finalized.
  */
 import { isFeatureEnabled, refuseFeature } from '../core/cluster-version.ts';
-import type { TaskRequest } from '../tasks/task-request.ts';
+import type { TaskChanges, TaskRequest } from '../tasks/task-request.ts';
 import type { ServiceSpec } from './service-spec.ts';
 
 /** A path leads through lists. None of these fields has a default. */
@@ -40,9 +40,12 @@ export function requireSupportedFields(spec: ServiceSpec, clusterVersion: string
 }
 
 /** Like `requireSupportedFields`, for a task. */
-export function requireSupportedTaskFields(request: TaskRequest, clusterVersion: string): void {
+export function requireSupportedTaskFields(
+  request: TaskRequest | TaskChanges,
+  clusterVersion: string,
+): void {
   if (!isFeatureEnabled('serviceFields', clusterVersion))
-    refuseField(findField(request, TASK_FIELDS), clusterVersion);
+    refuseField(findField(request, [...TASK_FIELDS, 'dependsOn.only']), clusterVersion);
 }
 
 function refuseField(field: string | undefined, clusterVersion: string): void {

@@ -10,7 +10,7 @@ const { name } = submitRequest.shape;
 
 export const jobDependencies = z
   .array(
-    z.union([name, dependency.omit({ taskId: true }).extend({ task: name })], {
+    z.union([name, dependency.omit({ taskId: true, only: true }).extend({ task: name })], {
       error:
         'expected a name, or {task: NAME, when: finished | failed | ended, elements: same | "1-5"}',
     }),

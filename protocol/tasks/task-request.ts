@@ -15,12 +15,17 @@ import { directoryFingerprintPattern, markerFilePattern, variableName } from './
 import { validateLimits } from './spec/task-limits.ts';
 import { notifyUrl } from './task-completion.ts';
 
-export const taskId = z
+const taskIdText = z
   .string()
   .regex(
     /^[A-Za-z0-9][A-Za-z0-9_-]{0,127}$/,
     'a task id: letters, digits, "_" and "-", at most 128',
   );
+/** An id, or a number, which may also be sent as an integer. The master resolves numbers. */
+export const taskId = z.preprocess(
+  (value) => (Number.isSafeInteger(value) ? String(value) : value),
+  taskIdText,
+) as unknown as z.ZodType<string, string>;
 const name = z
   .string()
   .regex(
@@ -86,6 +91,8 @@ export const dependency = z.strictObject({
   elements: z.union([z.literal(SAME_ELEMENT), indices]).optional(),
   /** With SAME_ELEMENT: an element without a counterpart waits for the whole array. */
   partial: z.boolean().optional(),
+  /** With SAME_ELEMENT: the entry applies only to the elements with these indices. */
+  only: indices.optional(),
   /** The task begins no earlier than this long after the dependency's start or end. */
   delaySeconds: z.int().min(0).max(31_536_000).optional(),
 });
@@ -185,7 +192,7 @@ export const submitRequest = z
       .max(limits.dependenciesPerTask)
       .default([])
       .describe(
-        'Ids of tasks that must finish (TASK_FINISHED) first. In `{taskId, when}`, `when` may also be "failed" (any other final state), "ended" (any final state) or "started", and `delaySeconds` postpones the task further. For an array, `elements` is "1-5", or "same" for element-wise dependencies; with `partial`, an element without a counterpart waits for the whole array',
+        'Ids of tasks that must finish (TASK_FINISHED) first. In `{taskId, when}`, `when` may also be "failed" (any other final state), "ended" (any final state) or "started", and `delaySeconds` postpones the task further. For an array, `elements` is "1-5", or "same" for element-wise dependencies; with `partial`, an element without a counterpart waits for the whole array, and `only` restricts the entry to these indices',
       ),
     dependsOnAny: z.boolean().optional().describe('One satisfied entry of `dependsOn` suffices'),
     beginAtMs: wallMs.optional().describe('The earliest start time (ms since 1970)'),
@@ -215,7 +222,9 @@ export const submitRequest = z
     singleton: z
       .boolean()
       .optional()
-      .describe('The task never runs at the same time as another task with the same name'),
+      .describe(
+        'The task never runs at the same time as another task with the same name; the elements of an array count as one task',
+      ),
     queue: z
       .string()
       .regex(

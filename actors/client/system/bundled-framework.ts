@@ -172,6 +172,8 @@ export interface PastAllocation {
 export interface BundledFramework {
   readonly attempts: LaunchListener;
   readonly handlers: EndpointHandlers<BundledEndpoint>;
+  /** Returns the id for a task's number, and any other text unchanged. Throws NO_HISTORY. */
+  resolveTaskId(text: string): string;
   /** Loads the state that the previous leader left, and calls `ready` once. */
   recover(launches: LaunchRecovery, ready: () => void): void;
   /** Called periodically. */

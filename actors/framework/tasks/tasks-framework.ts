@@ -36,6 +36,7 @@ import type { TaskComponents } from './api/components.ts';
 import { createCronHandlers } from './api/cron-handlers.ts';
 import { createTaskHandlers } from './api/handlers.ts';
 import { createInstanceTasks } from './api/instance-tasks.ts';
+import { acceptTaskNumbers, resolveTaskId } from './api/task-numbers.ts';
 import { NotificationController } from './completion/notifications.ts';
 import { WaitRegistry } from './completion/waits.ts';
 import { CronScheduler } from './cron/schedules.ts';
@@ -206,10 +207,14 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       getExpectedStartMs: deps.getExpectedStartMs,
     });
     this.handlers = {
-      ...createTaskHandlers(this, this.subjects),
+      ...acceptTaskNumbers(taskStore, createTaskHandlers(this, this.subjects)),
       ...createCronHandlers(this),
       ...this.services.handlers,
     };
+  }
+
+  resolveTaskId(text: string): string {
+    return resolveTaskId(this.taskStore, text);
   }
 
   recover(launches: LaunchRecovery, ready: () => void): void {

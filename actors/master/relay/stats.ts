@@ -6,14 +6,20 @@ import type { Agent } from '../model/agent.ts';
 import { getTaskId, type Launch } from '../model/launch.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 
-export function listTaskStats(agents: AgentRegistry, request: StatsRequest): TaskReplies['stats'] {
+/** `submittedId` is the id of the submitted task that `taskId` names, perhaps by its number. */
+export function listTaskStats(
+  agents: AgentRegistry,
+  request: StatsRequest,
+  submittedId = request.taskId,
+): TaskReplies['stats'] {
   const { taskId, agentId, after = '', limit } = request;
   const launches = [...agents.all()]
     .filter(({ id }) => agentId === undefined || id === agentId)
     .flatMap(({ attempts }) => [...attempts.values()])
     .filter(
       (launch) =>
-        launch.attemptId > after && (taskId === undefined || belongsToTask(launch, taskId)),
+        launch.attemptId > after &&
+        (taskId === undefined || belongsToTask(launch, taskId, submittedId!)),
     )
     .sort((a, b) => (a.attemptId < b.attemptId ? -1 : 1));
   const tasks = launches
@@ -22,9 +28,12 @@ export function listTaskStats(agents: AgentRegistry, request: StatsRequest): Tas
   return { tasks, more: launches.length > limit };
 }
 
-function belongsToTask(launch: Launch, taskId: string): boolean {
+function belongsToTask(launch: Launch, taskId: string, submittedId: string): boolean {
   const id = getLaunchTaskId(launch);
-  return id === taskId || (launch.framework.isBundled && id.replace(/_\d+$/, '') === taskId);
+  return (
+    id === taskId ||
+    (launch.framework.isBundled && [id, id.replace(/_\d+$/, '')].includes(submittedId))
+  );
 }
 
 export function getLaunchTaskId({ framework, attemptId, info }: Launch): string {

@@ -69,7 +69,7 @@ Examples:
       const selection = await selectTasks(context.connection, word);
       const isArray = selection.task.array !== undefined;
       const earlier = selection.task.request.labels?.retryOf;
-      if (isArray && earlier !== undefined)
+      if ((isArray || selection.indices) && earlier !== undefined)
         context.report(
           `mesozoo: this is a retry; the other elements are in the logs of task ${sanitize(await abbreviateTaskIds(context.connection, earlier))}`,
         );

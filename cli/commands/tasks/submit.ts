@@ -358,7 +358,7 @@ export async function buildRequest(
     ...buildFileFields(options),
     ...optional('array', array),
     ...optional('limits', buildLimits(options)),
-    ...(await buildWaitFields(connection, options)),
+    ...(await buildWaitFields(connection, options, array)),
     ...optional('exclusive', options.exclusive),
     ...(options.requeue === false && { requeue: false }),
     ...optional('singleton', options.singleton),

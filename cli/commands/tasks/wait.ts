@@ -16,7 +16,7 @@ import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
-import { findLiveTask, listTasks } from '../../tasks/lookup.ts';
+import { findLiveTask, listTasks, resolveElements } from '../../tasks/lookup.ts';
 import { waitForTasks } from '../../tasks/requests.ts';
 import { taskToExitCode } from '../../tasks/task-end.ts';
 
@@ -104,13 +104,14 @@ async function resolveTaskIds(connection: Connection, word: string): Promise<rea
       if (one === undefined || (error as MesozooError).code !== 'NO_TASK') throw error;
     }
   const indices = parseIndices(range ?? one!);
-  const { taskId, array } = await findLiveTask(connection, arrayWord!);
-  if (indices === undefined || indices.count > (array?.elements ?? 0))
+  const task = await findLiveTask(connection, arrayWord!);
+  const { indices: all, getElementId } = await resolveElements(connection, arrayWord!, task);
+  if (indices === undefined || indices.count > (all?.count ?? 0))
     throw new MesozooError(
       'BAD_ARGUMENT',
       `${word}: expected elements of an array, as in TASK_[1-5,9]`,
     );
-  return Array.from({ length: indices.count }, (_, at) => `${taskId}_${indices.at(at)}`);
+  return Array.from(indices, getElementId);
 }
 
 /**

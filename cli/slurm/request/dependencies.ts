@@ -81,7 +81,8 @@ export async function buildDependencies(
 
 /**
  * `singleton` only keeps tasks of one name from running together, but Slurm also keeps their order.
- * Returns a dependency on the caller's latest such job that cannot start yet, if there is one.
+ * Returns a dependency on the caller's latest such job that cannot start yet, or that is an array,
+ * between whose elements the new job could start.
  */
 export async function findSingletonDependency(
   call: SlurmContext,
@@ -89,7 +90,8 @@ export async function findSingletonDependency(
 ): Promise<Dependency[]> {
   const { owner } = await call.connect();
   const blocked = (await findJobs(call, { names: [name] })).findLast(
-    ({ task }) => task.owner === owner && (task.state === 'TASK_BLOCKED' || task.array?.held),
+    ({ task, array }) =>
+      task.owner === owner && (task.state === 'TASK_BLOCKED' || (array ?? task).array),
   );
   return blocked ? [{ taskId: (blocked.array ?? blocked.task).taskId, when: 'ended' }] : [];
 }

@@ -1,13 +1,14 @@
 /** The options of `submit` for when a task may start and on which hosts. */
 import type { Command } from 'commander';
 import type { Constraint } from '../../../protocol/resources/constraints.ts';
+import { getArrayIndices, parseIndices } from '../../../protocol/tasks/arrays/index-ranges.ts';
 import type { DependencyEnd, SubmitInput } from '../../../protocol/tasks/task-request.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import { listAgents, requireAgents } from '../../core/agent-lookup.ts';
 import { collectList } from '../../core/arguments.ts';
 import { createTimeParser } from '../../format/times.ts';
 import { findTask } from '../lookup.ts';
-import { selectTasks } from '../selector.ts';
+import { selectTasks, splitByRun } from '../selector.ts';
 import { collectConstraints, validateConstraints } from './placement-arguments.ts';
 
 export interface HostOptions {
@@ -93,10 +94,11 @@ export function addWaitOptions(command: Command): Command {
 export async function buildWaitFields(
   connection: Connection,
   options: WaitOptions,
+  array: SubmitInput['array'],
 ): Promise<Partial<SubmitInput>> {
   const { dependsOn: words = [], begin, deadline, hold, lease } = options;
   const dependsOn: Dependency[] = [];
-  for (const word of words) dependsOn.push(await resolveDependency(connection, word));
+  for (const word of words) dependsOn.push(...(await resolveDependency(connection, word, array)));
   return {
     ...(dependsOn.length > 0 && { dependsOn }),
     ...(begin !== undefined && { beginAtMs: begin }),
@@ -108,15 +110,28 @@ export async function buildWaitFields(
 
 type Dependency = NonNullable<SubmitInput['dependsOn']>[number];
 
-async function resolveDependency(connection: Connection, word: string): Promise<Dependency> {
+/** Returns one entry for each run of a retried array that has some of the elements. */
+async function resolveDependency(
+  connection: Connection,
+  word: string,
+  array: SubmitInput['array'],
+): Promise<Dependency[]> {
   const [, each, when, rest = word] =
     /^(each:)?(?:(failed|ended|finished):)?(.+)$/.exec(word) ?? [];
-  const { task, elements: named } = await selectTasks(connection, rest);
-  const elements = each === undefined ? named : 'same';
-  if (when === undefined && elements === undefined) return task.taskId;
-  return {
-    taskId: task.taskId,
-    ...(when && { when: when as DependencyEnd }),
-    ...(elements && { elements }),
-  };
+  const selection = await selectTasks(connection, rest);
+  const own =
+    array && (array.indices === undefined ? getArrayIndices(array) : parseIndices(array.indices));
+  const parts = await splitByRun(
+    connection,
+    rest,
+    each ? { task: selection.task, indices: own } : selection,
+    'keep',
+  );
+  const isOneArray = parts.length === 1 && parts[0]!.task.array !== undefined;
+  return parts.map(({ task: { taskId }, elements: some }) => {
+    if (when === undefined && each === undefined && some === undefined) return taskId;
+    const entry = { taskId, ...(when && { when: when as DependencyEnd }) };
+    if (each === undefined) return { ...entry, ...(some && { elements: some }) };
+    return { ...entry, elements: 'same', ...(some && !isOneArray && { only: some }) };
+  });
 }

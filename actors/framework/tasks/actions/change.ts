@@ -14,6 +14,7 @@ import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import {
   applyChanges,
   getElementDependencies,
+  listElementWise,
   recordChanges,
   validateChanges,
   validateTimes,
@@ -107,7 +108,7 @@ function validateNewDependencies(taskStore: TaskStore, task: Task, request: Task
       'BAD_REQUEST',
       `dependsOn: the array ${task.id} has started: change its waiting elements instead`,
     );
-  if (getElementDependencies(request, 0).length > limits.arrayDependencies)
+  if (listElementWise(request).length > limits.arrayDependencies)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
       'dependsOn: too many are element-wise: depend on whole arrays instead',

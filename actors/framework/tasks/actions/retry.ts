@@ -340,27 +340,40 @@ function remapDependencies(
         ({ elements }) => elements !== SAME_ELEMENT,
       )
     : [];
-  return resolveConditions(taskStore, { dependsOn: [...task.request.dependsOn, ...inherited] }).map(
-    ({ on, dependency }) => {
-      const needed = dependency.elements === SAME_ELEMENT ? array!.indices : dependency.elements;
-      const condition = new Condition(on, { ...dependency, elements: needed });
-      if (dependency.when !== 'finished' || condition.evaluate() !== 'never') return dependency;
-      if (task.request.dependsOnAny && findSuccessor(taskStore, on) === undefined)
-        return dependency;
-      let last = on;
-      for (let next = findSuccessor(taskStore, on); next; next = findSuccessor(taskStore, next))
-        last = next;
-      if (last.chart.state !== 'TASK_FINISHED' && (last === on || last.chart.isFinal))
-        throw new MesozooError(
-          'BAD_REQUEST',
-          `task ${task.id} cannot run: ${condition.describeFailure()}; retry ${last.id} first`,
-        );
-      const hasAll =
-        needed !== undefined &&
-        [...parseIndices(needed)!].every(
-          (index) => last.array?.elements.positionOf(index) !== undefined,
-        );
-      return { ...dependency, taskId: last.id, elements: hasAll ? dependency.elements : undefined };
-    },
-  );
+  return resolveConditions(taskStore, {
+    dependsOn: [...task.request.dependsOn, ...inherited],
+  }).flatMap(({ on, dependency }) => {
+    const needed = listNeededElements(dependency, array);
+    if (needed === '') return [];
+    const condition = new Condition(on, { ...dependency, elements: needed });
+    if (dependency.when !== 'finished' || condition.evaluate() !== 'never') return dependency;
+    if (task.request.dependsOnAny && findSuccessor(taskStore, on) === undefined) return dependency;
+    let last = on;
+    for (let next = findSuccessor(taskStore, on); next; next = findSuccessor(taskStore, next))
+      last = next;
+    if (last.chart.state !== 'TASK_FINISHED' && (last === on || last.chart.isFinal))
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `task ${task.id} cannot run: ${condition.describeFailure()}; retry ${last.id} first`,
+      );
+    const hasAll =
+      needed !== undefined &&
+      [...parseIndices(needed)!].every(
+        (index) => last.array?.elements.positionOf(index) !== undefined,
+      );
+    const { elements, only, ...whole } = { ...dependency, taskId: last.id };
+    return hasAll ? { ...whole, elements, ...(only && { only: needed }) } : whole;
+  });
+}
+
+/** Returns the indices of a dependency that the retried elements need; undefined for all of it. */
+function listNeededElements(
+  { elements, only }: Dependency,
+  array: TaskRequest['array'],
+): string | undefined {
+  if (elements !== SAME_ELEMENT) return elements;
+  if (only === undefined) return array!.indices;
+  const [retried, needed] = [IndexSet.parse(array!.indices!), new IndexSet()];
+  for (const index of parseIndices(only)!) if (retried.has(index)) needed.add(index);
+  return needed.toString();
 }

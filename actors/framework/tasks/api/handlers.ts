@@ -28,7 +28,7 @@ import { deriveTaskId, generateId } from '../model/identity.ts';
 import type { SealedRequest, Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
 import {
-  authorizeMove,
+  authorizeChanges,
   authorizeSubmission,
   requireControl,
   requireProcessAccess,
@@ -214,7 +214,7 @@ export function createTaskHandlers(
     }),
     'task.retry': {
       handle: (request, { caller, respond, refuse }) => {
-        authorizeMove(caller, request.changes);
+        authorizeChanges(deps, caller, request.changes);
         rejectIfOverloaded();
         retryTask(
           createRetryDeps(caller, refuse),
@@ -227,7 +227,7 @@ export function createTaskHandlers(
     'task.bulk': {
       handle: (body, { caller, respond, refuse }) => {
         const request = scopeToCaller(caller, body);
-        authorizeMove(caller, request.changes);
+        authorizeChanges(deps, caller, request.changes);
         const { scans, searches } = framework;
         const { search } = request;
         const query =
@@ -260,7 +260,7 @@ export function createTaskHandlers(
       releaseTask({ ...actionDeps, caller }, findChangeable(caller, taskId)),
     ),
     'task.change': replyAfterElements(({ taskId, changes }, caller) => {
-      authorizeMove(caller, changes);
+      authorizeChanges(deps, caller, changes);
       return changeTaskAs({ ...actionDeps, caller }, findChangeable(caller, taskId), changes);
     }),
     'task.requeue': {

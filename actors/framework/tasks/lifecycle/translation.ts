@@ -6,7 +6,7 @@
 import { parseJoinedHost } from '../../../../protocol/agents/agent-ids.ts';
 import type { AgentId } from '../../../../protocol/core/ids.ts';
 import type { TaskInfo } from '../../../../protocol/frameworks/framework-api.ts';
-import { EVERYWHERE } from '../../../../protocol/resources/constraints.ts';
+import { EVERYWHERE, toGroupKind } from '../../../../protocol/resources/constraints.ts';
 import { DEFAULT_CPUS } from '../../../../protocol/resources/defaults.ts';
 import { toMesos } from '../../../../protocol/resources/mesos-resources.ts';
 import { NOTHING } from '../../../../protocol/resources/resources.ts';
@@ -108,7 +108,7 @@ function resolveLimits({ resources, limits }: TaskRequest): TaskRequest['limits'
  * directory.
  */
 export function toResourceRequest(
-  { request, owner }: Pick<Task, 'request' | 'owner'>,
+  { request, owner, element }: Pick<Task, 'request' | 'owner' | 'element'>,
   directoryAgents?: readonly AgentId[],
 ): RequestInput {
   const { resources, queue, priority, placement, name, gang, singleton, cwd = '' } = request;
@@ -134,7 +134,7 @@ export function toResourceRequest(
     constraints,
     user: owner,
     account: request.user,
-    kind: name,
+    kind: singleton && element ? toGroupKind(name, element.array.order) : name,
     volumes: request.volumes?.map((one) => one.name),
     placement,
     exclusive: request.exclusive,

@@ -5,6 +5,7 @@ import {
   substituteInShellCommand,
   substituteValue,
 } from '../../../../protocol/tasks/arrays/array-values.ts';
+import { type Indices, parseIndices } from '../../../../protocol/tasks/arrays/index-ranges.ts';
 import { validateLimits } from '../../../../protocol/tasks/spec/task-limits.ts';
 import {
   type Dependency,
@@ -95,10 +96,28 @@ export function buildElementRequest(
  * Returns the element-wise dependencies of one element. The array itself has waited for all other
  * dependencies.
  */
-export function getElementDependencies({ dependsOn }: TaskRequest, index: number): Dependency[] {
-  return dependsOn.flatMap((one) =>
-    typeof one !== 'string' && one.elements === SAME_ELEMENT
-      ? [{ ...one, elements: String(index) }]
-      : [],
+export function getElementDependencies(request: TaskRequest, index: number): Dependency[] {
+  return listElementWise(request).flatMap(({ dependency, only }) =>
+    only && only.positionOf(index) === undefined
+      ? []
+      : [{ ...dependency, elements: String(index) }],
   );
+}
+
+type ElementWise = readonly { dependency: Dependency; only: Indices | undefined }[];
+/** A list of indices may be long, and each element needs it. */
+const elementWise = new WeakMap<TaskRequest['dependsOn'], ElementWise>();
+
+/** Returns an array's element-wise dependencies, with the indices that each is restricted to. */
+export function listElementWise({ dependsOn }: TaskRequest): ElementWise {
+  if (dependsOn.length === 0) return [];
+  const all =
+    elementWise.get(dependsOn) ??
+    dependsOn.flatMap((one) => {
+      if (typeof one === 'string' || one.elements !== SAME_ELEMENT) return [];
+      const { only, ...dependency } = one;
+      return [{ dependency, only: only === undefined ? undefined : parseIndices(only) }];
+    });
+  elementWise.set(dependsOn, all);
+  return all;
 }

@@ -85,9 +85,15 @@ export function authorizeSubmission(
 
 /**
  * Moving a task to a queue requires permission to submit to that queue or to manage it. Throws
- * NOT_ALLOWED.
+ * NOT_ALLOWED or NOT_FINALIZED.
  */
-export function authorizeMove(caller: Caller, { queue }: TaskChanges = {}): void {
+export function authorizeChanges(
+  { serviceHost }: BundledDeps,
+  caller: Caller,
+  changes: TaskChanges = {},
+): void {
+  const { queue } = changes;
+  requireSupportedTaskFields(changes, serviceHost.clusterVersion());
   if (queue !== undefined && !caller.may('manage', queue))
     requirePermission(caller, 'submit', queue);
 }

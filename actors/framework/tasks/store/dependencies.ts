@@ -10,7 +10,7 @@ import {
 } from '../../../../protocol/tasks/task-request.ts';
 import type { ExplainReply } from '../../../../protocol/tasks/task-views.ts';
 import { Condition, evaluateAll } from '../model/condition.ts';
-import { getElementDependencies } from '../model/request.ts';
+import { listElementWise } from '../model/request.ts';
 import type { Task } from '../model/task.ts';
 import type { TaskStore } from './task-store.ts';
 
@@ -34,12 +34,15 @@ const ELEMENTS_MAX = 4_000_000;
  */
 export function validateDependencies(taskStore: TaskStore, request: TaskRequest): void {
   let count = 0;
-  for (const { taskId, elements, partial } of normalizeDependencies(request)) {
+  for (const { taskId, elements, partial, only } of normalizeDependencies(request)) {
     const task = taskStore.find(taskId as TaskId);
     if (task === undefined)
       throw new MesozooError('NO_DEPENDENCY', `dependsOn: there is no task ${taskId}`);
+    if (only !== undefined && elements !== SAME_ELEMENT)
+      throw new MesozooError('BAD_REQUEST', 'dependsOn: "only" requires "elements": "same"');
     if (elements === undefined) continue;
-    if (task.array === undefined)
+    // The retry of a single element is no array, but stands for that element.
+    if (task.array === undefined && task.request.env.MESOZOO_INDEX !== (only ?? elements))
       throw new MesozooError(
         'BAD_REQUEST',
         `dependsOn: task ${taskId} is not an array: omit "elements"`,
@@ -55,14 +58,15 @@ export function validateDependencies(taskStore: TaskStore, request: TaskRequest)
         'BAD_REQUEST',
         'dependsOnAny: cannot be combined with element-wise dependencies',
       );
-    if (elements === SAME_ELEMENT && partial) continue;
-    count += indices.count;
+    if (task.array === undefined || (elements === SAME_ELEMENT && partial)) continue;
+    const selected = only === undefined ? indices : parseIndices(only)!;
+    count += selected.count;
     if (count > ELEMENTS_MAX)
       throw new MesozooError(
         'BAD_REQUEST',
         `dependsOn: more than ${ELEMENTS_MAX} elements: depend on whole arrays instead`,
       );
-    for (const index of indices)
+    for (const index of selected)
       if (task.array.elements.positionOf(index) === undefined)
         throw new MesozooError(
           'NO_DEPENDENCY',
@@ -118,19 +122,19 @@ export function createRunnableFilter(
   taskStore: TaskStore,
   request: TaskRequest,
 ): (index: number) => boolean {
-  const others = getElementDependencies(request, 0).map(({ taskId, when }) => ({
-    array: taskStore.findIfReadable(taskId as TaskId)?.array,
+  const others = listElementWise(request).map(({ dependency: { taskId, when }, only }) => ({
+    on: taskStore.findIfReadable(taskId as TaskId),
     when,
+    only,
   }));
   return (index) =>
-    others.every(
-      ({ array, when }) =>
-        array !== undefined &&
-        (when === 'ended' ||
-          when === 'started' ||
-          array.elements.positionOf(index) === undefined ||
-          array.hasFinished(index) !== (when === 'failed')),
-    );
+    others.every(({ on, when, only }) => {
+      if (only !== undefined && only.positionOf(index) === undefined) return true;
+      if (on === undefined) return false;
+      if (when === 'ended' || when === 'started') return true;
+      if (on.array?.elements.positionOf(index) === undefined) return true;
+      return on.array.hasFinished(index) !== (when === 'failed');
+    });
 }
 
 /** Limits the listed dependencies so that the reply fits into one message. */

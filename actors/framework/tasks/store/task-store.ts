@@ -28,6 +28,8 @@ type Changes = Map<
 
 export class TaskStore {
   private readonly tasks = new Map<TaskId, Task>();
+  /** Without array elements, which have the number of their array. */
+  private readonly idsByNumber = new Map<number, TaskId>();
   /** Task counts by state. Array elements are counted, arrays are not. */
   private readonly counts = new Map<TaskState, number>(taskStates.map((state) => [state, 0]));
   private readonly liveArrays = new Set<Task>();
@@ -73,6 +75,12 @@ export class TaskStore {
       if (error instanceof MesozooError) return undefined;
       throw error;
     }
+  }
+
+  /** Falls back to the history. Throws NO_HISTORY. */
+  findIdByNumber(number: number): string | undefined {
+    const query = { numbers: [number], order: 'oldest', limit: 1 } as const;
+    return this.idsByNumber.get(number) ?? this.archived?.history.list(query)[0]?.id;
   }
 
   all(): Iterable<Task> {
@@ -155,6 +163,7 @@ export class TaskStore {
   remove(task: Task): void {
     assert(task.chart.isFinal, `task ${task.id} is removed before it has ended`);
     this.tasks.delete(task.id);
+    if (task.element === undefined) this.idsByNumber.delete(task.order);
     this.endedTasks.delete(task);
     this.adjustCount(task, task.chart.state, -1);
     if (task.element !== undefined) task.element.array.array!.storedElements -= 1;
@@ -193,6 +202,7 @@ export class TaskStore {
   private insert(task: Task): void {
     assert(!this.tasks.has(task.id), `task ${task.id} is already in the store`);
     this.tasks.set(task.id, task);
+    if (task.element === undefined) this.idsByNumber.set(task.order, task.id);
     this.lastNumber = Math.max(this.lastNumber, getLastNumber(task));
     this.adjustCount(task, task.chart.state, 1);
     if (task.array !== undefined) this.liveArrays.add(task);

@@ -8,7 +8,7 @@ import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { findPlaceholders } from '../../../../protocol/tasks/arrays/array-values.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import { getElementDependencies } from '../model/request.ts';
+import { listElementWise } from '../model/request.ts';
 import type { Submission } from '../model/submission.ts';
 
 /** Throws PAYLOAD_TOO_LARGE. */
@@ -46,7 +46,7 @@ function validateCopies(request: TaskRequest, bytes: number): void {
       'PAYLOAD_TOO_LARGE',
       `env: an array or a gang can have at most ${limits.copiedVariables} variables: export the others (sealedEnv)`,
     );
-  if (getElementDependencies(request, 0).length > limits.arrayDependencies)
+  if (listElementWise(request).length > limits.arrayDependencies)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
       `dependsOn: at most ${limits.arrayDependencies} element-wise dependencies are allowed: depend on whole arrays instead`,

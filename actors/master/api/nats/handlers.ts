@@ -41,7 +41,8 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
     ...createVolumeHandlers(kernel.volumeController, tasks),
     ...createUserHandlers(kernel.users, kernel.audit),
     'framework.call': createFrameworkCallHandler(kernel),
-    'task.stats': (request) => listTaskStats(kernel.agents, request),
+    'task.stats': (request) =>
+      listTaskStats(kernel.agents, request, request.taskId && tasks.resolveTaskId(request.taskId)),
     'metrics.get': () => leadership.metrics(),
     'role.shares': (request) => listShares(kernel.allocator, request),
     'role.preview': (changes) => preview(kernel, changes),

@@ -10,6 +10,7 @@
  */
 
 import type { FrameworkId, RequestId } from '../../../../protocol/core/ids.ts';
+import { omitGroup } from '../../../../protocol/resources/constraints.ts';
 import type { InjectedBugs } from '../../../core/injected-bugs.ts';
 import { BackfillReservations } from '../backfill/reservations.ts';
 import { RunTimePredictor } from '../backfill/run-times.ts';
@@ -310,7 +311,8 @@ export class Allocator implements LedgerListener {
     }
     if (kind === undefined) return;
     for (const requestClass of this.pending.classes.values())
-      if (requestClass.kind === kind) this.restartSearch(requestClass);
+      if (requestClass.kind && omitGroup(requestClass.kind) === omitGroup(kind))
+        this.restartSearch(requestClass);
   }
 
   private invalidateHeadroom(pool: ResourcePool): void {

@@ -112,7 +112,7 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
     this.rankResources = toRankResources(demands.resources);
     this.isExclusive = demands.exclusive === true;
     this.requested = times(this.rankResources.quantities, this.gang.ranks);
-    this.constraints = new Constraints(demands.constraints);
+    this.constraints = new Constraints(demands.constraints, demands.kind);
     this.getAvailable = getAvailable;
     this.score = createScorer(demands.placement);
     this.search = candidates.search(this);

@@ -1,4 +1,6 @@
 /** Totals of the ledger's allocations by role, by user and by task kind. */
+
+import { omitGroup } from '../../../../protocol/resources/constraints.ts';
 import {
   add,
   isNothing,
@@ -15,6 +17,8 @@ import type { Allocation, ResourcePool } from './allocation.ts';
 export type Spread = ReadonlyMap<ResourcePool, number> & {
   /** Change counter, for cache invalidation. */
   readonly changes: number;
+  /** The number of tasks of each group (`toGroupKind`) that has any. */
+  readonly groups?: ReadonlyMap<string, number> | undefined;
 };
 
 /** Returns the spread without the tasks of these allocations. */
@@ -28,6 +32,7 @@ export function omitFromSpread(all: Spread, omitted: readonly Allocation[]): Spr
 
 class MutableSpread extends Map<ResourcePool, number> {
   changes = 0;
+  groups: Map<string, number> | undefined;
 }
 
 export class AllocationTotals {
@@ -44,7 +49,7 @@ export class AllocationTotals {
 
   /** Returns where tasks of this kind run; undefined if none does. */
   getSpread(kind: string): Spread | undefined {
-    return this.kinds.get(kind);
+    return this.kinds.get(omitGroup(kind));
   }
 
   /**
@@ -91,13 +96,20 @@ export class AllocationTotals {
     }
   }
 
-  countTasks({ account, user, kind, pool }: Allocation, change: number): void {
+  countTasks({ account, user, kind: group, pool }: Allocation, change: number): void {
     if (change === 0 || user === '') return;
     for (const role of account.role.path) role.countTasks(change, user);
-    if (kind === undefined) return;
+    if (group === undefined) return;
+    const kind = omitGroup(group);
     const spread = this.kinds.get(kind) ?? new MutableSpread();
     this.kinds.set(kind, spread);
     spread.changes += 1;
+    if (group !== kind) {
+      spread.groups ??= new Map();
+      const members = (spread.groups.get(group) ?? 0) + change;
+      if (members > 0) spread.groups.set(group, members);
+      else spread.groups.delete(group);
+    }
     const count = (spread.get(pool) ?? 0) + change;
     if (count > 0) spread.set(pool, count);
     else if (spread.delete(pool) && spread.size === 0) this.kinds.delete(kind);

@@ -5,11 +5,14 @@ import {
   EVERYWHERE,
 } from '../../../../protocol/resources/constraints.ts';
 import type { OpenAgent, ResourcePool } from '../ledger/ledger.ts';
+import type { Spread } from '../ledger/totals.ts';
 
 /** Allows at most `atMost` tasks of a kind on all agents that share a value of `attribute`. */
 export interface SpreadRule {
   readonly attribute: string;
   readonly atMost: number;
+  /** The rule holds while a task of this group runs. */
+  readonly group?: string | undefined;
 }
 
 interface Rule {
@@ -22,14 +25,15 @@ export class Constraints {
   readonly spread: readonly SpreadRule[];
   private readonly rules: readonly Rule[];
 
-  constructor(constraints: readonly Constraint[]) {
+  constructor(constraints: readonly Constraint[], kind?: string) {
     this.rules = constraints.map((constraint) => ({
       constraint,
       holds: compileConstraint(constraint),
     }));
     this.spread = constraints.flatMap(({ attribute, unique, atMost }) => {
       const most = unique ? 1 : atMost;
-      return most === undefined ? [] : [{ attribute, atMost: most }];
+      if (most === undefined) return [];
+      return [{ attribute, atMost: most, ...(attribute === EVERYWHERE && { group: kind }) }];
     });
   }
 
@@ -58,9 +62,10 @@ export class Constraints {
 
 export function countNear(
   agent: OpenAgent,
-  near: ReadonlyMap<ResourcePool, number>,
-  { attribute }: SpreadRule,
+  near: ReadonlyMap<ResourcePool, number> & Pick<Spread, 'groups'>,
+  { attribute, group }: SpreadRule,
 ): number {
+  if (group !== undefined && near.groups?.has(group)) return 0;
   const value = getAttribute(agent, attribute);
   let count = 0;
   for (const [{ lastKnown }, tasks] of near)

@@ -43,7 +43,7 @@ export function createShortfallFinder(
   ledger: Pick<Ledger, 'getSpread' | 'instances'>,
   places?: Places,
 ): (pool: ResourcePool) => readonly Shortfall[] {
-  const constraints = new Constraints(demands.constraints);
+  const constraints = new Constraints(demands.constraints, demands.kind);
   const owned = (demands.instance && places?.listOwned(demands.instance)) ?? [];
   const all = demands.kind === undefined ? undefined : ledger.getSpread(demands.kind);
   const near = all && omitFromSpread(all, owned);
