@@ -245,6 +245,7 @@ export class Host<P extends HostedPorts> {
       summary: () => history.summary(),
       get: (id) => history.get(id),
       list: (query) => history.list(query),
+      listDamaged: () => history.listDamaged(),
       seek: (query, count) => history.seek(query, count),
       columns: (after, limit) => history.columns(after, limit),
       after: (epoch, serial, limit) => history.after(epoch, serial, limit),

@@ -1,5 +1,7 @@
 /** The history of archived tasks, across failures of masters and their disks. */
+
 import { afterEach, expect, test } from 'vitest';
+import { MesozooError } from '../../protocol/core/errors.ts';
 import { AUTOMATIC_KEY_PREFIX, type HistoryView } from '../../protocol/tasks/history-api.ts';
 import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
 import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
@@ -233,4 +235,36 @@ test('the most recent reports reach the history, and the next leader', () => {
     'attempt 2',
     'attempt 3',
   ]);
+});
+
+test('a damaged record is reported, and repaired once a master that has it runs', () => {
+  const damaged = new Set<string>();
+  const first = started();
+  const second = master('m2');
+  const [taskId, other] = [past(), past()];
+  cluster.run(3_000);
+  second.kill();
+  const { history } = first;
+  const [get, write] = [history.get.bind(history), history.write.bind(history)];
+  history.listDamaged = () => [...damaged];
+  history.get = (id) => {
+    if (damaged.has(id)) throw new MesozooError('NO_HISTORY');
+    return get(id);
+  };
+  history.write = (change, saved) => {
+    for (const { id } of change.records) damaged.delete(id);
+    write(change, saved);
+  };
+  damaged.add(taskId);
+  cluster.run(15_000);
+  expect(cluster.ask('task.get', { taskId: '1' })).toMatchObject({ error: { code: 'NO_HISTORY' } });
+  expect(listed({})).toEqual([other]);
+  expect(health().warnings).toEqual([expect.stringContaining(`m1 has damaged records`)]);
+  const empty = master('m3');
+  cluster.run(10_000);
+  expect(empty.history.get(other)).toBeDefined();
+  master('m4', second.history);
+  cluster.run(10_000);
+  expect(cluster.ask('task.get', { taskId: '1' })).toMatchObject({ taskId });
+  expect(health().warnings).toEqual([]);
 });

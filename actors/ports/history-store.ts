@@ -95,10 +95,13 @@ export interface HistorySummary {
   readonly bytes: number;
 }
 
-/** Reads are synchronous. All except `summary` throw MesozooError NO_HISTORY if the disk fails. */
+/** Reads are synchronous. All except `summary` and `listDamaged` throw MesozooError NO_HISTORY if the disk fails. */
 export interface HistoryStore {
   summary(): HistorySummary;
+  /** Also throws NO_HISTORY if the record is damaged. */
   get(id: string): HistoryRecord | undefined;
+  /** Returns the ids of records that are known to be damaged. Writing a record repairs it. */
+  listDamaged(): readonly string[];
   list(query: HistoryQuery): readonly ListPosition[];
   /**
    * Returns the `count`th task that `list` would examine, whether it matches or not. Undefined if

@@ -190,7 +190,7 @@ export const submitRequest = z
     dependsOn: z
       .array(z.union([taskId, dependency]))
       .max(limits.dependenciesPerTask)
-      .default([])
+      .prefault([])
       .describe(
         'Ids of tasks that must finish (TASK_FINISHED) first. In `{taskId, when}`, `when` may also be "failed" (any other final state), "ended" (any final state) or "started", and `delaySeconds` postpones the task further. For an array, `elements` is "1-5", or "same" for element-wise dependencies; with `partial`, an element without a counterpart waits for the whole array, and `only` restricts the entry to these indices',
       ),

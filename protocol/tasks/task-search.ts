@@ -29,7 +29,7 @@ export const searchRequest = z.strictObject({
   open: z
     .array(taskId)
     .max(limits.openArrays)
-    .default([])
+    .prefault([])
     .describe('Arrays to expand: their elements get their own rows below the array'),
   listId: z
     .string()

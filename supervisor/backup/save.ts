@@ -9,7 +9,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { StateImage } from '../../actors/coord/znodes/image.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
-import { copyNewestHistory, HISTORY_FILE } from '../../runtime/storage/history/database.ts';
+import { copyNewestHistory } from '../../runtime/storage/history/copy.ts';
+import { HISTORY_FILE } from '../../runtime/storage/history/database.ts';
 import {
   applySecretOverrides,
   type DataDirectory,

@@ -3,8 +3,9 @@
  * and after the loss of a disk.
  */
 import { execFile } from 'node:child_process';
-import { readFileSync, rmSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { startCluster, type TestCluster } from './harness.ts';
 
@@ -70,4 +71,33 @@ it('the history survives the loss of the leader and its disk, and a crash of all
   // The retry gets the next task number and the original environment.
   await mesozoo('retry flaky');
   await expectOutput('logs 4', 'fine\n');
+}, 300_000);
+
+it('a changed byte on each master is repaired from the other', async () => {
+  const masters = ['master-1', 'master-2'];
+  const words = ['AAAAAAAA', 'CCCCCCCC'];
+  for (const word of words) await mesozoo(`submit -n ${word[0]}`, `echo ${word}`);
+  await expectBothCopies(10);
+  const files = masters.map((name) => join(cluster.directory, name, 'history.sqlite'));
+  for (const [at, file] of files.entries()) {
+    await cluster.kill(masters[at]!);
+    // Closing moves the write-ahead log into the file.
+    const database = new DatabaseSync(file);
+    database.exec('VACUUM');
+    database.close();
+    const bytes = readFileSync(file);
+    bytes.write('B', bytes.indexOf(words[at]!) + 4);
+    writeFileSync(file, bytes);
+  }
+  for (const name of masters) cluster.start(name);
+  const countIntact = (file: string) => {
+    const database = new DatabaseSync(file, { readOnly: true, timeout: 5_000 });
+    const rows = database.prepare('SELECT body FROM tasks').all();
+    database.close();
+    return words.filter((word) => rows.some(({ body }) => String(body).includes(`echo ${word}`)))
+      .length;
+  };
+  await expect.poll(() => files.map(countIntact), pollOptions).toEqual([2, 2]);
+  await expect.poll(() => json('status history'), pollOptions).toMatchObject({ warnings: [] });
+  expect(await json('ps A')).toMatchObject([{ request: { command: 'echo AAAAAAAA' } }]);
 }, 300_000);

@@ -1,6 +1,5 @@
 /** The task history as SQLite tables, over one synchronous connection. */
 
-import { rmSync } from 'node:fs';
 import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlite';
 import {
   type Columns,
@@ -12,9 +11,16 @@ import {
   type KeyRecord,
   type ListPosition,
   RECORD_OVERHEAD_BYTES,
+  type TaskRecord,
   type Watermark,
 } from '../../../actors/ports/history-store.ts';
 import { assertFormat, formatVersions } from '../../../protocol/core/formats.ts';
+import {
+  CHECKSUM_SCHEMA,
+  computeChecksum,
+  DamagedRecordError,
+  INVALID_CHECKSUM,
+} from './checksums.ts';
 
 export const HISTORY_FILE = 'history.sqlite';
 
@@ -42,13 +48,16 @@ const rowBytesSql = (row: string) => `(octet_length(${row}.body) + ${RECORD_OVER
  * task's row.
  */
 const FILTERED = 'state, endedAtMs, name, queue, owner, agentId';
+const INDEXES = Object.entries({
+  tasks_by_id: `array, id, number, position, ${FILTERED}`,
+  tasks_by_number: `array, number, position, id, ${FILTERED}`,
+  tasks_by_serial: 'epoch, serial',
+  tasks_by_end: 'endedAtMs',
+});
 const SCHEMA = `
   BEGIN;
   CREATE TABLE tasks (${TASK}, UNIQUE (id));
-  CREATE INDEX tasks_by_id ON tasks (array, id, number, position, ${FILTERED});
-  CREATE INDEX tasks_by_number ON tasks (array, number, position, id, ${FILTERED});
-  CREATE INDEX tasks_by_serial ON tasks (epoch, serial);
-  CREATE INDEX tasks_by_end ON tasks (endedAtMs);
+  ${INDEXES.map(([name, columns]) => `CREATE INDEX ${name} ON tasks (${columns});`).join('\n')}
   CREATE TABLE keys (${KEY}, PRIMARY KEY (id)) WITHOUT ROWID;
   CREATE INDEX keys_by_serial ON keys (epoch, serial);
   CREATE INDEX keys_by_time ON keys (keyUntilMs);
@@ -60,6 +69,13 @@ const SCHEMA = `
     BEGIN UPDATE totals SET tasks = tasks - 1, bytes = bytes - ${rowBytesSql('old')}; END;
   PRAGMA user_version = ${formatVersions.history};
   COMMIT;`;
+
+/** Whether every index has an entry that equals the task's row. */
+const IS_INDEXED = `SELECT ${INDEXES.map(([name, columns]) => {
+  const equal = ['rowid', ...columns.split(', ')].map((one) => `entry.${one} IS row.${one}`);
+  return `EXISTS (SELECT 1 FROM tasks entry INDEXED BY ${name} WHERE ${equal.join(' AND ')})`;
+}).join(' AND ')} AS isIndexed FROM tasks row WHERE id = ?`;
+const SCRUBBED_PER_STEP = 100;
 
 const ORDERS = { id: 'id', oldest: 'number, position', newest: 'number DESC, position DESC' };
 
@@ -81,6 +97,7 @@ export class HistoryDatabase {
         PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA temp_store = MEMORY;
         PRAGMA journal_size_limit = ${16 * 1024 * 1024};`);
       if (format === 0) this.database.exec(SCHEMA);
+      this.database.exec(CHECKSUM_SCHEMA);
     } catch (error) {
       this.close();
       throw error;
@@ -92,15 +109,29 @@ export class HistoryDatabase {
     return { ...totals!, watermarks: this.rows<Watermark>('SELECT * FROM marks') };
   }
 
-  /**
-   * Reads tasks before keys, because another connection may turn a task into a key between the two
-   * queries.
-   */
+  /** Throws DamagedRecordError. */
   get(id: string): HistoryRecord | undefined {
-    return (
-      this.rows<HistoryRecord>('SELECT * FROM tasks WHERE id = ?', id)[0] ??
-      this.rows<KeyRecord>('SELECT * FROM keys WHERE id = ?', id)[0]
-    );
+    const stored = this.read(id);
+    if (stored?.isDamaged) throw new DamagedRecordError(id);
+    return stored?.record;
+  }
+
+  /** Verifies the next records after the id `after`. `last` is undefined if there are none. */
+  scrub(after: string): { last: string | undefined; damaged: string[]; hasDamagedIndex: boolean } {
+    const page = 'SELECT id FROM checksums WHERE id > ? ORDER BY id LIMIT ?';
+    // One snapshot, so that the writer removes no record between the queries.
+    this.database.exec('BEGIN');
+    try {
+      const ids = this.rows<KeyRecord>(page, after, SCRUBBED_PER_STEP).map(({ id }) => id);
+      const found = ids.map((id) => ({ id, stored: this.read(id) }));
+      return {
+        last: ids.at(-1),
+        damaged: found.filter(({ stored }) => stored?.isDamaged).map(({ id }) => id),
+        hasDamagedIndex: found.some(({ id, stored }) => !stored || !this.isIndexed(id)),
+      };
+    } finally {
+      if (this.database.isTransaction) this.database.exec('ROLLBACK');
+    }
   }
 
   list(query: HistoryQuery): readonly ListPosition[] {
@@ -160,10 +191,11 @@ export class HistoryDatabase {
     return this.rows<KeyRecord>(both, epoch, serial, epoch, serial, limit).map(({ id }) => id);
   }
 
-  write(change: HistoryChange): void {
+  write(change: HistoryChange, rebuildsIndexes = false): void {
     const { records, watermark } = change;
     this.database.exec('BEGIN IMMEDIATE');
     try {
+      if (rebuildsIndexes) this.database.exec('REINDEX tasks');
       for (const record of records) this.add(record);
       if (watermark !== undefined)
         this.sql(
@@ -211,28 +243,61 @@ export class HistoryDatabase {
     );
   }
 
+  /**
+   * Reads tasks before keys, because another connection may turn a task into a key between the two
+   * queries.
+   */
+  private read(id: string): { record: HistoryRecord; isDamaged: boolean } | undefined {
+    const select = (table: string) =>
+      this.sql(
+        `SELECT ${table}.*, crc FROM ${table} LEFT JOIN checksums USING (id) WHERE ${table}.id = ?`,
+      ).get(id);
+    const row = select('tasks') ?? select('keys');
+    if (row === undefined) return undefined;
+    const { crc, ...record } = row as unknown as HistoryRecord & { crc: number | null };
+    return { record, isDamaged: crc !== null && crc !== computeChecksum(toValues(record)) };
+  }
+
+  private isIndexed(id: string): boolean {
+    return this.sql(IS_INDEXED).get(id)?.isIndexed !== 0;
+  }
+
+  /** Any record replaces a damaged one, whose own epoch cannot be trusted. */
   private add(record: HistoryRecord): void {
-    const existing = this.get(record.id);
+    const existing = this.read(record.id);
     if (existing !== undefined) {
-      if (!isLater(record, existing)) return;
-      this.sql(`DELETE FROM ${'body' in existing ? 'tasks' : 'keys'} WHERE id = ?`).run(record.id);
+      if (!existing.isDamaged && !isLater(record, existing.record)) return;
+      this.remove(existing);
     }
-    if ('body' in record) this.sql(ADD_TASK).run(...TASK.map((column) => record[column]));
-    else this.sql(ADD_KEY).run(...KEY.map((column) => record[column]));
+    this.insert(record, false);
+  }
+
+  private insert(record: HistoryRecord, isDamaged: boolean): void {
+    const values = toValues(record);
+    this.sql('body' in record ? ADD_TASK : ADD_KEY).run(...values);
+    const crc = isDamaged ? INVALID_CHECKSUM : computeChecksum(values);
+    this.sql('INSERT OR REPLACE INTO checksums VALUES (?, ?)').run(record.id, crc);
+  }
+
+  private remove({ record, isDamaged }: { record: HistoryRecord; isDamaged: boolean }): void {
+    // SQLite takes the whole file for corrupt if it cannot find a deleted row in an index.
+    if (isDamaged && !this.isIndexed(record.id)) this.database.exec('REINDEX tasks');
+    this.sql(`DELETE FROM ${'body' in record ? 'tasks' : 'keys'} WHERE id = ?`).run(record.id);
   }
 
   private prune({ nowMs, oldestMs, bytesMax }: HistoryChange): void {
     const oldest = this.sql(
-      'SELECT rowid, endedAtMs, (SELECT bytes FROM totals) AS bytes FROM tasks ORDER BY endedAtMs LIMIT 1',
-    );
-    const keepKey = this.sql(
-      `INSERT INTO keys SELECT ${KEY} FROM tasks WHERE rowid = ? AND keyUntilMs >= ?`,
+      'SELECT rowid, id, endedAtMs, (SELECT bytes FROM totals) AS bytes FROM tasks ORDER BY endedAtMs LIMIT 1',
     );
     for (let row = oldest.get(); row !== undefined; row = oldest.get()) {
-      const { rowid, endedAtMs, bytes } = row as Record<'rowid' | 'endedAtMs' | 'bytes', number>;
+      const { endedAtMs, bytes } = row as Record<'endedAtMs' | 'bytes', number>;
       if (endedAtMs >= oldestMs && bytes <= bytesMax) break;
-      keepKey.run(rowid, nowMs);
-      this.sql('DELETE FROM tasks WHERE rowid = ?').run(rowid);
+      const stored = this.read(row.id as string);
+      if (stored?.isDamaged) this.remove(stored);
+      this.sql('DELETE FROM tasks WHERE rowid = ?').run(row.rowid!);
+      if (stored === undefined || stored.record.keyUntilMs < nowMs) continue;
+      const { body: _, ...key } = stored.record as TaskRecord;
+      this.insert(key, stored.isDamaged);
     }
     this.sql('DELETE FROM keys WHERE keyUntilMs < ?').run(nowMs);
     this.sql('DELETE FROM marks WHERE untilMs < ?').run(nowMs);
@@ -248,6 +313,10 @@ export class HistoryDatabase {
     if (!this.statements.has(text)) this.statements.set(text, this.database.prepare(text));
     return this.statements.get(text)!;
   }
+}
+
+function toValues(record: HistoryRecord): SQLInputValue[] {
+  return 'body' in record ? TASK.map((name) => record[name]) : KEY.map((name) => record[name]);
 }
 
 /** Whether each of the query's numbers is one task, which the index finds directly. */
@@ -289,32 +358,4 @@ const KINDS: Readonly<Record<number, DatabaseFailure['kind']>> = {
 export function toDatabaseFailure(error: unknown): DatabaseFailure {
   const { errcode = 0, message } = error as Error & { errcode?: number };
   return { kind: KINDS[errcode & 0xff] ?? 'failed', message };
-}
-
-/**
- * Copies the undamaged replica that is furthest ahead, while masters may write them. Returns false
- * if there is none.
- */
-export function copyNewestHistory(files: readonly string[], target: string): boolean {
-  const query = (file: string, sql: string, ...values: SQLInputValue[]) => {
-    const database = new DatabaseSync(file, { readOnly: true, timeout: 5000 });
-    try {
-      return database.prepare(sql).all(...values);
-    } catch (error) {
-      if (toDatabaseFailure(error).kind !== 'damaged') throw error;
-      rmSync(target, { force: true });
-      return undefined;
-    } finally {
-      database.close();
-    }
-  };
-  // The replica of a master that no longer runs keeps its expired watermarks.
-  const total = 'SELECT total(upTo) AS count FROM marks WHERE untilMs > ?';
-  const countRecords = (file: string) => Number(query(file, total, Date.now())?.[0]?.count ?? 0);
-  const hasTables = (file: string) => query(file, 'PRAGMA user_version')?.[0]?.user_version;
-  return files
-    .filter(hasTables)
-    .map((file) => ({ file, count: countRecords(file) }))
-    .sort((one, other) => other.count - one.count)
-    .some(({ file }) => query(file, 'VACUUM INTO ?', target) !== undefined);
 }

@@ -13,7 +13,8 @@ import {
   type HistoryStore,
   type TaskRecord,
 } from '../../../actors/ports/history-store.ts';
-import { copyNewestHistory, HISTORY_FILE, HistoryDatabase } from './database.ts';
+import { copyNewestHistory } from './copy.ts';
+import { HISTORY_FILE, HistoryDatabase } from './database.ts';
 import { SqliteHistory } from './store.ts';
 
 let directory: string;
@@ -206,4 +207,70 @@ test('a history with a newer schema is refused and left as it is', () => {
   const before = readFileSync(file);
   expect(onDisk).toThrow(/has format 99, .* upgrade mesozoo/);
   expect(readFileSync(file)).toEqual(before);
+});
+
+/** Changes one byte in the `nth` occurrence of `text` in the closed file. */
+function damage(text: string, nth = 0): void {
+  const file = join(directory, HISTORY_FILE);
+  const bytes = readFileSync(file);
+  let at = bytes.indexOf(text);
+  for (let skipped = 0; skipped < nth; skipped++) at = bytes.indexOf(text, at + 1);
+  expect(at).toBeGreaterThan(0);
+  bytes[at + text.length - 1] = 0x42;
+  writeFileSync(file, bytes);
+}
+
+describe('a changed byte', () => {
+  const records = [
+    task('a', 1, { body: '"AAAA"', name: 'NNNN', digest: 'DDDD', keyUntilMs: 900 }),
+    task('b', 2),
+  ];
+  const change = { records, nowMs: 100, oldestMs: 0, bytesMax: 1e9 };
+  function fill(more: Partial<HistoryChange> = {}): void {
+    const database = new HistoryDatabase(join(directory, HISTORY_FILE));
+    database.write({ ...change, ...more });
+    database.close();
+    // Removes the bytes of deleted rows.
+    const raw = new DatabaseSync(join(directory, HISTORY_FILE));
+    raw.exec('VACUUM');
+    raw.close();
+  }
+
+  test.each([
+    ['the body', 'AAAA', {}],
+    ['an indexed column', 'NNNN', {}],
+    ['a key', 'DDDD', { oldestMs: 15 }],
+  ])(
+    'in %s is found without a read, never served, and repaired by a write',
+    async (_, text, more) => {
+      fill(more);
+      damage(text);
+      const store = onDisk();
+      await expect.poll(() => store.listDamaged()).toEqual(['a']);
+      expect(() => store.get('a')).toThrow(/record of task a is damaged/);
+      expect(store.get('b')).toEqual(records[1]);
+      expect(await write(store, { records })).toBeUndefined();
+      expect([store.get('a'), store.listDamaged()]).toEqual([records[0], []]);
+    },
+  );
+
+  test.each([1, 2])('in index %i is found, and the index is rebuilt', (nth) => {
+    fill();
+    damage('NNNN', nth);
+    const database = new HistoryDatabase(join(directory, HISTORY_FILE));
+    expect(database.scrub('')).toEqual({ last: 'b', damaged: [], hasDamagedIndex: true });
+    database.write({ ...change, records: [] }, true);
+    expect(database.scrub('').hasDamagedIndex).toBe(false);
+    database.close();
+  });
+
+  test('is not suspected in a record that release 1.0 has replaced', () => {
+    fill();
+    const old = new DatabaseSync(join(directory, HISTORY_FILE));
+    old.exec(
+      `DELETE FROM tasks WHERE id = 'a'; INSERT INTO keys VALUES ('a', 2, 1, 'TASK_FAILED', '', 900)`,
+    );
+    old.close();
+    expect(onDisk().get('a')).toMatchObject({ epoch: 2 });
+  });
 });

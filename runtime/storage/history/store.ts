@@ -17,23 +17,27 @@ import type {
 } from '../../../actors/ports/history-store.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { getProgramArgs } from '../../process/programs.ts';
+import { DamagedRecordError } from './checksums.ts';
 import {
   type DatabaseFailure,
   HISTORY_FILE,
   HistoryDatabase,
   toDatabaseFailure,
 } from './database.ts';
-import type { WriteResult } from './writer.ts';
+import { Scrubber } from './scrubber.ts';
+import type { WriteRequest, WriteResult } from './writer.ts';
 
 /**
  * The idle time after which the writer thread is stopped. It uses 10 MB, and takes 50 ms to start.
  */
 const WRITER_IDLE_MS = 3_000;
+/** Each listed record is read again and again. Further ones are found by later reads. */
+const DAMAGED_MAX = 100;
 
 /**
  * A corrupt file is renamed, and a new one is filled from the other masters. If the corruption is
  * detected after startup, an exception ends the process, because the watermarks that it has
- * announced no longer hold.
+ * announced no longer hold. A single damaged record is only listed, and a write replaces it.
  */
 export class SqliteHistory implements HistoryStore {
   private readonly file: string;
@@ -43,6 +47,10 @@ export class SqliteHistory implements HistoryStore {
   private writerIdleTimer: NodeJS.Timeout | undefined;
   /** Resolves when the previous writer thread has terminated. */
   private writerTerminated: Promise<unknown> | undefined;
+  private readonly log: Pick<Logger, 'error'>;
+  private readonly scrubber = new Scrubber((after) => this.scrub(after));
+  private readonly damaged = new Set<string>();
+  private hasDamagedIndex = false;
   private hasFailed = false;
   /** Undefined while the file is missing or unreadable. */
   private cachedSummary: HistorySummary | undefined;
@@ -50,6 +58,7 @@ export class SqliteHistory implements HistoryStore {
   /** The directory must exist and be locked by this process. Throws UNSUPPORTED_FORMAT. */
   constructor(directory: string, log: Pick<Logger, 'error'>) {
     this.file = join(directory, HISTORY_FILE);
+    this.log = log;
     if (!existsSync(this.file)) return;
     try {
       this.reader = new HistoryDatabase(this.file);
@@ -70,6 +79,17 @@ export class SqliteHistory implements HistoryStore {
 
   get(id: string): HistoryRecord | undefined {
     return this.read((database) => database.get(id));
+  }
+
+  listDamaged(): readonly string[] {
+    for (const id of [...this.damaged])
+      try {
+        this.get(id);
+        this.damaged.delete(id);
+      } catch (error) {
+        if (!(error instanceof MesozooError)) throw error;
+      }
+    return [...this.damaged];
   }
 
   list(query: HistoryQuery): readonly ListPosition[] {
@@ -101,11 +121,16 @@ export class SqliteHistory implements HistoryStore {
       execArgv: [],
     }).on('message', (result: WriteResult) => this.result(result));
     this.pendingCallbacks.push(saved);
-    this.writer.postMessage(change);
+    this.writer.postMessage({
+      change,
+      rebuildsIndexes: this.hasDamagedIndex,
+    } satisfies WriteRequest);
+    this.hasDamagedIndex = false;
   }
 
   /** Writes that have not been confirmed yet may be lost. */
   async close(): Promise<void> {
+    this.scrubber.stop();
     this.stopWriter();
     await this.writerTerminated;
     this.reader?.close();
@@ -123,7 +148,7 @@ export class SqliteHistory implements HistoryStore {
    */
   private isNoop(change: HistoryChange): boolean {
     if (change.records.length > 0 || change.watermark !== undefined) return false;
-    if (this.writer !== undefined || this.hasFailed) return false;
+    if (this.writer !== undefined || this.hasFailed || this.hasDamagedIndex) return false;
     try {
       return this.read((database) => database.hasExpired(change)) === false;
     } catch (error) {
@@ -156,6 +181,11 @@ export class SqliteHistory implements HistoryStore {
       this.reader ??= new HistoryDatabase(this.file);
       return read(this.reader);
     } catch (cause) {
+      if (cause instanceof DamagedRecordError) {
+        this.onDamaged(cause.id);
+        const message = `the history's record of task ${cause.id} is damaged: try again shortly, since it is fetched from another master that has it, and check the leading master's disk`;
+        throw new MesozooError('NO_HISTORY', message, { cause });
+      }
       const failure = toDatabaseFailure(cause);
       this.crashIfDamaged(failure);
       throw new MesozooError(
@@ -164,6 +194,28 @@ export class SqliteHistory implements HistoryStore {
         { cause },
       );
     }
+  }
+
+  private scrub(after: string): string | undefined {
+    try {
+      const step = this.read((database) => database.scrub(after));
+      for (const id of step?.damaged ?? []) this.onDamaged(id);
+      if (step?.hasDamagedIndex && !this.hasDamagedIndex) {
+        this.log.error('history has a damaged index, which will be rebuilt', { file: this.file });
+        this.hasDamagedIndex = true;
+      }
+      return step?.last;
+    } catch (error) {
+      if (!(error instanceof MesozooError)) throw error;
+      this.log.error('history cannot be verified', { file: this.file, error: error.message });
+      return undefined;
+    }
+  }
+
+  private onDamaged(taskId: string): void {
+    if (this.damaged.has(taskId) || this.damaged.size >= DAMAGED_MAX) return;
+    this.damaged.add(taskId);
+    this.log.error('history record is damaged', { file: this.file, taskId });
   }
 
   private crashIfDamaged({ kind, message }: DatabaseFailure): void {

@@ -11,14 +11,19 @@ export type WriteResult = HistorySummary | DatabaseFailure;
 
 let database: HistoryDatabase | undefined;
 
-function write(change: HistoryChange): WriteResult {
+export interface WriteRequest {
+  readonly change: HistoryChange;
+  readonly rebuildsIndexes: boolean;
+}
+
+function write({ change, rebuildsIndexes }: WriteRequest): WriteResult {
   try {
     database ??= new HistoryDatabase(workerData as string);
-    database.write(change);
+    database.write(change, rebuildsIndexes);
     return database.summary();
   } catch (error) {
     return toDatabaseFailure(error);
   }
 }
 
-parentPort!.on('message', (change: HistoryChange) => parentPort!.postMessage(write(change)));
+parentPort!.on('message', (request: WriteRequest) => parentPort!.postMessage(write(request)));

@@ -74,6 +74,11 @@ export class HistoryHealth {
     const warnings = [status, ...replica.peerStatuses()]
       .filter(({ writeError }) => writeError)
       .map(formatWriteError);
+    for (const { from, damaged = [] } of [status, ...replica.peerStatuses()])
+      if (damaged.length > 0)
+        warnings.push(
+          `the history of ${from} has damaged records (${damaged.length}, such as that of ${damaged[0]}); they are repaired if a running master has them: check its disk`,
+        );
     const missing = this.missing([status], 'upTo');
     if (missing > 0)
       warnings.push(

@@ -37,6 +37,10 @@ export class MemoryHistory implements HistoryStore {
     return this.tasks.get(id) ?? this.keys.get(id);
   }
 
+  listDamaged(): readonly string[] {
+    return [];
+  }
+
   list(query: HistoryQuery): readonly ListPosition[] {
     return [...this.tasks.values()]
       .filter(createMatcher(query))

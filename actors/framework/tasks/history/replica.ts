@@ -1,7 +1,8 @@
 /**
  * A master's replica of the task history, on the leader and on standbys. Replication is by
  * anti-entropy: each replica announces a watermark per leader epoch, and fetches missing records
- * from a peer that has more. Records are immutable, so no consensus is needed.
+ * from a peer that has more. Records are immutable, so no consensus is needed. A replica
+ * announces its damaged records too, and a peer that has one sends it.
  */
 
 import { z } from 'zod';
@@ -71,7 +72,9 @@ const message = z.discriminatedUnion('type', [
     tasks: number,
     bytes: number,
     writeError: text.optional(),
+    damaged: z.array(text).readonly().optional(),
   }),
+  z.object({ type: z.literal('repair'), record: z.union([task, key]) }),
   z.object({ type: z.literal('fetch'), from, epoch: number, after: number }),
   z.object({
     type: z.literal('records'),
@@ -99,6 +102,9 @@ export class HistoryReplica {
   private readonly peers = new Map<MasterId, ReplicaStatus & { readonly lastSeenAtMs: number }>();
   /** The start times of the pending writes. All times in this class are monotonic. */
   private readonly writes: number[] = [];
+  private readonly repairing = new Set<string>();
+  /** When each damaged record was first announced. */
+  private damagedSinceMs = new Map<string, number>();
   private failure: string | undefined;
   private startedAtMs: number | undefined;
   private fetchAtMs = 0;
@@ -134,6 +140,7 @@ export class HistoryReplica {
       from: this.masterId,
       ...this.store.summary(),
       writeError: this.writeError,
+      damaged: this.store.listDamaged(),
     };
   }
 
@@ -199,7 +206,11 @@ export class HistoryReplica {
     );
     for (const [id, { lastSeenAtMs }] of this.peers)
       if (nowMs - lastSeenAtMs > PEER_EXPIRY_MS) this.peers.delete(id);
-    this.send(this.subjects.historyAll(), this.status());
+    const status = this.status();
+    this.damagedSinceMs = new Map(
+      status.damaged!.map((id) => [id, this.damagedSinceMs.get(id) ?? nowMs]),
+    );
+    this.send(this.subjects.historyAll(), status);
     if (nowMs >= this.pruneAtMs && this.writes.length === 0)
       this.write([], undefined, () => undefined);
   }
@@ -216,6 +227,7 @@ export class HistoryReplica {
     }
     if (read.type === 'has') this.onAnnouncement(read);
     else if (read.type === 'fetch') this.onFetch(read);
+    else if (read.type === 'repair') this.onRepair(read);
     else this.onRecords(read);
   }
 
@@ -227,6 +239,29 @@ export class HistoryReplica {
     this.peers.set(peer.from, { ...peer, lastSeenAtMs: this.nowMs });
     this.fetch([peer]);
     this.start();
+    for (const id of peer.damaged ?? []) {
+      const record = this.getIfReadable(id);
+      if (record) this.send(this.subjects.historyTo(peer.from), { type: 'repair', record });
+    }
+  }
+
+  private onRepair({ record }: Message<'repair'>): void {
+    // Each write is announced, so peers would resend the records whose write is pending.
+    if (this.repairing.has(record.id) || !this.store.listDamaged().includes(record.id)) return;
+    this.repairing.add(record.id);
+    this.write([record], undefined, (failure) => {
+      this.ports.clock.after(FETCH_RETRY_MS, () => this.repairing.delete(record.id));
+      if (!failure) this.ports.log.warn('history record was repaired', { taskId: record.id });
+    });
+  }
+
+  private getIfReadable(id: string): HistoryRecord | undefined {
+    try {
+      return this.store.get(id);
+    } catch (error) {
+      if (!(error instanceof MesozooError)) throw error;
+      return undefined;
+    }
   }
 
   /**
@@ -275,6 +310,8 @@ export class HistoryReplica {
     const records: HistoryRecord[] = [];
     let bytes = 0;
     for (const id of ids) {
+      // A damaged record that no peer has must not keep the others from being replicated.
+      if (this.nowMs - (this.damagedSinceMs.get(id) ?? this.nowMs) > PEER_EXPIRY_MS) continue;
       const record = this.store.get(id);
       // A concurrent write has removed or replaced the record.
       if (record?.epoch !== epoch) continue;

@@ -34,8 +34,10 @@ export function* listTasks(
   const tasks: TaskReplies['list']['tasks'] = [];
   let bytes = 0;
   for (const { id } of page.first) {
-    const task = taskStore.find(id as TaskId);
-    // The history has just pruned this task.
+    // A damaged record, of which the reply warns, must not hide the other tasks.
+    const task = filter.numbers
+      ? taskStore.find(id as TaskId)
+      : taskStore.findIfReadable(id as TaskId);
     if (task === undefined) continue;
     // The task may have changed since its slice. The last one stays, as the cursor of the next page.
     if (!matches(toColumns(task)) && !(more && id === page.first.at(-1)!.id)) continue;

@@ -122,7 +122,7 @@ export class SearchService {
     const builder = new RowBuilder({ ...this.deps, caller });
     const rows: SearchReply['rows'][number][] = [];
     for (const taskId of ids) {
-      const task = this.deps.taskStore.find(taskId as TaskId);
+      const task = this.deps.taskStore.findIfReadable(taskId as TaskId);
       rows.push(
         task ? builder.buildRow(task, list.elementCount(taskId)) : { taskId, pruned: true },
       );

@@ -51,7 +51,7 @@ export class ArchivedTasks {
     try {
       return this.restore(id, decodeTaskState(Buffer.from(record.body)));
     } catch (cause) {
-      // SQLite has no checksums, so a flipped bit is noticed only here.
+      // A record that release 1.0 wrote has no checksum, so a flipped bit is noticed only here.
       const message = `the history's record of task ${id} is damaged: check the leading master's disk`;
       throw new MesozooError('NO_HISTORY', message, { cause });
     }
