@@ -86,7 +86,7 @@ it('every port requires credentials, and the account that started the cluster is
   await expect.poll(() => httpGet(5150, '/whoami', login)).toBe('200 {"owner":"local"}');
 });
 
-it("a user's tasks, frameworks and Python programs act as that user", async () => {
+it("a user's tasks, frameworks, and Python and Node programs act as that user", async () => {
   await mesozoo('user', 'add', 'c.i', '--account', String(process.getuid!()));
   const asUser = { MESOZOO_OWNER: 'c.i' };
   const submitArgs = ['submit', '--', process.execPath, entry, 'whoami'];
@@ -102,6 +102,14 @@ asyncio.run(main())`;
   const whoami = await run([process.execPath, entry, 'whoami', '--env', '--json'], asUser);
   const variables = JSON.parse(whoami.stdout);
   expect((await run([python, '-Bc', program], { ...module, ...variables })).stdout).toBe('c.i');
+
+  const script = `const client = await require(${JSON.stringify(join(root, 'cli/launcher/client.cjs'))}).connect();
+    console.log((await client.get(await client.submit({ name: 'own', command: 'true' }))).owner);
+    await client.close();`;
+  for (const env of [asUser, variables])
+    expect((await run([process.execPath, '-e', `(async () => { ${script} })()`], env)).stdout).toBe(
+      'c.i',
+    );
 
   const framework = await subscribe({ nats: variables.MESOZOO_NATS, info: { name: 'his' } });
   await framework.close();
