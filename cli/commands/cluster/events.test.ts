@@ -42,4 +42,15 @@ describe('events', () => {
     expect(result.exitCode).toBe(0);
     expect(JSON.parse(result.stdout)).toMatchObject({ taskId: 't1', state: 'TASK_FINISHED' });
   });
+
+  test('exits even if the last event is lost', async () => {
+    const cluster = new FakeCluster();
+    const task = new FakeTask(cluster, taskView({ taskId: 't1', state: 'TASK_RUNNING' }));
+    const running = cluster.run('events', 't1', '--json');
+    await untilTrue(() => cluster.isSubscribed('task.events.'));
+    cluster.publish = () => undefined;
+    task.step('TASK_FAILED', { exitCode: 3 });
+    const { stdout } = await running;
+    expect(JSON.parse(stdout)).toMatchObject({ taskId: 't1', state: 'TASK_FAILED', exitCode: 3 });
+  }, 20_000);
 });

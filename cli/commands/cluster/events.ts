@@ -5,8 +5,9 @@ import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { formatHealth } from '../../../protocol/tasks/check-results.ts';
 import { isFinal } from '../../../protocol/tasks/task-states.ts';
-import type { TaskEvent } from '../../../protocol/tasks/task-views.ts';
+import type { TaskEvent, TaskView } from '../../../protocol/tasks/task-views.ts';
 import { formatTaskLabel, formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
+import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import { waitForInterrupt } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
@@ -17,6 +18,8 @@ import { sanitize } from '../../format/sanitize.ts';
 import { formatLocalClock } from '../../format/times.ts';
 import { findTask } from '../../tasks/lookup.ts';
 import { watchTaskEvents } from '../../tasks/stream.ts';
+
+const POLL_MS = 2_000;
 
 export function addEvents(program: Command, deps: CommandDeps): void {
   const command = program
@@ -50,11 +53,43 @@ export function addEvents(program: Command, deps: CommandDeps): void {
         );
         ended?.();
       }
+      const polling = task && pollForEnd(connection, task.taskId, printEvent);
       const outcome = await Promise.race([waitForInterrupt(context), end]);
       subscription.unsubscribe();
+      polling?.stop();
       return outcome === 'ended' ? exitCodes.ok : signalToExitCode(outcome);
     }),
   );
+}
+
+/** Reports the task's end even if its last event is lost with a connection or a leading master. */
+function pollForEnd(connection: Connection, taskId: string, onEnded: (event: TaskEvent) => void) {
+  const { clock } = connection.ports;
+  let isStopped = false;
+  const poll = async () => {
+    const task = await connection
+      .request<TaskView>(
+        connection.subjects.task('get'),
+        { taskId },
+        { retryTimeoutMs: 0, isLongRunning: true },
+      )
+      // The next poll tries again.
+      .catch(() => undefined);
+    if (isStopped) return;
+    if (task === undefined || !isFinal(task.state)) timer = clock.after(POLL_MS, poll);
+    else {
+      const { number, name, state, endedAtMs, reason, message, exitCode, signal } = task;
+      const atMs = endedAtMs ?? clock.wallMs();
+      onEnded({ taskId, number, name, state, atMs, reason, message, exitCode, signal });
+    }
+  };
+  let timer = clock.after(POLL_MS, poll);
+  return {
+    stop: () => {
+      isStopped = true;
+      timer.cancel();
+    },
+  };
 }
 
 /** Formats an event as `12:03:04.123  12  report  running  on agent-2`. */
