@@ -1,6 +1,6 @@
 /** A cluster on a busy host keeps its leaders, and still replaces those that fail (decision 65). */
 import { describe, expect, test } from 'vitest';
-import { Cluster, errorCode, type Pending, subjects } from '../actors/coord/testing/cluster.ts';
+import { Cluster, type Pending, subjects } from '../actors/coord/testing/cluster.ts';
 import { startBusyHost } from './faults/busy-host.ts';
 import { makeAgentNode } from './nodes/agent.ts';
 import { makeMasterNode } from './nodes/master.ts';
@@ -92,7 +92,7 @@ describe.each(SEEDS)('seed %i', (seed) => {
     expect(measureFailover()).toBeLessThan(10_600);
     master.resume();
     cluster.run(3000);
-    expect(errorCode(request.reply)).toBe('CONNECTION_LOST');
+    expect(request.reply).toMatchObject({ state: 'TASK_QUEUED' });
     cluster.leader()!.process.pause();
     expect(measure(() => cluster.leader() !== undefined)).toBeLessThan(3500);
   });

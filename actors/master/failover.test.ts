@@ -168,7 +168,9 @@ describe('a deposed leader', () => {
   });
 
   test('whose write fails acknowledges nothing, since the outcome is uncertain, and is deposed', () => {
-    const { cluster, first } = twoMasters();
+    const cluster = new SmallCluster();
+    const first = cluster.master('m1');
+    cluster.lead(first);
     for (const path of [...cluster.coord.nodes.keys()])
       if (path === '/mesos/json.info_0000000000') cluster.coord.nodes.delete(path);
     const pending = cluster.send(
@@ -268,7 +270,10 @@ test('a stopping leader answers the requests that NATS has delivered before it h
 });
 
 test('a stopping leader does not wait forever for an unreachable quorum', () => {
-  const { cluster, first } = twoMasters();
+  const cluster = new SmallCluster();
+  const first = cluster.master('m1');
+  cluster.lead(first);
+  cluster.run(100);
   cluster.world.intercept = ({ to }) => (to.startsWith('coord') ? 'lose' : 'deliver');
   const sent = cluster.send('task.submit', request({ name: 'lost', command: 'true' }));
   cluster.run(5);

@@ -134,7 +134,8 @@ void runProcess({
       /** Ready when it is the serving leader or a candidate in the election. */
       isReady: () =>
         connected.transport.isConnected() &&
-        /^(contending|elected\.(recovering|leading\.serving))$/.test(actor?.state() ?? ''),
+        actor?.isStarting === false &&
+        /^(contending|elected\.(recovering|leading\.serving))$/.test(actor.state()),
       async close() {
         http.close();
         await Promise.all([connected.drain(), history?.close(), storage?.close()]);

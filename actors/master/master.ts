@@ -26,6 +26,7 @@ import { Leadership } from './leadership/leadership.ts';
 import { awaitOtherCandidate, awaitSystemTree } from './leadership/system-tree.ts';
 import { WarmStandby } from './leadership/warm-standby.ts';
 import { masterFamilies } from './metrics/prometheus.ts';
+import { SubmissionListener } from './submissions/listener.ts';
 
 export type { MasterOptions } from './config/options.ts';
 
@@ -39,6 +40,7 @@ export class MasterActor implements Actor, LeadershipOwner {
   private readonly options: MasterOptions;
   private readonly client: SessionClient;
   private readonly secrets: SecretReplica;
+  private readonly submissions: SubmissionListener;
   private readonly tickMs: number;
   private readonly shutdownTimeoutMs: number;
   private readonly electionDelayUntilMs: number;
@@ -75,6 +77,7 @@ export class MasterActor implements Actor, LeadershipOwner {
       isExtensible: true,
       inspectionId: masterId,
     });
+    this.submissions = new SubmissionListener(this.ports, options, this.client);
     this.client.onState((state) => {
       if (state === 'connected') this.trySend({ type: 'SESSION_CONNECTED' });
       if (state === 'expired') this.trySend({ type: 'SESSION_EXPIRED' });
@@ -116,16 +119,19 @@ export class MasterActor implements Actor, LeadershipOwner {
   stop(done: () => void): void {
     const { leadership } = this;
     leadership?.natsApi.leave();
+    this.submissions.leave();
     this.httpServer?.leave();
     const untilMs = this.ports.clock.monotonicMs() + this.shutdownTimeoutMs;
     const stopWhenIdle = () => {
-      const isIdle = leadership?.natsApi.isIdle && this.httpServer?.isIdle !== false;
+      const isIdle =
+        leadership?.natsApi.isIdle && this.submissions.isIdle && this.httpServer?.isIdle !== false;
       const isWaiting = this.leadership !== undefined && this.leadership === leadership && !isIdle;
       if (isWaiting && this.ports.clock.monotonicMs() < untilMs) {
         this.ports.clock.after(SHUTDOWN_POLL_MS, stopWhenIdle);
         return;
       }
       this.trySend({ type: 'STOPPED' });
+      this.submissions.stop();
       // Closing the session deletes the candidate znode, so another master takes over at once.
       this.client.close(() => {
         this.httpServer?.close();
@@ -140,6 +146,11 @@ export class MasterActor implements Actor, LeadershipOwner {
     return this.lifecycle?.state() ?? 'connecting';
   }
 
+  /** Whether a stop of the leader could still lose task requests that this master should retain. */
+  get isStarting(): boolean {
+    return this.submissions.isStarting;
+  }
+
   /** A standby reports only metrics about itself. */
   metricFamilies(): readonly MetricFamily[] {
     const { masterId, version, series } = this.options;
@@ -148,6 +159,7 @@ export class MasterActor implements Actor, LeadershipOwner {
       version,
       series: series?.() ?? [],
       preloadedRecords: this.warmStandby?.records ?? 0,
+      droppedRequests: this.submissions.droppedCount,
       leading: this.servingLeadership()?.getMetricsInput(),
     });
   }
@@ -228,6 +240,7 @@ export class MasterActor implements Actor, LeadershipOwner {
   private abandonSession(): void {
     this.candidacy += 1;
     this.warmStandby?.stop();
+    this.submissions.endSession();
     this.httpServer?.forgetLeader();
     if (this.client.state !== 'closed' && this.client.state !== 'expired') this.client.close();
   }
@@ -268,6 +281,7 @@ export class MasterActor implements Actor, LeadershipOwner {
     };
     awaitSystemTree(this.client, this.ports, isCurrent, () => {
       this.httpServer?.followLeader(this.client);
+      this.submissions.beginSession();
       this.warmStandby = new WarmStandby(this.ports, this.client, this.options);
       awaitOtherCandidate(
         this.client,
@@ -303,6 +317,7 @@ export class MasterActor implements Actor, LeadershipOwner {
       client: this.client,
       candidate: this.allocation!,
       secrets: this.secrets,
+      listener: this.submissions,
       ...this.warmStandby!.stop(),
       master: this,
     });

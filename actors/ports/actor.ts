@@ -84,6 +84,8 @@ export interface Delivery {
   readonly payload: Uint8Array;
   /** The reply subject of a request. Absent for a plain publish. */
   readonly reply?: string;
+  /** The header `Nats-Msg-Id`, unless it is empty. */
+  readonly messageId?: string;
   /** The NATS status of a reply without payload. 503 means "no responders". */
   readonly status?: number;
 }

@@ -4,10 +4,15 @@
  */
 import { Lifetime } from '../../simulation/core/lifetime.ts';
 import { SeededRandom } from '../../simulation/core/random.ts';
-import { type Order, type Sent, SimulatedConnection } from '../../simulation/network/connection.ts';
+import {
+  type Order,
+  type Sent,
+  SimulatedConnection,
+  type SimulatedPublishOptions,
+} from '../../simulation/network/connection.ts';
 import { type Interceptor, SimulatedServer } from '../../simulation/network/server.ts';
 import { PLAIN_NETWORK } from '../../simulation/network/settings.ts';
-import type { Ports, PublishOptions } from '../ports/actor.ts';
+import type { Ports } from '../ports/actor.ts';
 import { FakeClock } from './fake-clock.ts';
 import { silentLog } from './silent-log.ts';
 
@@ -65,7 +70,7 @@ export class VirtualTransport extends SimulatedConnection {
   }
 
   /** `intercept` also sees a message that is too large, because an actor may swallow the error. */
-  override publish(subject: string, payload: Uint8Array, options?: PublishOptions): void {
+  override publish(subject: string, payload: Uint8Array, options?: SimulatedPublishOptions): void {
     if (payload.length > this.maxPayloadBytes)
       this.server.intercept?.({ from: this.node, to: 'server', subject, payload });
     super.publish(subject, payload, options);

@@ -88,6 +88,15 @@ tests:
       - expr: count by (job, alertstate) (ALERTS{alertname="MesozooMasterLeaderChanges"})
         eval_time: 155m
         exp_samples: [{ labels: '{job="mesozoo",alertstate="firing"}', value: 1 }]
+  - name: MesozooTaskRequestsDropped
+    interval: 1m
+    input_series:
+      - { series: 'mesozoo_master_dropped_requests_total{job="mesozoo",instance="a"}', values: 0x149 7x30 }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertname="MesozooTaskRequestsDropped"}', eval_time: 119m, exp_samples: [] }
+      - expr: count by (job, alertstate) (ALERTS{alertname="MesozooTaskRequestsDropped"})
+        eval_time: 155m
+        exp_samples: [{ labels: '{job="mesozoo",alertstate="firing"}', value: 1 }]
   - name: MesozooHistoryIncomplete
     interval: 1m
     input_series:

@@ -62,6 +62,12 @@ groups:
         annotations:
           summary: The leading master has changed more than three times in an hour.
           runbook: docs/guides/monitoring.md#mesozoomasterleaderchanges
+      - alert: MesozooTaskRequestsDropped
+        expr: increase(mesozoo_master_dropped_requests_total[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: A master could not retain all task requests until a leader had handled them.
+          runbook: docs/guides/monitoring.md#mesozootaskrequestsdropped
       - alert: MesozooHistoryIncomplete
         expr: mesozoo_master_warnings > 0
         for: 10m

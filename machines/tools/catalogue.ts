@@ -13,6 +13,7 @@ import { agentStatusMachine } from '../scheduling/agent-status.ts';
 import { frameworkMachine } from '../scheduling/framework.ts';
 import { launchMachine } from '../scheduling/launch.ts';
 import { masterMachine } from '../scheduling/master.ts';
+import { retentionMachine } from '../scheduling/retention.ts';
 import { subscriptionMachine } from '../scheduling/subscription.ts';
 import { taskMachine } from '../scheduling/task.ts';
 import { childMachine } from '../supervisor/child.ts';
@@ -158,6 +159,24 @@ export const charts: readonly Chart[] = [
       REREGISTRATION_REQUESTED: 'the leader does not know this agent',
       STOP_REQUESTED: 'the agent has been asked to shut down',
       DRAINED: 'no attempt is running, and the status updates are acknowledged or have timed out',
+    },
+    inputs: [undefined],
+  },
+  {
+    name: 'retention',
+    directory: 'scheduling',
+    machine: retentionMachine,
+    purpose:
+      'How a master keeps track of the task requests that it hears: a standby subtracts the leader’s receipts from them, so that it can serve the rest after a failover.',
+    events: {
+      RECEIPTS_FOUND: 'the tree shows that leaders write receipts',
+      RECEIPTS_MISSING: 'there are no receipts, so a master that does not lead must not listen',
+      GAP_SUSPECTED: 'the connection or the session is new, or a receipt or a marker is missing',
+      RECEIPTS_READ: 'the receipts in the tree have been applied',
+      MARKER_HANDLED: 'the receipt of a marker that followed the gap has arrived',
+      ELECTED: 'the master is the leader, and has applied its predecessor’s last receipts',
+      DEPOSED: 'the leadership has ended',
+      STOPPED: 'the process stops',
     },
     inputs: [undefined],
   },

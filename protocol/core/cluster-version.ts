@@ -18,6 +18,7 @@ const features = {
   agentProtocol9: { since: '1.1', name: 'version 9 of the protocol between masters and agents' },
   largeRequests: { since: '1.1', name: 'a request above the default jute.maxbuffer' },
   singleTaskRecord: { since: '1.1', name: 'a task record that includes its launches' },
+  receipts: { since: '1.1', name: 'retaining task requests through a failover' },
   serviceFields: { since: '1.1', name: 'this setting' },
 } as const satisfies Record<string, { since: string; name: string }>;
 export type Feature = keyof typeof features;

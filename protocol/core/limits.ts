@@ -98,6 +98,13 @@ export const limits = {
   pathsPerGet: 1000,
   /** How long a member keeps trying to answer a read or a ping. */
   requestDeadlineMs: 10_000,
+  /**
+   * Task requests that a master retains until a leader has handled them, their size and their age.
+   * Beyond the size a request gets TOO_MANY_REQUESTS; beyond the others it is dropped and counted.
+   */
+  retainedRequests: 50_000,
+  retainedBytes: 64 * 1024 * 1024,
+  retainedMs: 120_000,
   taskRequestBytes: 64 * 1024,
   /**
    * A task request including its payload (environment and files). The stored task must fit into a

@@ -213,6 +213,14 @@ export const subjectTable: readonly SubjectRow[] = [
     description: 'Replication of sealed task secrets between masters.',
   },
   {
+    pattern: 'submissions.all',
+    publishes: ['master'],
+    listens: ['master'],
+    kind: 'message',
+    description:
+      'The leader announces which task requests it has handled, and standbys forward those that it has missed.',
+  },
+  {
     pattern: 'agent.to.*',
     publishes: ['master'],
     listens: ['agent'],

@@ -201,6 +201,7 @@ export function createSubjects(cluster: string, owner: string = LOCAL_USER) {
     host: (name: HostRequestName) => `${owned}.host.${name}`,
     supervisors: (which: 'any' | 'all') => `${cluster}.supervisors.${which}`,
     secrets: () => `${cluster}.secrets.all`,
+    submissions: () => `${cluster}.submissions.all`,
     historyAll: () => `${cluster}.history.all`,
     historyTo: (id: MasterId) => `${cluster}.history.to.${id}`,
     toAgent: (id: AgentId) => `${cluster}.agent.to.${hostToken(id)}${id}`,

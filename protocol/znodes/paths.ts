@@ -40,6 +40,8 @@ export const treePaths = {
   history: '/mesozoo/history',
   /** Their resource usage, by day since 1970. */
   usage: (day: number) => `/mesozoo/history/${day}`,
+  /** Receipts of the latest task requests. Created when the cluster first has a standby master. */
+  receipts: '/mesozoo/receipts',
   agent: (id: AgentId) => `/mesozoo/agents/${id}`,
   /** The task request, written once. */
   task: (id: TaskId) => `/mesozoo/tasks/${hashToBucket(id)}/${id}`,

@@ -224,12 +224,24 @@ export class NatsTransport implements Transport {
   }
 }
 
+/** The server passes on any bytes as headers, and the package throws when it parses invalid ones. */
+function readHeaders(message: Msg): Msg['headers'] {
+  try {
+    return message.headers;
+  } catch {
+    return undefined;
+  }
+}
+
 function deliver(message: Msg, handler: (delivery: Delivery) => void): void {
   const payload = message.data;
   const { subject, reply } = message;
   const delivery: Delivery = reply ? { subject, payload, reply } : { subject, payload };
-  if (payload.length === 0 && message.headers?.code === NO_RESPONDERS)
+  const headers = readHeaders(message);
+  if (payload.length === 0 && headers?.code === NO_RESPONDERS)
     Object.assign(delivery, { status: NO_RESPONDERS });
+  const messageId = headers?.get('Nats-Msg-Id');
+  if (messageId) Object.assign(delivery, { messageId });
   try {
     handler(delivery);
   } catch (error) {

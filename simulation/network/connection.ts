@@ -30,6 +30,9 @@ export type Sent =
   | { readonly kind: 'unsubscribe'; readonly subscription: ServerSubscription }
   | { readonly kind: 'drain'; readonly subscription: ServerSubscription };
 
+/** Actors set no `Nats-Msg-Id`, but the clients in tests do. */
+export type SimulatedPublishOptions = PublishOptions & { readonly messageId?: string | undefined };
+
 export class SimulatedConnection implements Transport {
   readonly inbox: string;
   readonly node: string;
@@ -93,7 +96,7 @@ export class SimulatedConnection implements Transport {
 
   // ── Transport ───────────────────────────────────────────────────────────────────────────────────────────────
 
-  publish(subject: string, payload: Uint8Array, options: PublishOptions = {}): void {
+  publish(subject: string, payload: Uint8Array, options: SimulatedPublishOptions = {}): void {
     if (payload.length > this.maxPayloadBytes)
       throw new MesozooError(
         'PAYLOAD_TOO_LARGE',
@@ -105,6 +108,7 @@ export class SimulatedConnection implements Transport {
       payload: new Uint8Array(payload),
       reply: options.reply,
       error: options.error,
+      messageId: options.messageId,
     };
     this.server.onSent?.(this.node, message);
     if (this.clientConnected) this.send({ kind: 'publish', message });

@@ -30,6 +30,7 @@ export interface Message {
   readonly payload: Uint8Array;
   readonly reply: string | undefined;
   readonly error: ErrorBody | undefined;
+  readonly messageId?: string | undefined;
 }
 
 export type Fate = 'deliver' | 'lose' | 'repeat' | { readonly delayMs: number };
@@ -242,6 +243,7 @@ export class SimulatedServer {
           subject: message.subject,
           payload: message.payload,
           ...(message.reply !== undefined && { reply: message.reply }),
+          ...(message.messageId !== undefined && { messageId: message.messageId }),
         });
       });
     const extraUs = late ? random.between(settings.disorderUs[0], settings.disorderUs[1]) : 0;

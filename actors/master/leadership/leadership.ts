@@ -30,6 +30,8 @@ import { createKernel, type Kernel, type ServingLeadership, tickKernel } from '.
 import type { KernelDeps } from '../kernel/layers.ts';
 import type { Counts, LeaderMetricsInput } from '../metrics/prometheus.ts';
 import { SupervisorRelay } from '../relay/supervisors.ts';
+import type { SubmissionListener } from '../submissions/listener.ts';
+import { SubmissionServer } from '../submissions/server.ts';
 import { allocate, closeUnbalancedAgents } from './allocation.ts';
 import type { RecoveredLaunches } from './recovered-launches.ts';
 import { Recovery } from './recovery.ts';
@@ -40,12 +42,14 @@ export interface LeadershipDeps extends KernelDeps {
   /** The warm standby's znode cache, which recovery consumes. */
   readonly cache: TreeCache;
   readonly recoveredLaunches: RecoveredLaunches;
+  readonly listener: SubmissionListener;
 }
 
 export class Leadership implements ServingLeadership {
   readonly kernel: Kernel;
   readonly natsApi: NatsDispatcher;
   private readonly deps: LeadershipDeps;
+  private readonly submissions: SubmissionServer;
   private readonly supervisors: SupervisorRelay;
   private readonly recovery: Recovery;
   private readonly aclMigration: AclMigration;
@@ -129,6 +133,12 @@ export class Leadership implements ServingLeadership {
         supervisors: this.supervisors,
       }),
     });
+    this.submissions = new SubmissionServer({
+      kernel: this.kernel,
+      listener: deps.listener,
+      dispatcher: this.natsApi,
+      mayServe: () => this.messages !== undefined && deps.master.mayLead,
+    });
     this.recovery = new Recovery({
       client,
       cache,
@@ -159,6 +169,7 @@ export class Leadership implements ServingLeadership {
 
   start(): void {
     this.kernel.log.info('recovering');
+    this.deps.listener.beginLeadership(this.submissions);
     this.recovery.start();
   }
 
@@ -166,6 +177,7 @@ export class Leadership implements ServingLeadership {
    * The scheduling loop. At the end of each turn it runs the allocator and commits all changes.
    */
   endTurn(): void {
+    this.submissions.serveWaiting();
     this.natsApi.serveHeld();
     this.allocateAndWrite();
     if (!this.kernel.leader.ended) this.kernel.messenger.endTurn();
@@ -186,7 +198,8 @@ export class Leadership implements ServingLeadership {
     this.bundled.beforeWrites();
     kernel.updates.acknowledgeReceived();
     closeUnbalancedAgents(kernel);
-    kernel.writes.send(kernel.skipped.adaptWrites(this.takeChanges()));
+    const changes = kernel.skipped.adaptWrites(this.takeChanges());
+    kernel.writes.send(this.submissions.addReceipts(changes, this.aclMigration.acl));
     if (this.idleTick !== undefined && !this.isIdle()) this.scheduleTick();
     // Triggers another turn to continue the allocation or a sliced job.
     if (more || !kernel.slicer.isIdle) kernel.clock.after(0, () => undefined);
@@ -203,6 +216,7 @@ export class Leadership implements ServingLeadership {
     kernel.secrets.end();
     kernel.writes.end();
     this.natsApi.end();
+    this.submissions.end();
     this.supervisors.end();
     kernel.coords.end();
     kernel.directories.end();

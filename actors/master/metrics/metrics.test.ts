@@ -168,6 +168,7 @@ test('Prometheus gets the same values from the leader, and no cluster metrics fr
     'mesozoo_master_info',
     'mesozoo_master_leading',
     'mesozoo_master_preloaded_records',
+    'mesozoo_master_dropped_requests_total',
     'a',
   ]);
   expect(ofOther.get('mesozoo_master_leading')?.samples.get('')).toBe(0);

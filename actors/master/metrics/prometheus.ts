@@ -19,6 +19,7 @@ export interface MasterMetricsInput {
   /** Metrics of the process. */
   readonly series: readonly SingleMetric[];
   readonly preloadedRecords: number;
+  readonly droppedRequests: number;
   /** Set only on the leader. */
   readonly leading: LeaderMetricsInput | undefined;
 }
@@ -43,6 +44,7 @@ export function masterFamilies({
   version,
   series,
   preloadedRecords,
+  droppedRequests,
   leading,
 }: MasterMetricsInput): MetricFamily[] {
   return [
@@ -59,6 +61,10 @@ export function masterFamilies({
     toMetricFamily(
       { name: 'mesozoo_master_preloaded_records', kind: 'gauge', value: preloadedRecords },
       'Tasks and launches preloaded by this warm standby; 0 on the leader',
+    ),
+    toMetricFamily(
+      { name: 'mesozoo_master_dropped_requests_total', kind: 'counter', value: droppedRequests },
+      'Task requests that this master could not retain until a leader had handled them',
     ),
     ...series.map((single) => toMetricFamily(single)),
     ...(leading === undefined ? [] : [...clusterFamilies(leading), ...leading.services]),

@@ -156,15 +156,19 @@ function run(effects: readonly (() => void)[]): void {
 
 /**
  * Splits writes into multis within the size limits, never inside a group. Leaves room for the
- * fencing check.
+ * fencing check, and for `reserved`.
  */
-export function* splitIntoMultis(groups: Iterable<WriteGroup>): Generator<Write[]> {
+export function* splitIntoMultis(
+  groups: Iterable<WriteGroup>,
+  reserved = { operations: 0, bytes: 0 },
+): Generator<Write[]> {
+  const operationsMax = limits.multiOperations - 1 - reserved.operations;
   let operations: Write[] = [];
   let bytes = 0;
   for (const group of groups) {
     const size = group.reduce((sum, write) => sum + estimateSize(write), 0);
-    const tooMany = operations.length + group.length > limits.multiOperations - 1;
-    if (operations.length > 0 && (tooMany || bytes + size > limits.multiBytes)) {
+    const tooMany = operations.length + group.length > operationsMax;
+    if (operations.length > 0 && (tooMany || bytes + size > limits.multiBytes - reserved.bytes)) {
       yield operations;
       operations = [];
       bytes = 0;

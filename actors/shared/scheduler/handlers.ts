@@ -28,8 +28,16 @@ export interface DeferredHandler<Request, Reply> {
   readonly admit?: (input: RawRequest, replySubject: string | undefined) => void;
   /** Called during shutdown, once no more requests can arrive: long polls must be answered now. */
   readonly onDrained?: () => void;
-  /** Reports the rejection of a request that has no reply subject. By default it is logged. */
-  readonly onRefused?: (input: RawRequest, error: MesozooError, caller: Caller) => void;
+  /**
+   * Reports the rejection of a request that has no reply subject. By default it is logged. `seed`,
+   * in [0, 1), is the same if the rejection of a task request is reported again.
+   */
+  readonly onRefused?: (
+    input: RawRequest,
+    error: MesozooError,
+    owner: string,
+    seed: number,
+  ) => void;
 }
 
 /** The function form returns the reply, or throws MesozooError. */

@@ -176,7 +176,7 @@ export function createTaskHandlers(
           sealAndSubmit();
         else directories.findAgents({ request, owner }, sealAndSubmit, refuse);
       },
-      onRefused: (input, error, caller) => publishRejection(framework, input, error, caller.name),
+      onRefused: (...refusal) => publishRejection(framework, ...refusal),
     },
     'task.get': ({ taskId }, caller) =>
       addExpectedStart(framework, toAuthorizedView(caller, findTask(taskStore, taskId))),
@@ -376,16 +376,17 @@ function publishRejection(
   input: Readonly<Record<string, unknown>>,
   error: MesozooError,
   owner: string,
+  seed: number,
 ): void {
   const { taskStore, deps } = framework;
-  const { clock, random } = deps.ports;
+  const { clock } = deps.ports;
   const named = taskRequests.submit.shape.name.safeParse(input.name);
   const name = named.success ? named.data : 'refused';
   const { idempotencyKey } = input;
   const taskId =
     typeof idempotencyKey === 'string' && idempotencyKey.length > 0
       ? deriveTaskId(idempotencyKey, owner)
-      : generateId(name, random);
+      : generateId(name, { next: () => seed });
   // An existing task with the same key keeps its state; only the second request is rejected.
   const existing = taskStore.findIfReadable(taskId as TaskId);
   const event: TaskEvent = {

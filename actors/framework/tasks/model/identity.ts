@@ -21,7 +21,7 @@ export function deriveTaskId(idempotencyKey: string, owner: string): TaskId {
 }
 
 /** Generates an id from the name and 40 random bits. It must be unique, but need not be secret. */
-export function generateId(name: string, random: Random): TaskId {
+export function generateId(name: string, random: Pick<Random, 'next'>): TaskId {
   const suffix = Math.floor(random.next() * 2 ** 40)
     .toString(16)
     .padStart(10, '0');

@@ -3,6 +3,8 @@
  * caller, validates and authorizes the request, runs its handler and writes the audit log. A reply
  * is sent only after all earlier writes are committed (see persistence/write-batcher.ts), so no
  * client sees state that a failover could lose.
+ *
+ * Task requests arrive through submissions/ instead, which keeps them across a failover.
  */
 
 import { LOCAL_USER, parseOrigin, unescapeToken } from '../../../../protocol/auth/owners.ts';
@@ -17,7 +19,6 @@ import { type ErrorBody, MesozooError } from '../../../../protocol/core/errors.t
 import type { Epoch } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { rejectReservedKeys } from '../../../../protocol/core/reserved-keys.ts';
-import { toValidationError } from '../../../../protocol/core/validation.ts';
 import { type MasterEndpoint, masterEndpointList } from '../../../../protocol/nats/endpoints.ts';
 import {
   createSubjects,
@@ -25,8 +26,9 @@ import {
   queues,
   type ServiceName,
 } from '../../../../protocol/nats/subjects.ts';
+import type { TaskState } from '../../../../protocol/tasks/task-states.ts';
 import type { Clock, Delivery, Logger, Subscription, Transport } from '../../../ports/actor.ts';
-import { type Caller, requirePermission } from '../../../shared/auth/caller.ts';
+import type { Caller } from '../../../shared/auth/caller.ts';
 import type {
   DeferredHandler,
   EndpointHandlers,
@@ -36,12 +38,28 @@ import type {
 import type { AuditLog } from '../../auth/audit-log.ts';
 import type { UserStore } from '../../auth/user-store.ts';
 import { HeldRequests } from './held-requests.ts';
+import {
+  addMessageId,
+  authorize,
+  decodeIfValid,
+  enforceSizeLimit,
+  validateRequest,
+} from './request-checks.ts';
 
 /** The destination and format of a reply. */
 interface Waiter {
   readonly reply: string;
   readonly format: PayloadFormat;
 }
+
+export interface SubmitReply {
+  readonly taskId: string;
+  readonly number?: number | undefined;
+  readonly state: TaskState;
+}
+export type SubmitOutcome = { readonly reply: SubmitReply } | { readonly error: ErrorBody };
+/** Takes the outcome of a task request in the turn of its changes, in place of an answer. */
+type RecordOutcome = (outcome: SubmitOutcome) => void;
 
 /** An endpoint's declaration together with its handler. */
 interface Route extends MasterEndpoint, DeferredHandler<unknown, object> {}
@@ -70,8 +88,10 @@ export interface NatsDispatcherDeps {
 }
 
 export class NatsDispatcher {
+  readonly afterCommit: NatsDispatcherDeps['afterCommit'];
   private readonly deps: NatsDispatcherDeps;
   private readonly routes: readonly Route[];
+  private readonly submitRoute: Route | undefined;
   private endpoints: Subscription[] = [];
   /** Requests that have not been answered yet. */
   private readonly pending = new Set<Waiter>();
@@ -83,11 +103,13 @@ export class NatsDispatcher {
 
   constructor(deps: NatsDispatcherDeps) {
     this.deps = deps;
+    this.afterCommit = deps.afterCommit;
     this.held = new HeldRequests(deps.clock, () => !this.isEnded && deps.mayServe());
     this.routes = masterEndpointList.flatMap((endpoint) => {
       const handler = deps.handlers[endpoint.name] as Handler<unknown, object> | undefined;
       return handler === undefined ? [] : [{ ...endpoint, ...toDeferred(handler) }];
     });
+    this.submitRoute = this.routes.find(({ name }) => name === 'task.submit');
   }
 
   register(): void {
@@ -149,6 +171,48 @@ export class NatsDispatcher {
     this.pending.clear();
   }
 
+  /** Handles a task request in its turn among the others. Calls `record` once, now or later. */
+  submit(request: Delivery, record: RecordOutcome): void {
+    const refuse = () => record({ error: new MesozooError('TOO_MANY_REQUESTS').toBody() });
+    this.held.add({
+      bytes: request.payload.length,
+      serve: () => this.serve(this.submitRoute, this.parseOwner(request), request, record),
+      fail: undefined,
+      refuse: request.reply === undefined ? undefined : refuse,
+    });
+  }
+
+  answerSubmission({ reply, payload }: Delivery, value: SubmitReply): void {
+    if (reply !== undefined && isInbox(reply))
+      this.deps.transport.publish(reply, encode(value, detectFormat(payload)));
+  }
+
+  /** Replies with the error, or else publishes an event whose task id follows from `seed`. */
+  refuseSubmission(request: Delivery, error: ErrorBody, seed: number): void {
+    if (this.replyWithError(request, error)) return;
+    const input = addMessageId(decodeIfValid(request.payload), request);
+    const owner = this.parseOwner(request);
+    this.submitRoute?.onRefused?.(input, MesozooError.fromBody(error), owner, seed);
+  }
+
+  /** Replies that the outcome is unknown. */
+  failSubmission(request: Delivery): void {
+    this.replyWithError(request, describeLostLeadership());
+  }
+
+  /** Returns false if the request has no inbox. */
+  private replyWithError({ reply, payload }: Delivery, error: ErrorBody): boolean {
+    if (reply === undefined || !isInbox(reply)) return false;
+    this.publishError({ reply, format: detectFormat(payload) }, error);
+    return true;
+  }
+
+  private parseOwner({ subject }: Delivery): string {
+    const prefix = `${this.deps.cluster}.as.`;
+    if (!subject.startsWith(prefix)) return LOCAL_USER;
+    return unescapeToken(subject.slice(prefix.length, subject.indexOf('.', prefix.length)));
+  }
+
   /**
    * Subscribes to the requests of all users. NATS permissions guarantee that the subject names the
    * publishing user.
@@ -161,18 +225,17 @@ export class NatsDispatcher {
       const { subject } = delivery;
       const tokenEnd = subject.indexOf('.', tokenAt);
       const route = byName.get(subject.slice(tokenEnd + 1));
-      this.receive(route, unescapeToken(subject.slice(tokenAt, tokenEnd)), delivery);
+      this.receive(route, this.parseOwner(delivery), delivery);
     };
     const queue = queues.leadingMaster(epoch);
     return transport.subscribe(createSubjects(cluster, '*').requests(), receive, { queue });
   }
 
   private receive(route: Route | undefined, owner: string, delivery: Delivery): void {
+    // The endpoint is registered only for service discovery and its statistics.
+    if (route?.name === 'task.submit') return;
     const { reply, payload } = delivery;
-    const sendError = (error: ErrorBody) => {
-      if (reply !== undefined && isInbox(reply))
-        this.publishError({ reply, format: detectFormat(payload) }, error);
-    };
+    const sendError = (error: ErrorBody) => void this.replyWithError(delivery, error);
     const refuse = () => sendError(new MesozooError('TOO_MANY_REQUESTS').toBody());
     this.held.add({
       bytes: payload.length,
@@ -182,13 +245,20 @@ export class NatsDispatcher {
     });
   }
 
-  private serve(route: Route | undefined, owner: string, delivery: Delivery): void {
+  private serve(
+    route: Route | undefined,
+    owner: string,
+    delivery: Delivery,
+    record?: RecordOutcome,
+  ): void {
     const { reply } = delivery;
     if (reply !== undefined && !isInbox(reply)) {
       this.deps.log.warn('ignoring a request whose reply subject is not an inbox', {
         subject: delivery.subject,
         reply,
       });
+      const message = 'the reply subject is not an inbox: it must begin with _INBOX.';
+      record?.({ error: new MesozooError('BAD_REQUEST', message).toBody() });
       return;
     }
     let format = detectFormat(delivery.payload);
@@ -210,18 +280,20 @@ export class NatsDispatcher {
       if (route.maxBytesFor !== undefined) enforceSizeLimit(route.maxBytesFor(input), delivery);
       route.admit?.(input, reply);
       rejectReservedKeys(decoded, delivery.payload);
-      request = validateRequest(route, input);
+      request = validateRequest(route, record ? addMessageId(input, delivery) : input);
       if (this.pending.size >= limits.operationsWaiting)
         throw new MesozooError('TOO_MANY_REQUESTS');
     } catch (error) {
       // These errors do not depend on uncommitted state, so the reply need not wait for the writes.
       if (!(error instanceof MesozooError)) throw error;
-      if (reply !== undefined) this.publishError({ reply, format }, error.toBody());
+      if (record !== undefined) record({ error: error.toBody() });
+      else if (reply !== undefined) this.publishError({ reply, format }, error.toBody());
       else if (caller !== undefined && route !== undefined)
         this.reportRefusal(route, input, error, caller);
       return;
     }
-    this.handle(route, caller, input, request, reply === undefined ? undefined : { reply, format });
+    const waiter = reply === undefined || record !== undefined ? undefined : { reply, format };
+    this.handle(route, caller, input, request, waiter, record);
   }
 
   private handle(
@@ -230,6 +302,7 @@ export class NatsDispatcher {
     input: Record<string, unknown>,
     request: unknown,
     waiter: Waiter | undefined,
+    record: RecordOutcome | undefined,
   ): void {
     if (waiter !== undefined) this.pending.add(waiter);
     const { audit } = this.deps;
@@ -238,6 +311,7 @@ export class NatsDispatcher {
     const answer = (reply: object) => {
       const details = describe(reply);
       if (details !== undefined) audit.record(caller, { action: route.name, ...details });
+      record?.({ reply: reply as SubmitReply });
       this.respond(waiter, reply);
     };
     const respond = Object.assign(answer, { format: waiter?.format ?? 'json' });
@@ -247,6 +321,7 @@ export class NatsDispatcher {
         const { target } = describe({}) ?? auditFrequent((request as { taskId?: string }).taskId);
         audit.record(caller, { action: route.name, target, denied: error.message });
       }
+      if (record !== undefined) return record({ error: error.toBody() });
       this.deps.afterCommit(() => {
         if (waiter === undefined) this.reportRefusal(route, input, error, caller);
         else if (this.pending.delete(waiter)) this.publishError(waiter, error.toBody());
@@ -288,7 +363,7 @@ export class NatsDispatcher {
     error: MesozooError,
     caller: Caller,
   ): void {
-    if (route.onRefused !== undefined) route.onRefused(input, error, caller);
+    if (route.onRefused !== undefined) route.onRefused(input, error, caller.name, 0);
     else
       this.deps.log.info('rejected a request that has no reply subject', {
         endpoint: route.name,
@@ -308,15 +383,6 @@ function describeLostLeadership(): ErrorBody {
   ).toBody();
 }
 
-/** Enforces the `permission` of the endpoint's row. Throws NOT_ALLOWED. */
-function authorize({ permission }: MasterEndpoint, request: unknown, caller: Caller): void {
-  if (permission === 'operator' || permission === 'agent') requirePermission(caller, 'operate');
-  else if (typeof permission === 'function') {
-    const grant = permission(request, caller.name);
-    if (grant !== undefined) requirePermission(caller, grant.right, grant.role);
-  }
-}
-
 function toDeferred(handler: Handler<unknown, object>): DeferredHandler<unknown, object> {
   if (typeof handler !== 'function') return handler;
   return { handle: (request, { caller, respond }) => respond(handler(request, caller)) };
@@ -329,18 +395,4 @@ function registrationNames({ name }: MasterEndpoint): { service: ServiceName; na
   return service === undefined
     ? { service: 'mesozoo-cluster', name: name.replaceAll('.', '-') }
     : { service, name: rest.join('-') };
-}
-
-function enforceSizeLimit(bytesMax: number, { payload }: Delivery): void {
-  if (payload.length > bytesMax)
-    throw new MesozooError(
-      'PAYLOAD_TOO_LARGE',
-      `the request has ${payload.length} bytes; the limit is ${bytesMax}`,
-    );
-}
-
-function validateRequest(route: Route, input: Record<string, unknown>): unknown {
-  const result = route.request.safeParse(input);
-  if (!result.success) throw toValidationError(result.error, input);
-  return result.data;
 }

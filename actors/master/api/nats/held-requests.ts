@@ -14,14 +14,14 @@ import type { Clock, Timer } from '../../../ports/actor.ts';
 export interface HeldRequest {
   readonly bytes: number;
   serve(): void;
-  /** The outcome is unknown. */
-  fail(): void;
+  /** The outcome is unknown. Undefined for a task request, which its caller retains. */
+  readonly fail: (() => void) | undefined;
   /** Refuses the request as one too many. Undefined without a reply subject: it is then served. */
   readonly refuse: (() => void) | undefined;
 }
 
 /** After the end of the leadership, the time that the next leader gets for its replies. */
-const NEXT_LEADER_MS = 2000;
+export const NEXT_LEADER_MS = 2000;
 
 export class HeldRequests {
   private readonly clock: Clock;
@@ -47,7 +47,7 @@ export class HeldRequests {
   add(request: HeldRequest): void {
     const mayServe = this.mayServe();
     if (mayServe && this.isEmpty && !this.budget.isSpent) this.budget.spend(request.serve);
-    else if (!mayServe && this.isFull) request.fail();
+    else if (!mayServe && this.isFull && request.fail !== undefined) request.fail();
     else {
       for (const [oldest] of this.requests) {
         if (!this.isFull) break;
@@ -90,6 +90,7 @@ export class HeldRequests {
     if (this.isEmpty) return;
     this.timer = this.clock.after(this.holdMs, () => {
       for (const [request] of this.requests) {
+        if (request.fail === undefined) continue;
         this.remove(request);
         request.fail();
       }

@@ -1,0 +1,237 @@
+/**
+ * The leader's side of `mz.task.submit`: passes the retained requests to the dispatcher in the
+ * order of their arrival, commits a receipt with each outcome, and then sends the answer.
+ */
+import { isFeatureEnabled } from '../../../protocol/core/cluster-version.ts';
+import { type ErrorBody, MesozooError } from '../../../protocol/core/errors.ts';
+import type { TaskId } from '../../../protocol/core/ids.ts';
+import type { TaskState } from '../../../protocol/tasks/task-states.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { concatWriteGroups, type WriteGroup } from '../../client/system/bundled-framework.ts';
+import { systemAcl } from '../../client/system-acl.ts';
+import type { NatsDispatcher, SubmitOutcome } from '../api/nats/dispatcher.ts';
+import { NEXT_LEADER_MS } from '../api/nats/held-requests.ts';
+import type { Kernel } from '../kernel/kernel.ts';
+import type { SubmissionListener, SubmissionSink } from './listener.ts';
+import {
+  type Receipt,
+  ReceiptWriter,
+  type StoredReceipts,
+  type UnwrittenReceipt,
+} from './receipts.ts';
+import type { Answered, Retained } from './retained-requests.ts';
+
+export interface SubmissionServerDeps {
+  readonly kernel: Kernel;
+  readonly listener: SubmissionListener;
+  readonly dispatcher: NatsDispatcher;
+  /** True after recovery, while no other master can be the leader. */
+  readonly mayServe: () => boolean;
+}
+
+interface Handled extends UnwrittenReceipt {
+  readonly request: Retained;
+}
+
+const MESSAGE_CHARACTERS_MAX = 400;
+/** Enough for the receipts that a connected standby has not seen yet. */
+const RECENT_RECEIPTS = 10_000;
+
+export class SubmissionServer implements SubmissionSink {
+  readonly waiting = new Set<Retained>();
+  private readonly deps: SubmissionServerDeps;
+  /** Passed to the dispatcher, and not committed yet. */
+  private readonly started = new Set<Retained>();
+  private handled: Handled[] = [];
+  /** Requests that were committed, but whose answers may not have reached NATS. */
+  private unanswered: readonly Answered[] | undefined;
+  /** Undefined while no receipts are written. */
+  private writer: ReceiptWriter | undefined;
+  /** The digests of the latest committed receipts, of which the first has the index `recentFrom`. */
+  private readonly recent: string[] = [];
+  private recentFrom = 0;
+  private candidates: { stop(): void } | undefined;
+  private hasStandby = false;
+  private hasTakenOver = false;
+
+  constructor(deps: SubmissionServerDeps) {
+    this.deps = deps;
+  }
+
+  get mayServe(): boolean {
+    return this.hasTakenOver && this.deps.mayServe();
+  }
+
+  takeOver(stored: StoredReceipts | undefined): void {
+    const { clock, client } = this.deps.kernel;
+    this.hasTakenOver = true;
+    for (const request of this.deps.listener.requests.all) this.waiting.add(request);
+    this.recentFrom = stored?.next ?? 0;
+    if (stored !== undefined) this.writer = new ReceiptWriter(clock, stored);
+    else
+      this.candidates = client.follow('children', treePaths.masters, (answer) => {
+        if (!answer.ok || answer.value.kind !== 'children') return;
+        const names = answer.value.children;
+        this.hasStandby =
+          names.filter((name) => name.startsWith(treePaths.masterPrefix)).length > 1;
+      });
+  }
+
+  add(request: Retained): void {
+    if (!this.hasTakenOver) return;
+    this.waiting.add(request);
+    this.serveWaiting();
+  }
+
+  answerAgain(requests: readonly Answered[]): void {
+    this.unanswered = [...new Set([...(this.unanswered ?? []), ...requests])];
+  }
+
+  hasHandledSince(digest: string, position: number): boolean {
+    return position < this.recentFrom || this.recent.includes(digest, position - this.recentFrom);
+  }
+
+  /** Called in every turn. */
+  serveWaiting(): void {
+    if (!this.mayServe) return;
+    const { requests } = this.deps.listener;
+    this.sendOverdueAnswers();
+    for (const request of this.waiting) {
+      // A marker is committed alone, so that it divides the receipts as it divided the requests.
+      const [other] = this.started;
+      const mustWait = other !== undefined && (request.isMarker || other.isMarker);
+      if (mustWait && !requests.isFull) return;
+      this.waiting.delete(request);
+      // Rather than drop requests, leave the marker out. Its sender repeats it.
+      if (mustWait && request.isMarker) requests.remove(request);
+      else this.start(request);
+    }
+  }
+
+  /** Adds the receipts of this turn to its changes. Call it just before they are sent. */
+  addReceipts(changes: Iterable<WriteGroup>, acl: AclEntry[]): Iterable<WriteGroup> {
+    const { handled, writer } = this;
+    const { writes } = this.deps.kernel;
+    this.handled = [];
+    if (writer === undefined) {
+      if (handled.length > 0) writes.afterCommit(() => this.release(handled));
+      return concatWriteGroups([changes, this.enableReceipts()]);
+    }
+    if (handled.length === 0) return concatWriteGroups([changes, writer.takeDeletions()]);
+    const written: Handled[] = [];
+    writes.afterCommit(() => this.onCommitted(written));
+    return concatWriteGroups([
+      writer.takeDeletions(),
+      writer.addTo(changes, handled, acl, written),
+    ]);
+  }
+
+  /** Without receipts, no successor answers the remaining requests. */
+  end(): void {
+    const { kernel, listener, dispatcher } = this.deps;
+    this.candidates?.stop();
+    if (!listener.hasReceipts) {
+      const fail = (requests: Iterable<Retained>) => {
+        for (const request of requests)
+          if (request.reply !== undefined) dispatcher.failSubmission(request);
+      };
+      const unstarted = [...listener.requests.all].filter((request) => !this.started.has(request));
+      fail(this.started);
+      // The next leader may have heard these too, and the error must not overtake its reply.
+      if (unstarted.length > 0) kernel.clock.after(NEXT_LEADER_MS, () => fail(unstarted));
+    }
+    listener.endLeadership();
+  }
+
+  /** A leader of release 1.0 writes no receipts, so a successor would repeat its requests. */
+  private enableReceipts(): WriteGroup[] {
+    const { clock, clusterVersion, options, writes } = this.deps.kernel;
+    if (!this.hasStandby || !isFeatureEnabled('receipts', clusterVersion.current)) return [];
+    this.candidates?.stop();
+    this.writer = new ReceiptWriter(clock, undefined);
+    writes.afterCommit(() => this.deps.listener.onReceiptsEnabled());
+    return [[{ op: 'create', path: treePaths.receipts, data: '', acl: systemAcl(options.digest) }]];
+  }
+
+  private start(request: Retained): void {
+    this.started.add(request);
+    if (request.isMarker) this.handled.push({ request, receipt: [request.digest] });
+    else if (request.isTruncated)
+      this.record(request, { error: describeOverflow('this request was dropped') });
+    else this.deps.dispatcher.submit(request, (outcome) => this.record(request, outcome));
+  }
+
+  private record(request: Retained, outcome: SubmitOutcome): void {
+    const { kernel, dispatcher } = this.deps;
+    const { digest } = request;
+    if ('error' in outcome) {
+      const seed = kernel.random.next();
+      const receipt: Receipt = this.writer ? [digest, this.seal(outcome.error, seed)] : [digest];
+      this.handled.push({ request, receipt });
+      dispatcher.afterCommit(() => dispatcher.refuseSubmission(request, outcome.error, seed));
+      return;
+    }
+    const { taskId, state, number } = outcome.reply;
+    const hasReply = request.reply !== undefined;
+    const receipt: Receipt = hasReply ? [digest, [taskId, state, number]] : [digest];
+    const taskPath = this.writer && treePaths.task(taskId as TaskId);
+    this.handled.push({ request, receipt, taskPath });
+    if (hasReply) dispatcher.afterCommit(() => dispatcher.answerSubmission(request, outcome.reply));
+  }
+
+  private seal(error: ErrorBody, seed: number): string {
+    const { seal, random } = this.deps.kernel;
+    const message = error.message.slice(0, MESSAGE_CHARACTERS_MAX).toWellFormed();
+    const refusal = JSON.stringify({ error: { ...error, message }, seed });
+    return seal.seal({ variables: { refusal }, files: [] }, random);
+  }
+
+  private sendOverdueAnswers(): void {
+    const { kernel, listener, dispatcher } = this.deps;
+    for (const [subject, count] of listener.takeDropped()) {
+      const error = describeOverflow(`up to ${count} task requests were dropped`);
+      const request = { subject, payload: Buffer.from('{"name":"dropped"}') };
+      dispatcher.refuseSubmission(request, error, kernel.random.next());
+    }
+    if (this.unanswered === undefined) return;
+    for (const { request, receipt } of this.unanswered) {
+      const [, answer] = receipt;
+      if (typeof answer === 'string') {
+        const { error, seed } = JSON.parse(kernel.seal.unseal(answer)?.variables.refusal ?? '{}');
+        dispatcher.refuseSubmission(request, MesozooError.fromBody(error).toBody(), seed ?? 0);
+      } else if (Array.isArray(answer)) {
+        const [taskId, state, number] = answer;
+        dispatcher.answerSubmission(request, {
+          taskId,
+          number: number ?? undefined,
+          state: state as TaskState,
+        });
+      }
+    }
+    this.unanswered = undefined;
+    listener.announce([]);
+  }
+
+  private onCommitted(written: readonly Handled[]): void {
+    this.release(written);
+    for (const { request } of written) this.recent.push(request.digest);
+    if (this.recent.length > 2 * RECENT_RECEIPTS)
+      this.recentFrom += this.recent.splice(0, this.recent.length - RECENT_RECEIPTS).length;
+    this.deps.listener.announce(written);
+  }
+
+  private release(handled: readonly Handled[]): void {
+    for (const { request } of handled) {
+      this.started.delete(request);
+      this.deps.listener.requests.remove(request);
+    }
+  }
+}
+
+function describeOverflow(what: string): ErrorBody {
+  return new MesozooError(
+    'TOO_MANY_REQUESTS',
+    `${what}, because too many waited for a leading master, or for too long: submit again`,
+  ).toBody();
+}

@@ -1,0 +1,358 @@
+/** Every task request creates exactly one task or gets its error, whatever happens to the leader. */
+import { describe, expect, test } from 'vitest';
+import { decode, encode } from '../../../protocol/core/codec.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { TaskEvent } from '../../../protocol/tasks/task-views.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';
+
+const json = (body: object) => encode(body, 'json');
+const task = (name: string, more: object = {}) => json({ name, command: 'true', ...more });
+
+function start(masterCount = 2, clusterVersion?: string) {
+  const cluster = new SmallCluster();
+  if (clusterVersion) cluster.coord.write('set', { path: treePaths.root, data: clusterVersion });
+  const masters = Array.from({ length: masterCount }, (_, at) => {
+    const master = cluster.master(`m${at + 1}`);
+    cluster.run(200);
+    return master;
+  }) as [RunningMaster, RunningMaster, RunningMaster];
+  const sender = cluster.world.ports('sender').transport;
+  const paths = () => [...cluster.coord.nodes.keys()];
+  return {
+    cluster,
+    masters,
+    sender,
+    /** Publishes `count` equal requests, one every `everyMs`. */
+    publish(name: string, count = 1, everyMs = 0) {
+      for (let sent = 0; sent < count; sent++) {
+        sender.publish('mz.task.submit', task(name));
+        if (everyMs > 0) cluster.run(everyMs);
+      }
+    },
+    count: (name: string) =>
+      paths().filter((path) => new RegExp(`^/mesozoo/tasks/../${name}-[^/]+$`).test(path)).length,
+    listPages: () => paths().filter((path) => path.startsWith(`${treePaths.receipts}/`)),
+    listErrors: () => cluster.events.filter(({ state }) => state === 'TASK_ERROR'),
+    replace(leader: RunningMaster, next: RunningMaster) {
+      leader.kill();
+      cluster.expireSessions(leader);
+      cluster.lead(next);
+      cluster.run(500);
+      expect(cluster.crashes).toEqual([]);
+    },
+    /** The master's writes still reach the quorum, but it does not learn of their commit. */
+    hideCommits(master: RunningMaster) {
+      cluster.world.intercept = ({ from, to }) =>
+        from.startsWith('coord') && to === master.id ? 'lose' : 'deliver';
+    },
+  };
+}
+
+function readDropped({ actor }: RunningMaster): number | undefined {
+  return actor.metricFamilies().find(({ name }) => name.includes('dropped'))?.samples[0]?.value;
+}
+
+describe('equal plain publishes are as many tasks', () => {
+  test('if the leader has committed some, holds some, and never hears the rest', () => {
+    const { cluster, masters, publish, count, replace, hideCommits } = start();
+    publish('same', 5, 10);
+    hideCommits(masters[0]);
+    publish('same', 5, 10);
+    expect(count('same')).toBe(6);
+    masters[0].kill();
+    publish('same', 5, 10);
+    replace(masters[0], masters[1]);
+    cluster.run(5_000);
+    expect(count('same')).toBe(15);
+  });
+
+  test.each([1, 3, 100])('if the standby starts while one arrives every %i ms', (everyMs) => {
+    const { cluster, masters, publish, count, replace } = start();
+    masters[1].kill();
+    cluster.expireSessions(masters[1]);
+    publish('same', 20, everyMs);
+    const late = cluster.master('late');
+    publish('same', 80, everyMs);
+    masters[0].kill();
+    publish('same', 20, everyMs);
+    replace(masters[0], late);
+    expect(count('same')).toBe(120);
+  });
+
+  test('if the standby starts just after the leader has died', () => {
+    const { cluster, masters, publish, count, replace } = start();
+    masters[1].kill();
+    cluster.expireSessions(masters[1]);
+    publish('same', 1, 50);
+    masters[0].kill();
+    const late = cluster.master('late');
+    cluster.run(100);
+    publish('same', 3);
+    replace(masters[0], late);
+    expect(count('same')).toBe(4);
+  });
+
+  test('if the standby was disconnected for a while', () => {
+    const { masters, publish, count, replace } = start();
+    masters[1].transport.setConnected(false);
+    publish('same', 10, 20);
+    masters[1].transport.setConnected(true);
+    publish('same', 30, 20);
+    masters[0].kill();
+    publish('same', 10, 20);
+    replace(masters[0], masters[1]);
+    expect(count('same')).toBe(50);
+  });
+
+  test('if the successor dies too, after it has committed some of them', () => {
+    const { cluster, masters, publish, count, replace } = start(3);
+    masters[0].kill();
+    publish('same', 1_200);
+    cluster.expireSessions(masters[0]);
+    // They need three multis.
+    let multis = 0;
+    cluster.coord.refuse = (name) => (name === 'multi' && ++multis > 1 ? 'NO_NODE' : undefined);
+    cluster.world.runUntil(() => multis > 1);
+    masters[1].kill();
+    cluster.run(100);
+    expect(count('same')).toBeGreaterThan(0);
+    expect(count('same')).toBeLessThan(1_200);
+    cluster.coord.refuse = () => undefined;
+    replace(masters[1], masters[2]);
+    expect(count('same')).toBe(1_200);
+  });
+
+  test('if the leader loses its connection, but not its session', () => {
+    const { cluster, masters, sender, publish, count } = start(3);
+    masters[0].transport.setConnected(false);
+    publish('same', 10, 50);
+    sender.publish('mz.task.submit', task('single'));
+    const asked = cluster.send('task.submit', task('asked'));
+    masters[0].transport.setConnected(true);
+    publish('same', 40, 50);
+    cluster.run(5_000);
+    expect(masters[0].actor.state()).toBe('elected.leading.serving');
+    expect([count('same'), count('single'), count('asked')]).toEqual([50, 1, 1]);
+    expect(asked.answer).toMatchObject({ state: 'TASK_QUEUED' });
+  });
+
+  test('if a deposed leader is elected again', () => {
+    const { cluster, masters, publish, count, replace, hideCommits } = start();
+    hideCommits(masters[0]);
+    publish('same', 5, 10);
+    cluster.expireSessions(masters[0]);
+    cluster.lead(masters[1]);
+    publish('same', 5, 10);
+    cluster.world.intercept = () => 'deliver';
+    cluster.world.runUntil(() => masters[0].actor.state() === 'contending');
+    publish('same', 5, 100);
+    masters[1].kill();
+    publish('same', 5, 10);
+    replace(masters[1], masters[0]);
+    expect(count('same')).toBe(20);
+  });
+
+  test('if the leader stops gracefully', () => {
+    const { cluster, masters, publish, count } = start();
+    publish('same', 10, 1);
+    masters[0].stop(() => undefined);
+    publish('same', 90, 1);
+    cluster.run(500);
+    expect(count('same')).toBe(100);
+  });
+});
+
+test('a standby is ready only when the leader can stop at once without a loss', () => {
+  const { cluster, masters, publish, count } = start();
+  masters[1].kill();
+  cluster.expireSessions(masters[1]);
+  const late = cluster.master('late');
+  let published = 0;
+  for (; late.actor.isStarting; published++) publish('same', 1, 1);
+  masters[0].stop(() => undefined);
+  publish('same', 50, 1);
+  cluster.run(500);
+  expect(count('same')).toBe(published + 50);
+});
+
+test('a request that reaches the standby late, after its receipt, is not repeated', () => {
+  const { cluster, masters, publish, count, replace } = start();
+  cluster.world.intercept = ({ from, to }) =>
+    from === 'sender' && to === 'm2' ? { delayMs: 3_000 } : 'deliver';
+  publish('late', 2, 10);
+  cluster.run(100);
+  replace(masters[0], masters[1]);
+  cluster.run(5_000);
+  expect(count('late')).toBe(2);
+});
+
+test('a request that reaches the leader late is not forwarded to it', () => {
+  const { cluster, publish, count } = start();
+  cluster.world.intercept = ({ from, to }) =>
+    from === 'sender' && to === 'm1' ? { delayMs: 8_000 } : 'deliver';
+  publish('late');
+  cluster.run(12_000);
+  expect(count('late')).toBe(1);
+});
+
+test('the successor sends the answers that the leader owed, and no others', () => {
+  const { cluster, masters, sender, count, listErrors, replace, hideCommits } = start();
+  const replies: unknown[] = [];
+  sender.subscribe('_INBOX.sender.*', ({ payload }) => replies.push(decode(payload).value));
+  const ask = (name: string, payload: Uint8Array) =>
+    sender.publish('mz.task.submit', payload, { reply: `_INBOX.sender.${name}` });
+  ask('before', task('before'));
+  sender.publish('mz.task.submit', task('old', { comand: 1 }));
+  cluster.run(50);
+  hideCommits(masters[0]);
+  ask('committed', task('committed'));
+  sender.publish('mz.task.submit', Buffer.from('hunter2'));
+  cluster.run(50);
+  expect([count('committed'), replies.length, listErrors().length]).toEqual([1, 1, 1]);
+  masters[0].kill();
+  ask('during', task('during'));
+  ask('invalid', task('invalid', { comand: 1 }));
+  replace(masters[0], masters[1]);
+  expect(replies).toMatchObject([
+    { number: 1 },
+    { taskId: expect.stringMatching(/^committed-/), number: 2, state: 'TASK_QUEUED' },
+    { taskId: expect.stringMatching(/^during-/), number: 3 },
+    { error: { code: 'UNKNOWN_FIELD' } },
+  ]);
+  expect(listErrors()).toMatchObject([
+    { name: 'old' },
+    { message: expect.stringContaining('hunter2') },
+  ]);
+  expect(count('committed')).toBe(1);
+  const stored = [...cluster.coord.nodes.values()].map(({ data }) => Buffer.from(data).toString());
+  expect(stored.join()).not.toContain('hunter2');
+});
+
+test('a leader repeats an error event that a broken connection may have lost, with the same id', () => {
+  const { cluster, masters, sender, listErrors } = start();
+  cluster.world.intercept = ({ subject }) => (subject.includes('submissions') ? 'lose' : 'deliver');
+  sender.publish('mz.task.submit', task('bad', { comand: 1 }));
+  cluster.run(50);
+  cluster.world.intercept = () => 'deliver';
+  masters[0].transport.setConnected(false);
+  masters[0].transport.setConnected(true);
+  cluster.run(3_000);
+  const [first] = listErrors();
+  expect(listErrors()).toMatchObject([{ name: 'bad' }, { taskId: first!.taskId }]);
+});
+
+test('a retained request keeps its sender, and is authorized when it is served', () => {
+  const { cluster, masters, sender, replace } = start();
+  const events: (TaskEvent & { subject: string })[] = [];
+  sender.subscribe('mz.as.*.task.events.*', ({ subject, payload }) =>
+    events.push({ subject, ...(decode(payload).value as unknown as TaskEvent) }),
+  );
+  for (const name of ['ada', 'bob']) cluster.ask('user.add', { name });
+  cluster.ask('user.remove', { name: 'bob' });
+  masters[0].kill();
+  for (const name of ['ada', 'bob']) sender.publish(`mz.as.${name}.task.submit`, task('same'));
+  replace(masters[0], masters[1]);
+  expect(events).toMatchObject([
+    { subject: expect.stringContaining('.ada.'), state: 'TASK_QUEUED' },
+    { subject: expect.stringContaining('.bob.'), message: expect.stringMatching(/^AUTH_FAILED/) },
+  ]);
+  expect(cluster.get(events[0]!.taskId).owner).toBe('ada');
+});
+
+test('Nats-Msg-Id is the idempotency key of its sender, unless the body has one', () => {
+  const { cluster, sender, count, listErrors } = start(1);
+  cluster.ask('user.add', { name: 'ada' });
+  const send = (subject: string, payload: Uint8Array) =>
+    sender.publish(subject, payload, { messageId: 'one' });
+  send('mz.task.submit', task('a'));
+  send('mz.task.submit', task('a'));
+  send('mz.task.submit', task('b'));
+  cluster.run(50);
+  const taskId = cluster.submit({ name: 'a', idempotencyKey: 'one' });
+  expect(count('key')).toBe(1);
+  expect(listErrors()).toEqual([]);
+  expect(cluster.events.at(-1)).toMatchObject({
+    taskId,
+    message: expect.stringMatching(/^IDEMPOTENCY_CONFLICT/),
+  });
+  send('mz.as.ada.task.submit', task('a'));
+  send('mz.task.submit', task('c', { idempotencyKey: 'two' }));
+  cluster.run(50);
+  expect(count('key')).toBe(3);
+});
+
+test.each([
+  ['with one master', 1, undefined],
+  ['before an upgrade from 1.0 is finalized', 2, '1.0'],
+])('%s, no receipt is written and no standby listens', (_, masterCount, version) => {
+  const { cluster, masters, publish, count } = start(masterCount, version);
+  publish('same', 2, 50);
+  expect([count('same'), cluster.coord.nodes.has(treePaths.receipts)]).toEqual([2, false]);
+  masters[0].kill();
+  expect(cluster.refusal('task.submit', task('none')).code).toBe('no responders');
+});
+
+test('standbys begin to retain when the upgrade is finalized', () => {
+  const { cluster, masters, publish, count, replace } = start(2, '1.0');
+  publish('same', 5, 10);
+  cluster.coord.write('set', { path: treePaths.root, data: '1.1' });
+  publish('same', 50, 2);
+  masters[0].kill();
+  publish('same', 5);
+  replace(masters[0], masters[1]);
+  expect(count('same')).toBe(60);
+});
+
+describe('bounds', () => {
+  test('a request beyond the size limit gets an error', () => {
+    const { cluster, masters, sender, count, listErrors, replace } = start();
+    masters[0].kill();
+    const garbage = Buffer.alloc(1024 * 1024, 'x');
+    const fitting = limits.retainedBytes / garbage.length;
+    for (let sent = 0; sent < fitting; sent++) sender.publish('mz.task.submit', garbage);
+    const asked = cluster.send('task.submit', task('surplus'));
+    replace(masters[0], masters[1]);
+    expect(asked.answer).toMatchObject({ error: { code: 'TOO_MANY_REQUESTS', definite: true } });
+    expect([listErrors().length, count('surplus'), readDropped(masters[1])]).toEqual([
+      fitting,
+      0,
+      1,
+    ]);
+  });
+
+  test('requests that wait too long are dropped, and reported by a metric and an event', () => {
+    const { cluster, masters, publish, count, listErrors, replace } = start();
+    masters[0].kill();
+    publish('old', 3);
+    cluster.run(limits.retainedMs + 2_000);
+    publish('new');
+    replace(masters[0], masters[1]);
+    expect([count('old'), count('new'), readDropped(masters[1])]).toEqual([0, 1, 3]);
+    expect(listErrors()).toMatchObject([
+      { name: 'dropped', message: expect.stringMatching(/^TOO_MANY_REQUESTS: up to 3 /) },
+    ]);
+  });
+
+  test('old receipts are deleted, and a standby that lacks them repeats nothing', () => {
+    const { cluster, masters, publish, count, listPages, replace } = start();
+    const lose = ({ subject }: { subject: string }) => subject.includes('submissions');
+    cluster.world.intercept = (message) => (lose(message) ? 'lose' : 'deliver');
+    publish('old', 40, 10);
+    expect(listPages().length).toBeGreaterThan(2);
+    cluster.run(limits.retainedMs + 15_000);
+    expect(listPages()).toHaveLength(1);
+    publish('handled', 3, 10);
+    replace(masters[0], masters[1]);
+    expect([count('old'), count('handled')]).toEqual([40, 3]);
+  });
+
+  test('a damaged page stops no leader', () => {
+    const { cluster, masters, publish, count, listPages, replace } = start();
+    publish('same', 2, 10);
+    cluster.coord.write('set', { path: listPages().at(-1)!, data: '{' });
+    replace(masters[0], masters[1]);
+    publish('same', 2, 10);
+    expect([count('same'), masters[1].actor.state()]).toEqual([4, 'elected.leading.serving']);
+  });
+});
