@@ -188,6 +188,27 @@ const rows: readonly Row[] = [
     checker: 'waiting-explained',
   },
   {
+    bug: 'last-receipts-not-read',
+    profile: 'publishes',
+    seeds: 20,
+    knownSeed: 2,
+    checker: 'publish-not-repeated',
+  },
+  {
+    bug: 'standby-not-aligned',
+    profile: 'publishes',
+    seeds: 20,
+    knownSeed: 2,
+    checker: 'publish-not-lost',
+  },
+  {
+    bug: 'missed-requests-not-forwarded',
+    profile: 'publishes',
+    seeds: 20,
+    knownSeed: 2,
+    checker: 'publish-not-lost',
+  },
+  {
     bug: 'offer-not-returned',
     profile: 'frameworks',
     seeds: 20,

@@ -21,6 +21,7 @@ import { startBeforeUpgrade } from './upgrade.ts';
 import { BackfillWorkload } from './workload/backfill.ts';
 import { FrameworkWorkload } from './workload/frameworks/frameworks.ts';
 import { OperatorsWorkload } from './workload/operators.ts';
+import { PublishWorkload } from './workload/publishes.ts';
 import { FullQueueWorkload } from './workload/services/full-queue.ts';
 import { ServiceWorkload } from './workload/services/services.ts';
 import { ShutdownWorkload } from './workload/services/shutdown.ts';
@@ -185,6 +186,9 @@ class Simulation {
     const fullQueue =
       profile.fullQueue && new FullQueueWorkload(world, this.logOracle, profile, injectedBugs);
     if (fullQueue) this.workloads.push(fullQueue);
+    const publishes =
+      profile.publishes && new PublishWorkload(world, this.logOracle, profile, injectedBugs);
+    if (publishes) this.workloads.push(publishes);
     this.nodes = [
       ...this.coords,
       ...this.znodes.nodes,
@@ -192,6 +196,7 @@ class Simulation {
       ...(scheduling?.nodes ?? []),
       ...(backfill ? backfill.nodes : []),
       ...(fullQueue ? fullQueue.nodes : []),
+      ...(publishes?.nodes ?? []),
       ...(framework?.nodes ?? []),
       ...(services === undefined ? [] : [services.node]),
       ...(operators === undefined ? [] : [operators.node]),

@@ -29,7 +29,7 @@ test(`${SEEDS} seeds find nothing`, async () => {
 /**
  * Lock violations have narrow time windows and need more seeds than the rotation gives them. `day`,
  * `restarts`, `busy`, `backfill`, `full-queue`, `shutdown`, `stateful`, `upgrade` and those with
- * bursts are not in the rotation.
+ * bursts or publishes are not in the rotation.
  */
 test.each([
   { profile: 'locks', seeds: isLong ? 200 : 60 },
@@ -41,6 +41,8 @@ test.each([
   { profile: 'shutdown', seeds: isLong ? 20 : 4 },
   { profile: 'full-queue', seeds: isLong ? 12 : 3 },
   { profile: 'stateful', seeds: isLong ? 20 : 3 },
+  { profile: 'publishes', seeds: isLong ? 40 : 4 },
+  { profile: 'rough-publishes', seeds: isLong ? 20 : 2 },
   { profile: 'bursts', seeds: isLong ? 3 : 1 },
   { profile: 'day-of-bursts', seeds: isLong ? 3 : 1 },
   { profile: 'upgrade', seeds: isLong ? 20 : 4 },

@@ -14,6 +14,10 @@ export type CheckerName =
   | 'one-final-state'
   | 'no-second-live-attempt'
   | 'epoch-fencing'
+  /** While a standby is up, each task request creates a task or gets its error, and its reply. */
+  | 'publish-not-lost'
+  /** No task request has two outcomes. */
+  | 'publish-not-repeated'
   /**
    * A launch keeps its znode and its terminal state until the framework has acknowledged that
    * state.

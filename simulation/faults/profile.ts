@@ -56,6 +56,8 @@ export interface Profile {
   readonly fullQueue?: boolean;
   /** Starts at the cluster version 1.0, and finalizes the upgrade at a random time. */
   readonly upgrade?: boolean;
+  /** Adds masters of its own, and task requests that are sent once. With `exact`, none may be lost. */
+  readonly publishes?: 'exact' | 'atMostOnce';
   /** Adds an external framework. */
   readonly framework?: boolean;
   /** Adds users who deploy and change services, services whose agents shut down, or ones with state. */
@@ -106,4 +108,6 @@ export type ProfileName =
   | 'busy'
   | 'backfill'
   | 'full-queue'
+  | 'publishes'
+  | 'rough-publishes'
   | 'day';

@@ -53,7 +53,7 @@ export interface TestCluster {
   readonly memberPorts: readonly MemberPorts[];
   readonly exits: readonly ChildExit[];
   /**
-   * The relay between each coord and nats-server, in member order. Empty without the option
+   * The relay between each coord or master and nats-server, in order. Empty without the option
    * `relays`.
    */
   readonly relays: readonly Relay[];
@@ -98,8 +98,8 @@ export async function startCluster(
     env?: Readonly<Record<string, string>>;
     /** The text of a zoo.cfg. */
     zooCfg?: string;
-    /** Connects each coord to nats-server through a relay, so that a test can partition it. */
-    relays?: boolean;
+    /** Connects each coord, or each master, to nats-server through a relay that a test can cut. */
+    relays?: boolean | 'masters';
     /** Masters and agents listen for HTTP. */
     http?: boolean;
     /** One port range (`31000-32000`) for all agents or one for each, instead of the default shares. */
@@ -124,9 +124,8 @@ export async function startCluster(
   const basePorts = [client, secure, admin, metrics, ...http].filter((port) => port !== undefined);
   const portOffset = await reservePortOffset(coords, basePorts);
   const secrets = data.loadSecrets();
-  const relays = await Promise.all(
-    Array.from({ length: options.relays === true ? coords : 0 }, () => Relay.start(natsPort)),
-  );
+  const relayCount = options.relays === 'masters' ? masters : options.relays ? coords : 0;
+  const relays = await Promise.all(Array.from({ length: relayCount }, () => Relay.start(natsPort)));
   const deaths: ChildExit[] = [];
   const createCluster = () =>
     new Cluster(
@@ -141,12 +140,19 @@ export async function startCluster(
         record: data.openCluster(coords),
         nats: { server },
         getExtraArguments: (kind, port) => {
+          if (kind === 'master' && options.relays === 'masters')
+            return [
+              '--nats',
+              relays[listHttpPorts(kind, masters, portOffset).indexOf(port)]!.natsUrl,
+            ];
           const hostname =
             options.hostnames?.[listHttpPorts(kind, agents, portOffset).indexOf(port)];
           return kind === 'agent' && hostname ? ['--hostname', hostname] : [];
         },
         ...(zooCfg !== undefined && { zooCfg }),
-        ...(relays.length > 0 && { getCoordNatsUrl: (member) => relays[member - 1]!.natsUrl }),
+        ...(options.relays === true && {
+          getCoordNatsUrl: (member) => relays[member - 1]!.natsUrl,
+        }),
         env: {
           // A single master has no standby, so a short session gains nothing. Benchmarks keep the
           // default.

@@ -14,6 +14,7 @@ import { systemRandom } from '../../../runtime/basics/random.ts';
 import type { SeededRandom } from '../../../simulation/core/random.ts';
 import { pause } from '../../cluster/harness.ts';
 import { Load } from '../../cluster/load.ts';
+import { Publisher } from '../../cluster/publisher.ts';
 import type { ContainerCluster, ContainerExit } from '../compose/cluster.ts';
 import type { Fault, InjectedFault } from '../faults/fault.ts';
 import { Rollout } from '../load/rollout.ts';
@@ -65,6 +66,7 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
   const before = await cluster.waitUntilHealthy();
   series.clearTimestamps();
   const loads = await startLoads(options);
+  const checkPublishes = fault.deposes === 'master' ? await startPublishing(options) : undefined;
   await Promise.all([pause(WARM_UP_MS), loads.rollout.start()]);
   const exitsBefore = cluster.exits.length;
   const injectedMs = performance.now();
@@ -84,6 +86,7 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
   );
   await cluster.waitUntilHealthy();
   await pause(COOL_DOWN_MS);
+  violations.push(...((await checkPublishes?.()) ?? []));
   await withTimeout(
     loads.sessionless.waitForAcknowledged(100, 10),
     'enough writes and tasks to check',
@@ -172,6 +175,31 @@ async function startLoads({ cluster, name, series }: RoundOptions): Promise<Load
       await cluster.service('disks').run(`rm -f ${sessionless.runsFile}`);
       await Promise.all([client.close(), close()]);
     },
+  };
+}
+
+/**
+ * Publishes equal task requests without a reply subject, which a master's failure must not lose.
+ * Returns the function that stops this and lists the violations.
+ */
+async function startPublishing({ cluster, name }: RoundOptions): Promise<() => Promise<string[]>> {
+  const client = await cluster.client(`publisher-${name}`);
+  const publisher = new Publisher(client, `published-${name}`, 'true');
+  let isRunning = true;
+  const publishing = publisher.publishWhile(() => isRunning && !client.isClosed());
+  // A round that fails closes the client without a check.
+  publishing.catch(() => undefined);
+  return async () => {
+    isRunning = false;
+    await publishing;
+    const tasks = await publisher.waitForTasks(RECOVERY_TIMEOUT_MS);
+    const finished = tasks.filter(({ state }) => state === 'TASK_FINISHED').length;
+    await client.close();
+    return finished === publisher.published && finished === tasks.length
+      ? []
+      : [
+          `${publisher.published} publishes gave ${tasks.length} tasks, of which ${finished} finished`,
+        ];
   };
 }
 
