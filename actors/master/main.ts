@@ -93,7 +93,7 @@ void runProcess({
           requiresTls: httpTls?.isRequired || undefined,
           reservedPorts: config.reservedPorts,
           version,
-          series: () =>
+          processMetrics: () =>
             collectProcessMetrics('master', directory, {
               ...readOwnExpiries(config.hostCert, httpTls),
               nats: connected.certificateExpiryMs(),

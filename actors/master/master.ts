@@ -153,11 +153,11 @@ export class MasterActor implements Actor, LeadershipOwner {
 
   /** A standby reports only metrics about itself. */
   metricFamilies(): readonly MetricFamily[] {
-    const { masterId, version, series } = this.options;
+    const { masterId, version, processMetrics } = this.options;
     return masterFamilies({
       masterId,
       version,
-      series: series?.() ?? [],
+      processMetrics: processMetrics?.() ?? [],
       preloadedRecords: this.warmStandby?.records ?? 0,
       droppedRequests: this.submissions.droppedCount,
       leading: this.servingLeadership()?.getMetricsInput(),

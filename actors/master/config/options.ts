@@ -48,7 +48,7 @@ export interface MasterOptions {
    */
   readonly requiresCredentials?: (() => boolean) | undefined;
   /** Process metrics for Prometheus. */
-  readonly series?: () => readonly SingleMetric[];
+  readonly processMetrics?: () => readonly SingleMetric[];
   readonly offers?: Partial<OfferSettings>;
   /**
    * Frameworks that run in the leader's process. The first one runs the tasks submitted over NATS.

@@ -60,9 +60,9 @@ export function recordRunTime(shortTasks: ShortTasks, launch: Launch, atMs: numb
     shortTasks.record(launch, Math.max(0, atMs - sinceMs));
     return;
   }
-  // The agent has returned the task. The one before it may run for hours, and until then others of
-  // its name must not count as short.
+  // The agent has returned the task. The one before it may run for hours, or be slow to start, and
+  // until then others of its name must not count as short.
   const [before] = chart.state === 'TASK_STAGING' ? (series ?? []) : [];
-  if (before?.chart.state === 'TASK_RUNNING' && shortTasks.estimateMs(before) !== undefined)
+  if (before !== undefined && before !== launch && shortTasks.estimateMs(before) !== undefined)
     shortTasks.record(before, limits.seriesWaitMs);
 }

@@ -148,7 +148,9 @@ test('with too many roles, those with the largest allocations are reported', () 
 test('Prometheus gets the same values from the leader, and no cluster metrics from a standby', () => {
   const world = startCluster();
   const { cluster, master, agent } = world;
-  const other = cluster.master('m2', { series: () => [{ name: 'a', kind: 'gauge', value: 1 }] });
+  const other = cluster.master('m2', {
+    processMetrics: () => [{ name: 'a', kind: 'gauge', value: 1 }],
+  });
   agent.finish(run(world, 'team/a', 1));
   run(world, 'team/a', 1);
   cluster.run(100);

@@ -17,7 +17,7 @@ export interface MasterMetricsInput {
   readonly masterId: string;
   readonly version: string;
   /** Metrics of the process. */
-  readonly series: readonly SingleMetric[];
+  readonly processMetrics: readonly SingleMetric[];
   readonly preloadedRecords: number;
   readonly droppedRequests: number;
   /** Set only on the leader. */
@@ -42,7 +42,7 @@ type Labels = Readonly<Record<string, string>>;
 export function masterFamilies({
   masterId,
   version,
-  series,
+  processMetrics,
   preloadedRecords,
   droppedRequests,
   leading,
@@ -66,7 +66,7 @@ export function masterFamilies({
       { name: 'mesozoo_master_dropped_requests_total', kind: 'counter', value: droppedRequests },
       'Task requests that this master could not retain until a leader had handled them',
     ),
-    ...series.map((single) => toMetricFamily(single)),
+    ...processMetrics.map((single) => toMetricFamily(single)),
     ...(leading === undefined ? [] : [...clusterFamilies(leading), ...leading.services]),
   ];
 }
@@ -86,7 +86,7 @@ function clusterFamilies(facts: LeaderMetricsInput): MetricFamily[] {
       Object.entries(of).map(([state, value]) => ({ value, labels: { state } })),
     );
   const capacity = extractKind('total', usage.get(ALL));
-  /** Exports zeros too, so that series do not appear and disappear. */
+  /** Exports zeros too, so that time series do not appear and disappear. */
   const amounts = (name: string, help: string, kind: Kind, resources = Object.keys(capacity)) =>
     gauge(
       name,
@@ -208,7 +208,7 @@ function volumeFamilies(volumes: readonly VolumeView[]): MetricFamily[] {
   ];
 }
 
-/** Cluster-wide series have no `role` label, which Prometheus treats as an empty one. */
+/** Cluster-wide time series have no `role` label, which Prometheus treats as an empty one. */
 function roleLabels(role: string): Labels {
   return role === ALL ? {} : { role };
 }

@@ -9,7 +9,7 @@ import {
   type Service,
 } from '../model/records.ts';
 
-/** Each has a series from the start, because Prometheus misses a counter's first value. */
+/** Each has a time series from the start, because Prometheus misses a counter's first value. */
 const RESULTS: readonly DeploymentState[] = [
   'succeeded',
   'rolledBack',

@@ -49,6 +49,22 @@ describe.each(policyNames)('under %s', (policy) => {
     expect(listSeries(master)).toEqual(['s0 s1']);
   });
 
+  test('a series counts as one running task against a quota', () => {
+    const master = createMaster(policy, 3);
+    master.roles.set('default', { weight: 1, priority: 0, tasksMax: 2 });
+    master.enqueue(...steps('s', 4));
+    expect(listSeries(master)).toEqual(['s0 s2', 's1 s3']);
+  });
+
+  test('an instance goes before the next series', () => {
+    const master = createMaster(policy);
+    master.enqueue(...steps('s', 100));
+    master.allocate();
+    master.enqueue(step('db', { instance: { placeId: 'db[0]', isTask: true } }));
+    master.end('s0');
+    expect(listSeries(master)).toEqual(['db']);
+  });
+
   test('free resources are used first, and the series take turns', () => {
     const master = createMaster(policy, 3);
     master.enqueue(...steps('s', 2));
