@@ -46,6 +46,7 @@ import { LocalHost } from './hosts/local-host.ts';
 import { type ClientContexts, getTlsPaths, readAgentOnlyEnv } from './hosts/model/enrollment.ts';
 import { createLeftError } from './hosts/up-options.ts';
 import { LoginManager } from './logins/login-manager.ts';
+import { closeSession } from './nats/close-session.ts';
 import { connectSupervisor } from './nats/connect.ts';
 import { acceptsConnections, assertPortFree, ensureNatsServer } from './nats/nats-server.ts';
 import { buildServersSection, openServerLogins, type ServerLogins } from './nats/server-logins.ts';
@@ -226,6 +227,8 @@ export class Supervisor {
       {
         onExit: (exit) => this.onChildExit(exit),
         onChange: (children) => this.recordChildren(children),
+        onSessionAbandoned: (session) =>
+          this.connection && closeSession(this.connection.transport, session),
       },
     );
     if (server !== undefined && secrets !== undefined) {

@@ -24,6 +24,12 @@ export type Result<Reply> =
   | { readonly ok: true; readonly value: Reply }
   | { readonly ok: false; readonly error: MesozooError };
 
+/** Whoever has these can attach to the session or close it. */
+export interface SessionCredentials {
+  readonly sessionId: string;
+  readonly password: string;
+}
+
 export interface CoordClientOptions {
   readonly cluster: string;
   readonly timeoutMs: number;

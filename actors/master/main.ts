@@ -25,6 +25,7 @@ import { openHttpTls, readOwnExpiries } from '../../runtime/net/http/tls-identit
 import { findLocalIp } from '../../runtime/net/local-address.ts';
 import { collectProcessMetrics } from '../../runtime/process/process-info.ts';
 import { runProcess } from '../../runtime/process/run.ts';
+import { writeSessionFile } from '../../runtime/process/session-file.ts';
 import { countBuffersWithHeap, reduceMajorGcFrequency } from '../../runtime/process/v8-flags.ts';
 import { version } from '../../runtime/process/version.ts';
 import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
@@ -104,6 +105,14 @@ void runProcess({
           executor: config.executor,
           policy: config.policy,
           electionDelayMs: (config.electionDelaySeconds ?? 0) * 1000,
+          onSessionOpened: (session) => {
+            if (directory === undefined) return;
+            writeSessionFile(directory, config.id, session).catch((error) =>
+              log.warn('cannot record the session: a failover will wait for its timeout', {
+                error,
+              }),
+            );
+          },
           timing: {
             sessionTimeoutMs: Math.round(config.sessionTimeoutSeconds * 1000),
             agentRestartTimeoutMs: config.agentRestartSeconds * 1000,

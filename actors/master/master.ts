@@ -246,6 +246,7 @@ export class MasterActor implements Actor, LeadershipOwner {
   }
 
   private enterElection(): void {
+    this.options.onSessionOpened?.(this.client.credentials!);
     const candidacy = ++this.candidacy;
     const isCurrent = () => this.candidacy === candidacy;
     const runForElection = () => {

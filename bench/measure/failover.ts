@@ -4,7 +4,7 @@ import { pause, requestJson, startCluster, type TestCluster } from '../../tests/
 import type { Figure } from '../report.ts';
 
 export async function measureFailover(options: { rounds: number }): Promise<Figure[]> {
-  const cluster = await startCluster();
+  const cluster = await startCluster({ closesSessions: true });
   const client = await cluster.client();
   await requestJson(client, 'mz.znode.create', { path: '/failover', data: '0' });
   const writes: number[] = [];
@@ -27,7 +27,7 @@ export async function measureFailover(options: { rounds: number }): Promise<Figu
       what: 'leading master killed: until the next task has run',
       values: launches,
       unit: 's',
-      goal: { atMost: 3 },
+      goal: { atMost: 0.7 },
     },
   ];
 }

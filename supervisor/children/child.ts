@@ -46,6 +46,8 @@ export interface ChildEvents {
    */
   onChange(): void;
   onExit(exit: ChildExit): void;
+  /** Called first after every exit, requested or not, and before another process can start. */
+  onProcessEnded?(): void;
 }
 
 export class Child {
@@ -156,6 +158,7 @@ export class Child {
       type: 'EXITED',
       isFatal: code !== undefined && fatalExitCodes.has(code),
     });
+    this.events.onProcessEnded?.();
     if (this.lifecycle.matches('stopped')) {
       for (const resolve of this.stopWaiters.splice(0)) resolve();
     } else {

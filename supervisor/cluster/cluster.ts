@@ -4,12 +4,14 @@
  */
 
 import { randomBytes } from 'node:crypto';
+import type { SessionCredentials } from '../../actors/client/contract.ts';
 import { DEFAULT_DNS_PORT } from '../../protocol/services/catalog.ts';
 import { getPortShare } from '../../runtime/agent/host/host-resources.ts';
 import {
   END_TASKS_SIGNAL,
   REQUEUE_TASKS_SIGNAL,
 } from '../../runtime/agent/host/shutdown-report.ts';
+import { readSessionFile } from '../../runtime/process/session-file.ts';
 import { stopProxy } from '../../runtime/proxy/control.ts';
 import { Child, type ChildExit } from '../children/child.ts';
 import { awaitExit } from '../children/instance-shutdown.ts';
@@ -56,6 +58,8 @@ export interface ClusterEvents {
   onExit(exit: ChildExit): void;
   /** Called whenever the set of running processes changes. */
   onChange(children: readonly ChildRecord[]): void;
+  /** A master's process has exited, and this was its last session, which may still be open. */
+  onSessionAbandoned?(session: SessionCredentials): void;
 }
 
 export class Cluster {
@@ -110,13 +114,21 @@ export class Cluster {
     const prepare = kind === 'nats' ? undefined : this.options.prepareStart;
     const log = this.options.data.logPath(name);
     const onChange = () => this.events.onChange(this.listRunning());
+    const onProcessEnded = () => kind === 'master' && this.reportAbandonedSession(name);
     const child = new Child(
       { name, command: () => [...command(), ...(prepare?.(name) ?? [])], env, log },
-      { onExit: this.events.onExit, onChange },
+      { onExit: this.events.onExit, onChange, onProcessEnded },
       this.options.inspection,
     );
     this.children.push({ kind, child });
     return child;
+  }
+
+  /** The id of an adopted master is unknown, so its session is left to expire. */
+  private reportAbandonedSession(name: string): void {
+    const masterId = this.processNamesByChild.get(name);
+    const session = masterId && readSessionFile(this.options.data.resolve(name), masterId);
+    if (session) this.events.onSessionAbandoned?.(session);
   }
 
   private addCoord(member: number): Child {

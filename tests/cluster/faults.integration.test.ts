@@ -16,7 +16,7 @@ let cluster: TestCluster;
 const times: { readonly fault: string; readonly recovery: Recovery }[] = [];
 
 beforeAll(async () => {
-  cluster = await startCluster();
+  cluster = await startCluster({ closesSessions: true });
 }, 120_000);
 afterAll(async () => {
   for (const { fault, recovery } of times) {

@@ -22,6 +22,7 @@ import { listHttpPorts } from '../../supervisor/config/http-ports.ts';
 import { firstPorts, type MemberPorts } from '../../supervisor/config/member-ports.ts';
 import { readZooCfgFile } from '../../supervisor/config/zoo-cfg-file.ts';
 import { LoginManager } from '../../supervisor/logins/login-manager.ts';
+import { closeSession } from '../../supervisor/nats/close-session.ts';
 import { ensureNatsServer } from '../../supervisor/nats/nats-server.ts';
 import { openTreeSession } from '../../supervisor/nats/tree-session.ts';
 import { isListening, reservePort, reservePortOffset } from '../support/nats-server.ts';
@@ -108,6 +109,11 @@ export async function startCluster(
     hostnames?: readonly string[];
     /** Enables NATS logins for users and local authentication, as `npm start` does. */
     auth?: boolean;
+    /**
+     * Closes the session of a master that has exited, as `npm start` does. Otherwise a killed
+     * leader is replaced after its timeout, as under Compose, so a test can observe the gap.
+     */
+    closesSessions?: boolean;
   } = {},
 ): Promise<TestCluster> {
   const { coords = 3, masters = 2, agents = 3, executor = 'process', env = {} } = options;
@@ -162,7 +168,12 @@ export async function startCluster(
           MESOZOO_HTTP: options.http === true ? 'on' : 'off',
         },
       },
-      { onExit: (exit) => deaths.push(exit), onChange: () => undefined },
+      {
+        onExit: (exit) => deaths.push(exit),
+        onChange: () => undefined,
+        onSessionAbandoned: (session) =>
+          options.closesSessions && closeSession(observerConnection.transport, session),
+      },
     );
   let cluster = createCluster();
   const logins = options.auth

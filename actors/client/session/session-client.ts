@@ -32,6 +32,7 @@ import type {
   CoordClientOptions,
   FollowResult,
   Result,
+  SessionCredentials,
 } from '../contract.ts';
 import { RequestMultiplexer, randomToken } from '../request-multiplexer.ts';
 import { Follower } from '../watches/follower.ts';
@@ -109,6 +110,12 @@ export class SessionClient implements CoordClient {
 
   get session(): SessionId | undefined {
     return this.owner.session;
+  }
+
+  /** Undefined while there is no session. */
+  get credentials(): SessionCredentials | undefined {
+    const { attachment } = this.owner;
+    return attachment && { sessionId: attachment.session, password: attachment.password };
   }
 
   /** The session owner, or undefined while the session is not attached. */

@@ -3,6 +3,7 @@
 import type { ExecutorName } from '../../../protocol/agents/messages.ts';
 import type { SecretSource } from '../../../protocol/auth/keyring.ts';
 import type { MasterId } from '../../../protocol/core/ids.ts';
+import type { SessionCredentials } from '../../client/contract.ts';
 import type { BundledFrameworkFactory } from '../../client/system/bundled-framework.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { HttpSettings } from '../../shared/http/server.ts';
@@ -39,6 +40,10 @@ export interface MasterOptions {
    * For this long after its start, the master joins the election only if another candidate exists.
    */
   readonly electionDelayMs?: number;
+  /** Called with each new session, before the master joins the election in it. */
+  readonly onSessionOpened?: (session: SessionCredentials) => void;
+  /** Overrides SMALL_CLUSTER_AGENTS_MAX. */
+  readonly smallClusterAgentsMax?: number;
   readonly timing?: Partial<MasterTiming>;
   /** Settings of the HTTP server on `port`. Without them the master serves no HTTP. */
   readonly http?: Omit<HttpSettings, 'port'> | undefined;
@@ -115,6 +120,12 @@ export interface MasterTiming {
   /** How often a warm standby reads the changed znodes. */
   readonly standbyScanMs: number;
 }
+
+/**
+ * With more agents than this, idle ones are pinged less often. With more that have a session, they
+ * close it (decision 97).
+ */
+export const SMALL_CLUSTER_AGENTS_MAX = 8;
 
 /** An idle leader runs only every n-th tick. */
 export const IDLE_TICKS = 4;

@@ -14,12 +14,19 @@ import { defaultTiming, type MasterOptions } from '../config/options.ts';
 import { RecoveredLaunches } from './recovered-launches.ts';
 import { readLaunches } from './recovery.ts';
 
+/**
+ * A restarted master may have to lead soon. It does not scan at once, because the master that has
+ * replaced it is probably still recovering from the same coords.
+ */
+const FIRST_SCAN_MS = 2_000;
+
 export class WarmStandby {
   /** Number of tasks and launch znodes that the last scan found. */
   records = 0;
   private readonly ports: Ports;
   private readonly client: SessionClient;
   private readonly options: MasterOptions;
+  private readonly periodMs: number;
   private cache: TreeCache = new Map();
   private recoveredLaunches = new RecoveredLaunches();
   private readonly work: TimeSlicer;
@@ -33,7 +40,8 @@ export class WarmStandby {
     this.client = client;
     this.options = options;
     this.work = new TimeSlicer(ports.clock);
-    this.scheduleScan();
+    this.periodMs = options.timing?.standbyScanMs ?? defaultTiming.standbyScanMs;
+    this.timer = ports.clock.after(Math.min(FIRST_SCAN_MS, this.periodMs), () => this.scan());
   }
 
   /** Stops scanning and hands the preloaded state to the caller. */
@@ -51,10 +59,9 @@ export class WarmStandby {
 
   private scheduleScan(): void {
     const { clock } = this.ports;
-    const periodMs = this.options.timing?.standbyScanMs ?? defaultTiming.standbyScanMs;
     // Ping replies carry the last zxid. A read request would wake the quorum of an idle cluster
     // from quiescence.
-    this.timer = clock.after(msUntilAlignedTick(clock, periodMs), () =>
+    this.timer = clock.after(msUntilAlignedTick(clock, this.periodMs), () =>
       this.client.pingedZxid === this.zxid ? this.scheduleScan() : this.scan(),
     );
   }
