@@ -35,9 +35,9 @@ import { noopExecutor } from './executors/noop.ts';
 import { processExecutor } from './executors/process.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { withAccount } from './launch/account.ts';
-import type { AgentPresence } from './master/presence/contract.ts';
-import { JoinedHostPresence } from './master/presence/joined-host-presence.ts';
+import type { AgentPresence, PresenceDeps } from './master/presence/contract.ts';
 import { type OpenCoordClient, SessionPresence } from './master/presence/session-presence.ts';
+import { SessionlessPresence } from './master/presence/sessionless-presence.ts';
 import { Registration } from './master/registration.ts';
 import { Shutdown, type ShutdownReport } from './master/shutdown.ts';
 import { MessageDispatcher } from './message-dispatcher.ts';
@@ -66,7 +66,8 @@ export class AgentActor implements Actor {
   private readonly registration: Registration;
   private readonly devices: DeviceAllocator;
   private readonly dispatcher: MessageDispatcher;
-  private readonly presence: AgentPresence;
+  private readonly presenceDeps: PresenceDeps;
+  private presence: AgentPresence;
   private readonly identity: AgentIdentity;
   /** Undefined for a new agent. */
   private readonly replayed: Replayed | undefined;
@@ -178,6 +179,7 @@ export class AgentActor implements Actor {
         this.attempts.resume();
         this.updates.restartRetries(!complete);
       },
+      closeSession: () => this.closeSession(),
       stateChanged: () => this.presence.changed(),
       onVersionStored: () => this.chooseSandboxLayout(),
       settleAttempts: () => this.shutdown?.begin(),
@@ -215,12 +217,11 @@ export class AgentActor implements Actor {
       processes,
       send: (to, message) => this.send(to, message),
     });
-    const { joinedHost } = options;
-    const deps = { ...ports, log, options, registration, attempts, timing: this.timing };
+    this.presenceDeps = { ...ports, log, options, registration, attempts, timing: this.timing };
     this.presence =
-      joinedHost === undefined
-        ? new SessionPresence(deps, openClient)
-        : new JoinedHostPresence(deps, joinedHost);
+      options.joinedHost === undefined
+        ? new SessionPresence(this.presenceDeps, openClient)
+        : new SessionlessPresence(this.presenceDeps);
   }
 
   // ── Lifecycle ──────────────────────────────────────────────────────────────────────────────────────────────────
@@ -236,10 +237,7 @@ export class AgentActor implements Actor {
     transport.subscribe(this.subjects.toAgent(this.registration.agentId), (delivery) =>
       this.dispatcher.receive(delivery),
     );
-    this.presence.start((master) => {
-      this.masterHostname = master?.hostname;
-      this.registration.onLeaderDetected(master);
-    });
+    this.startPresence();
     this.startHttpServer();
     this.housekeeping.start();
     this.journal.compact(this.attempts.records());
@@ -293,6 +291,11 @@ export class AgentActor implements Actor {
     return this.registration.lifecycle.state();
   }
 
+  /** The longest time in which the leader may send nothing, if it has announced one. */
+  get pingIntervalMs(): number | undefined {
+    return this.registration.announcedPingIntervalMs;
+  }
+
   metricFamilies(): readonly MetricFamily[] {
     const { options, attempts } = this;
     return buildAgentMetrics({
@@ -328,6 +331,22 @@ export class AgentActor implements Actor {
       message: (attemptId, data) =>
         this.registration.sendToMaster(() => ({ type: 'message', attemptId, data })),
     };
+  }
+
+  private startPresence(): void {
+    this.presence.start((master) => {
+      this.masterHostname = master?.hostname;
+      this.registration.onLeaderDetected(master);
+    });
+  }
+
+  /** The agent stays without a session until its process ends, under any later leader too. */
+  private closeSession(): void {
+    if (this.presence instanceof SessionlessPresence || this.shutdown !== undefined) return;
+    this.presence.close(() => this.log.info('session closed: the cluster has many agents'));
+    this.presence = new SessionlessPresence(this.presenceDeps);
+    this.startPresence();
+    this.presence.changed();
   }
 
   private startHttpServer(): void {

@@ -50,7 +50,7 @@ import { makeTraversable } from '../../runtime/storage/traversable.ts';
 import { Seal } from '../shared/auth/seal.ts';
 import { isLoopback } from '../shared/http/server.ts';
 import { AgentActor } from './agent.ts';
-import { relayThroughLeader } from './master/presence/joined-host-presence.ts';
+import { relayThroughLeader } from './master/presence/sessionless-presence.ts';
 import {
   formatCapabilities,
   formatMissingLimits,
@@ -106,7 +106,8 @@ void runProcess({
       ? undefined
       : new ProxyClient(proxyDirectory, { host: proxyHost, dnsPort, bridgeAddress }, log);
     const hostShutdown = new LocalHostShutdown(proxyDirectory, config);
-    const connected = await stop.connect(log);
+    let actor: AgentActor | undefined;
+    const connected = await stop.connect(log, () => actor?.pingIntervalMs);
     const settings = stop.onlyCleansUp
       ? requestedHttp && { ...requestedHttp, host: '127.0.0.1', anonymous: 'none' as const }
       : await followNatsAnonymousAccess(requestedHttp, new AnonymousProbe(config.nats, log));
@@ -138,7 +139,6 @@ void runProcess({
       discard: (directory) => processes.trash.add(directory),
       limits: config,
     });
-    let actor: AgentActor | undefined;
     return {
       ports: {
         ...common,

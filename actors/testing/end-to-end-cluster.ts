@@ -7,9 +7,9 @@ import { readAgentMessage, readMasterMessage } from '../../protocol/agents/messa
 import { encode } from '../../protocol/core/codec.ts';
 import { limits } from '../../protocol/core/limits.ts';
 import { EXECUTOR_PATH } from '../../protocol/frameworks/executor-api.ts';
-import { hostInboxPrefix } from '../../protocol/nats/subjects.ts';
+import { hostInboxPrefix, inboxPrefixes } from '../../protocol/nats/subjects.ts';
 import { AgentActor } from '../agent/agent.ts';
-import { relayThroughLeader } from '../agent/master/presence/joined-host-presence.ts';
+import { relayThroughLeader } from '../agent/master/presence/sessionless-presence.ts';
 import type { AgentOptions } from '../agent/model/options.ts';
 import type { AgentPorts } from '../agent/model/ports.ts';
 import { FakeProcesses } from '../agent/testing/fake-processes.ts';
@@ -28,7 +28,7 @@ export class EndToEndCluster {
   readonly processes = new FakeProcesses(this.clock);
   private readonly storage = new FakeStorage(this.clock);
   readonly framework: TestFramework;
-  private master = this.cluster.master('m1');
+  master = this.cluster.master('m1');
   private host!: Host<AgentPorts>;
   httpHandler!: Parameters<Http['listen']>[1];
   private readonly volumeIds = new Set<string>();
@@ -110,14 +110,15 @@ export class EndToEndCluster {
     const { cluster, clock, storage, processes, files, options } = this;
     const { joinedHost } = options;
     const own = cluster.world.ports(`agent${++this.starts}`);
-    const inbox = joinedHost && `${hostInboxPrefix(joinedHost)}.${this.starts}`;
+    const prefix = joinedHost ? hostInboxPrefix(joinedHost) : inboxPrefixes.agent;
+    Object.assign(own.transport, { inbox: `${prefix}.agent${this.starts}` });
     const ports: AgentPorts = {
       ...own,
       storage,
       processes,
       ...(files && { files }),
       ...(joinedHost && {
-        transport: relayThroughLeader(Object.assign(own.transport, { inbox }), 'mz', joinedHost),
+        transport: relayThroughLeader(own.transport, 'mz', joinedHost),
       }),
       http: {
         listen: (_, httpHandler) => {

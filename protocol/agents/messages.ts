@@ -169,6 +169,10 @@ const masterMessages = {
     volumeSizesMiB: optional(table(amount)),
     /** Attempts to abandon, and to list in `pong.ended` once their tasks have no process here. */
     confirmEnded: optional(list(attemptId)),
+    /** The next ping may take this long, because the agent is idle (decision 97). */
+    nextInMs: optional(numberIn(1, 86_400_000)),
+    /** The agent is to send `presence` from now on, instead of keeping a session with the quorum. */
+    closeSession: optional(flag),
   },
   /** The reply to `draining`: the master drains and kills these of its `instances`. */
   retiring: { attemptIds: list(attemptId) },
@@ -435,10 +439,7 @@ const agentMessages = {
   },
   /** A request that the agent's HTTP API refused. `user` is empty unless it was authenticated. */
   auditRefusal: { user: text(256), address: text(128), route: text(128), status: number },
-  /**
-   * Sent from a joined host, which has no session: the state that the leader writes to the agent's
-   * znode.
-   */
+  /** From an agent without a session: the state that the leader writes to the agent's znode. */
   presence: { state: text(32), available: resources },
   /** With `restarts` the agent's attempts keep running, and the master should expect it back. */
   leaving: { epoch, restarts: optional(flag) },

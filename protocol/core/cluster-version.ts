@@ -16,6 +16,7 @@ export const CLUSTER_VERSION_PATTERN = /^\d{1,4}\.\d{1,4}$/;
 const features = {
   agentFiles2: { since: '1.1', name: "version 2 of an agent's journal and sandboxes" },
   agentProtocol9: { since: '1.1', name: 'version 9 of the protocol between masters and agents' },
+  sessionlessAgents: { since: '1.1', name: 'an agent without a session' },
   largeRequests: { since: '1.1', name: 'a request above the default jute.maxbuffer' },
   singleTaskRecord: { since: '1.1', name: 'a task record that includes its launches' },
   receipts: { since: '1.1', name: 'retaining task requests through a failover' },

@@ -256,7 +256,7 @@ export const subjectTable: readonly SubjectRow[] = [
     listens: ['master'],
     kind: 'request',
     description:
-      'Requests from agents to the leader: `inputs` of their tasks, and `login` to authenticate a client of their HTTP port.',
+      'Requests from agents to the leader: `inputs` of their tasks, `login` to authenticate a client of their HTTP port, and `leader` to find it without a session.',
   },
 ];
 

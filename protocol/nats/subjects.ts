@@ -194,7 +194,8 @@ export function createSubjects(cluster: string, owner: string = LOCAL_USER) {
     toHost: (host: string) => `${cluster}.agent.to.${host}.*`,
     atHost: (host: string | undefined) =>
       `${cluster}.task.at.${host === undefined ? '' : `${host}.`}*`,
-    seekLeader: (host: string) => `${fromHost(host)}.seek`,
+    seekLeader: (host?: string) =>
+      host === undefined ? `${cluster}.agent.request.leader` : `${fromHost(host)}.seek`,
     relayFromHost: (host: string, subject: string) => `${fromHost(host)}.pass.${subject}`,
     leaderAnnouncement: () => `${cluster}.agent.all`,
     agentRequest: (name: 'inputs' | 'login' | '*') => `${cluster}.agent.request.${name}`,

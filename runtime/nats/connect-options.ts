@@ -56,6 +56,8 @@ export interface ConnectOptions {
    * dropped after three seconds.
    */
   readonly keepaliveIdleMs?: number;
+  /** Returns how often a peer sends something, if it does. The keepalive waits for that first. */
+  readonly getDataIntervalMs?: () => number | undefined;
   readonly log: Logger;
   /** Timeout of the initial connect. Unlimited by default. */
   readonly firstConnectTimeoutMs?: number;

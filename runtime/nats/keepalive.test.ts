@@ -39,3 +39,17 @@ test('a stopped keepalive sends no pings, even if data still arrives', () => {
   vi.advanceTimersByTime(10_000);
   expect(told).toEqual([]);
 });
+
+test('the ping waits for data that is expected later', () => {
+  watch.stop();
+  const options = { ping: () => told.push('ping'), onStale: () => told.push('give up') };
+  watch = new Keepalive({ ...options, idleMs: 1000, getDataIntervalMs: () => 3000 });
+  watch.start();
+  for (let beat = 0; beat < 5; beat++) {
+    vi.advanceTimersByTime(3050);
+    watch.onData();
+  }
+  expect(told).toEqual([]);
+  vi.advanceTimersByTime(5000);
+  expect(told).toEqual(['ping', 'give up']);
+});

@@ -6,6 +6,8 @@ import { LocalHealth } from '../../actors/core/local-health.ts';
 
 /** Slightly longer than the interval at which the master pings its agents. */
 export const KEEPALIVE_IDLE_MS = 1100;
+/** Regular data may be this late before the server is pinged. */
+const DATA_LATENESS_MS = 100;
 /**
  * The timeout is counted in timer steps, so that a process that was paused reads pending data
  * before its next step.
@@ -21,6 +23,8 @@ export interface KeepaliveOptions {
    * later, and up to 5.4 s after that on a busy host.
    */
   readonly idleMs: number;
+  /** Returns how often data is expected anyway, if that is known. The ping then waits longer. */
+  readonly getDataIntervalMs?: (() => number | undefined) | undefined;
   readonly ping: () => void;
   readonly onStale: () => void;
 }
@@ -38,10 +42,7 @@ export class Keepalive {
   /** Call after each connect and reconnect. */
   start(): void {
     this.stop();
-    this.idleTimer = setTimeout(() => {
-      this.options.ping();
-      this.wait(1);
-    }, this.options.idleMs);
+    this.idleTimer = setTimeout(() => this.onIdle(), this.options.idleMs);
   }
 
   stop(): void {
@@ -56,6 +57,17 @@ export class Keepalive {
     if (this.staleTimer === undefined) return;
     clearTimeout(this.staleTimer);
     this.staleTimer = undefined;
+  }
+
+  private onIdle(): void {
+    const { idleMs, getDataIntervalMs, ping } = this.options;
+    const probe = () => {
+      ping();
+      this.wait(1);
+    };
+    const intervalMs = getDataIntervalMs?.() ?? 0;
+    if (intervalMs <= idleMs) probe();
+    else this.staleTimer = setTimeout(probe, intervalMs + DATA_LATENESS_MS - idleMs);
   }
 
   private wait(step: number): void {

@@ -37,6 +37,7 @@ export interface ConnectedTransport {
 export async function connectTransport(options: ConnectOptions): Promise<ConnectedTransport> {
   const keepalive = new Keepalive({
     idleMs: options.keepaliveIdleMs ?? KEEPALIVE_IDLE_MS,
+    getDataIntervalMs: options.getDataIntervalMs,
     ping: () => void ignoreNatsErrors(() => connection.flush()),
     onStale: () => {
       options.log.warn('NATS server does not answer');

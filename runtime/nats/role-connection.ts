@@ -22,7 +22,10 @@ export async function connectRole(
   name: string,
   config: RoleConfig,
   log: Logger,
-  options: Pick<ConnectOptions, 'noEcho' | 'firstConnectTimeoutMs' | 'keepaliveIdleMs'> = {},
+  options: Pick<
+    ConnectOptions,
+    'noEcho' | 'firstConnectTimeoutMs' | 'keepaliveIdleMs' | 'getDataIntervalMs'
+  > = {},
 ): Promise<ConnectedTransport> {
   return connectTransport({
     url: config.nats,

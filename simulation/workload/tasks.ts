@@ -102,8 +102,10 @@ export class TaskWorkload implements Workload {
     world.server.onSent = (from, { subject, payload }) => epochs.sent(from, subject, payload);
     world.server.onDelivered = (to, { subject, payload }) => epochs.delivered(to, subject, payload);
     const numbers = (count: number) => Array.from({ length: count }, (_, index) => index + 1);
+    // A third of the runs treat their few agents like those of a large cluster (decision 97).
+    const size = world.random.fork('cluster size').pick([{}, {}, { smallClusterAgentsMax: 0 }]);
     const masters = numbers(profile.masters).map((number) =>
-      makeMasterNode(world, number, injectedBugs, profile.masterTiming),
+      makeMasterNode(world, number, injectedBugs, profile.masterTiming, size),
     );
     this.shutdown = new SimulatedShutdown(profile.agents);
     const agents = numbers(profile.agents).map(

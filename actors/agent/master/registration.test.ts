@@ -63,6 +63,21 @@ describe('registration', () => {
     expect(world.messages('register')).toHaveLength(before + 2);
   });
 
+  it('follows an announcement at once, and then gives the busy leader time to reply', () => {
+    const world = AgentWorld.registered();
+    const before = world.messages('register').length;
+    world.answers = false;
+    world.tree.lead('m2', 20);
+    const leading = { type: 'leading', masterId: 'm2', epoch: 20, hostname: 'h', spreadMs: 0 };
+    world.deliver('mz.agent.all', pack(leading));
+    world.run(3);
+    expect(world.messages('register')).toHaveLength(before + 1);
+    world.run(350);
+    expect(world.messages('register')).toHaveLength(before + 1);
+    world.run(500);
+    expect(world.messages('register')).toHaveLength(before + 2);
+  });
+
   it('sends epochAccepted only after the epoch is checkpointed', () => {
     const world = new AgentWorld();
     world.tree.lead('m1', 10);

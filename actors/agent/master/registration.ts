@@ -37,10 +37,10 @@ export interface LeadingMaster {
 }
 
 /**
- * After this many unanswered registrations the backoff is long, so a recovered leader's
- * announcement resets it.
+ * A leader that has announced itself or replied before is listening, so a missing reply most likely
+ * means that it is busy. The backoff skips this many steps, because a retry would add to its work.
  */
-const UNANSWERED_ATTEMPTS = 2;
+const STEPS_SKIPPED_IF_LISTENING = 2;
 const REJECTED_MESSAGE =
   'registration rejected: an operator has marked this agent as gone (start it with an empty data directory) or down for maintenance';
 
@@ -66,6 +66,8 @@ export interface RegistrationDeps {
     abandon: readonly AttemptReport['attemptId'][],
     complete: boolean,
   ) => void;
+  /** The leader has asked the agent to do without a session. */
+  readonly closeSession: () => void;
   readonly stateChanged: () => void;
   readonly onVersionStored: () => void;
   readonly settleAttempts: () => void;
@@ -82,6 +84,8 @@ export class Registration {
    * Whether the cluster has users, as a leader last reported. Undefined before the first report.
    */
   hasUsers: boolean | undefined;
+  /** Set while the leader pings this agent less often than usual. */
+  announcedPingIntervalMs: number | undefined;
   private readonly deps: RegistrationDeps;
   private identity: AgentIdentity;
   /** The cluster version on disk, which `identity` can be ahead of. */
@@ -97,7 +101,8 @@ export class Registration {
    */
   private isRejected = false;
   private attemptCount = 0;
-  private spreadMs = 0;
+  /** Set if the leader has announced the end of its recovery. */
+  private spreadMs: number | undefined;
   private lastMessageAtMs = 0;
   private pingTimeoutMs = 10_000;
   private pingTimer: Timer | undefined;
@@ -172,10 +177,10 @@ export class Registration {
     const known = Math.max(this.highestEpoch, this.leader?.epoch ?? 0);
     if (leader.epoch < known) return;
     const isKnown = this.leader?.epoch === leader.epoch;
-    const isBackingOff =
-      this.lifecycle.matches('registering') && this.attemptCount >= UNANSWERED_ATTEMPTS;
-    if (isKnown && !(isBackingOff && leader.spreadMs !== undefined)) return;
-    this.spreadMs = leader.spreadMs ?? 0;
+    // The leader has ignored the registrations that arrived during its recovery.
+    const hasRecovered = leader.spreadMs !== undefined && this.lifecycle.matches('registering');
+    if (isKnown && !hasRecovered) return;
+    this.spreadMs = leader.spreadMs;
     this.leader = leader;
     this.deps.log.info('leading master detected', { ...leader });
     this.lifecycle.trySend({ type: 'LEADER_DETECTED' });
@@ -267,6 +272,8 @@ export class Registration {
       ...(externallyUsed && { externallyUsed }),
       ...answers,
     });
+    this.announcedPingIntervalMs = message.nextInMs;
+    if (message.closeSession) this.deps.closeSession();
     if (this.lifecycle.matches('leaving')) this.announceDraining();
   }
 
@@ -345,6 +352,7 @@ export class Registration {
     if (leader?.epoch !== epoch) return;
     const first = this.registeredEpoch !== epoch || !this.lifecycle.matches('registered');
     this.registeredEpoch = epoch;
+    this.spreadMs = undefined;
     this.deps.onRegistered(abandon, this.sentAllUpdates);
     this.lifecycle.trySend({ type: 'REGISTERED' });
     // Report these before the master offers the agent; the first ping comes later.
@@ -360,12 +368,15 @@ export class Registration {
 
   private backoffMs(): number {
     const { registrationBackoffMinMs: min, registrationBackoffMaxMs: max } = this.deps.timing;
-    const upTo = Math.min(max, Math.max(min, this.spreadMs) * 2 ** this.attemptCount);
+    const { spreadMs } = this;
+    const attempt = this.attemptCount++;
     const jitter = this.deps.random.next();
     // The first attempt is sent early. Later ones give the master time to reply.
-    const delayMs = this.attemptCount === 0 ? upTo * jitter : upTo * (0.5 + jitter / 2);
-    this.attemptCount++;
-    return delayMs;
+    if (attempt === 0) return Math.min(max, spreadMs ?? min) * jitter;
+    const isListening = spreadMs !== undefined || this.currentMaster !== undefined;
+    const steps = attempt + (isListening ? STEPS_SKIPPED_IF_LISTENING : 0);
+    const upTo = Math.max(min * 2 ** steps, (spreadMs ?? 0) * 2 ** attempt);
+    return Math.min(max, upTo) * (0.5 + jitter / 2);
   }
 
   private watchPings(): void {

@@ -1,12 +1,13 @@
 /**
  * Maintains an agent's ephemeral znode, for clients that watch the agents. Tasks do not depend on
  * it, so the quorum may be unavailable for any time. The leading master maintains the znode of an
- * agent on a joined host.
+ * agent that has no session.
  */
 
 import type { SecretSource } from '../../../protocol/auth/keyring.ts';
 import type { AgentId } from '../../../protocol/core/ids.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { msUntilAlignedTick } from '../../core/timer-coalescing.ts';
 import type { Timer } from '../../ports/actor.ts';
 import type { RecipeDeps } from '../recipes/common.ts';
 import { Presence } from '../recipes/presence.ts';
@@ -17,6 +18,8 @@ export interface AgentZnodeOptions {
   /** `user:password` */
   readonly digest: SecretSource;
   readonly intervalMs: number;
+  /** Whether to replace a znode of another session, such as that of the agent's previous process. */
+  readonly takesOver: boolean;
   /** Returns the current content of the znode. */
   readonly describe: () => Readonly<Record<string, unknown>>;
 }
@@ -34,19 +37,22 @@ export class AgentZnode {
   }
 
   start(): void {
-    const { agentId, digest } = this.options;
+    const { agentId, digest, takesOver } = this.options;
     this.lastWritten = this.text();
     this.presence = new Presence(this.deps, treePaths.agent(agentId), this.lastWritten, {
       acl: systemAcl(digest),
-      // A znode of another session was left by a previous process of this agent.
-      takesOver: true,
+      takesOver,
     });
   }
 
-  /** Schedules a write within `intervalMs`, which is skipped if the content is unchanged. */
+  /**
+   * Schedules a write within `intervalMs`, which is skipped if the content is unchanged. The writes
+   * of all agents are aligned, so that they share a commit.
+   */
   changed(): void {
     if (this.presence === undefined) return;
-    this.timer ??= this.deps.clock.after(this.options.intervalMs, () => {
+    const { clock } = this.deps;
+    this.timer ??= clock.after(msUntilAlignedTick(clock, this.options.intervalMs), () => {
       this.timer = undefined;
       this.write();
     });

@@ -4,7 +4,9 @@
  * retransmission of unanswered launch and kill messages.
  */
 
+import { parseJoinedHost } from '../../../protocol/agents/agent-ids.ts';
 import type { AgentMessages } from '../../../protocol/agents/messages.ts';
+import { isFeatureEnabled } from '../../../protocol/core/cluster-version.ts';
 import type { AgentId } from '../../../protocol/core/ids.ts';
 import { contains, NOTHING, type Resources } from '../../../protocol/resources/resources.ts';
 import type { TaskReason } from '../../../protocol/tasks/task-states.ts';
@@ -12,7 +14,12 @@ import type { CommitSlicer, WeightedSteps } from '../../core/commit-slicer.ts';
 import { LocalHealth } from '../../core/local-health.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { UserStore } from '../auth/user-store.ts';
-import { IDLE_TICKS, type MasterTiming } from '../config/options.ts';
+import {
+  IDLE_TICKS,
+  type MasterOptions,
+  type MasterTiming,
+  SMALL_CLUSTER_AGENTS_MAX,
+} from '../config/options.ts';
 import type { LaunchDispatcher } from '../launches/dispatcher.ts';
 import type { LaunchLifecycle } from '../launches/lifecycle.ts';
 import type { Agent } from '../model/agent.ts';
@@ -29,7 +36,11 @@ import type { LeaderStatus } from '../state/leader-status.ts';
 import type { MaintenanceStore } from '../state/maintenance.ts';
 import { RemovalLimiter } from './removal.ts';
 
+/** An idle agent of a large cluster still gets this many pings within the timeout. */
+const IDLE_PINGS_PER_TIMEOUT = 3;
+
 export interface LivenessMonitorDeps {
+  readonly options: Pick<MasterOptions, 'smallClusterAgentsMax'>;
   readonly slicer: CommitSlicer;
   readonly clock: Clock;
   readonly log: Logger;
@@ -52,11 +63,15 @@ export class LivenessMonitor {
   private readonly deps: LivenessMonitorDeps;
   private readonly removal: RemovalLimiter;
   private readonly health: LocalHealth;
+  private readonly smallClusterAgentsMax: number;
+  /** The agents that start with a session, as of the last tick: all but those of joined hosts. */
+  private serverHostAgentCount = 0;
   private tickedAtMs: number;
   private resentAtMs: number;
 
   constructor(deps: LivenessMonitorDeps) {
     this.deps = deps;
+    this.smallClusterAgentsMax = deps.options.smallClusterAgentsMax ?? SMALL_CLUSTER_AGENTS_MAX;
     this.removal = new RemovalLimiter(deps);
     this.health = new LocalHealth({ factor: 10, allowanceMaxMs: deps.timing.pingTimeoutMs });
     this.tickedAtMs = deps.clock.monotonicMs();
@@ -92,7 +107,9 @@ export class LivenessMonitor {
     // Agents may share a host that pauses the master.
     this.health.record(latenessMs, nowMs);
     const timeoutMs = timing.pingTimeoutMs + this.health.getAllowanceMs(nowMs);
-    for (const agent of [...agents.all()]) {
+    const all = [...agents.all()];
+    this.serverHostAgentCount = all.filter(({ id }) => parseJoinedHost(id) === undefined).length;
+    for (const agent of all) {
       agent.lastSeenAtMs += pausedMs;
       agent.removeAtMs += pausedMs;
       if (!isCutOff) this.checkAgent(agent, nowMs, timeoutMs);
@@ -190,8 +207,12 @@ export class LivenessMonitor {
 
   private ping(agent: Agent, nowMs: number): void {
     const { pingIntervalMs, tickMs } = this.deps.timing;
+    const nextInMs = this.getIdlePingIntervalMs(agent);
+    // An unanswered ping is repeated at the usual rate, so that a few lost messages do no harm.
+    const isAnswered = agent.lastSeenAtMs >= agent.pingedAtMs;
+    const intervalMs = isAnswered ? (nextInMs ?? pingIntervalMs) : pingIntervalMs;
     // Pings at the tick that is closest to the due time.
-    if (nowMs - agent.pingedAtMs < pingIntervalMs - tickMs / 2) return;
+    if (nowMs - agent.pingedAtMs < intervalMs - tickMs / 2) return;
     agent.pingedAtMs = nowMs;
     const volumes = this.deps.ledger.reservations.volumesOn(agent.id);
     const sizes = volumes.map(({ id, sizeMiB }) => [id, sizeMiB]);
@@ -204,7 +225,30 @@ export class LivenessMonitor {
       clusterVersion: this.deps.clusterVersion.current,
       ...(sizes.length > 0 && { volumeSizesMiB: Object.fromEntries(sizes) }),
       ...(awaited.length > 0 && { confirmEnded: awaited }),
+      ...(nextInMs !== undefined && { nextInMs }),
+      ...(this.hasTooManySessions() && { closeSession: true }),
     });
+  }
+
+  /**
+   * Returns undefined unless the cluster is large and nothing depends on the agent. The timeout
+   * counts from the agent's last message, so fewer pings never delay the detection of a loss.
+   */
+  private getIdlePingIntervalMs({ chart, attempts, awaitedEnds }: Agent): number | undefined {
+    const { pingIntervalMs, pingTimeoutMs } = this.deps.timing;
+    if (this.deps.agents.size <= this.smallClusterAgentsMax) return undefined;
+    if (chart.state !== 'active' || chart.context.isStopping) return undefined;
+    if (attempts.size > 0 || awaitedEnds?.size) return undefined;
+    const intervals = Math.floor(pingTimeoutMs / IDLE_PINGS_PER_TIMEOUT / pingIntervalMs);
+    return Math.max(1, intervals) * pingIntervalMs;
+  }
+
+  /** A leader of release 1.0 would neither tell an agent without a session of itself, nor keep its znode. */
+  private hasTooManySessions(): boolean {
+    return (
+      this.serverHostAgentCount > this.smallClusterAgentsMax &&
+      isFeatureEnabled('sessionlessAgents', this.deps.clusterVersion.current)
+    );
   }
 
   private loseContact(agent: Agent, reason: TaskReason, explanation: string): void {

@@ -1,13 +1,19 @@
 /**
  * Acts on behalf of the agents of joined hosts, which are trusted only with their own tasks
  * (decision 50): announces the leader to them, maintains their znodes, and republishes the output
- * that was requested from them.
+ * that was requested from them. It does the first two for any other agent without a session too
+ * (decision 97).
  */
 import { parseJoinedHost } from '../../../protocol/agents/agent-ids.ts';
 import type { AgentMessages } from '../../../protocol/agents/messages.ts';
 import { pack } from '../../../protocol/core/codec.ts';
 import type { AgentId, AttemptId, Epoch, TaskId } from '../../../protocol/core/ids.ts';
-import { isInbox, parseInboxHost, type Subjects } from '../../../protocol/nats/subjects.ts';
+import {
+  inboxPrefixes,
+  isInbox,
+  parseInboxHost,
+  type Subjects,
+} from '../../../protocol/nats/subjects.ts';
 import type { RecipeDeps } from '../../client/recipes/common.ts';
 import { AgentZnode } from '../../client/system/agent-znode.ts';
 import type { Delivery, Subscription, Transport } from '../../ports/actor.ts';
@@ -43,7 +49,7 @@ export class JoinedHostProxy {
   private subscriptions: readonly Subscription[] = [];
   private readonly znodes = new Map<
     Agent,
-    { znode: AgentZnode; presence: AgentMessages['presence'] }
+    { znode: AgentZnode; presence: AgentMessages['presence']; registrationCount: number }
   >();
   /** Monotonic lease expiry, by the subject on which the host sends the output. */
   private readonly outputs = new Map<string, number>();
@@ -70,6 +76,10 @@ export class JoinedHostProxy {
         if (isInbox(reply) && parseInboxHost(reply) === host)
           transport.publish(reply, pack(leading));
       }),
+      transport.subscribe(subjects.seekLeader(), ({ reply = '' }) => {
+        if (isInbox(reply) && reply.startsWith(`${inboxPrefixes.agent}.`))
+          transport.publish(reply, pack(leading));
+      }),
     ];
     const spreadMs = Math.round(this.deps.agents.size * REGISTRATION_MS);
     transport.publish(subjects.leaderAnnouncement(), pack({ ...leading, spreadMs }));
@@ -91,28 +101,32 @@ export class JoinedHostProxy {
     const existing = this.znodes.get(agent);
     if (existing !== undefined) {
       existing.presence = presence;
+      existing.registrationCount = agent.registrationCount;
       existing.znode.changed();
       return;
     }
-    if (parseJoinedHost(agent.id) === undefined) return;
     const znode = new AgentZnode(this.deps, {
       agentId: agent.id,
       digest: this.deps.options.digest,
       intervalMs: ZNODE_INTERVAL_MS,
+      takesOver: !mayHaveSession(agent),
       describe: () => {
         const { hostname, attributes, total } = agent.info!;
         const { state, available } = this.znodes.get(agent)!.presence;
         return { hostname, state, attributes, total, available };
       },
     });
-    this.znodes.set(agent, { znode, presence });
+    this.znodes.set(agent, { znode, presence, registrationCount: agent.registrationCount });
     znode.start();
   }
 
   tick(): void {
     const { agents, clock } = this.deps;
-    for (const [agent, { znode }] of this.znodes) {
-      if (agents.get(agent.id) === agent && agent.chart.state !== 'unreachable') continue;
+    for (const [agent, { znode, registrationCount }] of this.znodes) {
+      const isPresent = agents.get(agent.id) === agent && agent.chart.state !== 'unreachable';
+      // A restarted agent keeps its znode itself, until it sends its presence again.
+      const mayHaveRestarted = mayHaveSession(agent) && agent.registrationCount > registrationCount;
+      if (isPresent && !mayHaveRestarted) continue;
       znode.stop();
       this.znodes.delete(agent);
     }
@@ -147,4 +161,8 @@ export class JoinedHostProxy {
     const isElsewhere = agentId !== undefined && parseJoinedHost(agentId) !== host;
     return (kind === 'attempt' || kind === 'health') && !isElsewhere;
   }
+}
+
+function mayHaveSession({ id }: Agent): boolean {
+  return parseJoinedHost(id) === undefined;
 }

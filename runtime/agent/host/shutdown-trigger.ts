@@ -34,9 +34,12 @@ export class ShutdownTrigger {
    * A cleanup proceeds without NATS if necessary: the journal keeps the terminal states for the
    * next start.
    */
-  async connect(log: Logger): Promise<Omit<ConnectedTransport, 'close'>> {
+  async connect(
+    log: Logger,
+    getDataIntervalMs: () => number | undefined,
+  ): Promise<Omit<ConnectedTransport, 'close'>> {
     const { config, onlyCleansUp } = this;
-    const options = onlyCleansUp ? { firstConnectTimeoutMs: CONNECT_MS } : {};
+    const options = onlyCleansUp ? { firstConnectTimeoutMs: CONNECT_MS } : { getDataIntervalMs };
     try {
       return await connectRole('agent', config.name ?? config.hostname, config, log, options);
     } catch (error) {

@@ -57,6 +57,7 @@ export class SessionPresence implements AgentPresence {
         agentId: registration.agentId,
         digest,
         intervalMs: timing.znodeIntervalMs,
+        takesOver: true,
         describe: () => {
           const state = registration.lifecycle.state();
           return { hostname, state, attributes, total, available: attempts.available };

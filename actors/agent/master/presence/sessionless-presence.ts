@@ -1,7 +1,7 @@
 /**
- * The presence of an agent on a joined host, which has no session and may not publish to clients. A
- * new leader announces itself, and an unregistered agent polls for it. The leader maintains the
- * agent's znode and relays its permitted events (actors/master/agents/).
+ * The presence of an agent without a session: on a joined host, or in a large cluster (decision
+ * 97). A new leader announces itself, and an unregistered agent polls for it. The leader maintains
+ * the agent's znode, and relays the permitted events of a joined host (actors/master/relay/).
  */
 import { createSubjects, isInbox } from '../../../../protocol/nats/subjects.ts';
 import type { Subscription, Timer, Transport } from '../../../ports/actor.ts';
@@ -10,18 +10,16 @@ import type { AgentPresence, DetectedMaster, PresenceDeps } from './contract.ts'
 
 const SEEK_MS = 1_000;
 
-export class JoinedHostPresence implements AgentPresence {
+export class SessionlessPresence implements AgentPresence {
   private readonly deps: PresenceDeps;
-  private readonly host: string;
   private readonly inbox: string;
   /** Empty before `start` and after `close`. */
   private subscriptions: readonly Subscription[] = [];
   private seeking: Timer | undefined;
   private reportTimer: Timer | undefined;
 
-  constructor(deps: PresenceDeps, host: string) {
+  constructor(deps: PresenceDeps) {
     this.deps = deps;
-    this.host = host;
     this.inbox = `${deps.transport.inbox}.leader`;
   }
 
@@ -57,7 +55,7 @@ export class JoinedHostPresence implements AgentPresence {
   private seek(): void {
     const { transport, options } = this.deps;
     if (this.subscriptions.length === 0) return;
-    const subject = createSubjects(options.cluster).seekLeader(this.host);
+    const subject = createSubjects(options.cluster).seekLeader(options.joinedHost);
     transport.publish(subject, new Uint8Array(0), { reply: this.inbox });
     this.seekLater();
   }

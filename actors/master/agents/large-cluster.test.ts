@@ -1,0 +1,130 @@
+/** What changes once a cluster has more than a few agents (decision 97). */
+import { describe, expect, test } from 'vitest';
+import { decode } from '../../../protocol/core/codec.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { EndToEndCluster } from '../../testing/end-to-end-cluster.ts';
+import { SMALL_CLUSTER_AGENTS_MAX } from '../config/options.ts';
+import { SmallCluster } from '../testing/small-cluster.ts';
+
+function getState(cluster: SmallCluster, agentId: string) {
+  const agents = cluster.ask('cluster.agents', {}).agents as { agentId: string; state: string }[];
+  return agents.find((agent) => agent.agentId === agentId)?.state;
+}
+
+describe('pings', () => {
+  function startCluster(count = SMALL_CLUSTER_AGENTS_MAX + 1) {
+    const cluster = new SmallCluster();
+    const master = cluster.master('m1');
+    cluster.lead(master);
+    const [agent] = Array.from({ length: count }, (_, index) => cluster.agent(`a${index}`, master));
+    const pings = { sent: 0, toLose: 0 };
+    cluster.run(1000);
+    cluster.world.intercept = ({ from, subject, payload }) => {
+      const isToFirst = from === 'm1' && subject === 'mz.agent.to.a0';
+      if (!isToFirst || decode(payload).value.type !== 'ping') return 'deliver';
+      pings.sent += 1;
+      return pings.toLose-- > 0 ? 'lose' : 'deliver';
+    };
+    const countPings = (forMs: number) => {
+      pings.sent = 0;
+      cluster.run(forMs);
+      return pings.sent;
+    };
+    return { cluster, agent: agent!, pings, countPings };
+  }
+
+  test('an idle agent gets a third of them, but only in a large cluster', () => {
+    expect(startCluster().countPings(30_000)).toBe(10);
+    expect(startCluster(SMALL_CLUSTER_AGENTS_MAX).countPings(30_000)).toBe(30);
+  });
+
+  test('an agent with a task gets all of them', () => {
+    const { cluster, agent, countPings } = startCluster();
+    const constraints = [{ attribute: 'agentId', equals: 'a0' }];
+    const taskId = cluster.submit({ name: 'a', constraints });
+    cluster.run(100);
+    agent.run(cluster.attempt(taskId));
+    cluster.run(1000);
+    expect(countPings(30_000)).toBe(30);
+  });
+
+  test.each([0, 1000, 2000])('a lost idle agent is noticed within the timeout, phase %i', (ms) => {
+    const { cluster, agent } = startCluster();
+    cluster.run(ms);
+    agent.silent = true;
+    cluster.run(11_000);
+    expect(getState(cluster, 'a0')).toBe('unreachable');
+  });
+
+  test('an idle agent stays active although five in a row are lost', () => {
+    const { cluster, pings } = startCluster();
+    pings.toLose = 5;
+    for (let second = 0; second < 20; second++) {
+      cluster.run(1000);
+      expect(getState(cluster, 'a0')).toBe('active');
+    }
+  });
+});
+
+describe('the session of an agent', () => {
+  /** Adds fake agents to one real agent. */
+  function startCluster(clusterVersion = '1.1') {
+    const fixture = new EndToEndCluster();
+    const { cluster } = fixture;
+    if (clusterVersion !== '1.1') {
+      cluster.coord.write('set', { path: treePaths.root, data: clusterVersion });
+      fixture.failOver();
+    }
+    const others = Array.from({ length: SMALL_CLUSTER_AGENTS_MAX }, (_, index) =>
+      cluster.agent(`a${index}`, fixture.master),
+    );
+    fixture.run(8000);
+    /** Who owns the agent's znode: the name of an agent's or a master's connection. */
+    const getZnodeOwner = () => {
+      const owner = cluster.coord.nodes.get(treePaths.agent(fixture.agent.agentId))?.stat
+        .ephemeralOwner;
+      return /agent\d|m1x*/.exec(cluster.coord.sessions.get(owner ?? '')?.eventsTo ?? '')?.[0];
+    };
+    return { fixture, cluster, others, getZnodeOwner };
+  }
+
+  test('is closed, and each leader keeps the znode instead', () => {
+    const { fixture, cluster, getZnodeOwner } = startCluster();
+    expect(cluster.coord.sessions.size).toBe(1);
+    expect(getZnodeOwner()).toBe('m1');
+    fixture.failOver();
+    fixture.run(2000);
+    expect(getState(cluster, fixture.agent.agentId)).toBe('active');
+    expect(cluster.coord.sessions.size).toBe(1);
+    expect(getZnodeOwner()).toBe('m1x');
+  });
+
+  test('is not needed to find a leader whose announcement was lost', () => {
+    const { fixture, cluster } = startCluster();
+    cluster.world.intercept = ({ subject }) => (subject === 'mz.agent.all' ? 'lose' : 'deliver');
+    fixture.failOver();
+    expect(getState(cluster, fixture.agent.agentId)).toBeUndefined();
+    fixture.run(12_000);
+    expect(getState(cluster, fixture.agent.agentId)).toBe('active');
+  });
+
+  test('stays open after a restart in a cluster that has shrunk, and the leader yields the znode', () => {
+    const { fixture, cluster, others, getZnodeOwner } = startCluster();
+    for (const other of others) other.send({ type: 'leaving', epoch: other.epoch });
+    for (const other of others) other.silent = true;
+    fixture.restartAgent();
+    fixture.run(5000);
+    expect(getZnodeOwner()).toBe('agent2');
+    let creates = 0;
+    cluster.world.intercept = ({ subject }) => {
+      if (subject.endsWith('.create')) creates += 1;
+      return 'deliver';
+    };
+    fixture.run(5000);
+    expect(creates).toBe(0);
+  });
+
+  test('stays open until the upgrade from release 1.0 is finalized', () => {
+    expect(startCluster('1.0').getZnodeOwner()).toBe('agent1');
+  });
+});
