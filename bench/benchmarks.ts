@@ -49,6 +49,21 @@ export const benchmarks: readonly Benchmark[] = [
     measures: "the master's longest turn in operations on very many tasks",
   },
   {
+    name: 'failover',
+    file: 'scale/failover.ts',
+    measures: 'a leading master that is killed, frozen or cut off, beside release 1.0.0',
+  },
+  {
+    name: 'agents',
+    file: 'scale/agents.ts',
+    measures: '200 real agents: idle cost, an array and a failover, beside release 1.0.0',
+  },
+  {
+    name: 'queue',
+    file: 'scale/queue.ts',
+    measures: '200,000 queued tasks: memory, ps and a failover, beside release 1.0.0',
+  },
+  {
     name: 'policies',
     file: 'policies/main.ts',
     measures: 'waiting times and utilisation under each policy',
