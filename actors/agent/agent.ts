@@ -203,6 +203,7 @@ export class AgentActor implements Actor {
       sandboxes: this.sandboxes,
       uptimeRecord: options.uptimeRecord,
       intervalMs: this.timing.usageIntervalMs,
+      hasSession: () => this.presence instanceof SessionPresence,
     });
     this.dispatcher = new MessageDispatcher({
       devices: this.devices,
@@ -347,6 +348,7 @@ export class AgentActor implements Actor {
     this.presence = new SessionlessPresence(this.presenceDeps);
     this.startPresence();
     this.presence.changed();
+    this.options.onManyAgents?.();
   }
 
   private startHttpServer(): void {

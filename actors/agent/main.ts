@@ -29,6 +29,7 @@ import { buildAgentUrl, LocalTaskFiles } from '../../runtime/agent/task-files/ta
 import { getCurrentAccount } from '../../runtime/auth/current-account.ts';
 import { followKeyring, loadLocalSecret } from '../../runtime/auth/secrets-file.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
+import { yieldToServers } from '../../runtime/basics/cpu-priority.ts';
 import { systemRandom } from '../../runtime/basics/random.ts';
 import { AnonymousProbe } from '../../runtime/nats/anonymous-probe.ts';
 import { openHttp } from '../../runtime/net/http/http.ts';
@@ -187,6 +188,7 @@ void runProcess({
           uptimeRecord: openUptimeRecord(config.data),
           tasksAtStop: () => stop.chooseTasks(),
           hostShutdown,
+          onManyAgents: yieldToServers,
           onlyCleansUp: stop.onlyCleansUp,
           series: () =>
             collectProcessMetrics('agent', config.data, {

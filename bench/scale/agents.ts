@@ -36,6 +36,7 @@ await compareReleases(options, async (cluster) => {
     ...figures,
     // The first election and the one after the kill are expected.
     single('other changes of the leading master', cluster.countLeaderships() - 2),
+    single('changes of the leading coord', cluster.countLogged('coord-*', 'leading') - 1),
     single('agents found unreachable', cluster.countLogged('master-*', 'agent is unreachable')),
     single('expired sessions', cluster.countLogged('coord-*', 'session expired')),
   ];

@@ -64,6 +64,8 @@ export interface AgentOptions {
   readonly hostShutdown?: HostShutdown;
   /** The agent was started only to kill the tasks of a previous run, and launches nothing. */
   readonly onlyCleansUp?: boolean;
+  /** Called once if the leader reports many agents on the servers' hosts (decision 97). */
+  readonly onManyAgents?: () => void;
   readonly injectedBugs?: InjectedBugs;
 }
 

@@ -91,6 +91,10 @@ export class LivenessMonitor {
     }
   }
 
+  get isLargeCluster(): boolean {
+    return this.deps.agents.size > this.smallClusterAgentsMax;
+  }
+
   markAlive(agent: Agent): void {
     agent.lastSeenAtMs = this.deps.clock.monotonicMs();
   }
@@ -236,7 +240,7 @@ export class LivenessMonitor {
    */
   private getIdlePingIntervalMs({ chart, attempts, awaitedEnds }: Agent): number | undefined {
     const { pingIntervalMs, pingTimeoutMs } = this.deps.timing;
-    if (this.deps.agents.size <= this.smallClusterAgentsMax) return undefined;
+    if (!this.isLargeCluster) return undefined;
     if (chart.state !== 'active' || chart.context.isStopping) return undefined;
     if (attempts.size > 0 || awaitedEnds?.size) return undefined;
     const intervals = Math.floor(pingTimeoutMs / IDLE_PINGS_PER_TIMEOUT / pingIntervalMs);
