@@ -2,7 +2,8 @@
  * `npm run bench -- queue`: a long queue of separate tasks that fit on no agent. Measures the
  * servers' memory, `mesozoo ps`, and a failover to a warm standby.
  */
-import { getHttpPort } from '../../supervisor/config/http-ports.ts';
+import { defaultTiming } from '../../actors/master/config/options.ts';
+import { pause } from '../../tests/cluster/harness.ts';
 import { readUsage } from '../idle/process-usage.ts';
 import { readOptions } from '../options.ts';
 import type { Figure } from '../report.ts';
@@ -15,16 +16,18 @@ const queued = Number(options.tasks) - 1;
 
 const IN_FLIGHT = 1000;
 const PS_ROUNDS = 3;
+const IDLE_CPU_MS_PER_SECOND = 30;
 
 await compareReleases(options, async (cluster) => {
   const startedMs = performance.now();
   await fillQueue(cluster);
-  const rate = queued / ((performance.now() - startedMs) / 1000);
+  const filledAtMs = performance.now();
+  const rate = queued / ((filledAtMs - startedMs) / 1000);
   const ps: number[] = [];
   while (ps.length < PS_ROUNDS) ps.push((await cluster.release.command('ps')).wallMs / 1000);
-  await waitForWarmStandby(cluster);
   const leader = await cluster.findLeaderPid();
   const standby = cluster.listPids(/^master-/).filter((pid) => pid !== leader);
+  await waitForWarmStandby(standby[0]!, filledAtMs);
   const figures: Figure[] = [
     { what: `submitting ${options.tasks} tasks`, values: [rate], unit: 'per s' },
     { what: 'memory of the leading master', values: readMemory([leader]), unit: 'MiB' },
@@ -58,14 +61,13 @@ function readMemory(pids: readonly number[]): number[] {
   return pids.map((pid) => readUsage(pid)!.pssMiB);
 }
 
-/** A standby reads the new tasks every 20 s, and reports how many it has. */
-async function waitForWarmStandby(cluster: MeasuredCluster): Promise<void> {
-  const { portOffset = 0 } = cluster.data.readProcesses();
-  const readPreloaded = async (port: number) => {
-    const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
-    return Number(/^mesozoo_master_preloaded_records\S* (\d+)/m.exec(metrics)?.[1] ?? 0);
-  };
-  const [leader] = /\d+/.exec((await cluster.readState()).leader.masterId)!;
-  const port = getHttpPort('master', leader === '1' ? 2 : 1, portOffset);
-  await waitFor('the standby', async () => (await readPreloaded(port)) >= queued, 500);
+/** Waits until the standby has begun to read the last tasks, and is idle again. */
+async function waitForWarmStandby(pid: number, filledAtMs: number): Promise<void> {
+  const { standbyScanMs } = defaultTiming;
+  await pause(Math.max(0, filledAtMs + standbyScanMs - performance.now()));
+  await waitFor('the standby', async () => {
+    const before = readUsage(pid)!.cpuMs;
+    await pause(1000);
+    return readUsage(pid)!.cpuMs - before < IDLE_CPU_MS_PER_SECOND;
+  });
 }
