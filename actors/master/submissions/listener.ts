@@ -6,6 +6,7 @@
  * Plain messages have no sequence number, so equal requests are counted. Two masters count from the
  * same point because a marker reaches both in its place among the requests.
  */
+import { hash } from 'node:crypto';
 import { retentionMachine } from '../../../machines/scheduling/retention.ts';
 import { pack } from '../../../protocol/core/codec.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
@@ -53,7 +54,7 @@ export class SubmissionListener {
   private readonly ports: Ports;
   private readonly options: MasterOptions;
   private readonly client: CoordClient;
-  private readonly seal: Seal;
+  private readonly digestKey: string;
   private readonly peerSubject: string;
   private readonly follower: ReceiptFollower;
   private readonly lifecycle: Lifecycle<typeof retentionMachine>;
@@ -71,7 +72,7 @@ export class SubmissionListener {
     this.ports = ports;
     this.options = options;
     this.client = client;
-    this.seal = new Seal(options.digest);
+    this.digestKey = new Seal(options.digest).deriveName('the digests of task requests');
     this.peerSubject = createSubjects(options.cluster).submissions();
     this.follower = new ReceiptFollower(this.requests, clock, () =>
       this.lifecycle.trySend({ type: 'MARKER_HANDLED' }),
@@ -185,7 +186,9 @@ export class SubmissionListener {
   private hear(delivery: Delivery): void {
     const { subject, reply, messageId, payload } = delivery;
     const header = JSON.stringify([subject, reply, messageId]);
-    const digest = this.seal.deriveName(header, payload).slice(0, DIGEST_DIGITS);
+    const body = Buffer.from(payload.buffer, payload.byteOffset, payload.length).toString('latin1');
+    // An HMAC takes ten times as long, and a truncated hash cannot be extended either.
+    const digest = hash('sha256', this.digestKey + header + body).slice(0, DIGEST_DIGITS);
     if (!this.follower.takeEarlyReceipt(digest)) this.retain(delivery, digest);
   }
 

@@ -56,7 +56,6 @@ const PURPOSE = 'mesozoo: task payloads';
 const GRANT_PURPOSE = 'mesozoo: grants for files';
 const NAME_PURPOSE = 'mesozoo: names of secrets';
 const NAME_BYTES = 16;
-const NO_BYTES = new Uint8Array();
 const HOST_PURPOSE = 'mesozoo: the secret of the host ';
 /** Bounds the cache, because any request can name a host. */
 const HOST_SEALS_MAX = 4096;
@@ -110,16 +109,12 @@ export class Seal {
   }
 
   /**
-   * Returns a keyed hash of 32 hexadecimal digits, which reveals nothing about its input without this
+   * Returns a keyed hash of 32 hexadecimal digits, which reveals nothing about `text` without this
    * secret. A rotation does not change it, because stored names are compared with new ones.
    */
-  deriveName(text: string, bytes: Uint8Array = NO_BYTES): string {
+  deriveName(text: string): string {
     const key = this.getKey(NAME_PURPOSE, readKeyring(this.source).known[0]);
-    return createHmac('sha256', key)
-      .update(text)
-      .update(bytes)
-      .digest()
-      .toString('hex', 0, NAME_BYTES);
+    return createHmac('sha256', key).update(text).digest().toString('hex', 0, NAME_BYTES);
   }
 
   /** Signs a grant. The holder can read it but not modify it. */
