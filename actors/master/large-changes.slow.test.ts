@@ -2,10 +2,10 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { LOCAL_USER } from '../../protocol/auth/owners.ts';
 import { SLICE_WORK_MAX } from '../core/commit-slicer.ts';
-import { Scheduler } from '../framework/sdk/scheduler.ts';
 import { deriveTaskId } from '../framework/tasks/model/identity.ts';
 import { CYCLE_SEARCH_STEPS_MAX } from '../framework/tasks/store/dependencies.ts';
 import { TestFramework } from '../framework/testing/test-framework.ts';
+import { BundledOwner } from './bundled/bundled-owner.ts';
 import { Allocator } from './scheduling/allocator/allocator.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
@@ -178,7 +178,7 @@ test("a framework's tasks are reconciled and torn down", () => {
 test('a new leader allocates nothing until it has sent the requests of all queued tasks', () => {
   const { submitMany, crash } = createWorld();
   submitMany(() => ({}), 5100);
-  const request = vi.spyOn(Scheduler.prototype, 'request');
+  const request = vi.spyOn(BundledOwner.prototype, 'request');
   const allocate = vi.spyOn(Allocator.prototype, 'allocate');
   onTestFinished(() => void vi.restoreAllMocks());
   crash();

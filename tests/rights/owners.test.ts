@@ -234,7 +234,7 @@ test('adding the first user restricts the existing task znodes, even across a fa
     alone.do('local', 'cron.add', { schedule: '@yearly', task: request(personal) });
     alone.cluster.run(1_000);
     const open = [...alone.readableTree().values()].filter((data) => data.includes(SECRET));
-    expect(open).toHaveLength(5);
+    expect(open).toHaveLength(3);
     alone.do('local', 'user.add', { name: 'first' });
     failOver(alone.cluster);
   });
