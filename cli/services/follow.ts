@@ -46,9 +46,11 @@ export async function followChange(
   reply: ServiceChangeReply,
   { detach }: FollowOptions,
 ): Promise<number> {
-  const { name, changed, deployment } = reply;
+  const { name, changed, deployment, warning } = reply;
   const { number, version, state } = deployment;
   const hint = `see: mesozoo service status ${name}`;
+  if (warning)
+    context.report(`${name}: warning: the deployment waits, since ${formatMessage(warning)}`);
   if (detach && deployment.endedAtMs === undefined)
     return printResult(
       context,

@@ -180,6 +180,8 @@ export interface ServiceChangeReply {
   readonly changed: boolean;
   /** The deployment that carries out the request. For `stop` and `remove`, the latest one. */
   readonly deployment: DeploymentView;
+  /** Why the deployment cannot finish with the present agents and quotas, and the remedy. */
+  readonly warning?: string;
 }
 
 export interface ServicePlan {

@@ -87,6 +87,7 @@ test('a version that does not fit fails its plan, and its deployment says why', 
     stdout: expect.stringMatching(/update.minReadySeconds: 1 → unset.*more than any agent has/s),
   });
   const first = await run('service apply -', { ...large, name: 'large' });
+  expect(first.stderr).toMatch(/^large: warning: the deployment waits.*more than any agent has/);
   expect(first.stderr).toMatch(/^instance 0: it asks for more/m);
   expect(await run('service plan -', { config: [{ key: 'none', env: 'A' }] })).toMatchObject({
     exitCode: 1,

@@ -79,6 +79,23 @@ export interface Assessment {
   readonly summary: string;
 }
 
+/** Names no service's place, and so asks about an instance that has nothing yet. */
+export const ANY_PLACE_ID = '[any]';
+
+export interface Room {
+  /** How many of the instances fit on the agents. */
+  readonly fitting: number;
+  /** Whether the quotas would allow all of them, if no batch work ran. */
+  readonly isWithinQuota: boolean;
+}
+
+/** What counts as free, apart from what is. */
+export interface Release {
+  readonly placeIds: readonly string[];
+  readonly attemptIds: readonly string[];
+  readonly hasBatchWorkEnded: boolean;
+}
+
 /** The resources that a service wants for the next task of one index. */
 export interface PlaceDemand {
   /** Changes whenever the request does. */
@@ -102,20 +119,20 @@ export interface ServicePlaces {
   /** Whether the place has all that this demand needs, once the predecessor has ended. */
   isSecured(placeId: string, demand: PlaceDemand): boolean;
   /**
-   * If the place has room for the demand or can get it now, frees the disk for the new volumes, and
-   * returns the agent on which the caller must create them in this turn.
+   * Gives the place room for the demand now, if possible on the preferred agent, and returns its
+   * agent. A demand that has already waited is left to the allocator, which knows whose turn it is.
    */
-  prepareVolumes(
-    placeId: string,
-    demand: PlaceDemand,
-    preferredAgentId?: string,
-  ): string | undefined;
+  secure(placeId: string, demand: PlaceDemand, preferredAgentId?: string): string | undefined;
+  /** Like `secure`, and frees the disk for the new volumes, which the caller must create in this turn. */
+  prepareVolumes(placeId: string, demand: PlaceDemand): string | undefined;
   /** Returns what the place keeps unused, if anything. */
   getKept(placeId: string): { readonly agentId: string; readonly resources: Resources } | undefined;
   /** Returns what would keep this demand waiting. Changes nothing. */
   findObstacle(placeId: string, demand: PlaceDemand): Obstacle;
   /** Like `findObstacle`, with an explanation for which every agent is examined. */
   assess(placeId: string, demand: PlaceDemand): Assessment;
+  /** Returns the room for `count` instances with this demand. Examines every agent. */
+  measureRoom(demand: PlaceDemand, count: number, release: Release): Room;
 }
 
 export interface PlaceListener {

@@ -99,16 +99,29 @@ describe('an update that stops first', () => {
     expect(batch.running).toHaveLength(11);
   });
 
-  test('leaves the old instance alone while another service has the room', () => {
+  test('is refused while another service has the room, and waits for one that is shrinking', () => {
     world.deploy(database);
     const constraints = [{ attribute: 'agentId', equals: world.status.instances[0]!.agentId! }];
-    world.apply({ name: 'other', count: 1, listen: 8081, ...sized(2), constraints });
-    world.apply({ ...database, ...sized(3), update: { deadlineSeconds: 10 } });
-    expect(world.finish()).toMatchObject({
-      state: 'rolledBack',
-      failure: { message: expect.stringContaining('cpus: 3 wanted, 2 available') },
-    });
+    const other = { name: 'other', count: 1, listen: 8081, constraints };
+    world.apply({ ...other, ...sized(2) });
+    world.run(2_000);
+    expect(() => world.apply({ ...database, ...sized(3) })).toThrow('shrink another service');
+    world.apply({ ...other, ...sized(1), update: { minReadySeconds: 20 } });
+    world.apply({ ...database, ...sized(3) });
+    world.run(18_000);
+    expect(world.status.instances[0]!.message).toContain('cpus: 3 wanted, 1 available');
     expect(world.agents.flatMap(({ killed }) => killed)).toEqual([]);
+    expect(world.finish().state).toBe('succeeded');
+  });
+
+  test('names the drain of the agent that has the volume', () => {
+    world.deploy(database);
+    batch.submit(11);
+    world.apply({ ...database, ...sized(2) });
+    world.call('cluster.drain', { agentId: world.status.instances[0]!.agentId });
+    world.run(1_500);
+    expect(world.status.instances[0]!.message).toMatch(/web-data-0 is on a\d, which is drained/);
+    expect(() => world.apply({ ...database, command: 'v3' })).toThrow('mesozoo agent undrain');
   });
 
   test('is refused if the successor exceeds every agent, the constraints or the quota', () => {
@@ -189,6 +202,30 @@ describe('a missing instance', () => {
     world.apply({ name: 'huge', count: 1, listen: 8081, ...sized(5) });
     batch.submit(30);
     expect(batch.running).toHaveLength(3);
+  });
+
+  test.each([{ maximum: 'cpus=0.5' }, { tasksMax: 1 }])(
+    'restarts under the lowered quota %j',
+    (quota) => {
+      world.deploy({ ...sized(1), queue: 'team' });
+      world.call('role.set', { role: 'team', ...quota });
+      world.crash(world.running[0]!);
+      world.run(3_000);
+      expect(world.status.ready).toBe(3);
+      world.call('service.scale', { count: 4 });
+      world.run(1_000);
+      expect(world.running).toHaveLength(3);
+    },
+  );
+
+  test('of a first deployment waits for an agent, and the reply says why', () => {
+    expect(world.apply({ count: 1, ...sized(99) }).warning).toMatch(
+      /more than any agent has.*add agents/,
+    );
+    expect(world.apply({ count: 4, ...sized(3) }).warning).toContain('only 3 of 4');
+    world.run(20_000);
+    world.addAgent();
+    expect(world.finish().state).toBe('succeeded');
   });
 
   test('waits for room before it creates its volume', () => {

@@ -88,7 +88,7 @@ export class ServicesFramework implements ServiceListener {
     return this.commandOwnersCache;
   }
 
-  /** The instances that agents allow must be submitted before batch work takes those agents. */
+  /** The instances that agents allow must ask for room before batch work takes those agents. */
   private observeAgents(): void {
     const { serviceHost } = this.deps;
     const { isSettled, agentsVersion } = this.seen;
@@ -98,8 +98,10 @@ export class ServicesFramework implements ServiceListener {
       isSettled: isSettled || hasSettled,
       agentsVersion: serviceHost.getAgentsVersion(),
     };
+    const isPending = ({ chart }: Instance) => chart.value === 'pending';
     for (const service of this.store.services.values())
-      if (hasSettled || service.count === PER_AGENT) this.store.changed.add(service);
+      if (hasSettled || service.count === PER_AGENT || listInstances(service).some(isPending))
+        this.store.changed.add(service);
   }
 
   private *reconcileChanged(): WeightedSteps {

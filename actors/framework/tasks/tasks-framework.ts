@@ -187,7 +187,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       authorizeSubmission(deps, taskStore, submission);
       return submit(submission);
     };
-    const tasks = createInstanceTasks(this, this.requests, authorizeAndSubmit);
+    const tasks = createInstanceTasks(this, authorizeAndSubmit);
     this.services = new ServicesFramework({ ...deps, tasks });
     taskStore.changeListeners.push(({ id }) => this.services.onTaskChanged(id));
     this.schedules = new CronScheduler({

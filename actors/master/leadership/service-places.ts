@@ -1,10 +1,13 @@
 /** Turns the places that services declare into requests to the allocator (decision 90). */
 import type { AgentId, AttemptId, FrameworkId, RequestId } from '../../../protocol/core/ids.ts';
-import type {
-  Assessment,
-  Obstacle,
-  PlaceDemand,
-  ServicePlaces,
+import {
+  ANY_PLACE_ID,
+  type Assessment,
+  type Obstacle,
+  type PlaceDemand,
+  type Release,
+  type Room,
+  type ServicePlaces,
 } from '../../client/system/service-host.ts';
 import type { Kernel } from '../kernel/kernel.ts';
 import { sumResources } from '../scheduling/ledger/instance-allocations.ts';
@@ -49,16 +52,21 @@ export class KernelPlaces implements ServicePlaces {
     return place?.securedIn?.agent !== undefined && place.demandKey === this.getKey(demand);
   }
 
-  prepareVolumes(placeId: string, demand: PlaceDemand, preferredAgentId?: string) {
+  secure(placeId: string, demand: PlaceDemand, preferredAgentId?: string) {
     const { allocator, ledger } = this.kernel;
     const { instances } = allocator;
     const place = instances.places.getOrCreate(placeId);
     const preferred = ledger.get(preferredAgentId as AgentId);
-    if (preferred && place.securedIn && place.securedIn !== preferred) instances.withdraw(place);
-    this.request(place, demand);
-    instances.secureNow(place, preferred);
-    const agentId = place.securedIn?.agentId;
-    if (agentId !== undefined) instances.places.releaseDisk(place, demand.newVolumesMiB ?? 0);
+    if (preferred && place.securedIn && place.securedIn.agentId !== preferredAgentId)
+      instances.withdraw(place);
+    if (this.request(place, demand)) instances.secureNow(place, preferred);
+    return place.securedIn?.agentId;
+  }
+
+  prepareVolumes(placeId: string, demand: PlaceDemand) {
+    const { places } = this.kernel.allocator.instances;
+    const agentId = this.secure(placeId, demand);
+    if (agentId !== undefined) places.releaseDisk(places.find(placeId)!, demand.newVolumesMiB ?? 0);
     return agentId;
   }
 
@@ -68,22 +76,37 @@ export class KernelPlaces implements ServicePlaces {
   }
 
   findObstacle(placeId: string, demand: PlaceDemand): Obstacle {
-    return this.dryRun(placeId, demand, (obstacle) => obstacle);
+    return this.dryRun(placeId, demand, ({ requestId }) =>
+      this.kernel.allocator.instances.findObstacle(requestId),
+    );
   }
 
   assess(placeId: string, demand: PlaceDemand): Assessment {
-    return this.dryRun(placeId, demand, (obstacle, request) => {
+    return this.dryRun(placeId, demand, (request) => {
+      const obstacle = this.kernel.allocator.instances.findObstacle(request.requestId);
       const cause =
         obstacle === 'none' ? {} : this.kernel.explain.explainCause(request.requestId, request);
       return { obstacle, summary: cause.summary ?? 'it fits' };
     });
   }
 
+  measureRoom(demand: PlaceDemand, count: number, release: Release): Room {
+    const { allocator, launches } = this.kernel;
+    const { instances } = allocator;
+    const released = [
+      ...release.placeIds.flatMap((id) => instances.places.find(id)?.kept ?? []),
+      ...release.attemptIds.flatMap((id) => launches.get(id as AttemptId)?.allocations ?? []),
+    ];
+    return this.dryRun(ANY_PLACE_ID, demand, ({ requestId }) =>
+      instances.measureRoom(requestId, count, released, !release.hasBatchWorkEnded),
+    );
+  }
+
   /** Calls `inspect` while the demand is pending, and leaves no trace of it. */
   private dryRun<Result>(
     placeId: string,
     demand: PlaceDemand,
-    inspect: (obstacle: Obstacle, request: PendingRequest) => Result,
+    inspect: (request: PendingRequest) => Result,
   ): Result {
     const { allocator } = this.kernel;
     const { places } = allocator.instances;
@@ -93,22 +116,24 @@ export class KernelPlaces implements ServicePlaces {
     const request = this.createRequest(`${placeId} on trial`, placeId, demand);
     place.predecessor = this.findPredecessor(demand);
     allocator.enqueue(request);
-    const result = inspect(allocator.instances.findObstacle(request.requestId), request);
+    const result = inspect(request);
     allocator.dequeue(request.requestId);
     place.predecessor = predecessor;
     if (isNew) places.delete(place);
     return result;
   }
 
-  private request(place: Place, demand: PlaceDemand): void {
+  /** Returns false if the place has this demand already. */
+  private request(place: Place, demand: PlaceDemand): boolean {
     const { allocator } = this.kernel;
     const key = this.getKey(demand);
     const isAgentAway = place.securedIn !== undefined && place.securedIn.agent === undefined;
-    if (place.demandKey === key && !isAgentAway) return;
+    if (place.demandKey === key && !isAgentAway) return false;
     allocator.instances.withdraw(place);
     allocator.instances.places.setPredecessor(place, this.findPredecessor(demand));
     place.demandKey = key;
     allocator.enqueue(this.createRequest(`${place.id} of a service`, place.id, demand));
+    return true;
   }
 
   /** The id must contain a space and no slash, unlike those of tasks and of other frameworks. */

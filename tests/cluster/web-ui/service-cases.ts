@@ -158,7 +158,7 @@ export function serviceCases(fixture: () => Fixture): void {
     await see('Service many is waiting for instances', '.alerts');
     await page.locator('.alerts [href="#/services/many"]').click();
     await see('0 ready, 1,000 desired');
-    await see('It waits for room', '.instances');
+    await see('constraints hold for no agent', '.instances');
     await page.evaluate(`document.querySelector('.virtual-table').scrollTo(0, 1e6)`);
     await see('999 1 Pending');
     expect(await page.$$eval('.instances tr', (rows) => rows.length)).toBeLessThan(60);

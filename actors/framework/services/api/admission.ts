@@ -26,7 +26,7 @@ import {
 } from '../model/records.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
 import { assignAgentIndexes } from '../rollout/placement.ts';
-import { checkReplacements } from './capacity.ts';
+import { checkReplacements, type ProposedVersion } from './capacity.ts';
 import {
   checkVolumeAgents,
   checkVolumeNames,
@@ -87,6 +87,7 @@ export interface AdmissionOptions {
   readonly cause?: Deployment['cause'];
   /** Finds the services that the definition refers to. Default: those in the store. */
   readonly lookUp?: ReturnType<typeof lookUpIn>;
+  readonly releasing?: ProposedVersion['releasing'];
 }
 
 /** Throws the first error of `listObstacles`. */
@@ -107,7 +108,7 @@ export function listObstacles(
   definition: Definition,
   owner: string,
   count: InstanceCount,
-  { mayStopFirst = false, cause = 'apply', lookUp = lookUpIn(deps.store) }: AdmissionOptions,
+  { mayStopFirst, releasing, cause = 'apply', lookUp = lookUpIn(deps.store) }: AdmissionOptions,
 ): MesozooError[] {
   const proposal = { definition, owner, count };
   const { name, config, volumes = [] } = definition.settings;
@@ -131,7 +132,9 @@ export function listObstacles(
   const errors = collectErrors(checks);
   // The other checks name a more precise cause.
   if (errors.length > 0) return errors;
-  return collectErrors([() => checkReplacements(deps, { definition, count, mayStopFirst }, cause)]);
+  return collectErrors([
+    () => checkReplacements(deps, { ...proposal, mayStopFirst, releasing }, cause),
+  ]);
 }
 
 export function collectErrors(checks: readonly (() => unknown)[]): MesozooError[] {

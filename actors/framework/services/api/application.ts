@@ -13,6 +13,7 @@ import type { ServicePlan } from '../../../../protocol/services/service-views.ts
 import type { Caller } from '../../../shared/auth/caller.ts';
 import { lookUpIn, type SettingsLookup } from '../application/links.ts';
 import type { TaskTemplate } from '../model/contract.ts';
+import { getTargetVersion } from '../model/records.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
 import { collectErrors, formatListenField, listObstacles, readSpec } from './admission.ts';
 import { checkVolumesTogether } from './volume-checks.ts';
@@ -26,6 +27,8 @@ export class Application {
   private readonly caller: Caller;
   /** Finds the settings that a service would have after the request. */
   private readonly lookUp: SettingsLookup;
+  /** The existing services whose instances may need other room than they have. */
+  private readonly resized: readonly string[];
 
   constructor(deps: RolloutDeps, specs: readonly ServiceSpec[], caller: Caller) {
     const settings = new Map(specs.map((spec) => [spec.name, splitSpec(spec).settings]));
@@ -35,6 +38,7 @@ export class Application {
     this.specs = sortByDependencies([...settings.keys()], this.getDependencies).map(
       (name) => specs.find((spec) => spec.name === name)!,
     );
+    this.resized = specs.filter((spec) => isResized(deps, spec)).map(({ name }) => name);
   }
 
   /** Returns the services of the request on which this one depends, also indirectly. */
@@ -60,6 +64,7 @@ export class Application {
       ...listObstacles(this.deps, { ...definition, payload }, owner, count, {
         mayStopFirst,
         lookUp: this.lookUp,
+        releasing: this.resized.filter((name) => !this.listPredecessors(name).includes(spec.name)),
       }),
     ];
     if (errors.length > 0 || !spec.volumes?.length) return errors;
@@ -136,6 +141,17 @@ export class Application {
         `there would be more than ${limits.services} services: remove some first`,
       );
   }
+}
+
+function isResized({ store }: RolloutDeps, spec: ServiceSpec): boolean {
+  const service = store.services.get(spec.name);
+  if (service === undefined) return false;
+  const describe = ({ resources, constraints, queue, exclusive }: TaskTemplate['request']) =>
+    JSON.stringify([resources, constraints, queue, exclusive]);
+  return (
+    (spec.count ?? service.count) !== service.count ||
+    describe(splitSpec(spec).task) !== describe(getTargetVersion(service).request)
+  );
 }
 
 /** Runs `action`, and puts the name of the service before the message of its error. */

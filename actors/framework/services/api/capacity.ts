@@ -1,7 +1,12 @@
 /** Finds out before a deployment whether its instances can replace the running ones. */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { type InstanceCount, PER_AGENT } from '../../../../protocol/services/service-spec.ts';
-import type { Assessment } from '../../../client/system/service-host.ts';
+import {
+  ANY_PLACE_ID,
+  type Assessment,
+  type Release,
+  type Room,
+} from '../../../client/system/service-host.ts';
 import { toCommandDemand, wasPrepared } from '../application/preparation.ts';
 import { hashTask } from '../model/definitions.ts';
 import {
@@ -16,18 +21,24 @@ import {
   listInstances,
   type Service,
 } from '../model/records.ts';
+import { listReleasingServices } from '../placement/blockage.ts';
 import { toPlaceDemand } from '../placement/demands.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
 import { assignAgentIndexes } from '../rollout/placement.ts';
+import { listInstanceVolumes } from '../volumes/claims.ts';
+import { explainDrainedVolume } from '../volumes/provisioning.ts';
 
 /** Each assessment examines every agent. */
 const ASSESSED_MAX = 20;
 
 export interface ProposedVersion {
   readonly definition: Definition;
+  readonly owner: string;
   readonly count: InstanceCount;
   /** Whether the update may stop an instance first, if the new one needs its room. */
-  readonly mayStopFirst: boolean;
+  readonly mayStopFirst?: boolean | undefined;
+  /** The services of the same request that may release room without waiting for this one. */
+  readonly releasing?: readonly string[] | undefined;
 }
 
 /** What would keep a new instance waiting, even if the old one stopped first. */
@@ -40,7 +51,7 @@ export interface Replacement extends Assessment {
 /** Assesses the first replacements of running instances, each as if it were the only one. */
 export function assessReplacements(
   deps: RolloutDeps,
-  { definition: proposed, count }: Omit<ProposedVersion, 'mayStopFirst'>,
+  { definition: proposed, count }: ProposedVersion,
 ): Replacement[] {
   const service = deps.store.services.get(proposed.settings.name);
   if (service === undefined) return [];
@@ -71,33 +82,135 @@ export function checkReplacements(
   proposal: ProposedVersion,
   cause: Deployment['cause'],
 ): void {
-  // Otherwise an agent that is away may have the room.
-  if (!deps.serviceHost.areAllAgentsOpen()) return;
-  const { name, update } = proposal.definition.settings;
+  const { definition, owner } = proposal;
+  const { name } = definition.settings;
   const replacements = assessReplacements(deps, proposal);
+  for (const { index } of replacements) {
+    const drain = explainDrainedVolume(deps, listInstanceVolumes(deps, definition, owner, index));
+    if (drain)
+      throw refuse(`instance ${index} of ${name} cannot be replaced now, since ${drain} first`);
+  }
+  // Otherwise an agent that is away may have the room.
+  if (replacements.length === 0 || !deps.serviceHost.areAllAgentsOpen()) return;
   const tooLarge = replacements.find(({ obstacle }) => obstacle === 'size');
   if (tooLarge !== undefined)
-    throw new MesozooError(
-      'NO_CAPACITY',
+    throw refuse(
       `the new instance ${tooLarge.index} of ${name} could not be placed, so the running one is kept (${tooLarge.summary}): change its resources, constraints or queue, or first add an agent or raise the quota`,
     );
-  if (replacements.length > 0) checkBeforeDeploy(deps, proposal.definition);
-  const [first] = replacements;
-  if (first === undefined || first.obstacle === 'instances') return;
-  const usesCanaries = update.canary > 0 && cause === 'apply';
-  const mustOverlap = usesCanaries || (update.maxUnavailable === 0 && !proposal.mayStopFirst);
-  // Instances that stop anyway may make room.
-  const instances = listInstances(deps.store.get(name));
-  const isShrinking = instances.length > Number(proposal.count);
-  if (!mustOverlap || isShrinking || instances.some(({ chart }) => chart.value !== 'available'))
-    return;
-  const { obstacle, summary } = first.assessBeside();
-  if (obstacle !== 'instances') return;
-  const remedy = usesCanaries ? 'use no canaries' : 'set update.maxUnavailable to 1';
-  throw new MesozooError(
-    'NO_CAPACITY',
-    `a new instance of ${name} fits only in place of an old one (${summary}): ${remedy}, or make room for one more instance`,
+  const shortage = explainShortage(deps, proposal);
+  if (shortage) throw refuse(`the running instances of ${name} are kept, since ${shortage}`);
+  checkBeforeDeploy(deps, definition);
+  checkOverlap(deps, proposal, definition.settings.update.canary > 0 && cause === 'apply');
+}
+
+/** Returns the cause and the remedy if not all instances would fit even without batch work. */
+export function explainShortage(deps: RolloutDeps, proposal: ProposedVersion): string | undefined {
+  const indexes = listIndexes(deps, proposal);
+  const release = toRelease(deps, proposal, () => true);
+  const { fitting, isWithinQuota } = measureRoom(deps, proposal, indexes, release);
+  const remedy =
+    'lower count or resources, relax the constraints, add agents, or shrink another service';
+  if (fitting === 0 && indexes.length > 0) {
+    const [demand] = listDemands(deps, proposal, indexes.slice(0, 1));
+    const { summary } = deps.serviceHost.places.assess(ANY_PLACE_ID, demand!);
+    return `no new instance fits (${summary}): ${remedy}`;
+  }
+  if (fitting < indexes.length)
+    return `only ${fitting} of ${indexes.length} new instances fit on the agents: ${remedy}`;
+  if (isWithinQuota) return undefined;
+  return `the quota of the role ${proposal.definition.request.queue} does not allow ${indexes.length} new instances: lower count or resources, or raise the quota`;
+}
+
+/** Throws unless the new instances fit that must be available before the first old one may stop. */
+function checkOverlap(deps: RolloutDeps, proposal: ProposedVersion, usesCanaries: boolean): void {
+  const { name, update } = proposal.definition.settings;
+  if (proposal.mayStopFirst && !usesCanaries) return;
+  const indexes = listIndexes(deps, proposal);
+  const ready = listInstances(deps.store.get(name)).filter(isReady);
+  const byIndex = new Map(ready.map((one) => [one.index, one]));
+  const staying = new Set(indexes.flatMap((index) => byIndex.get(index) ?? []));
+  const needed = usesCanaries
+    ? Math.min(update.canary, indexes.length)
+    : indexes.length - staying.size + 1 - update.maxUnavailable;
+  if (needed <= 0 || staying.size === 0) return;
+  const release = toRelease(deps, proposal, (one) => !staying.has(one));
+  const { fitting, isWithinQuota } = measureRoom(deps, proposal, indexes, release, needed);
+  // With `per-agent`, room on one agent is of no use on another.
+  const needsAll = proposal.count === PER_AGENT && !usesCanaries && update.maxUnavailable === 0;
+  if (isWithinQuota && fitting >= (needsAll ? indexes.length : needed)) return;
+  const remedy = usesCanaries
+    ? 'use fewer canaries or none'
+    : `set update.maxUnavailable to ${update.maxUnavailable + needed}`;
+  throw refuse(
+    `a new instance of ${name} fits ${isWithinQuota ? '' : 'its quota '}only in place of an old one: ${remedy}, or make room for more instances`,
   );
+}
+
+export function listIndexes(deps: RolloutDeps, { definition, owner, count }: ProposedVersion) {
+  const service = deps.store.services.get(definition.settings.name);
+  return count === PER_AGENT
+    ? assignAgentIndexes(deps, definition, service, owner).indexes
+    : [...Array(count).keys()];
+}
+
+/** Returns an upper bound of the room for the instances. The quota must allow `needed` of them. */
+export function measureRoom(
+  deps: RolloutDeps,
+  proposal: ProposedVersion,
+  indexes: readonly number[],
+  release: Release,
+  needed = indexes.length,
+): Room {
+  const demands = listDemands(deps, proposal, indexes);
+  const room = { fitting: 0, isWithinQuota: needed === 0 };
+  // Instances differ only in the agents to which they are bound.
+  for (const group of Map.groupBy(demands, ({ key }) => key).values()) {
+    const { fitting, isWithinQuota } = deps.serviceHost.places.measureRoom(
+      group[0]!,
+      needed,
+      release,
+    );
+    room.fitting += Math.min(fitting, group.length);
+    room.isWithinQuota ||= isWithinQuota;
+  }
+  return room;
+}
+
+function listDemands(
+  deps: RolloutDeps,
+  { definition: proposed, owner, count }: ProposedVersion,
+  indexes: readonly number[],
+) {
+  const service = deps.store.services.get(proposed.settings.name);
+  const definition = { ...proposed, taskHash: '' };
+  const { assigned = [] } =
+    count === PER_AGENT ? assignAgentIndexes(deps, proposed, service, owner) : {};
+  const agents = new Map(assigned.map(([agentId, index]) => [index, agentId]));
+  return indexes.map((index) =>
+    toPlaceDemand(deps, { owner, definition, index, agentId: agents.get(index) }),
+  );
+}
+
+/** Releases batch work, the selected instances of the service, and all of the services that change. */
+export function toRelease(
+  deps: RolloutDeps,
+  { definition, releasing = [] }: ProposedVersion,
+  isReleased: (instance: Instance) => boolean,
+): Release {
+  const { store, tasks } = deps;
+  const { name } = definition.settings;
+  const others = [...releasing, ...listReleasingServices(deps, name).map((one) => one.name)];
+  const services = [name, ...others].flatMap((one) => store.services.get(one) ?? []);
+  const placeIds = services.flatMap((service) =>
+    listInstances(service).map((instance) => getPlaceId(service, instance)),
+  );
+  const instances = services
+    .flatMap(listInstances)
+    .filter((one) => one.service !== name || isReleased(one));
+  const attemptIds = [...instances, ...services.map(({ beforeDeploy }) => beforeDeploy)].flatMap(
+    (one) => (one?.taskId && tasks.get(one.taskId)?.attempt?.attemptId) || [],
+  );
+  return { placeIds, attemptIds, hasBatchWorkEnded: true };
 }
 
 /** The command runs beside the old instances, which stop only after it. */
@@ -110,10 +223,13 @@ function checkBeforeDeploy(deps: RolloutDeps, definition: Definition): void {
   // An instance that does not serve gives its room to the command.
   const mayYield = !listInstances(service).every(isReady);
   if ((obstacle === 'instances' && !mayYield) || obstacle === 'size')
-    throw new MesozooError(
-      'NO_CAPACITY',
+    throw refuse(
       `beforeDeploy of ${name} does not fit beside the running instances (${summary}): lower beforeDeploy.resources, or make room`,
     );
+}
+
+function refuse(message: string): MesozooError {
+  return new MesozooError('NO_CAPACITY', message);
 }
 
 function listRunning(service: Service): Instance[] {

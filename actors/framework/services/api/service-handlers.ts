@@ -39,6 +39,7 @@ import {
   requireOwner,
 } from './admission.ts';
 import { Application, forService, type Payloads } from './application.ts';
+import { explainShortage } from './capacity.ts';
 import { planService } from './plan.ts';
 import { toDeploymentView, toStatus, toSummary } from './views.ts';
 import { checkVolumeAgents, listResized } from './volume-checks.ts';
@@ -129,7 +130,12 @@ function applyAll(deps: HandlerDeps, application: Application, payloads: Payload
   return replies.map(({ name, changed, deployment }) => {
     const service = deps.store.get(name);
     deps.deployments.deployLinkChange(service);
-    return toReply(service, changed || getDeployment(service).number > deployment.number, caller);
+    return toReply(
+      deps,
+      service,
+      changed || getDeployment(service).number > deployment.number,
+      caller,
+    );
   });
 }
 
@@ -157,7 +163,7 @@ function deploy(
     count,
     after,
   });
-  return toReply(service, true, caller);
+  return toReply(deps, service, true, caller);
 }
 
 /** Whether the service runs the definition, or is on its way there. After a failure it does not. */
@@ -187,7 +193,7 @@ function scale(deps: HandlerDeps, service: Service, count: InstanceCount, caller
     const request = { cause: 'scale', author: caller.name, count } as const;
     deps.deployments.start(service, getLatestDefinition(deps, service), request);
   }
-  return toReply(service, isChanged, caller);
+  return toReply(deps, service, isChanged, caller);
 }
 
 /** Includes the configuration changes that were made while the service was stopped. */
@@ -206,13 +212,13 @@ function deployOnce(
   const service = getManaged(deps, name, caller);
   const key = request.idempotencyKey;
   const earlier = key && service.deployments.find(({ idempotencyKey }) => idempotencyKey === key);
-  if (earlier) return toReply(service, true, caller, earlier);
+  if (earlier) return toReply(deps, service, true, caller, earlier);
   const definition = getDefinition(service);
   deps.tasks.authorize(definition.request, service.owner);
   const { mayStopFirst, owner, count } = service;
   requireDeployable(deps, definition, owner, count, { mayStopFirst, cause: request.cause });
   deps.deployments.start(service, definition, { ...request, author: caller.name });
-  return toReply(service, true, caller);
+  return toReply(deps, service, true, caller);
 }
 
 /** By default: the last good version while another one is on trial, otherwise the good one before. */
@@ -243,7 +249,7 @@ function promote(
     );
   const { value } = chart;
   // A repeated request finds the deployment rolling.
-  if (value === 'rolling') return toReply(service, false, caller);
+  if (value === 'rolling') return toReply(deps, service, false, caller);
   if (value !== 'awaitingPromotion')
     throw new MesozooError(
       'BAD_REQUEST',
@@ -252,7 +258,7 @@ function promote(
         : `the service ${service.name} has no canaries to promote: apply a new version with update.canary`,
     );
   deps.store.sendToDeployment(service, 'PROMOTED');
-  return toReply(service, true, caller);
+  return toReply(deps, service, true, caller);
 }
 
 function runOnce(deps: HandlerDeps, { name, argv }: MasterRequest<'service.run'>, caller: Caller) {
@@ -276,7 +282,7 @@ function stop(
   const isChanged = serviceChart.canHandle(service.chart, event);
   deps.deployments.end(service, 'CANCELLED', `${caller.name} stopped the service`);
   if (isChanged) deps.store.sendToService(service, event);
-  return toReply(service, isChanged, caller);
+  return toReply(deps, service, isChanged, caller);
 }
 
 function readLogs(
@@ -306,12 +312,19 @@ function readLogs(
 }
 
 function toReply(
+  deps: HandlerDeps,
   service: Service,
   changed: boolean,
   caller: Caller,
   deployment = getDeployment(service),
 ): ServiceChangeReply {
-  return { name: service.name, changed, deployment: toDeploymentView(service, deployment, caller) };
+  const { name, owner, count } = service;
+  // Agents may still join, so a service that replaces no instance is accepted, and waits.
+  const warning =
+    deployment.chart.isActive && deps.serviceHost.isSettled()
+      ? explainShortage(deps, { definition: getTargetVersion(service), owner, count })
+      : undefined;
+  return { name, changed, deployment: toDeploymentView(service, deployment, caller), warning };
 }
 
 function createNoVersionError(name: string, missing: string): MesozooError {

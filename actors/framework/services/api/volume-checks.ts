@@ -18,8 +18,8 @@ import {
   listLiveVersions,
 } from '../model/records.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
-import { assignAgentIndexes } from '../rollout/placement.ts';
 import { findVolumeAgent, listInstanceVolumes } from '../volumes/claims.ts';
+import { listIndexes } from './capacity.ts';
 
 export interface Proposal {
   readonly definition: Definition;
@@ -165,12 +165,6 @@ export function listResized(deps: RolloutDeps, proposal: Proposal): VolumeSize[]
   });
   // One volume may be listed at two paths.
   return [...new Map(resized.map((one) => [one.name, one])).values()];
-}
-
-function listIndexes(deps: RolloutDeps, { definition, owner, count }: Proposal): number[] {
-  if (count !== PER_AGENT) return [...Array(count).keys()];
-  const service = deps.store.services.get(definition.settings.name);
-  return assignAgentIndexes(deps, definition, service, owner).indexes;
 }
 
 function refuse(message: string): MesozooError {

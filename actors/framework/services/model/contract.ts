@@ -35,10 +35,6 @@ export interface InstanceTasks {
   toResourceRequest(request: TaskRequest, owner: string): ResourcesRequest;
   /** Returns the new task's id. Throws as `mz.task.submit` fails. */
   submit(template: TaskTemplate, owner: string): string;
-  /** Restricts a queued task to one agent, or lifts that restriction. It is not persisted. */
-  restrictTo(taskId: string, agentId: string | undefined): void;
-  /** Returns the ids of all queued tasks, also those of batch work. */
-  listQueued(): Iterable<string>;
   get(taskId: string): InstanceTask | undefined;
   /** Idempotent. The grace period defaults to that of the task. */
   kill(taskId: string, graceSeconds?: number): void;

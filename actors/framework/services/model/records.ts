@@ -72,7 +72,6 @@ export interface Obstacle {
   readonly message: string;
   /** The agent that must return, or be marked as gone. */
   readonly agentId?: string;
-  readonly isAboutRoom?: true;
 }
 
 export interface Instance {
@@ -101,8 +100,8 @@ export interface Instance {
   readonly volatile: {
     /** When the chart entered its state, or this leader recovered it. */
     enteredAtMs: number;
-    /** The agent to which the queued task is restricted, in order to spread the instances. */
-    preferredAgent?: string;
+    /** When the pending instance first had room only on an agent that has its share (rollout/spreading.ts). */
+    crowdedSinceMs?: number;
     /** When a draining instance was first absent from the znodes, and the catalog's revision then. */
     withdrawn?: { readonly atMs: number; readonly revision: number };
     /** When this leader first saw the instance retired. */
@@ -182,8 +181,8 @@ export interface Service {
     stopsAfter?: readonly string[];
     /** The latest crashes, oldest first (placement/suspects.ts). */
     crashes?: readonly { agentId: string; taskHash: string; weight: number; atMs: number }[];
-    /** Set while instances are held back for lack of room (rollout/spreading.ts). */
-    heldBack?: { roomSinceMs?: number };
+    /** Set while the deployment lacks room that it cannot make (placement/blockage.ts). */
+    blockedSinceMs?: number;
     /** A new instance has needed the room of an old one. Kept until the instances are complete. */
     roomWarning?: string;
     /** The most updated instances that the deployment has had in its state, and since when. */

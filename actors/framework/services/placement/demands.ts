@@ -17,9 +17,11 @@ export interface NextTask {
   readonly predecessor?: Instance | undefined;
   /** The agents on which the version keeps crashing. */
   readonly avoided?: readonly string[];
+  /** Excludes the agents that have this many of the service's instances. */
+  readonly perAgentMax?: number | undefined;
 }
 
-export type DemandOptions = Pick<NextTask, 'predecessor' | 'avoided'>;
+export type DemandOptions = Pick<NextTask, 'predecessor' | 'avoided' | 'perAgentMax'>;
 
 export function toIndexDemand(
   deps: ServiceDeps,
@@ -35,7 +37,7 @@ export function toIndexDemand(
 /** The demand includes the disk for the volumes that do not exist yet. */
 export function toPlaceDemand(
   deps: ServiceDeps,
-  { owner, definition, index, agentId, predecessor, avoided = [] }: NextTask,
+  { owner, definition, index, agentId, predecessor, avoided = [], perAgentMax }: NextTask,
 ): PlaceDemand {
   const { tasks } = deps;
   const { request, taskHash } = definition;
@@ -48,6 +50,7 @@ export function toPlaceDemand(
       listLinkConstraints(definition),
       agentId === undefined ? [] : { attribute: 'agentId', equals: agentId, because },
       avoided.map((not) => ({ attribute: 'agentId', not })),
+      perAgentMax === undefined ? [] : { attribute: 'agentId', atMost: perAgentMax },
     );
     const resources = { ...request.resources, disk: (request.resources.disk ?? 0) + newVolumesMiB };
     const named =
@@ -55,7 +58,7 @@ export function toPlaceDemand(
     return tasks.toResourceRequest({ ...request, resources, volumes: named, constraints }, owner);
   };
   return {
-    key: `${taskHash} ${agentId} ${volumeAgents} ${newVolumesMiB} ${avoided}`,
+    key: `${taskHash} ${agentId} ${volumeAgents} ${newVolumesMiB} ${avoided} ${perAgentMax}`,
     getRequest,
     newVolumesMiB,
     predecessor: predecessor?.taskId && tasks.get(predecessor.taskId)?.attempt?.attemptId,

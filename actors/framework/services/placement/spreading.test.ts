@@ -2,6 +2,7 @@
 
 import { beforeEach, expect, test } from 'vitest';
 import type { AttemptId } from '../../../../protocol/core/ids.ts';
+import { BatchWork } from '../testing/batch-work.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 
 let world: ServiceCluster;
@@ -86,20 +87,53 @@ test.each([
   expect(countByAgent()).toEqual(expected);
 });
 
-test('the successors that were queued while the cluster stopped are spread at its next start', () => {
+test('beside a full queue, instances keep the first room and move to what appears soon after', () => {
+  const batch = new BatchWork(world);
+  batch.submit(40);
+  world.apply({ count: 6, resources: { cpus: 0.5, mem: 64, ports: 1 } });
+  const [first, ...others] = world.agents;
+  for (let count = 0; count < 3; count++) batch.finishOne(first);
+  expect([countByAgent(), batch.started.length]).toEqual([[2, 0, 0], 12]);
+  for (const agent of others) batch.finishOne(agent);
+  expect([countByAgent(), batch.running.length]).toEqual([[2, 2, 2], 9]);
+});
+
+test('instances that were preempted are spread again, beside a full queue', () => {
+  const batch = new BatchWork(world);
+  world.call('policy.set', { policy: 'capacity' });
+  world.call('role.set', { role: 'hi', guarantee: 'cpus=12' });
   world.deploy({ count: 6 });
+  batch.submit(3, { queue: 'hi', resources: { cpus: 4 } });
+  world.run(15_000);
+  batch.submit(40);
+  expect(countByAgent()).toEqual([0, 0, 0]);
+  for (const agent of world.agents) batch.finishOne(agent);
+  expect(countByAgent()).toEqual([2, 2, 2]);
+});
+
+test.each([
+  { queued: 0, lateMs: 4_000 },
+  { queued: 40, lateMs: 1_000 },
+  { queued: 40, lateMs: 5_000 },
+])('a cluster that starts again spreads its instances: %j', ({ queued, lateMs }) => {
+  const batch = new BatchWork(world);
+  world.deploy({ count: 6, resources: { cpus: 0.5, mem: 64, ports: 1 } });
   for (let second = 0; second < 5; second++) {
     for (const agent of world.agents)
       agent.send({ type: 'draining', epoch: agent.epoch, instances: [...agent.attempts.keys()] });
     world.run(1_000);
   }
+  if (queued > 0) batch.submit(queued);
   expect(world.running).toEqual([]);
-  for (const agent of world.agents.slice(1)) agent.silent = true;
+  const late = world.agents.slice(1);
+  for (const agent of late) agent.silent = true;
   world.failOver();
-  world.run(8_000);
-  for (const agent of world.agents) agent.silent = false;
-  world.run(10_000);
-  expect(countByAgent()).toEqual([2, 2, 2]);
+  for (const agent of late) {
+    world.run(lateMs);
+    agent.silent = false;
+  }
+  world.run(6_000);
+  expect([countByAgent(), batch.started.length]).toEqual([[2, 2, 2], queued && 9]);
   expect(world.status.instances.map(({ restarts }) => restarts)).toEqual([0, 0, 0, 0, 0, 0]);
 });
 

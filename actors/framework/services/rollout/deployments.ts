@@ -23,6 +23,7 @@ import {
   listInstances,
   type Service,
 } from '../model/records.ts';
+import { isBlockedForGood } from '../placement/blockage.ts';
 import { MESSAGE_MAX } from './ends.ts';
 import { isNewVersion, reviewProbation } from './health.ts';
 import type { RolloutDeps } from './instances.ts';
@@ -208,10 +209,15 @@ export class DeploymentController {
     const { crashes, chart } = deployment;
     if (chart.isActive && crashes >= CRASH_LOOP_THRESHOLD)
       return `an instance of version ${number} has crashed ${crashes} times in a row`;
-    if (chart.value === 'awaitingPromotion' || !this.isPastDeadline(service)) return undefined;
+    if (chart.value === 'awaitingPromotion') return undefined;
+    const isBlocked = isBlockedForGood(this.deps, service);
+    if (!this.isPastDeadline(service) && !isBlocked) return undefined;
+    service.volatile.blockedSinceMs = undefined;
     if (isPreparing(service)) {
       const message = explainPreparation(this.deps, service);
       if (message) deployment.failure = { index: 0, isBeforeDeploy: true, message };
+      if (isBlocked)
+        return 'beforeDeploy does not fit beside the running instances: lower beforeDeploy.resources, or make room';
       return `beforeDeploy could not run for ${settings.update.deadlineSeconds} s`;
     }
     const stuck = listInstances(service).find((one) =>
@@ -222,6 +228,8 @@ export class DeploymentController {
       const taskId = stuck.location && stuck.taskId;
       deployment.failure ??= { index: stuck.index, taskId, message };
     }
+    if (isBlocked)
+      return `the next instance of version ${number} does not fit beside those that must keep running: ${hasCanaries(service) ? 'use fewer canaries' : 'raise update.maxUnavailable'}, lower count or resources, or make room`;
     return `no further instance of version ${number} became available in ${settings.update.deadlineSeconds} s`;
   }
 
@@ -255,13 +263,12 @@ export class DeploymentController {
 export function explainInstance(tasks: InstanceTasks, instance: Instance): string | undefined {
   const { obstacle } = instance.volatile;
   // More room would not help an instance that waits for its volume or its predecessor.
-  if (obstacle !== undefined && !obstacle.isAboutRoom) return obstacle.message;
+  if (obstacle !== undefined) return obstacle.message;
   const lackOfRoom = instance.volatile.explainWait?.();
   if (lackOfRoom !== undefined) return lackOfRoom.slice(0, MESSAGE_MAX);
   if (isReady(instance) || isRetired(instance)) return undefined;
   const { chart, taskId, lastFailure, volatile } = instance;
   if (volatile.waitingFor !== undefined) return volatile.waitingFor;
-  if (obstacle !== undefined) return obstacle.message;
   const task = chart.isActive ? tasks.get(taskId!) : undefined;
   const current =
     task?.state === 'TASK_QUEUED' ? tasks.explain(taskId!) : task?.attempt?.checkMessage;

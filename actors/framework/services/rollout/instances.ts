@@ -32,7 +32,7 @@ import {
 } from './health.ts';
 import { submitInstanceTask } from './launcher.ts';
 import { hasLostVolume } from './obstacles.ts';
-import { isQueuedTooEarly, reviewPreference } from './spreading.ts';
+import { isQueuedTooEarly } from './spreading.ts';
 import type { ServiceTimers } from './timers.ts';
 
 export interface RolloutDeps extends ServiceDeps {
@@ -122,7 +122,6 @@ export class InstanceController {
     }
     this.recordLocation(instance, task);
     volatile.isBusy = isBusy(task);
-    reviewPreference(this.deps, service, instance);
     const event = this.deps.injectedBugs.has('readiness-ignored')
       ? 'CHECKS_PASSED'
       : toCheckEvent(task, getVersion(service, instance.version));
@@ -182,7 +181,7 @@ export class InstanceController {
       store.ends.put(service, describeEnd(instance, task, ports.clock.wallMs()));
     // The next submission is no restart, not even for a later leader.
     if (instance.taskId === instance.volatile.withdrawnTaskId) store.setTask(instance, undefined);
-    instance.location = instance.stopReason = instance.volatile.preferredAgent = undefined;
+    instance.location = instance.stopReason = instance.volatile.crowdedSinceMs = undefined;
     if (task === undefined || isRetired(instance) || !hasCrashed(task))
       store.sendToInstance(instance, 'TASK_ENDED');
     else {

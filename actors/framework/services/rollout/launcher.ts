@@ -10,7 +10,6 @@ import { getPlaceId, getVersion, type Instance, type Service } from '../model/re
 import { toIndexDemand } from '../placement/demands.ts';
 import { listInstanceVolumes } from '../volumes/claims.ts';
 import { provideVolumes } from '../volumes/provisioning.ts';
-import { chooseSpreadAgent } from './placement.ts';
 
 /** Returns the task's id. Throws MesozooError if a volume cannot be created or the task is rejected. */
 export function submitInstanceTask(
@@ -23,17 +22,11 @@ export function submitInstanceTask(
   const version = getVersion(service, instance.version);
   const { request: base, settings } = version;
   const assigned = agentIndexes.find((entry) => entry[1] === index)?.[0];
-  const chosen = assigned ?? chooseSpreadAgent(deps, service, instance);
-  const volumeAgent = provideVolumes(
-    deps,
-    listInstanceVolumes(deps, version, owner, index),
-    owner,
-    () =>
-      deps.serviceHost.places.prepareVolumes(
-        getPlaceId(service, instance),
-        toIndexDemand(deps, service, index, version),
-        chosen,
-      ),
+  provideVolumes(deps, listInstanceVolumes(deps, version, owner, index), owner, () =>
+    deps.serviceHost.places.prepareVolumes(
+      getPlaceId(service, instance),
+      toIndexDemand(deps, service, index, version),
+    ),
   );
   const because = 'this instance belongs to another agent';
   const request = {
@@ -50,7 +43,5 @@ export function submitInstanceTask(
   };
   const taskId = deps.tasks.submit({ request, payload: buildPayload(deps, version, index) }, owner);
   instance.links = resolveLinks(deps.store, version);
-  instance.volatile.preferredAgent = volumeAgent ?? (base.placement ? undefined : chosen);
-  deps.tasks.restrictTo(taskId, instance.volatile.preferredAgent);
   return taskId;
 }

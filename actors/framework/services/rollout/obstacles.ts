@@ -5,42 +5,29 @@ import {
   getVersion,
   type Instance,
   listInstances,
-  type Obstacle,
   type Service,
 } from '../model/records.ts';
 import { findSingletonObstacle } from '../placement/singleton.ts';
 import { listInstanceVolumes } from '../volumes/claims.ts';
 import { findVolumeObstacle } from '../volumes/provisioning.ts';
 import type { RolloutDeps } from './instances.ts';
-import { findSpreadObstacle } from './spreading.ts';
 
-/**
- * Yields the pending instances that may be submitted now, each after the caller has submitted the
- * previous one. The others get a `volatile.obstacle`.
- */
-export function* selectSubmittable(
+/** Returns the pending instances that need nothing but room. The others get a `volatile.obstacle`. */
+export function selectSubmittable(
   deps: RolloutDeps,
   service: Service,
   pending: readonly Instance[],
-): Generator<Instance> {
+): Instance[] {
   for (const { volatile } of service.volatile.instances) volatile.obstacle = undefined;
-  // Looking for room examines every agent, and gives all instances of a version the same answer.
-  const waitsForRoom = new Map<number, Obstacle | undefined>();
-  const withRoom = new Set(
-    pending.filter((one) => deps.serviceHost.places.getKept(getPlaceId(service, one))),
+  for (const instance of pending)
+    instance.volatile.obstacle =
+      findSingletonObstacle(service, instance) ??
+      findVolumeObstacle(deps, listOwnVolumes(deps, service, instance), service.owner);
+  const withRoom = pending.filter((one) =>
+    deps.serviceHost.places.getKept(getPlaceId(service, one)),
   );
   // The caller takes only the first few, and those without room may remain pending.
-  for (const instance of new Set([...withRoom, ...pending])) {
-    const { version, volatile } = instance;
-    const hasRoom = withRoom.has(instance);
-    if (!hasRoom && waitsForRoom.get(version) === undefined)
-      waitsForRoom.set(version, findSpreadObstacle(deps, service, instance));
-    volatile.obstacle =
-      findSingletonObstacle(service, instance) ??
-      findVolumeObstacle(deps, listOwnVolumes(deps, service, instance), service.owner) ??
-      (hasRoom ? undefined : waitsForRoom.get(version));
-    if (volatile.obstacle === undefined) yield instance;
-  }
+  return [...new Set([...withRoom, ...pending])].filter(({ volatile }) => !volatile.obstacle);
 }
 
 /**

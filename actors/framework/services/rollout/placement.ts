@@ -37,7 +37,7 @@ export function chooseSpreadAgent(
     listInstances(service).filter(
       (one) => one !== instance && one.version === instance.version && !isRetired(one),
     ),
-    ({ location, volatile }) => location?.agentId ?? volatile.preferredAgent,
+    (one) => findAgent(deps, service, one),
   );
   const kept = serviceHost.places.getKept(getPlaceId(service, instance));
   const agents = serviceHost
@@ -59,9 +59,20 @@ export function chooseSpreadAgent(
         (suspects.get(a.agentId) ?? 0) - (suspects.get(b.agentId) ?? 0) ||
         onHost.get(a.hostname)! - onHost.get(b.hostname)! ||
         a.peers - b.peers ||
+        Number(b.agentId === kept?.agentId) - Number(a.agentId === kept?.agentId) ||
         b.free.cpus - a.free.cpus,
     );
   return best?.agentId;
+}
+
+/** Returns the agent of the instance's task, or else the one on which its place has room. */
+export function findAgent(
+  { tasks, serviceHost }: ServiceDeps,
+  service: Service,
+  instance: Instance,
+): string | undefined {
+  const task = instance.chart.outerState === 'waiting' ? undefined : tasks.get(instance.taskId!);
+  return (task?.attempt ?? serviceHost.places.getKept(getPlaceId(service, instance)))?.agentId;
 }
 
 export interface AgentIndexes {

@@ -7,22 +7,34 @@ import { findExceeded, toQuantities } from '../../../../protocol/resources/quant
 import { collectDependencies } from '../../../../protocol/services/dependency-order.ts';
 import { listVolumes, PER_AGENT } from '../../../../protocol/services/service-spec.ts';
 import type { Obstacle, PlaceDemand } from '../../../client/system/service-host.ts';
-import { type ApplicationDeps, explainWait, getDependencies } from '../application/dependencies.ts';
+import { explainWait, getDependencies } from '../application/dependencies.ts';
 import { findCommandObstacle } from '../application/preparation.ts';
 import {
   getDeployment,
   getPlaceId,
+  getTargetVersion,
   getVersion,
   type Instance,
+  isPreparing,
   isRetired,
   listInstances,
   type Service,
   type Version,
 } from '../model/records.ts';
+import { isLasting, isReplacing } from '../placement/blockage.ts';
 import { type DemandOptions, toIndexDemand } from '../placement/demands.ts';
 import { weighSuspects } from '../placement/suspects.ts';
-import { explainMissingDisk } from '../volumes/provisioning.ts';
-import { type PlannedInstance, planStep, type RolloutGoal, type RolloutStep } from './planner.ts';
+import { listInstanceVolumes } from '../volumes/claims.ts';
+import { explainDrainedVolume, explainMissingDisk } from '../volumes/provisioning.ts';
+import type { RolloutDeps } from './instances.ts';
+import {
+  type PlannedInstance,
+  planStep,
+  type RetirementRules,
+  type RolloutGoal,
+  type RolloutStep,
+} from './planner.ts';
+import { RoomSearch } from './spreading.ts';
 
 type Planned = PlannedInstance & { readonly instance: Instance };
 
@@ -34,19 +46,25 @@ const MAY_NOT_STOP_FIRST = `${NEEDS_ROOM}, and none may stop first: set update.m
 
 /** Collects what one pass of the reconciler needs, and declares it at the end of the pass. */
 export class PlacePlan {
-  private readonly deps: ApplicationDeps;
+  private readonly deps: RolloutDeps;
   private readonly service: Service;
   private readonly demands = new Map<string, PlaceDemand | undefined>();
 
   /** The indexes that had a task on an agent when the pass began. */
   private readonly located: ReadonlySet<number>;
+  private readonly search: RoomSearch;
+  /** An instance has its turn to be replaced, and waits only for batch work or a dependency. */
+  private awaitsSuccessor = false;
+  /** An instance has lost its turn, because other instances leave its successor no room. */
+  private hasSkipped = false;
 
-  constructor(deps: ApplicationDeps, service: Service) {
+  constructor(deps: RolloutDeps, service: Service) {
     this.located = new Set(
       listInstances(service).flatMap((one) => (one.location ? one.index : [])),
     );
     this.deps = deps;
     this.service = service;
+    this.search = new RoomSearch(deps, service);
     for (const { volatile } of service.volatile.instances) volatile.explainWait = undefined;
   }
 
@@ -54,35 +72,40 @@ export class PlacePlan {
   planStep(goal: RolloutGoal, version: Version, planned: Planned[]): RolloutStep<Planned> {
     const placed = planned.filter((one) => one.intent === 'keep' && this.hasAgent(one.instance));
     const wanted = new Set(goal.indexes).difference(new Set(placed.map(({ index }) => index)));
-    const hasSuccessor = ({ instance, index, intent, health }: Planned) => {
-      const isServing = health === 'ready' || health === 'available';
-      if (intent !== 'replace' || !isServing || !wanted.has(index)) return true;
-      return (
-        this.requestSuccessor(instance, version) ||
-        this.deps.injectedBugs.has('successor-needs-no-room')
-      );
+    const needsSuccessor = ({ index, intent, health }: Planned) =>
+      intent === 'replace' &&
+      (health === 'ready' || health === 'available') &&
+      wanted.has(index) &&
+      !this.deps.injectedBugs.has('successor-needs-no-room');
+    const rules: RetirementRules<Planned> = {
+      isSkipped: (one) => needsSuccessor(one) && this.skip(one.instance, version),
+      mayRetire: (one) => {
+        if (!needsSuccessor(one)) return true;
+        this.awaitsSuccessor = true;
+        return this.requestSuccessor(one.instance, version);
+      },
     };
     for (const { instance, index, intent } of planned)
       if (intent === 'retired' && wanted.has(index)) this.requestSuccessor(instance, version);
     if (planned.every(({ intent }) => intent === 'keep'))
       this.service.volatile.roomWarning = undefined;
-    const step = planStep(
-      goal,
-      planned,
-      (one) => this.getAgentState(one.instance) === 'pastDrainDeadline' || hasSuccessor(one),
-    );
+    const isEvicted = (one: Planned) => this.getAgentState(one.instance) === 'pastDrainDeadline';
+    const step = planStep(goal, planned, {
+      isSkipped: (one) => !isEvicted(one) && rules.isSkipped(one),
+      mayRetire: (one) => isEvicted(one) || rules.mayRetire(one),
+    });
     if (step.retire.length + step.start.length > 0) return step;
     const isOverdue = this.hasWaitedForBatchWork(version);
     if (!this.needsRoomOfOld(planned, version, isOverdue)) return step;
     const warning = isOverdue ? STOPS_FIRST_FOR_BATCH : STOPS_FIRST;
-    return { ...step, retire: this.stopFirst(goal, planned, hasSuccessor, warning) };
+    return { ...step, retire: this.stopFirst(goal, planned, rules, warning) };
   }
 
   /** Returns the old instances that stop so that a new one can have what they have. */
   private stopFirst(
     goal: RolloutGoal,
     planned: Planned[],
-    hasSuccessor: (one: Planned) => boolean,
+    rules: RetirementRules<Planned>,
     warning: string,
   ) {
     const { volatile, mayStopFirst } = this.service;
@@ -96,7 +119,7 @@ export class PlacePlan {
       (one): Planned =>
         one.intent === 'move' && one.health !== 'unreachable' ? { ...one, intent: 'replace' } : one,
     );
-    const { retire } = planStep({ ...goal, maxUnavailable }, stoppable, hasSuccessor);
+    const { retire } = planStep({ ...goal, maxUnavailable }, stoppable, rules);
     if (retire.length > 0) volatile.roomWarning = warning;
     else if (maxUnavailable === 0) volatile.roomWarning = MAY_NOT_STOP_FIRST;
     return retire;
@@ -113,6 +136,11 @@ export class PlacePlan {
     return waitedMs >= (settings.update.deadlineSeconds * 1000) / 2;
   }
 
+  /** Gives a pending instance's place room, if there is any. Returns whether to submit its task now. */
+  takeRoom(instance: Instance): boolean {
+    return this.search.takeRoom(instance, this.demands.has(getPlaceId(this.service, instance)));
+  }
+
   /** Call last in the pass. Places that are not declared are released. */
   declare(): void {
     const { service, demands } = this;
@@ -123,6 +151,8 @@ export class PlacePlan {
     const yieldsToDependency =
       instances.some(({ volatile }) => volatile.waitingFor) && this.isDependencyBlocked();
     service.volatile.yieldsToDependency = yieldsToDependency;
+    const { blockedSinceMs = this.deps.ports.clock.monotonicMs() } = service.volatile;
+    service.volatile.blockedSinceMs = this.isBlocked() ? blockedSinceMs : undefined;
     for (const instance of instances) {
       const id = getPlaceId(service, instance);
       if (demands.get(id) !== undefined || isRetired(instance)) continue;
@@ -136,11 +166,12 @@ export class PlacePlan {
       else if (this.needsRoom(instance)) {
         const demand = this.request(id, instance.index, version, {
           avoided: this.listAvoided(instance),
+          perAgentMax: this.search.getPerAgentMax(instance),
         });
         const isExplained =
           (instance.volatile.waitingFor ?? instance.volatile.obstacle) !== undefined;
         if (instance.chart.value === 'pending' && !isExplained)
-          this.explainLater(instance, demand, '');
+          this.explainLater(instance, version, demand);
       } else if (!this.hasAgent(instance) || (!hasQueued && this.mayBeRolledBack(instance)))
         demands.set(id, undefined);
     }
@@ -166,15 +197,44 @@ export class PlacePlan {
       .filter(({ intent, health }) => intent === 'keep' && health !== 'available')
       .map(({ instance }) => instance);
     if (missing.length === 0 || missing.some((one) => this.hasAgent(one))) return false;
-    const { places } = this.deps.serviceHost;
-    return missing.every((instance, at) => {
-      const id = getPlaceId(this.service, instance);
-      // The others need the same as the first, unless their places keep something.
-      if (at > 0 && places.getKept(id) === undefined) return true;
-      const demand = toIndexDemand(this.deps, this.service, instance.index, version);
-      const obstacle = places.findObstacle(id, demand);
-      return obstacle === 'instances' || (obstacle === 'batchWork' && isOverdue);
-    });
+    return this.listObstacles(missing, version).every(
+      (obstacle) => obstacle === 'instances' || (obstacle === 'batchWork' && isOverdue),
+    );
+  }
+
+  /** Whether the deployment has no step left that it could take once all batch work has ended. */
+  private isBlocked(): boolean {
+    const { deps, service } = this;
+    const instances = listInstances(service);
+    if (!isReplacing(deps, service) || instances.some(isRetired)) return false;
+    if (isPreparing(service)) return isLasting(findCommandObstacle(deps, service));
+    const target = getTargetVersion(service);
+    const missing = instances.filter(
+      ({ version, chart }) => version === target.number && chart.value !== 'available',
+    );
+    if (this.awaitsSuccessor || (missing.length === 0 && !this.hasSkipped)) return false;
+    return (
+      !missing.some((one) => this.hasAgent(one) || one.volatile.waitingFor) &&
+      this.listObstacles(missing, target).every(isLasting)
+    );
+  }
+
+  /** Yields the obstacles of instances without an agent, once for those that need the same. */
+  private *listObstacles(
+    instances: readonly Instance[],
+    version: Version,
+    service = this.service,
+  ): Generator<Obstacle> {
+    const { deps } = this;
+    const { places } = deps.serviceHost;
+    const seen = new Set<string>();
+    for (const instance of instances) {
+      const id = getPlaceId(service, instance);
+      const demand = toIndexDemand(deps, service, instance.index, version);
+      const key = places.getKept(id) ? id : demand.key;
+      if (!seen.has(key)) yield places.findObstacle(id, demand);
+      seen.add(key);
+    }
   }
 
   /** Whether the place must ask for room, because no queued task does. */
@@ -188,12 +248,12 @@ export class PlacePlan {
     const isLost = listVolumes(getVersion(service, version).settings, index)?.some(({ name }) =>
       serviceHost.volumes.explainLoss(name, service.owner),
     );
-    return !isLost && service.volatile.heldBack === undefined;
+    return !isLost;
   }
 
   /** Instances that wait for a dependency must not keep the room without which it cannot start. */
   private isDependencyBlocked(): boolean {
-    const { store, serviceHost } = this.deps;
+    const { store } = this.deps;
     const names = collectDependencies(this.service.name, (name) => getDependencies(store, name));
     // The room that has been left must stay free while the dependency waits for batch work too.
     const isBlocking = (obstacle: Obstacle | undefined) =>
@@ -202,16 +262,13 @@ export class PlacePlan {
     return [...names].some((name) => {
       const dependency = store.services.get(name);
       if (dependency && isBlocking(findCommandObstacle(this.deps, dependency))) return true;
-      const instances = dependency ? listInstances(dependency) : [];
-      const [first] = instances;
-      if (first === undefined || instances.some((one) => this.hasAgent(one))) return false;
-      const demand = toIndexDemand(
-        this.deps,
-        dependency!,
-        first.index,
-        getVersion(dependency!, first.version),
+      if (dependency === undefined) return false;
+      // Its instances that have an agent may not get ready without the others.
+      const missing = listInstances(dependency).filter((one) => !this.hasAgent(one));
+      const version = missing[0] && getVersion(dependency, missing[0].version);
+      return (
+        version !== undefined && this.listObstacles(missing, version, dependency).some(isBlocking)
       );
-      return isBlocking(serviceHost.places.findObstacle(getPlaceId(dependency!, first), demand));
     });
   }
 
@@ -228,6 +285,19 @@ export class PlacePlan {
     return suspects.has(kept.agentId) ? [...suspects.keys()] : [];
   }
 
+  /** Returns true if the successor would lack room even without its predecessor and batch work. */
+  private skip(predecessor: Instance, version: Version): boolean {
+    const { deps, service } = this;
+    const { places } = deps.serviceHost;
+    const id = getPlaceId(service, { index: predecessor.index, version: version.number });
+    const demand = toIndexDemand(deps, service, predecessor.index, version, { predecessor });
+    if (places.isSecured(id, demand) || !isLasting(places.findObstacle(id, demand))) return false;
+    // The first one asks for room anyway, so that batch work does not take what another service frees.
+    if (!this.hasSkipped) this.requestSuccessor(predecessor, version);
+    this.hasSkipped = true;
+    return true;
+  }
+
   /** Returns whether the successor has room, and may start. */
   private requestSuccessor(predecessor: Instance, version: Version): boolean {
     const { index } = predecessor;
@@ -238,7 +308,8 @@ export class PlacePlan {
     if (wait !== undefined)
       predecessor.volatile.explainWait = () => `it serves until its successor can start: ${wait}`;
     else if (this.deps.serviceHost.places.isSecured(id, demand)) return true;
-    else this.explainLater(predecessor, demand, 'it serves until its successor has room: ', id);
+    else
+      this.explainLater(predecessor, version, demand, 'it serves until its successor has room: ');
     return false;
   }
 
@@ -254,16 +325,20 @@ export class PlacePlan {
   /** An explanation examines every agent, so it is made only when somebody asks. */
   private explainLater(
     instance: Instance,
+    version: Version,
     demand: PlaceDemand,
-    prefix: string,
-    id = getPlaceId(this.service, instance),
+    prefix = '',
   ): void {
-    instance.volatile.explainWait = () => {
-      const { obstacle, summary } = this.deps.serviceHost.places.assess(id, demand);
+    const { deps, service } = this;
+    const { index, volatile } = instance;
+    volatile.explainWait = () => {
+      const id = getPlaceId(service, { index, version: version.number });
+      const { obstacle, summary } = deps.serviceHost.places.assess(id, demand);
       if (obstacle === 'none') return undefined;
+      const volumes = listInstanceVolumes(deps, version, service.owner, index);
       const isPending = instance.chart.value === 'pending';
-      const disk = isPending ? explainMissingDisk(this.deps, this.service, instance) : undefined;
-      return disk ?? `${prefix}${summary}`;
+      const disk = isPending ? explainMissingDisk(deps, service, instance) : undefined;
+      return `${prefix}${explainDrainedVolume(deps, volumes) ?? disk ?? summary}`;
     };
   }
 

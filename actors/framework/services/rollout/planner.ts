@@ -44,14 +44,21 @@ export interface RolloutStep<Instance> {
   readonly isComplete: boolean;
 }
 
-/** `instances` are ordered oldest first. `mayRetire` can postpone each retirement that is due. */
+export interface RetirementRules<Instance> {
+  /** Asked of a serving instance whose turn it is. If true, the turn passes to the next one. */
+  readonly isSkipped: (instance: Instance) => boolean;
+  /** If false, the instance keeps its turn, but is not retired yet. */
+  readonly mayRetire: (instance: Instance) => boolean;
+}
+
+/** `instances` are ordered oldest first. */
 export function planStep<Instance extends PlannedInstance>(
   goal: RolloutGoal,
   instances: readonly Instance[],
-  mayRetire: (instance: Instance) => boolean = () => true,
+  { isSkipped, mayRetire }: RetirementRules<Instance>,
 ): RolloutStep<Instance> {
   const kept = chooseKept(goal, instances);
-  const retire = chooseRetired(goal, instances, kept).filter(mayRetire);
+  const retire = chooseRetired(goal, instances, kept, isSkipped).filter(mayRetire);
   return {
     retire,
     // The caller plans again after retiring, which may free an index at once.
@@ -82,6 +89,7 @@ function chooseRetired<Instance extends PlannedInstance>(
   { indexes, maxUnavailable }: RolloutGoal,
   instances: readonly Instance[],
   kept: ReadonlyMap<number, PlannedInstance>,
+  isSkipped: (instance: Instance) => boolean,
 ): Instance[] {
   const wanted = new Set(indexes);
   const live = instances.filter(({ intent }) => intent !== 'retired');
@@ -104,8 +112,10 @@ function chooseRetired<Instance extends PlannedInstance>(
     (one.mayLackPeer === true && one.intent === 'replace' && !isRedundant(one));
   let spare = live.filter(isCounted).length - (indexes.length - maxUnavailable);
   return candidates.filter((one) => {
-    if (isCounted(one)) spare -= 1;
-    else if (one.health !== 'ready') return true;
+    if (!isCounted(one) && one.health !== 'ready') return true;
+    const cost = Number(isCounted(one));
+    if (spare >= cost && isSkipped(one)) return false;
+    spare -= cost;
     return spare >= 0;
   });
 }

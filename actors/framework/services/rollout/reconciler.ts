@@ -80,7 +80,9 @@ export class Reconciler {
       service.volatile.progress = undefined;
     // Otherwise all instances would start on the first agent that registers.
     const pending = haveAgentsRegistered(this.deps, service) ? startable : [];
-    const submittable = selectSubmittable(this.deps, service, pending);
+    const submittable = selectSubmittable(this.deps, service, pending)
+      .values()
+      .filter((instance) => this.places.takeRoom(instance));
     for (const instance of submittable.take(SUBMISSIONS_PER_PASS))
       this.instances.submit(service, instance);
     recordKnownAgents(this.deps, service);

@@ -4,32 +4,30 @@
  */
 import { PER_AGENT } from '../../../../protocol/services/service-spec.ts';
 import {
+  getPlaceId,
   getTargetVersion,
+  getVersion,
   type Instance,
   isReady,
   isRetired,
   listInstances,
-  type Obstacle,
   type Service,
 } from '../model/records.ts';
+import { AGENTS_REGISTER_MS, isLasting } from '../placement/blockage.ts';
+import { toIndexDemand } from '../placement/demands.ts';
 import { weighSuspects } from '../placement/suspects.ts';
 import type { RolloutDeps } from './instances.ts';
-import { chooseSpreadAgent } from './placement.ts';
+import { chooseSpreadAgent, findAgent } from './placement.ts';
 
-/** A queued task chooses its agent again after the first time, and takes any after the second. */
-const PREFERENCE_MS = 500;
-const PREFERENCE_MAX_MS = 3000;
-/** Room often appears on several agents in short succession, as when batch work is killed. */
-const MORE_ROOM_MS = 1500;
-/** How long a new leader waits for the agents on which the service has run. */
-const KNOWN_AGENTS_MS = 15_000;
+/** Room often appears on several agents in short succession, as when batch work ends or is killed. */
+const MORE_ROOM_MS = 3000;
 /** Bounds the size of the service's record. */
 const KNOWN_AGENTS_MAX = 32;
 
 /** Whether the agents have registered with this leader, or have had time to. */
 export function haveAgentsRegistered({ serviceHost }: RolloutDeps, service: Service): boolean {
   if (!serviceHost.isSettled()) return false;
-  if (serviceHost.servingForMs() > KNOWN_AGENTS_MS) return true;
+  if (serviceHost.servingForMs() > AGENTS_REGISTER_MS) return true;
   // While some instances run, this is a failover, and a missing agent has probably failed too.
   if (listInstances(service).some(({ location }) => location) || !maySpread(service)) return true;
   return (service.knownAgents ?? []).every(
@@ -47,53 +45,103 @@ export function isQueuedTooEarly(deps: RolloutDeps, service: Service): boolean {
 }
 
 /**
- * While no agent has room, only one instance waits in the allocator's queue. The others stay pending,
- * and choose their agents shortly after that one is placed.
+ * Finds room for the pending instances of one pass. An instance takes whatever room there is, so that
+ * batch work does not. On an agent that has its share, it keeps that room and waits briefly for other.
  */
-export function findSpreadObstacle(
-  deps: RolloutDeps,
-  service: Service,
-  instance: Instance,
-): Obstacle | undefined {
-  const { tasks, timers, ports } = deps;
-  const { volatile } = service;
-  // Waiting batch work would take the room that an instance leaves for a better agent.
-  if (!maySpread(service) || isBatchWorkQueued(deps)) return undefined;
-  const queued = listInstances(service).find(
-    ({ chart, version, taskId, volatile: { preferredAgent } }) =>
-      chart.isActive &&
-      version === instance.version &&
-      preferredAgent === undefined &&
-      tasks.get(taskId!)?.state === 'TASK_QUEUED',
-  );
-  if (queued === undefined && volatile.heldBack === undefined) return undefined;
-  const hasRoom = chooseSpreadAgent(deps, service, instance) !== undefined;
-  if (queued !== undefined && !hasRoom) {
-    volatile.heldBack = {};
-    return { message: `it waits for room, after instance ${queued.index}`, isAboutRoom: true };
+export class RoomSearch {
+  private readonly deps: RolloutDeps;
+  private readonly service: Service;
+  /** Looking for room examines every agent, and gives all instances of a version the same answer. */
+  private readonly versionsWithoutRoom = new Set<number>();
+  private crowding: { readonly found: Crowding | undefined; mayImprove?: boolean } | undefined;
+
+  constructor(deps: RolloutDeps, service: Service) {
+    this.deps = deps;
+    this.service = service;
   }
-  if (volatile.heldBack !== undefined && hasRoom) {
-    volatile.heldBack.roomSinceMs ??= ports.clock.monotonicMs();
-    if (!timers.isDue(service, volatile.heldBack.roomSinceMs + MORE_ROOM_MS))
-      return { message: 'it waits briefly for room on other agents', isAboutRoom: true };
+
+  /**
+   * Returns whether to submit the instance's task now. With `isSuccessor`, its place asks for the room
+   * of a task that still runs.
+   */
+  takeRoom(instance: Instance, isSuccessor: boolean): boolean {
+    const { deps, service } = this;
+    const { places } = deps.serviceHost;
+    const id = getPlaceId(service, instance);
+    const version = getVersion(service, instance.version);
+    const before = places.getKept(id)?.agentId;
+    const mayWait = maySpread(service);
+    if (before === undefined) instance.volatile.crowdedSinceMs = undefined;
+    if (mayWait && this.awaitsOtherAgent(instance)) return false;
+    if (mayWait && before === undefined && this.versionsWithoutRoom.has(version.number))
+      return false;
+    const demand = toIndexDemand(deps, service, instance.index, version);
+    // A request that fails would take turns with the one that counts on the predecessor, in each pass.
+    if (mayWait && isSuccessor && places.findObstacle(id, demand) !== 'none') return false;
+    const hasMoved = instance.volatile.crowdedSinceMs && !this.getPerAgentMax(instance);
+    const isChosen = hasMoved || version.request.placement || service.count === PER_AGENT;
+    const preferred = isChosen ? undefined : chooseSpreadAgent(deps, service, instance);
+    const agentId = places.secure(id, demand, preferred);
+    if (agentId !== undefined && agentId !== before) this.crowding = undefined;
+    if (!mayWait || isSuccessor) return true;
+    if (agentId !== undefined && !this.awaitsOtherAgent(instance)) return true;
+    this.versionsWithoutRoom.add(version.number);
+    return false;
   }
-  volatile.heldBack = undefined;
-  return undefined;
+
+  /** Returns an agent's share of the instances, if the instance's place is on one that exceeds it. */
+  getPerAgentMax(instance: Instance): number | undefined {
+    this.crowding ??= { found: findCrowding(this.deps, this.service) };
+    const { found } = this.crowding;
+    return found?.instances.has(instance) ? found.perAgentMax : undefined;
+  }
+
+  private awaitsOtherAgent(instance: Instance): boolean {
+    const { deps, service } = this;
+    const { volatile, index, version } = instance;
+    const perAgentMax = this.getPerAgentMax(instance);
+    if (perAgentMax === undefined) return false;
+    const demand = toIndexDemand(deps, service, index, getVersion(service, version), {
+      perAgentMax,
+    });
+    this.crowding!.mayImprove ??= !isLasting(
+      deps.serviceHost.places.findObstacle(getPlaceId(service, instance), demand),
+    );
+    if (!this.crowding!.mayImprove) return false;
+    volatile.crowdedSinceMs ??= deps.ports.clock.monotonicMs();
+    if (deps.timers.isDue(service, volatile.crowdedSinceMs + MORE_ROOM_MS)) return false;
+    volatile.obstacle = { message: 'it waits briefly for room on other agents' };
+    return true;
+  }
 }
 
-/**
- * Lifts the restriction of a task to its preferred agent once no agent has room. Time alone says
- * little: on a busy host, the allocator may not have seen the task yet.
- */
-export function reviewPreference(deps: RolloutDeps, service: Service, instance: Instance): void {
-  const { volatile, location, taskId } = instance;
-  const hasLasted = (ms: number) => deps.timers.isDue(service, volatile.enteredAtMs + ms);
-  if (volatile.preferredAgent === undefined || !hasLasted(PREFERENCE_MS)) return;
-  const isOver = location !== undefined || !maySpread(service) || hasLasted(PREFERENCE_MAX_MS);
-  const agentId = isOver ? undefined : chooseSpreadAgent(deps, service, instance);
-  if (agentId === volatile.preferredAgent) return;
-  volatile.preferredAgent = agentId;
-  deps.tasks.restrictTo(taskId!, agentId);
+interface Crowding {
+  /** An agent's even share of the instances. */
+  readonly perAgentMax: number;
+  /** The pending instances whose places are on agents that have their share without them. */
+  readonly instances: ReadonlySet<Instance>;
+}
+
+/** Not during an update, whose instances follow the old ones, and not for a retry after a crash. */
+function findCrowding(deps: RolloutDeps, service: Service): Crowding | undefined {
+  const { number, request } = getTargetVersion(service);
+  const all = listInstances(service);
+  const { pending = [], others = [] } = Object.groupBy(all, ({ chart }) =>
+    chart.value === 'pending' && chart.context.crashes === 0 ? 'pending' : 'others',
+  );
+  if (pending.length === 0 || !maySpread(service)) return undefined;
+  if (all.some(({ version }) => version !== number)) return undefined;
+  if (weighSuspects(deps, service, number).size > 0) return undefined;
+  const agents = deps.serviceHost.listAgents(deps.tasks.getDemand(request).constraints);
+  if (agents.length === 0) return undefined;
+  // Hosts get equal shares, so the agents of the host with the fewest get the most.
+  const hosts = [...Map.groupBy(agents, ({ hostname }) => hostname).values()];
+  const shares = hosts.length * Math.min(...hosts.map(({ length }) => length));
+  const perAgentMax = Math.ceil(service.volatile.indexes.length / shares);
+  const byAgent = Map.groupBy([...others, ...pending], (one) => findAgent(deps, service, one));
+  byAgent.delete(undefined);
+  const beyond = [...byAgent.values()].flatMap((onAgent) => onAgent.slice(perAgentMax));
+  return { perAgentMax, instances: new Set(beyond).intersection(new Set(pending)) };
 }
 
 /** Names the agents on which the version keeps crashing, and an agent that has all instances. */
@@ -120,11 +168,6 @@ function maySpread(service: Service): boolean {
   const { count, volatile } = service;
   const isBound = count === PER_AGENT || request.placement || settings.volumes?.length;
   return volatile.indexes.length > 1 && !isBound;
-}
-
-function isBatchWorkQueued({ tasks, store }: RolloutDeps): boolean {
-  for (const taskId of tasks.listQueued()) if (!store.instancesByTask.has(taskId)) return true;
-  return false;
 }
 
 /** Remembers the agents of a healthy service. */

@@ -4,6 +4,7 @@
  */
 import type { MasterMessages } from '../../../../protocol/agents/messages.ts';
 import type { EndpointName, MasterReply } from '../../../../protocol/nats/endpoints.ts';
+import type { StandardResources } from '../../../../protocol/resources/resources.ts';
 import type { ServiceInput } from '../../../../protocol/services/service-spec.ts';
 import type { DeploymentView, ServiceStatus } from '../../../../protocol/services/service-views.ts';
 import { READINESS_REASON } from '../../../../protocol/tasks/check-results.ts';
@@ -36,10 +37,11 @@ export class ServiceCluster {
   bounds = { readyMin: Number.POSITIVE_INFINITY, runningMax: 0 };
   master = this.cluster.master('m1', { reservedPorts: [4222] });
 
-  constructor() {
+  /** `totals` has each agent's differences from the default resources. */
+  constructor(totals: readonly Partial<StandardResources>[] = [{}, {}, {}]) {
     const { cluster } = this;
     cluster.lead(this.master);
-    for (let count = 0; count < 3; count++) this.addAgent();
+    for (const total of totals) this.addAgent({}, total);
     cluster.world.intercept = () => {
       const { running, bounds } = this;
       bounds.readyMin = Math.min(bounds.readyMin, running.filter((one) => one.isReady).length);
@@ -69,8 +71,11 @@ export class ServiceCluster {
     return this.call('service.status');
   }
 
-  addAgent(attributes: Record<string, string> = {}): FakeAgent {
-    const agent = this.cluster.agent(`a${this.agents.length + 1}`, this.master, {}, attributes);
+  addAgent(
+    attributes: Record<string, string> = {},
+    total: Partial<StandardResources> = {},
+  ): FakeAgent {
+    const agent = this.cluster.agent(`a${this.agents.length + 1}`, this.master, total, attributes);
     agent.onLaunch = (launch) => this.start(agent, launch);
     this.agents.push(agent);
     return agent;

@@ -2,12 +2,7 @@
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import { getVersion, type Instance, type Obstacle, type Service } from '../model/records.ts';
-import {
-  findVolumeAgent,
-  type InstanceVolume,
-  listInstanceVolumes,
-  sumNewVolumesMiB,
-} from './claims.ts';
+import { type InstanceVolume, listInstanceVolumes, sumNewVolumesMiB } from './claims.ts';
 
 /** Returns why an instance with these volumes must not be submitted now, if it must not. */
 export function findVolumeObstacle(
@@ -28,6 +23,17 @@ export function findVolumeObstacle(
   return undefined;
 }
 
+/** Returns a reason if one of the volumes is on an agent that takes no task because of a drain. */
+export function explainDrainedVolume(
+  { serviceHost }: ServiceDeps,
+  volumes: readonly InstanceVolume[],
+): string | undefined {
+  const { name, existing } = volumes.find((one) => one.existing) ?? {};
+  const state = existing && serviceHost.getAgent(existing.agentId)?.state;
+  if (state !== 'draining' && state !== 'pastDrainDeadline') return undefined;
+  return `the volume ${name} is on ${existing!.agentId}, which is drained and starts no task: run "mesozoo agent undrain ${existing!.agentId}"`;
+}
+
 /** Returns a reason if the disk that volumes leave on each agent is too small for the new ones. */
 export function explainMissingDisk(
   deps: ServiceDeps,
@@ -44,7 +50,7 @@ export function explainMissingDisk(
 }
 
 /**
- * Creates the missing volumes, and grows those that are too small. Returns their agent.
+ * Creates the missing volumes, and grows those that are too small.
  * `prepareAgent` returns an agent with room for the instance and the missing volumes, if one has it.
  * Throws MesozooError.
  */
@@ -53,8 +59,8 @@ export function provideVolumes(
   volumes: readonly InstanceVolume[],
   owner: string,
   prepareAgent: () => string | undefined,
-): string | undefined {
-  const agentId = sumNewVolumesMiB(volumes) > 0 ? prepareAgent() : findVolumeAgent(volumes);
+): void {
+  const agentId = sumNewVolumesMiB(volumes) > 0 ? prepareAgent() : undefined;
   for (const { name, sizeMiB, existing } of volumes) {
     if (sizeMiB === undefined || sizeMiB <= (existing?.sizeMiB ?? 0)) continue;
     if (existing !== undefined) serviceHost.volumes.grow([{ name, sizeMiB }], owner);
@@ -66,5 +72,4 @@ export function provideVolumes(
         `no agent has room for the instance and its volume ${name}: free resources, or add an agent`,
       );
   }
-  return agentId;
 }

@@ -9,7 +9,6 @@ import { fromMesos } from '../../../../protocol/resources/mesos-resources.ts';
 import type { ResourceRequest } from '../../../../protocol/resources/resources.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
 import type { InstanceTasks } from '../../services/model/contract.ts';
-import type { ResourceRequests } from '../lifecycle/resource-requests.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';
 import type { Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
@@ -22,7 +21,6 @@ const TAIL_BYTES = 4096;
 /** `submit` must authorize the submission. */
 export function createInstanceTasks(
   { deps, taskStore, lifecycle, scheduler }: TaskComponents,
-  requests: ResourceRequests,
   submit: (submission: Submission) => Task,
 ): InstanceTasks {
   const find = (taskId: string) => taskStore.get(taskId as TaskId);
@@ -38,10 +36,6 @@ export function createInstanceTasks(
     toResourceRequest: (request, owner) =>
       toResourceRequest({ request, owner }) as ResourcesRequest,
     submit: (template, owner) => submit({ ...template, owner }).id,
-    restrictTo(taskId, agentId) {
-      if (requests.taskIds.has(taskId as TaskId)) requests.enqueue(find(taskId)!, agentId);
-    },
-    listQueued: () => requests.taskIds,
     get(taskId) {
       const task = find(taskId);
       if (task === undefined) return undefined;

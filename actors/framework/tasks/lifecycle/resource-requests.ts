@@ -38,20 +38,15 @@ export class ResourceRequests {
 
   /**
    * Adds or replaces the task's request. `flush` passes it to the allocator, and the resulting
-   * placement arrives in attempts.ts. `agentId` restricts it to one agent.
+   * placement arrives in attempts.ts.
    */
-  enqueue(task: Task, agentId?: string): void {
+  enqueue(task: Task): void {
     const { id, order, element } = task;
     this.queued.add(id);
     // The fraction keeps the elements of an array in order, between the neighbouring tasks.
     const position =
       element === undefined ? order : order + element.position / limits.arrayElements;
-    let request = toResourceRequest(task, getSubmittedTask(task).directoryAgents);
-    if (agentId !== undefined)
-      request = {
-        ...request,
-        constraints: [...request.constraints!, { attribute: 'agentId', equals: agentId }],
-      };
+    const request = toResourceRequest(task, getSubmittedTask(task).directoryAgents);
     // With a unique kind per task, `unique` and `atMost` constraints never apply.
     if (this.injectedBugs.has('class-not-notified')) request.kind = id;
     this.unsent.set(id, {

@@ -93,7 +93,7 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
   private capacityCache:
     | { readonly near: object; readonly changes: number; readonly version: number; answer: boolean }
     | undefined;
-  private readonly constraints: Constraints;
+  protected readonly constraints: Constraints;
   protected readonly ledger: Ledger;
   /** For a request of any duration. */
   private readonly getAvailable: GetAvailable;
@@ -257,6 +257,11 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
   /** Returns the part of the role's allocation that the request would replace. */
   getOwnUse(_role: Role): QuotaUse | undefined {
     return undefined;
+  }
+
+  /** Whether the request owns room that the quotas have allowed only in place of a running task. */
+  get mayOwnExcess(): boolean {
+    return false;
   }
 
   protected getFullResources({ agent }: ResourcePool): RankResources {

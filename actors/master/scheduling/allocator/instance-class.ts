@@ -2,7 +2,13 @@
  * The equivalence class of requests for service instances. Such a request lacks only what its place
  * (placement/places.ts) does not own yet, and never waits for another instance to end.
  */
-import { inUnits, subtract, toQuantities } from '../../../../protocol/resources/quantities.ts';
+import {
+  countFitting,
+  inUnits,
+  type Quantities,
+  subtract,
+  toQuantities,
+} from '../../../../protocol/resources/quantities.ts';
 import {
   fits,
   NOTHING,
@@ -13,6 +19,7 @@ import { subtractOrNothing } from '../ledger/allocation.ts';
 import { type QuotaUse, sumQuotaUse, sumResources } from '../ledger/instance-allocations.ts';
 import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';
 import { omitFromSpread, type Spread } from '../ledger/totals.ts';
+import { placeGang } from '../placement/gang.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import type { Candidates } from '../placement/search.ts';
 import type { Role } from '../roles/role.ts';
@@ -60,6 +67,44 @@ export class InstanceClass extends EquivalenceClass {
     return charged;
   }
 
+  /** Returns the least that an instance counts toward a quota in one of these pools. */
+  getLeastQuantities(pools: readonly ResourcePool[]): Quantities {
+    const least = { ...this.quantities };
+    for (const pool of pools)
+      for (const name of ['cpus', 'mem'] as const)
+        least[name] = Math.min(least[name]!, this.getFullResources(pool).quantities[name]);
+    return least;
+  }
+
+  /** Returns how many instances, up to `countMax`, fit beside the allocations that stay in each pool. */
+  countRoom(
+    pools: readonly ResourcePool[],
+    listStaying: (pool: ResourcePool) => readonly Allocation[],
+    countMax: number,
+  ): number {
+    const count = (pool: ResourcePool) => {
+      const staying = listStaying(pool);
+      if (this.isExclusive) return staying.length === 0 ? 1 : 0;
+      const room = subtractOrNothing(pool.agent!.total, sumResources(staying));
+      return countFitting(toQuantities(room), this.getFullResources(pool).quantities);
+    };
+    const near = new Map<ResourcePool, number>();
+    for (const pool of super.near?.keys() ?? [])
+      near.set(
+        pool,
+        listStaying(pool).filter((one) => one.kind === this.kind && one.attempts).length,
+      );
+    const gang = { ranks: countMax, perAgent: countMax };
+    // Filling the agents in order may miss a placement that satisfies several rules, so each rule
+    // gives a bound of its own.
+    const counts = [[], ...this.constraints.spread.map((rule) => [rule])].map(
+      (spread) =>
+        placeGang({ gang, agents: pools, countFitting: count, constraints: { spread }, near })
+          .length,
+    );
+    return Math.min(...counts);
+  }
+
   /** Whether the instance would fit once all batch work has ended. */
   override get lacksOnlyCapacity(): boolean {
     const { candidates, ledger } = this;
@@ -73,6 +118,12 @@ export class InstanceClass extends EquivalenceClass {
 
   override getOwnUse(role: Role): QuotaUse {
     return sumQuotaUse(this.owned, role);
+  }
+
+  override get mayOwnExcess(): boolean {
+    return this.owned.some(
+      ({ replaces }) => replaces?.pool.allocations.has(replaces) && !this.owned.includes(replaces),
+    );
   }
 
   /** Returns the pool in which the instance fits now, with what it owns there. */

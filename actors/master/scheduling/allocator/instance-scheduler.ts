@@ -10,12 +10,13 @@ import {
   NOTHING,
   type Resources,
 } from '../../../../protocol/resources/resources.ts';
-import type { Obstacle, PlaceListener } from '../../../client/system/service-host.ts';
+import type { Obstacle, PlaceListener, Room } from '../../../client/system/service-host.ts';
 import type { InjectedBugs } from '../../../core/injected-bugs.ts';
 import type { BackfillReservations } from '../backfill/reservations.ts';
 import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';
 import { getServiceName, type Place, type Places } from '../placement/places.ts';
 import type { PendingRequest, Placement } from '../placement/request.ts';
+import { isReservedFor } from '../placement/reserved-resources.ts';
 import { byPriority, type Policy } from '../policies/contract.ts';
 import type { Role } from '../roles/role.ts';
 import type { InstanceClass } from './instance-class.ts';
@@ -81,7 +82,7 @@ export class InstanceScheduler {
     const waiting = this.listHeads()
       .filter(({ group }) => group.requestClass.isPossible)
       .slice(0, EXAMINED_MAX)
-      .filter((entry) => this.waitsForBatchWork(entry));
+      .filter((entry) => entry.group.requestClass.lacksOnlyCapacity && this.fitsQuotas(entry));
     for (const role of quotas.setAwaited(waiting)) allocator.unblockRole(role);
     for (const entry of waiting) this.reserve(entry);
     return true;
@@ -119,8 +120,37 @@ export class InstanceScheduler {
     const entry = pending.get(requestId)!;
     const { requestClass } = entry.group;
     if (quotas.findBlockingRole(entry) === undefined && requestClass.findPlacement()) return 'none';
-    if (!requestClass.isPossible || quotas.explain(entry)?.isTooLarge) return 'size';
-    return this.waitsForBatchWork(entry) ? 'batchWork' : 'instances';
+    if (quotas.explain(entry)?.isTooLarge) return 'size';
+    const reserved = this.listReservedPools(entry);
+    if (!requestClass.isPossible && reserved.length === 0) return 'size';
+    const hasRoom =
+      requestClass.lacksOnlyCapacity || reserved.some((pool) => requestClass.fitsWhenFree(pool));
+    return hasRoom && this.fitsQuotas(entry) ? 'batchWork' : 'instances';
+  }
+
+  /** Returns the room for `count` requests like a pending one, once these allocations are released. */
+  measureRoom(
+    requestId: RequestId,
+    count: number,
+    released: readonly Allocation[],
+    isBesideBatchWork: boolean,
+  ): Room {
+    const { pending, quotas, ledger } = this.deps;
+    const entry = pending.get(requestId)!;
+    const requestClass = entry.group.requestClass as InstanceClass;
+    const pools = [...ledger.openAgents()]
+      .filter((pool) => requestClass.fitsIfEmpty(pool))
+      .concat(this.listReservedPools(entry));
+    const isReleased = new Set(released);
+    const listStaying = (pool: ResourcePool) =>
+      (isBesideBatchWork ? [...pool.allocations] : ledger.instances.listIn(pool)).filter(
+        (one) => !isReleased.has(one),
+      );
+    const each = requestClass.getLeastQuantities(pools);
+    return {
+      fitting: requestClass.countRoom(pools, listStaying, count),
+      isWithinQuota: quotas.fitsBesideInstances(entry, [...isReleased], count, each),
+    };
   }
 
   /** Passes the allocation of an instance's task to its place, or releases it. */
@@ -243,18 +273,27 @@ export class InstanceScheduler {
     const resources = { ...missing, cpus, mem };
     const attempts = requestClass.listOwned(pool).some((one) => one.attempts > 0) ? 0 : 1;
     if (place.kept[0]?.pool !== pool) places.release(place);
-    if (attempts > 0 || !isNothing(resources))
-      places.keep(
-        place,
-        ledger.allocateTo(group.queue.account, pool, request, resources, attempts),
-      );
+    if (attempts > 0 || !isNothing(resources)) {
+      const allocation = ledger.allocateTo(group.queue.account, pool, request, resources, attempts);
+      places.keep(place, Object.assign(allocation, { replaces: place.predecessor }));
+    }
     Object.assign(place, { securedIn: pool, demandKey });
     this.listener?.onPlaceSecured(getServiceName(place.id));
   }
 
-  private waitsForBatchWork(entry: QueueEntry): boolean {
-    return (
-      entry.group.requestClass.lacksOnlyCapacity && this.deps.quotas.fitsBesideInstances(entry)
+  private fitsQuotas(entry: QueueEntry): boolean {
+    const { owned } = entry.group.requestClass as InstanceClass;
+    return this.deps.quotas.fitsBesideInstances(entry, owned);
+  }
+
+  /** Returns the pools of the role's reservations that are large enough for the instance. */
+  private listReservedPools({ group: { queue, requestClass } }: QueueEntry): ResourcePool[] {
+    if (requestClass.isExclusive) return [];
+    return [...this.deps.ledger.allReserved()].filter(
+      (pool) =>
+        !pool.reservation!.volume &&
+        isReservedFor(queue.account.role, pool) &&
+        requestClass.fitsIfEmpty(pool),
     );
   }
 

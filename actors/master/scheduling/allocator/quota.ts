@@ -2,15 +2,9 @@
  * Enforces the quotas of roles and of the users in them, and explains which quota blocks a request.
  */
 
-import {
-  add,
-  findExceeded,
-  inUnits,
-  type Quantities,
-  subtract,
-} from '../../../../protocol/resources/quantities.ts';
+import { add, findExceeded, inUnits, times } from '../../../../protocol/resources/quantities.ts';
 import { type QuotaUse, sumQuotaUse } from '../ledger/instance-allocations.ts';
-import type { Ledger } from '../ledger/ledger.ts';
+import type { Allocation, Ledger } from '../ledger/ledger.ts';
 import type { Role } from '../roles/role.ts';
 import { isOverLimit } from '../roles/user-limit.ts';
 import type { Headroom } from './headroom.ts';
@@ -52,7 +46,10 @@ export class QuotaEnforcer {
     const { roles } = this.ledger;
     const { request, group } = entry;
     for (const role of group.queue.account.role.path) {
-      if (hasLimit(role) && this.findExceededLimit(role, entry, this.sumUse(role, entry)))
+      if (
+        hasLimit(role) &&
+        this.findExceededLimit(role, group, this.sumUse(role, entry), getMissing(group, role))
+      )
         return role;
       const { userLimit } = role.settings;
       if (userLimit === undefined || group.requestClass.getOwnUse(role)?.tasks) continue;
@@ -77,26 +74,35 @@ export class QuotaEnforcer {
       for (const role of entry.group.queue.account.role.path)
         if (hasLimit(role) && !this.awaited.has(role)) this.awaited.set(role, entry);
     const inHeadroom = instances.find(({ group }) => this.findHeadroomConflict(group));
-    this.headroom.awaited = inHeadroom && getMissing(inHeadroom.group);
+    this.headroom.awaited = inHeadroom && getMissing(inHeadroom.group).quantities;
     if (inHeadroom) this.awaited.set(this.ledger.roles.root, inHeadroom);
     return [...before.keys()].filter((role) => before.get(role) !== this.awaited.get(role));
   }
 
-  /** Whether the quotas would allow the instance if no batch work ran. */
-  fitsBesideInstances(entry: QueueEntry): boolean {
-    const { request, group } = entry;
-    const own = group.queue.account.role;
+  /**
+   * Whether the quotas would allow `count` instances in place of the `released` allocations, if no
+   * batch work ran.
+   */
+  fitsBesideInstances(
+    { request, group }: QueueEntry,
+    released: readonly Allocation[],
+    count = 1,
+    each = group.requestClass.quantities,
+  ): boolean {
     const { headroom, ledger } = this;
-    if (
-      this.findHeadroomConflict(group) &&
-      !headroom.allowsBeside(own, getMissing(group), ledger.instances.listAll())
-    )
+    const own = group.queue.account.role;
+    const needed = { tasks: count, quantities: times(each, count) };
+    const getLack = (role: Role) => subtractUse(needed, sumQuotaUse(released, role));
+    const left = headroom.getAvailableTo(own, true);
+    const { quantities } = getLack(own.path[0]!);
+    const usesHeadroom = left !== undefined && findExceeded({}, quantities, left) !== undefined;
+    if (usesHeadroom && !headroom.allowsBeside(own, quantities, ledger.instances.listAll()))
       return false;
     return own.path.filter(hasLimit).every((role) => {
-      const all = this.ledger.instances.listAll();
+      const all = ledger.instances.listAll();
       const ofUser = all.filter(({ user }) => user === request.user);
       const use = { ...sumQuotaUse(all, role), userTasks: sumQuotaUse(ofUser, role).tasks };
-      return this.findExceededLimit(role, entry, use) === undefined;
+      return this.findExceededLimit(role, group, use, getLack(role)) === undefined;
     });
   }
 
@@ -106,27 +112,28 @@ export class QuotaEnforcer {
     const use = { quantities, tasks: role.tasks, userTasks: countUserTasks(role, request.user) };
     const awaited = group.isForInstances ? undefined : this.awaited.get(role);
     if (awaited === undefined || awaited.isRemoved) return use;
-    const { requestClass } = awaited.group;
+    const { quantities: missing, tasks } = getMissing(awaited.group, role);
     const sum = { ...quantities };
-    add(sum, getMissing(awaited.group, role));
-    const tasks = requestClass.getOwnUse(role)!.tasks > 0 ? 0 : 1;
+    add(sum, missing);
     const userTasks = use.userTasks + (awaited.request.user === request.user ? tasks : 0);
     return { quantities: sum, tasks: use.tasks + tasks, userTasks };
   }
 
-  private findExceededLimit(role: Role, { group }: QueueEntry, use: Use) {
-    const { tasksMax, tasksPerUserMax } = role.settings;
-    const { requestClass } = group;
-    const own = requestClass.getOwnUse(role);
-    const tasks = requestClass.gang.ranks - (own?.tasks ?? 0);
-    if (tasksMax !== undefined && use.tasks + tasks > tasksMax) return 'tasksMax';
-    if (tasksPerUserMax !== undefined && use.userTasks + tasks > tasksPerUserMax)
-      return 'tasksPerUserMax';
+  /** What adds nothing exceeds no limit, so an instance restarts even if its quota was lowered. */
+  private findExceededLimit(
+    role: Role,
+    { requestClass: { mayOwnExcess } }: RequestGroup,
+    use: Use,
+    { tasks, quantities }: QuotaUse,
+  ) {
+    const { tasksMax = Infinity, tasksPerUserMax = Infinity } = role.settings;
+    const addsTask = tasks > 0 || mayOwnExcess;
+    if (addsTask && use.tasks + tasks > tasksMax) return 'tasksMax';
+    if (addsTask && use.userTasks + tasks > tasksPerUserMax) return 'tasksPerUserMax';
     const maximum = this.ledger.roles.getMaximum(role);
     if (maximum === undefined) return undefined;
-    const others = { ...use.quantities };
-    subtract(others, own?.quantities ?? {});
-    return findExceeded(others, requestClass.quantities, maximum) ? 'maximum' : undefined;
+    if (mayOwnExcess && findExceeded({}, use.quantities, maximum)) return 'maximum';
+    return findExceeded(use.quantities, quantities, maximum) ? 'maximum' : undefined;
   }
 
   /** Returns the name of the resource of which the request would use other roles' headroom. */
@@ -134,7 +141,7 @@ export class QuotaEnforcer {
     const { queue, requestClass, isForInstances } = group;
     const left = this.headroom.getAvailableTo(queue.account.role, isForInstances);
     if (left === undefined || !requestClass.isPossible) return undefined;
-    return findExceeded({}, getMissing(group), left);
+    return findExceeded({}, getMissing(group).quantities, left);
   }
 
   /** Describes the quota that blocks the request. */
@@ -167,7 +174,7 @@ export class QuotaEnforcer {
       isTooLarge,
     });
     const use = this.sumUse(role, entry);
-    const setting = this.findExceededLimit(role, entry, use);
+    const setting = this.findExceededLimit(role, entry.group, use, getMissing(entry.group, role));
     const awaited = entry.group.isForInstances
       ? undefined
       : this.awaited.get(role)?.request.instance;
@@ -190,7 +197,10 @@ export class QuotaEnforcer {
     const maximum = this.ledger.roles.getMaximum(role) ?? {};
     const { quantities } = entry.group.requestClass;
     const tooLargeIn = findExceeded({}, quantities, maximum);
-    const name = tooLargeIn ?? findExceeded(use.quantities, quantities, maximum)!;
+    const name =
+      tooLargeIn ??
+      findExceeded(use.quantities, quantities, maximum) ??
+      findExceeded({}, use.quantities, maximum)!;
     const [most, allocated, requested] = [maximum, role.allocated.quantities, quantities].map(
       (some) => inUnits(some[name] ?? 0),
     );
@@ -233,13 +243,19 @@ export class QuotaEnforcer {
 function getMissing(
   { queue, requestClass }: RequestGroup,
   role = queue.account.role.path[0]!,
-): Quantities {
-  const own = requestClass.getOwnUse(role)?.quantities;
-  if (own === undefined) return requestClass.quantities;
-  const amounts = Object.entries(requestClass.quantities);
-  return Object.fromEntries(
-    amounts.map(([name, all]) => [name, Math.max(0, all - (own[name] ?? 0))]),
-  );
+): QuotaUse {
+  const needed = { tasks: requestClass.gang.ranks, quantities: requestClass.quantities };
+  const own = requestClass.getOwnUse(role);
+  return own === undefined ? needed : subtractUse(needed, own);
+}
+
+/** No amount of the result is negative. */
+function subtractUse(needed: QuotaUse, own: QuotaUse): QuotaUse {
+  const amounts = Object.entries(needed.quantities).map(([name, all]) => [
+    name,
+    Math.max(0, all - (own.quantities[name] ?? 0)),
+  ]);
+  return { tasks: Math.max(0, needed.tasks - own.tasks), quantities: Object.fromEntries(amounts) };
 }
 
 function hasLimit({ settings }: Role): boolean {

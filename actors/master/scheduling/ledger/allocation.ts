@@ -68,6 +68,8 @@ export interface Allocation {
   readonly timeLimitMs: number | undefined;
   /** It belongs to a service's instance, whether a task uses it or not. */
   readonly isInstance?: true;
+  /** For a place's room: the running task's allocation in whose stead the quotas have allowed it. */
+  readonly replaces?: Allocation | undefined;
 }
 
 /**

@@ -12,7 +12,7 @@ export interface GangPlacementInput {
   readonly agents: Iterable<ResourcePool>;
   /** Returns how many ranks fit in the pool. */
   readonly countFitting: (pool: ResourcePool) => number;
-  readonly constraints: Constraints;
+  readonly constraints: Pick<Constraints, 'spread'>;
   /** Where tasks of the same kind run, if a spread constraint applies. */
   readonly near: ReadonlyMap<ResourcePool, number> | undefined;
 }
