@@ -286,6 +286,27 @@ const rows: readonly Row[] = [
     checker: 'successor-has-room',
   },
   {
+    bug: 'instances-preempted-first',
+    profile: 'preemption',
+    seeds: 20,
+    knownSeed: 1,
+    checker: 'batch-preempted-first',
+  },
+  {
+    bug: 'instances-preempted-together',
+    profile: 'preemption',
+    seeds: 20,
+    knownSeed: 1,
+    checker: 'one-preemption-at-a-time',
+  },
+  {
+    bug: 'before-deploy-failure-ignored',
+    profile: 'preemption',
+    seeds: 20,
+    knownSeed: 1,
+    checker: 'before-deploy-first',
+  },
+  {
     bug: 'volume-not-grown',
     profile: 'stateful',
     seeds: 20,

@@ -23,6 +23,7 @@ import { FrameworkWorkload } from './workload/frameworks/frameworks.ts';
 import { OperatorsWorkload } from './workload/operators.ts';
 import { PublishWorkload } from './workload/publishes.ts';
 import { FullQueueWorkload } from './workload/services/full-queue.ts';
+import { PreemptionWorkload } from './workload/services/preemption.ts';
 import { ServiceWorkload } from './workload/services/services.ts';
 import { ShutdownWorkload } from './workload/services/shutdown.ts';
 import { StatefulWorkload } from './workload/services/stateful.ts';
@@ -189,6 +190,9 @@ class Simulation {
     const publishes =
       profile.publishes && new PublishWorkload(world, this.logOracle, profile, injectedBugs);
     if (publishes) this.workloads.push(publishes);
+    const preemption =
+      profile.preemption && new PreemptionWorkload(world, this.logOracle, profile, injectedBugs);
+    if (preemption) this.workloads.push(preemption);
     this.nodes = [
       ...this.coords,
       ...this.znodes.nodes,
@@ -197,6 +201,7 @@ class Simulation {
       ...(backfill ? backfill.nodes : []),
       ...(fullQueue ? fullQueue.nodes : []),
       ...(publishes?.nodes ?? []),
+      ...(preemption ? preemption.nodes : []),
       ...(framework?.nodes ?? []),
       ...(services === undefined ? [] : [services.node]),
       ...(operators === undefined ? [] : [operators.node]),

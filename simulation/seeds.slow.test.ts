@@ -28,8 +28,8 @@ test(`${SEEDS} seeds find nothing`, async () => {
 
 /**
  * Lock violations have narrow time windows and need more seeds than the rotation gives them. `day`,
- * `restarts`, `busy`, `backfill`, `full-queue`, `shutdown`, `stateful`, `upgrade` and those with
- * bursts or publishes are not in the rotation.
+ * `restarts`, `busy`, `backfill`, `full-queue`, `preemption`, `shutdown`, `stateful`, `upgrade` and
+ * those with bursts or publishes are not in the rotation.
  */
 test.each([
   { profile: 'locks', seeds: isLong ? 200 : 60 },
@@ -40,6 +40,7 @@ test.each([
   { profile: 'backfill', seeds: isLong ? 4 : 2 },
   { profile: 'shutdown', seeds: isLong ? 20 : 4 },
   { profile: 'full-queue', seeds: isLong ? 12 : 3 },
+  { profile: 'preemption', seeds: isLong ? 12 : 2 },
   { profile: 'stateful', seeds: isLong ? 20 : 3 },
   { profile: 'publishes', seeds: isLong ? 40 : 4 },
   { profile: 'rough-publishes', seeds: isLong ? 20 : 2 },

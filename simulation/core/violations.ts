@@ -46,6 +46,9 @@ export type CheckerName =
   | 'service-surge'
   /** No task starts in the room of an instance that is between two of its tasks. */
   | 'instance-keeps-place'
+  | 'batch-preempted-first'
+  | 'one-preemption-at-a-time'
+  | 'before-deploy-first'
   /** A missing instance waits only for the batch tasks that already run. */
   | 'instance-before-batch'
   /** An update stops a serving instance first only if its successor then fits. */

@@ -58,6 +58,8 @@ export interface Profile {
   readonly upgrade?: boolean;
   /** Adds masters of its own, and task requests that are sent once. With `exact`, none may be lost. */
   readonly publishes?: 'exact' | 'atMostOnce';
+  /** Runs the workload of workload/services/preemption.ts, which has its own masters and agents. */
+  readonly preemption?: boolean;
   /** Adds an external framework. */
   readonly framework?: boolean;
   /** Adds users who deploy and change services, services whose agents shut down, or ones with state. */
@@ -110,4 +112,5 @@ export type ProfileName =
   | 'full-queue'
   | 'publishes'
   | 'rough-publishes'
+  | 'preemption'
   | 'day';

@@ -46,6 +46,8 @@ export interface InstanceRules {
   readonly mayTakeInstances?: boolean;
   /** Instances with a higher cost, which is 0 or more, are preempted later. */
   readonly getInstanceCost?: (allocation: Allocation) => number;
+  /** For the injected bug `instances-preempted-first`. */
+  readonly sparesBatchWork?: boolean;
 }
 
 /** The planned placement of one rank, and its victims. */
@@ -68,6 +70,7 @@ export class PreemptionPlan {
   private readonly ledger: Ledger;
   private readonly guarantees: Guarantees;
   private readonly getInstanceCost: (allocation: Allocation) => number;
+  private readonly sparesBatchWork: boolean;
   private readonly ended = new Set<Allocation>();
   /** Copy-on-write: only the roles and pools that the plan changes. */
   private readonly allocated = new Map<Role, Tally>();
@@ -78,12 +81,17 @@ export class PreemptionPlan {
   constructor(
     ledger: Ledger,
     guarantees: Guarantees,
-    { mayTakeInstances = true, getInstanceCost = () => 0 }: InstanceRules = {},
+    {
+      mayTakeInstances = true,
+      getInstanceCost = () => 0,
+      sparesBatchWork = false,
+    }: InstanceRules = {},
   ) {
     this.ledger = ledger;
     this.guarantees = guarantees;
     this.mayTakeInstances = mayTakeInstances;
     this.getInstanceCost = getInstanceCost;
+    this.sparesBatchWork = sparesBatchWork;
   }
 
   /** The last resort has a budget of its own, since the first search may use up all of its. */
@@ -225,7 +233,7 @@ export class PreemptionPlan {
     this.examined += 1 + pool.allocations.size;
     const { onlyOffers } = this.guarantees;
     const candidates = [...pool.allocations]
-      .filter(({ isInstance }) => this.takesInstances || !isInstance)
+      .filter(({ isInstance }) => (isInstance ? this.takesInstances : !this.sparesBatchWork))
       .filter((allocation) => isOffer(allocation) || (!onlyOffers && need !== undefined))
       .filter(
         (allocation) => !this.ended.has(allocation) && this.isPreemptible(allocation, role, need),
