@@ -22,8 +22,8 @@ const options = readOptions({
 const agentCount = Number(options.agents);
 const elements = Number(options.elements);
 
-/** For the work that follows a start, such as compiling and collecting garbage. */
-const SETTLE_MS = 12_000;
+/** For the work that follows a start: compiling, collecting garbage, and a scan of the standby. */
+const SETTLE_MS = 23_000;
 const SERVERS = { NATS: /^nats/, coords: /^coord-/, masters: /^master-/ };
 
 await compareReleases(options, async (cluster) => {
