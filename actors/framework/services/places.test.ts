@@ -57,6 +57,18 @@ test("a waiting instance does not get another's resources through a failover", (
   expect([world.status.ready, world.call('service.status', { name: 'api' }).ready]).toEqual([1, 2]);
 });
 
+test('instances that were launched together keep their own places under the next leader', () => {
+  world.deploy(sized(1));
+  batch.submit(30);
+  const listAgents = () => world.status.instances.map(({ agentId }) => agentId);
+  const before = listAgents();
+  world.failOver();
+  world.run(3_000);
+  for (const instance of batch.instances) world.crash(instance);
+  world.run(2_000);
+  expect([world.status.ready, listAgents(), batch.started.length]).toEqual([3, before, 9]);
+});
+
 test('an instance in a backoff leaves a drained agent, and is the first on one that returns', () => {
   world.deploy({ count: 1, ...sized(4) });
   batch.submit(30);

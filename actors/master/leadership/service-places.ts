@@ -34,13 +34,11 @@ export class KernelPlaces implements ServicePlaces {
   }
 
   declare(service: string, demands: ReadonlyMap<string, PlaceDemand | undefined>): void {
-    const { allocator, launches } = this.kernel;
-    const { instances } = allocator;
+    const { instances } = this.kernel.allocator;
     const { places } = instances;
     for (const place of places.list(service)) {
       if (this.hasLostAgent(place)) places.release(place);
-      // The service has not seen the end of that attempt until it is acknowledged.
-      if (demands.get(place.id) || launches.get(place.endedAttemptId as AttemptId)) continue;
+      if (demands.get(place.id)) continue;
       instances.withdraw(place);
       if (!demands.has(place.id) || place.kept.length === 0) places.delete(place);
     }

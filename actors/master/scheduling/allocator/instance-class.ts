@@ -34,8 +34,10 @@ export interface InstanceClassDeps {
 
 export function getInstanceClassKey(request: PendingRequest, owned: readonly Allocation[]): string {
   const { role, instance } = request;
-  const orders = owned.map(({ order }) => order);
-  return `${getClassKey(request)} instance ${role} ${instance!.newVolumesMiB ?? 0} ${orders}`;
+  const { placeId, newVolumesMiB = 0 } = instance!;
+  // Recovered allocations have the same order if their tasks were launched in the same millisecond.
+  const own = owned.length === 0 ? '' : `${placeId} ${owned.map(({ order }) => order)}`;
+  return `${getClassKey(request)} instance ${role} ${newVolumesMiB} ${own}`;
 }
 
 export class InstanceClass extends EquivalenceClass {

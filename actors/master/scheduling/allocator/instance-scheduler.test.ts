@@ -17,7 +17,7 @@ test('what a place keeps is offered to no framework, until the place is given up
   const { places } = master.allocator.instances;
   master.enqueue(createRequest('first', { cpus: 3 }, { instance }));
   master.allocate();
-  places.onTaskEnded('db[0]', 'first.1', master.allocated.get('first')!);
+  places.onTaskEnded('db[0]', master.allocated.get('first')!);
   master.addOfferConsumer('spark', 'default');
   const listOffered = () =>
     master.allocate(true).map(({ allocation }) => allocation.resources.cpus);

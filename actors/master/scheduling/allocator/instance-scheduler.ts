@@ -157,7 +157,7 @@ export class InstanceScheduler {
   onTaskEnded(attemptId: string, allocation: Allocation): void {
     const placeId = this.listener?.findPlaceId(attemptId);
     if (placeId === undefined) this.deps.ledger.release(allocation);
-    else this.places.onTaskEnded(placeId, attemptId, allocation);
+    else this.places.onTaskEnded(placeId, allocation);
   }
 
   /**

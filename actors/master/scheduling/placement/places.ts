@@ -25,8 +25,6 @@ export interface Place {
   securedIn: ResourcePool | undefined;
   /** Identifies the demand for which room is requested or secured. */
   demandKey: string | undefined;
-  /** The attempt whose allocation was kept last. */
-  endedAttemptId: string | undefined;
 }
 
 export class Places {
@@ -64,7 +62,6 @@ export class Places {
       predecessor: undefined,
       securedIn: undefined,
       demandKey: undefined,
-      endedAttemptId: undefined,
     };
     this.byService.set(service, places.set(id, place));
     return place;
@@ -83,11 +80,10 @@ export class Places {
   }
 
   /** Keeps the allocation of an instance's ended task, unless the next task has room elsewhere. */
-  onTaskEnded(id: string, attemptId: string, allocation: Allocation): void {
+  onTaskEnded(id: string, allocation: Allocation): void {
     const place = this.getOrCreate(id);
     const pool = place.securedIn ?? allocation.pool;
     if (place.predecessor === allocation) this.setPredecessor(place, undefined);
-    place.endedAttemptId = attemptId;
     if (this.preempted.has(allocation) || pool !== allocation.pool) this.ledger.release(allocation);
     else this.keep(place, allocation);
   }
