@@ -2,6 +2,7 @@
 
 import type { Instance, Service, Version } from '../../actors/framework/services/model/records.ts';
 import type { Volume } from '../../actors/master/scheduling/ledger/reservations.ts';
+import type { TaskId } from '../../protocol/core/ids.ts';
 import { SERVICES_PATH } from '../../protocol/services/instance-znode.ts';
 import { isFinal, type TaskState } from '../../protocol/tasks/task-states.ts';
 import { baseName, parentPath, treePaths } from '../../protocol/znodes/paths.ts';
@@ -81,11 +82,7 @@ export class ServiceOracle {
   private write(path: string, data: Uint8Array): Instance | undefined {
     const [parent, name] = [parentPath(path), baseName(path)];
     this.tree.set(parent, (this.tree.get(parent) ?? new Map()).set(name, data));
-    const task = name === 'state' ? this.tasks.get(baseName(parent)) : undefined;
-    if (task !== undefined) {
-      task.state = this.read<{ state: TaskState }>(parent, name)!.state;
-      task.seen.add(task.state);
-    }
+    this.updateTaskState(name === 'state' ? baseName(parent) : name);
     if (parent !== treePaths.serviceInstances) return undefined;
     const instance = this.read<Instance>(parent, name)!;
     const { taskId, service, id, chart } = instance;
@@ -93,7 +90,19 @@ export class ServiceOracle {
     const known = this.tasks.get(taskId) ?? { service, instanceId: id, seen: new Set() };
     this.tasks.set(taskId, known);
     known.seen.add(chart.value);
+    this.updateTaskState(taskId);
     return instance;
+  }
+
+  /** A task without a state znode is queued. */
+  private updateTaskState(taskId: string): void {
+    const task = this.tasks.get(taskId);
+    if (task === undefined) return;
+    const path = treePaths.task(taskId as TaskId);
+    if (!this.tree.get(parentPath(path))?.has(taskId)) return;
+    const stored = this.read<{ state: TaskState }>(path, 'state');
+    task.state = stored?.state ?? task.state ?? 'TASK_QUEUED';
+    task.seen.add(task.state);
   }
 
   private read<Value>(parent: string, name: string): Value | undefined {

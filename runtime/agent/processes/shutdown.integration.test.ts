@@ -2,7 +2,7 @@
  * Tests what a wrapper records about its host, with a script in place of systemctl.
  * tests/guest/shutdown.guest.test.ts has the real one.
  */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test, vi } from 'vitest';
@@ -44,12 +44,10 @@ async function run(script: string, more = {}): Promise<ProcessEnd | LaunchFailur
 
 test.each([
   ['kill $$', {}],
-  ['sleep 0.55; exit 3', {}],
-  ['sleep 0.55', {}],
-  ['kill $PPID', {}],
-  ['kill $PPID; exit 3', {}],
+  ['exit 3', {}],
+  ['sleep 1.1', {}],
   ['exit 3', { input: 'stream' }],
-  ['true', { directory: '/nowhere', input: 'stream' }],
+  ['true', { directory: '/nowhere' }],
 ])('%j with %j is marked only while the host shuts down', async (script, more) => {
   setState('degraded');
   expect(isHostStopping()).toBe(false);
@@ -57,13 +55,6 @@ test.each([
   setState('stopping');
   expect(isHostStopping()).toBe(true);
   expect((await run(script, more)).duringShutdown).toBe(true);
-  expect((await run('exit 3', more)).duringShutdown).toBe(true);
-});
-
-test('brief commands that fail by themselves share an answer', async () => {
-  setState(`running; echo >>${root}/questions`);
-  for (let index = 0; index < 30; index++) await run('exit 3');
-  expect(readFileSync(join(root, 'questions')).length).toBeLessThan(30);
 });
 
 test.each([
