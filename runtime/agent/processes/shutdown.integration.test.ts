@@ -45,7 +45,8 @@ async function run(script: string, more = {}): Promise<ProcessEnd | LaunchFailur
 test.each([
   ['kill $$', {}],
   ['exit 3', {}],
-  ['sleep 1.1', {}],
+  ['sleep 0.55', {}],
+  ['kill $PPID', {}],
   ['exit 3', { input: 'stream' }],
   ['true', { directory: '/nowhere' }],
 ])('%j with %j is marked only while the host shuts down', async (script, more) => {

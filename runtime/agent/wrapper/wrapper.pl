@@ -35,7 +35,7 @@ my ($IGNORED_SET, $EMPTY_SET) = (pack('Q', 0x4A07), pack('Q', 0));
 my ($IDLE_SECONDS, $BRIEF_TICKS) = (0.5, 50);
 # A process that survives SIGKILL this long is blocked on a device or has changed its user.
 my $KILL_SECONDS = 5;
-my ($is_busy, $microseconds, $kib_max, $up_at, $temporary_for, @temporary);
+my ($is_busy, $microseconds, $kib_max, $temporary_for, @temporary);
 
 $SIG{$_} = 'IGNORE' for @IGNORED;
 open our $agent, '+<&=', 3 or die "descriptor 3: $!\n";
@@ -104,9 +104,8 @@ sub run {
   my $is_clean = $may_reuse && can_reuse_cgroups() || kill_remaining();
   # The question takes longer than a brief command does, so it is skipped without a sign of a shutdown (decision 83).
   syscall $NUMBER{sigpending}, my $pending = $EMPTY_SET, 8;
-  my $is_calm = $status < 128 && $pending eq $EMPTY_SET && $now - ($status ? $up_at : $started_at) < $BRIEF_TICKS;
+  my $is_calm = !$status && $pending eq $EMPTY_SET && $now - $started_at < $BRIEF_TICKS;
   my @host_state = $is_calm ? () : read_host_state();
-  $up_at = "@host_state" eq 'stopping' ? 0 : $now unless $is_calm;
   remove_temporary() unless $may_reuse and is_temporary_unused();
   my $end = join ' ', $status, $microseconds, $kib_max, $is_clean ? 'clean' : (), @exceeded, @host_state;
   symlink $end, "$request->{records}exit";
