@@ -139,6 +139,12 @@ test('all waiting elements of an array are killed, created or not, and running o
   expect(settled(array).array).toMatchObject({ running: 2, waiting: 0, unsuccessful: 998 });
 });
 
+test('a filter for the elements of a task that is no array selects nothing', () => {
+  const { cluster } = started();
+  const array = cluster.submit({ name: 'n' });
+  expect(cluster.ask('task.bulk', { do: 'kill', array }).count).toBe(0);
+});
+
 describe('an exclusive task', () => {
   test('waits for an empty agent, is not overtaken, and keeps other tasks off it', () => {
     const { cluster, master, state, settled, end } = started();

@@ -56,7 +56,7 @@ export function* applyToMatches(
   yield* scanUnended(taskStore, query, (task) => {
     if (task.array && (isSearch || task.id === request.array)) getMatched(task).isMatch = true;
     else if (isSearch && task.element) getMatched(task.element.array).elements.push(task);
-    else if (isSelected(task)) add({ task, count: 1 });
+    else if (task.id !== request.array && isSelected(task)) add({ task, count: 1 });
   });
   if (request.array !== undefined) requireControl(caller, findTask(taskStore, request.array));
   for (const [task, { elements, isMatch }] of arrays) {
