@@ -39,6 +39,7 @@ import {
   getSandboxOfRun,
   getWorkDirectory,
   getWorkOfRun,
+  isSandboxName,
   listSandboxes,
   removeSandbox,
 } from '../sandbox/layout.ts';
@@ -55,7 +56,7 @@ import {
   type StartRecord,
   setGrace,
 } from '../sandbox/runs.ts';
-import { TemporaryDirectories } from '../sandbox/temporary.ts';
+import { listAbandonedTemporaries, TemporaryDirectories } from '../sandbox/temporary.ts';
 import { Trash } from '../sandbox/trash.ts';
 import { prepareLauncher } from '../wrapper/launcher.ts';
 import type { WrapperRequest } from '../wrapper/request.ts';
@@ -117,6 +118,8 @@ export class LinuxProcesses implements Processes {
     prepareLauncher();
     this.trash = new Trash(this.root, log);
     this.temporary = new TemporaryDirectories(this.root);
+    for (const path of listAbandonedTemporaries(this.root, this.hostContext.bootId))
+      this.trash.tryToAdd(path);
     this.adopted = new AdoptedProcessPoller(this.hostContext.table, log);
     for (const name of cgroups?.listAndPrune() ?? [])
       this.cleanUpIfFinished(getRunOfCgroup(this.root, name));
@@ -258,7 +261,7 @@ export class LinuxProcesses implements Processes {
     });
 
   removeSandbox(sandbox: string): void {
-    removeSandbox(this.getSandboxPath(sandbox), (directory) => this.trash.add(directory));
+    removeSandbox(this.getSandboxPath(sandbox), (directory) => this.trash.tryToAdd(directory));
   }
 
   allowCompactSandboxes(): void {
@@ -402,10 +405,7 @@ export class LinuxProcesses implements Processes {
   }
 
   protected getSandboxPath(sandbox: string): string {
-    assert(
-      /^[A-Za-z0-9][A-Za-z0-9._-]{0,200}$/.test(sandbox),
-      `"${sandbox}" is not a valid sandbox name`,
-    );
+    assert(isSandboxName(sandbox), `"${sandbox}" is not a valid sandbox name`);
     return `${this.root}/${sandbox}`;
   }
 }

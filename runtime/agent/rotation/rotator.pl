@@ -89,7 +89,7 @@ sub check {
 # Returns the paths of the output file and of its link (../sandbox/layout.ts).
 sub locate {
   my ($sandbox, $stream) = @_;
-  return "$root/work/$sandbox/$stream", "$root/.runs/$sandbox\@$stream.dropped" if -d "$root/work/$sandbox";
+  return "$root/work/$sandbox/$stream", "$root/work/$sandbox\@$stream.dropped" if -d "$root/work/$sandbox";
   return "$root/$sandbox/work/$stream", "$root/$sandbox/$stream.dropped";
 }
 

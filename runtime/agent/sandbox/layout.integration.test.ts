@@ -1,4 +1,5 @@
 /** Tests the compact layout, and its coexistence with the full one, with real wrappers. */
+import { execFileSync } from 'node:child_process';
 import { chmodSync, existsSync, globSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,10 +10,12 @@ import { buildWrapperRequest } from '../processes/launch-request.ts';
 import { LinuxProcesses } from '../processes/processes.ts';
 import { OutputRotator } from '../rotation/rotation.ts';
 import { Wrapper } from '../wrapper/wrapper.ts';
-import { createRun, getWorkDirectory, getWorkOfRun } from './layout.ts';
+import { createRun, getDroppedRecordPath, getWorkDirectory, getWorkOfRun } from './layout.ts';
 
 const POLL = { timeout: 30_000 };
 const AWAIT_GO = 'until [ -e go ] || [ ! -e stdout ]; do sleep 0.02; done';
+/** Makes the path of TMPDIR so long that the command gets a link. */
+const LONG = 'long'.repeat(15);
 let directory: string;
 let root: string;
 let processes: LinuxProcesses;
@@ -91,7 +94,7 @@ test('an interrupted launch is fenced off, and the next one gets a new work dire
 
 test.each([
   ['a short path', 'a'],
-  ['a link', 'long'.repeat(15)],
+  ['a link', LONG],
 ])('a reused TMPDIR with %s is empty and private, is measured, and is removed', async (_, name) => {
   processes.allowCompactSandboxes();
   const look = 'cd "$TMPDIR" && ls -A && stat -c %a .';
@@ -121,4 +124,50 @@ test('the output of a compact sandbox is rotated, and a reader learns of the gap
     .poll(() => processes.readOutput('a.1', 'stdout', 0, 10)?.from, POLL)
     .toBeGreaterThan(0);
   rotator.close();
+  // Files are served by a process of the task's account.
+  const record = getDroppedRecordPath(`${root}/work/a.1/stdout`);
+  const account = process.getuid!() === 0 ? { uid: 65_534, gid: 65_534 } : {};
+  expect(Number(execFileSync('readlink', [record], account))).toBeGreaterThan(0);
+  expect(processes.listSandboxes()).toEqual(['a.1']);
+  processes.removeSandbox('a.1');
+  expect(globSync('work/*', { cwd: root })).toEqual([]);
+});
+
+test('what a command creates beside its directory is not taken for a sandbox', async () => {
+  processes.allowCompactSandboxes();
+  await run('a.1', 'mkdir ../work ../_build ../.cache "../a b"');
+  expect(processes.listSandboxes()).toEqual(['a.1']);
+});
+
+test('a sandbox that its command has made read-only is removed', async () => {
+  processes.allowCompactSandboxes();
+  await run('a.1', 'chmod -R a-w .');
+  processes.removeSandbox('a.1');
+  expect(processes.listSandboxes()).toEqual([]);
+});
+
+test('a TMPDIR that a command has created anew is not passed on', async () => {
+  processes.allowCompactSandboxes();
+  const replace = 'rm -rf "$TMPDIR"; mkdir "$TMPDIR"; touch "$TMPDIR/secret"';
+  for (const index of [1, 2, 3, 4]) {
+    const seen = await run(`${LONG}.${index}`, `echo "$TMPDIR"; ls -A "$TMPDIR"; ${replace}`);
+    const [temporary, ...files] = seen.split('\n');
+    expect([files, existsSync(temporary!)]).toEqual([[], false]);
+  }
+});
+
+test('an agent removes the temporary directories of dead wrappers, once no command runs', async () => {
+  processes.allowCompactSandboxes();
+  const identity = await start('a.1', AWAIT_GO);
+  // A crash of the host leaves this: the link that said who had inherited it was in /tmp.
+  mkdirSync(`${root}/.tmp/earlier.1/large`, { recursive: true });
+  const restart = () => {
+    processes.close();
+    processes = new LinuxProcesses(root, silentLog);
+    return globSync('*', { cwd: `${root}/.tmp` }).sort();
+  };
+  expect(restart()).toEqual(['a.1', 'earlier.1']);
+  go('a.1');
+  await watch('a.1', identity);
+  expect(restart()).toEqual([]);
 });

@@ -20,7 +20,12 @@ import { basename, dirname } from 'node:path';
 import { makeTraversable } from '../../storage/traversable.ts';
 
 const [WORK, RUNS, TEMPORARY] = ['work', '.runs', '.tmp'];
-const COMPACT_RECORDS = ['started', 'exit', 'grace', 'stdout.dropped', 'stderr.dropped'];
+const COMPACT_RECORDS = ['started', 'exit', 'grace'];
+
+/** A command of the agent's own account can create anything beside its compact work directory. */
+export function isSandboxName(name: string): boolean {
+  return name !== WORK && /^[A-Za-z0-9][A-Za-z0-9._-]{0,200}$/.test(name);
+}
 
 export function getWorkDirectory(sandbox: string): string {
   const compact = getShared(sandbox, WORK);
@@ -33,7 +38,7 @@ export function getFullWork(sandbox: string): string {
 
 /** Returns the runs of a sandbox, latest first. */
 export function listRuns(sandbox: string): string[] {
-  const runs = (existsSync(sandbox) ? readdirSync(sandbox) : [])
+  const runs = list(sandbox)
     .filter((name) => name.startsWith('run.'))
     .map((name) => `${sandbox}/${name}`)
     .sort((a, b) => getRunNumber(b) - getRunNumber(a));
@@ -68,38 +73,59 @@ export function createRun(
 
 export function removeSandbox(sandbox: string, discard: (directory: string) => void): void {
   discard(sandbox);
-  discard(getShared(sandbox, WORK));
-  for (const name of COMPACT_RECORDS)
-    rmSync(getRecordPath(getShared(sandbox, RUNS), name), { force: true, recursive: true });
+  const [work, run] = [getShared(sandbox, WORK), getShared(sandbox, RUNS)];
+  discard(work);
+  const records = [
+    ...COMPACT_RECORDS.map((name) => getRecordPath(run, name)),
+    ...['stdout', 'stderr'].map((stream) => getDroppedRecordPath(`${work}/${stream}`)),
+  ];
+  for (const record of records) rmSync(record, { force: true, recursive: true });
 }
 
 /** Returns the names of all sandboxes, oldest first. */
 export function listSandboxes(root: string): readonly string[] {
-  const list = (path: string) => (existsSync(path) ? readdirSync(path) : []);
   const names = new Set([
-    ...list(root).filter((name) => !name.startsWith('.') && name !== WORK),
+    ...list(root),
     ...list(`${root}/${WORK}`),
     ...list(`${root}/${RUNS}`).map((record) => record.split('@')[0]!),
   ]);
   const getModifiedAtMs = (path: string) => lstatSync(path, { throwIfNoEntry: false })?.mtimeMs;
-  return Array.from(names, (name) => ({
-    name,
-    atMs: getModifiedAtMs(`${root}/${WORK}/${name}`) ?? getModifiedAtMs(`${root}/${name}`) ?? 0,
-  }))
+  return [...names]
+    .filter(isSandboxName)
+    .map((name) => ({
+      name,
+      atMs: getModifiedAtMs(`${root}/${WORK}/${name}`) ?? getModifiedAtMs(`${root}/${name}`) ?? 0,
+    }))
     .sort((a, b) => a.atMs - b.atMs)
     .map(({ name }) => name);
+}
+
+/** Returns the paths of the temporary directories of compact sandboxes. */
+export function listCompactTemporaries(root: string): string[] {
+  return list(`${root}/${TEMPORARY}`).map((name) => `${root}/${TEMPORARY}/${name}`);
+}
+
+/** Returns the compact runs that have a start record and no exit record. */
+export function listOpenCompactRuns(root: string): string[] {
+  const records = new Set(list(`${root}/${RUNS}`));
+  return [...records]
+    .filter((record) => record.endsWith('@started'))
+    .map((record) => record.split('@')[0]!)
+    .filter((name) => !records.has(`${name}@exit`))
+    .map((name) => `${root}/${RUNS}/${name}`);
 }
 
 export function getRecordPath(run: string, name: string): string {
   return `${run}${isCompact(run) ? '@' : '/'}${name}`;
 }
 
-/** Returns the path of the link in which rotator.pl records what it has dropped of an output file. */
+/**
+ * Returns the path of the link in which rotator.pl records what it has dropped of an output file.
+ * It is not among the run's records, because the command's account must be able to read it.
+ */
 export function getDroppedRecordPath(outputFile: string): string {
   const [work, name] = [dirname(outputFile), `${basename(outputFile)}.dropped`];
-  return basename(work) === WORK
-    ? `${dirname(work)}/${name}`
-    : `${dirname(dirname(work))}/${RUNS}/${basename(work)}@${name}`;
+  return basename(work) === WORK ? `${dirname(work)}/${name}` : `${work}@${name}`;
 }
 
 export function getSandboxOfRun(run: string): string {
@@ -125,6 +151,10 @@ export function getRunOfCgroup(root: string, name: string): string {
   const [sandbox, number = 1] = name.slice('task-'.length).split('@');
   const found = listRuns(`${root}/${sandbox}`).find((run) => getCgroupName(run) === name);
   return found ?? `${root}/${sandbox}/run.${number}`;
+}
+
+function list(directory: string): string[] {
+  return existsSync(directory) ? readdirSync(directory) : [];
 }
 
 function isCompact(run: string): boolean {

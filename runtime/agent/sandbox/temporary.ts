@@ -3,10 +3,11 @@
  * to its next command if it is empty. It then renames only the link, if there is one.
  */
 import { hash } from 'node:crypto';
-import { lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { removeDirectories } from '../host/remove-directories.ts';
-import { getTemporaryOfRun } from './layout.ts';
+import { getTemporaryOfRun, listCompactTemporaries, listOpenCompactRuns } from './layout.ts';
+import { readStarted } from './runs.ts';
 
 /**
  * Programs create Unix sockets in TMPDIR, and socket paths are limited to 107 bytes; Chromium
@@ -62,6 +63,22 @@ export class TemporaryDirectories {
   private getExternalPath(run: string): string {
     return `/tmp/mesozoo-task-${hash('sha256', `${this.salt} ${run}`).slice(0, 16)}`;
   }
+}
+
+/**
+ * Returns the directories that killed wrappers have left. Only a link in /tmp says which command has
+ * inherited one, and a reboot may remove that. So none is returned while any command may still run.
+ */
+export function listAbandonedTemporaries(root: string, bootId: string): string[] {
+  const mayRun = (run: string) => {
+    const started = readStarted(run);
+    return (
+      started?.bootId === bootId &&
+      [started.identity.pid, started.wrapperPid].some((pid) => existsSync(`/proc/${pid}`))
+    );
+  };
+  const all = listCompactTemporaries(root);
+  return all.length === 0 || listOpenCompactRuns(root).some(mayRun) ? [] : all;
 }
 
 function isTraversable(path: string): boolean {

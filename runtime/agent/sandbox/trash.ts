@@ -3,7 +3,7 @@
  * rm(1). Node's `rm` uses the thread pool for each step, which for an empty sandbox costs more than
  * running its task.
  */
-import { readdirSync, renameSync } from 'node:fs';
+import { chmodSync, readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Logger } from '../../../actors/ports/actor.ts';
 import { removeDirectories } from '../host/remove-directories.ts';
@@ -29,12 +29,21 @@ export class Trash {
   add(directory: string): void {
     const name = `${TRASH_PREFIX}${crypto.randomUUID()}`;
     try {
-      renameSync(directory, join(this.root, name));
+      move(directory, join(this.root, name));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
       throw error;
     }
     this.removeSoon(name);
+  }
+
+  /** Only logs a failure: a task can make its directory immovable, for example by a mount. */
+  tryToAdd(directory: string): void {
+    try {
+      this.add(directory);
+    } catch (error) {
+      this.log.warn('failed to remove a sandbox', { reason: (error as Error).message });
+    }
   }
 
   private removeSoon(name: string): void {
@@ -51,5 +60,16 @@ export class Trash {
       if (reason !== undefined) this.log.warn('failed to remove a sandbox', { reason });
       this.empty();
     });
+  }
+}
+
+/** A move to another parent rewrites the entry `..`, and a task may have made its directory read-only. */
+function move(directory: string, target: string): void {
+  try {
+    renameSync(directory, target);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EACCES') throw error;
+    chmodSync(directory, 0o700);
+    renameSync(directory, target);
   }
 }

@@ -106,7 +106,7 @@ sub run {
   syscall $NUMBER{sigpending}, my $pending = $EMPTY_SET, 8;
   my $is_calm = !$status && $pending eq $EMPTY_SET && $now - $started_at < $BRIEF_TICKS;
   my @host_state = $is_calm ? () : read_host_state();
-  remove_temporary() unless $may_reuse and is_temporary_unused();
+  remove_temporary() unless $may_reuse and is_temporary_unused($request);
   my $end = join ' ', $status, $microseconds, $kib_max, $is_clean ? 'clean' : (), @exceeded, @host_state;
   symlink $end, "$request->{records}exit";
   return $end;
@@ -157,20 +157,24 @@ sub create_temporary {
   push @temporary, $link;
 }
 
+# The command may have removed its name in /tmp, which it or any other account can then create anew.
 sub is_temporary_unused {
-  my $list;
-  return (lstat $temporary[0])[2] == 040700 && opendir($list, $temporary[0]) && (() = readdir $list) == 2;
+  my ($directory, $link, $list) = @temporary;
+  return if $link and (readlink($link) ne $directory or (lstat $link)[4] != $>);
+  my ($mode, $uid) = (lstat $directory)[2, 4];
+  return if $mode != 040700 or $uid != ((split ' ', $_[0]{owner})[0] // $>);
+  return opendir($list, $directory) && (() = readdir $list) == 2;
 }
 
 sub remove_temporary {
   my ($directory, @link) = splice @temporary or return;
-  unlink @link;
-  return if rmdir $directory;
+  my @replaced = grep { not unlink and lstat and -O _ } @link;
+  my @left = grep { not rmdir } $directory, @replaced or return;
   # The command's variables must not affect a program that runs as the agent.
   local %ENV = (PATH => '/usr/bin:/bin');
   # The same steps as in ../host/remove-directories.ts.
-  my $remove = 'rm -rf --one-file-system -- "$0"';
-  system 'sh', '-c', "exec 2>/dev/null; $remove || [ $> = 0 ] || { chmod -Rf u+rwX -- \"\$0\"; $remove; }", $directory;
+  my $remove = 'rm -rf --one-file-system -- "$@"';
+  system 'sh', '-c', "exec 2>/dev/null; $remove || [ $> = 0 ] || { chmod -Rf u+rwX -- \"\$@\"; $remove; }", 'sh', @left;
 }
 
 # Runs in the child, where each page of Perl's code and data costs a page fault. So the usual path avoids regular
