@@ -44,10 +44,13 @@ export class EndToEndCluster {
     this.files = files;
     // A message that cannot be sent or decoded would be retried forever, so fail the test.
     cluster.world.intercept = ({ from, subject, payload }) => {
-      if (/^(m1|agent)/.test(from) && payload.length > limits.natsPayloadBytes)
+      let type = '';
+      if (subject.startsWith('mz.agent.to.')) type = readMasterMessage(payload).type;
+      if (subject.startsWith('mz.master.to.')) type = readAgentMessage(payload).type;
+      // The sender halves a list that the transport refuses.
+      const isList = type === 'batch' || type === 'statuses';
+      if (/^(m1|agent)/.test(from) && payload.length > limits.natsPayloadBytes && !isList)
         throw new RangeError(`${payload.length} bytes to ${subject}`);
-      if (subject.startsWith('mz.agent.to.')) readMasterMessage(payload);
-      if (subject.startsWith('mz.master.to.')) readAgentMessage(payload);
       return 'deliver';
     };
     cluster.lead(this.master);

@@ -32,7 +32,13 @@ function found(cpus: number, policy: 'capacity' | 'fcfs', looks = 8): readonly V
   for (const role of ['a', 'b']) oracle.roles.set(role, halves);
   for (const [index, agentId] of ['n1', 'n1', 'n2', 'n2'].entries()) {
     const resources = { ...AGENT, cpus, mem: 1024 * cpus, disk: 0, ports: [] };
-    const node = { agentId, resources, role: 'a', user: 'local' } as unknown as LaunchNode;
+    const node = {
+      agentId,
+      resources,
+      role: 'a',
+      user: 'local',
+      info: {},
+    } as unknown as LaunchNode;
     oracle.launches.set(`a${index}`, { frameworkId: 'tasks', attemptId: `a${index}`, node });
   }
   const request = { name: 'b', command: 'true', queue: 'b', resources: { cpus: 2, mem: 1024 } };
