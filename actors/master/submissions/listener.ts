@@ -19,7 +19,7 @@ import type { Delivery, Ports, Subscription, Timer } from '../../ports/actor.ts'
 import { Seal } from '../../shared/auth/seal.ts';
 import type { MasterOptions } from '../config/options.ts';
 import { type Message, type Messages, readMessage } from './messages.ts';
-import { ReceiptFollower } from './receipt-follower.ts';
+import { ReceiptFollower, SKEW_MS } from './receipt-follower.ts';
 import { readReceipts, type StoredReceipts } from './receipts.ts';
 import { type Answered, countBytes, type Retained, RetainedRequests } from './retained-requests.ts';
 
@@ -39,8 +39,6 @@ export interface SubmissionSink {
 /** 64 bits: the key is secret, and a digest is compared with those of two minutes. */
 const DIGEST_DIGITS = 16;
 const TICK_MS = 1_000;
-/** How much later than another master one may hear a request, or NATS learn of a subscription. */
-const SKEW_MS = 1_000;
 /** What one tick forwards to the leader. */
 const FORWARDED = { requests: 2_000, bytes: 4 * 1024 * 1024 };
 const DIGESTS_PER_MESSAGE = 10_000;

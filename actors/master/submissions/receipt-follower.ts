@@ -12,11 +12,14 @@ import type { Answered, RetainedRequests } from './retained-requests.ts';
 
 /** If receipts arrive for this long without the marker's, the leader has not heard the marker. */
 const MARKER_TIMEOUT_MS = 5_000;
+/** How much later than another master one may hear a request, or NATS learn of a subscription. */
+export const SKEW_MS = 1_000;
 const EARLY_ANNOUNCEMENTS_MAX = 1_000;
 
 interface Alignment {
   /** Markers that arrived up to this order may precede the gap. */
   readonly afterOrder: number;
+  readonly wasDisconnected: boolean;
   /** Receipts that wait for the marker's, with their indexes. */
   readonly deferred: [Receipt, number][];
   deferredAtMs?: number;
@@ -39,6 +42,12 @@ export class ReceiptFollower {
   private counts: Map<string, number> | undefined;
   /** Whether NATS has certainly discarded the requests of the gap. Otherwise they may be delayed. */
   private wasDisconnected = false;
+  /**
+   * By digest, with the monotonic time of the alignment: a receipt whose request has either passed
+   * the marker, or was discarded in the gap. In that case it must cancel no later request, or this
+   * master would stay one short for as long as equal requests keep coming.
+   */
+  private readonly doubtful = new Map<string, number>();
 
   constructor(requests: RetainedRequests, clock: Clock, onAligned: () => void) {
     this.requests = requests;
@@ -57,6 +66,7 @@ export class ReceiptFollower {
     this.confirmedUpTo = position ?? 0;
     this.unconfirmed = [];
     this.alignment = undefined;
+    this.doubtful.clear();
     this.wasDisconnected = true;
   }
 
@@ -66,7 +76,11 @@ export class ReceiptFollower {
 
   /** Whether the request's receipt has arrived before it. That receipt is then used up. */
   takeEarlyReceipt(digest: string): boolean {
-    return this.alignment === undefined && this.requests.takeUnheard(digest);
+    if (this.alignment !== undefined || !this.requests.takeUnheard(digest)) return false;
+    const sinceMs = this.doubtful.get(digest);
+    if (sinceMs === undefined || this.clock.monotonicMs() - sinceMs < SKEW_MS) return true;
+    this.doubtful.delete(digest);
+    return false;
   }
 
   /** Returns false if receipts are missing before these. */
@@ -101,13 +115,16 @@ export class ReceiptFollower {
 
   expire(beforeMs: number): void {
     this.requests.expireUnheard(beforeMs);
+    for (const [digest, sinceMs] of this.doubtful)
+      if (sinceMs < beforeMs) this.doubtful.delete(digest);
     this.unconfirmed = this.unconfirmed.filter(({ request }) => request.heardAtMs >= beforeMs);
   }
 
   /** Call when the tree has been read, and before the marker is published. */
   beginAlignment(): void {
+    const { wasDisconnected } = this;
     this.forgetDiscarded();
-    this.alignment = { afterOrder: this.requests.lastOrder, deferred: [] };
+    this.alignment = { afterOrder: this.requests.lastOrder, wasDisconnected, deferred: [] };
   }
 
   /**
@@ -121,7 +138,12 @@ export class ReceiptFollower {
     if (alignment === undefined) return;
     for (const [receipt, index] of alignment.deferred) this.subtract(receipt, index, before);
     // A request can pass the marker on its way here. That is recognizable only if it is unique.
-    this.requests.filterUnheard((digest, count) => (counts?.get(digest) ?? count) === 1);
+    this.requests.filterUnheard((digest, count) => {
+      const isUnique = (counts?.get(digest) ?? count) === 1;
+      if (isUnique && alignment.wasDisconnected)
+        this.doubtful.set(digest, this.clock.monotonicMs());
+      return isUnique;
+    });
   }
 
   /** Call when this master has read the last receipts of its predecessor. */
@@ -132,7 +154,9 @@ export class ReceiptFollower {
   }
 
   private forgetDiscarded(): void {
-    if (this.wasDisconnected) this.requests.filterUnheard(() => false);
+    if (!this.wasDisconnected) return;
+    this.requests.filterUnheard(() => false);
+    this.doubtful.clear();
     this.wasDisconnected = false;
   }
 
@@ -161,9 +185,12 @@ export class ReceiptFollower {
 
   private subtract(receipt: Receipt, index: number, before?: number): void {
     const nowMs = this.clock.monotonicMs();
-    const request = this.requests.subtract(receipt[0], nowMs, before);
+    const [digest] = receipt;
+    const request = this.requests.subtract(digest, nowMs, before);
     if (request?.isMarker) this.requests.markMissed(request, nowMs);
     else if (request !== undefined) this.awaitConfirmation({ request, receipt, index });
+    // The doubtful receipt has cancelled the request of this one.
+    else if (this.doubtful.delete(digest)) this.requests.takeUnheard(digest);
   }
 
   private awaitConfirmation(answered: Answered): void {

@@ -93,6 +93,28 @@ describe('equal plain publishes are as many tasks', () => {
     expect(count('same')).toBe(4);
   });
 
+  test.each([
+    [300, 3],
+    [10_000, 0],
+  ])(
+    'if one is committed while the standby starts, and one follows every %i ms',
+    (everyMs, more) => {
+      const { cluster, masters, publish, count, replace } = start();
+      masters[1].kill();
+      cluster.expireSessions(masters[1]);
+      cluster.world.intercept = ({ from, subject }) =>
+        from === 'm1' && subject.endsWith('multi') ? { delayMs: 150 } : 'deliver';
+      publish('same', 1, 1);
+      const late = cluster.master('late');
+      cluster.run(everyMs + 200);
+      publish('same', more, everyMs);
+      masters[0].kill();
+      publish('same', 1, 200);
+      replace(masters[0], late);
+      expect(count('same')).toBe(more + 2);
+    },
+  );
+
   test('if the standby was disconnected for a while', () => {
     const { masters, publish, count, replace } = start();
     masters[1].transport.setConnected(false);
