@@ -69,6 +69,28 @@ test('instances that were launched together keep their own places under the next
   expect([world.status.ready, listAgents(), batch.started.length]).toEqual([3, before, 9]);
 });
 
+test('an instance that waits for other instances does not delay batch work after a failover', () => {
+  world.apply({ count: 4, ...sized(3) });
+  world.run(2_000);
+  world.failOver();
+  batch.submit(3);
+  expect([batch.instances.length, batch.running.length]).toEqual([3, 3]);
+});
+
+test('batch work does not take the quota of an instance whose agent is late for a new leader', () => {
+  world.call('role.set', { role: 'default', tasksMax: 1 });
+  world.deploy(database);
+  batch.submit(3);
+  const { agent } = batch.instances[0]!;
+  world.crash(batch.instances[0]!);
+  world.run(100);
+  world.cluster.world.intercept = ({ from }) =>
+    from === agent.agentId ? { delayMs: 1_000 } : 'deliver';
+  world.failOver();
+  world.run(10_000);
+  expect([batch.instances.length, batch.started.length]).toEqual([1, 0]);
+});
+
 test('an instance in a backoff leaves a drained agent, and is the first on one that returns', () => {
   world.deploy({ count: 1, ...sized(4) });
   batch.submit(30);

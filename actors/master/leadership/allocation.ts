@@ -12,11 +12,11 @@ import type { Placement } from '../scheduling/placement/request.ts';
 export function allocate(kernel: Kernel, isTickDue: boolean): boolean {
   const { clock } = kernel;
   const { instances } = kernel.allocator;
-  if (!kernel.leader.isSettled()) {
-    instances.restore();
-    // The agent that a missing instance should have may be about to register.
-    if (instances.hasRequests) return false;
-  }
+  const isSettled = kernel.leader.isSettled();
+  if (!isSettled) instances.restore();
+  // The agent that a missing instance should have may be about to register.
+  const awaitsAgents = !isSettled && instances.hasRequests;
+  if (awaitsAgents && instances.competesWithBatchWork()) return false;
   const beganMs = clock.monotonicMs();
   const allocation = kernel.allocator.allocate({
     placedMax: PLACEMENTS_PER_TURN,
@@ -29,7 +29,7 @@ export function allocate(kernel: Kernel, isTickDue: boolean): boolean {
     kernel.frameworkStore.get(frameworkId)!.launchOwner;
   for (const [owner, placements] of Map.groupBy(allocation.placements, getOwner))
     more = owner.onPlaced(placements) || more;
-  if (isTickDue && !more) kernel.preemptor.preempt(kernel.catalog.listener);
+  if (isTickDue && !more && !awaitsAgents) kernel.preemptor.preempt(kernel.catalog.listener);
   return more;
 }
 

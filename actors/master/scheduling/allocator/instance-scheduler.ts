@@ -102,6 +102,18 @@ export class InstanceScheduler {
     }
   }
 
+  /**
+   * Whether batch work could take something that a waiting instance can use: room on one of the open
+   * agents, or quota, which also matters on an agent that is not open yet.
+   */
+  competesWithBatchWork(): boolean {
+    return this.listHeads().some((entry) => {
+      if (this.deps.quotas.appliesTo(entry)) return true;
+      const obstacle = this.findObstacle(entry.request.requestId);
+      return obstacle === 'none' || obstacle === 'batchWork';
+    });
+  }
+
   /** Gives a place the room that it asks for, if that is free, without waiting for the next round. */
   secureNow(place: Place, preferred: ResourcePool | undefined): void {
     const { pending, quotas } = this.deps;

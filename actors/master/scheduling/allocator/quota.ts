@@ -59,6 +59,12 @@ export class QuotaEnforcer {
     return this.findHeadroomConflict(group) === undefined ? undefined : roles.root;
   }
 
+  /** Whether any quota or headroom could ever block the request. */
+  appliesTo({ group }: QueueEntry): boolean {
+    const isLimited = (role: Role) => hasLimit(role) || role.settings.userLimit !== undefined;
+    return this.headroom.isEnforced || group.queue.account.role.path.some(isLimited);
+  }
+
   get isAwaited(): boolean {
     return this.awaited.size > 0;
   }
