@@ -21,6 +21,7 @@ import type { Http, HttpReply } from '../ports/actor.ts';
 import type { TaskFiles } from '../ports/task-files.ts';
 import { deriveHostSecret } from '../shared/auth/seal.ts';
 import { FakeStorage } from './fake-storage.ts';
+import type { VirtualTransport } from './virtual-world.ts';
 
 export class EndToEndCluster {
   readonly cluster = new SmallCluster();
@@ -30,6 +31,7 @@ export class EndToEndCluster {
   readonly framework: TestFramework;
   master = this.cluster.master('m1');
   private host!: Host<AgentPorts>;
+  private agentTransport!: VirtualTransport;
   httpHandler!: Parameters<Http['listen']>[1];
   private readonly volumeIds = new Set<string>();
   agent!: AgentActor;
@@ -105,6 +107,11 @@ export class EndToEndCluster {
     this.startAgent();
   }
 
+  reconnectAgent(): void {
+    this.agentTransport.setConnected(false);
+    this.agentTransport.setConnected(true);
+  }
+
   failOver(): void {
     this.master = this.cluster.failOver(this.master);
   }
@@ -115,6 +122,7 @@ export class EndToEndCluster {
     const own = cluster.world.ports(`agent${++this.starts}`);
     const prefix = joinedHost ? hostInboxPrefix(joinedHost) : inboxPrefixes.agent;
     Object.assign(own.transport, { inbox: `${prefix}.agent${this.starts}` });
+    this.agentTransport = own.transport;
     const ports: AgentPorts = {
       ...own,
       storage,

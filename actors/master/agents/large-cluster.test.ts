@@ -108,6 +108,21 @@ describe('the session of an agent', () => {
     expect(getState(cluster, fixture.agent.agentId)).toBe('active');
   });
 
+  test('is not needed for the znode, even if a broken connection has lost a report', () => {
+    const { fixture, cluster, getZnodeOwner } = startCluster();
+    cluster.world.intercept = ({ subject, payload }) =>
+      subject.startsWith('mz.master.to.') && decode(payload).value.type === 'presence'
+        ? 'lose'
+        : 'deliver';
+    fixture.failOver();
+    fixture.run(2000);
+    expect(getZnodeOwner()).toBeUndefined();
+    cluster.world.intercept = () => 'deliver';
+    fixture.reconnectAgent();
+    fixture.run(2000);
+    expect(getZnodeOwner()).toBe('m1x');
+  });
+
   test('stays open after a restart in a cluster that has shrunk, and the leader yields the znode', () => {
     const { fixture, cluster, others, getZnodeOwner } = startCluster();
     for (const other of others) other.send({ type: 'leaving', epoch: other.epoch });

@@ -28,8 +28,12 @@ export class SessionlessPresence implements AgentPresence {
     this.subscriptions = [createSubjects(options.cluster).leaderAnnouncement(), this.inbox].map(
       (subject) => subscribeToLeaderAnnouncements(this.deps, subject, onLeaderDetected),
     );
-    // An announcement may have been missed while disconnected.
-    transport.onConnection((connected) => connected && this.seek());
+    // An announcement or the last report may have been lost while disconnected.
+    transport.onConnection((connected) => {
+      if (!connected) return;
+      this.seek();
+      this.changed();
+    });
     this.seek();
   }
 
