@@ -78,6 +78,9 @@ x-agent-environment: &agent-environment
 x-nats: &nats
   image: ${MESOZOO_NATS_IMAGE:-nats:2.10-alpine}
   command: [nats-server, --config, /etc/mesozoo/nats-cluster.conf]
+  # Compose does not notice a change of a mounted file. Raise this with the permissions in infra/nats.conf, so that an
+  # upgrade replaces the containers.
+  labels: { mesozoo.permissions: "1.1" }
   cpu_shares: *control-plane-shares
   restart: unless-stopped
   logging: *logging
