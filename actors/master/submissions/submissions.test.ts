@@ -1,9 +1,11 @@
 /** Every task request creates exactly one task or gets its error, whatever happens to the leader. */
 import { describe, expect, test } from 'vitest';
+import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import { decode, encode } from '../../../protocol/core/codec.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import type { TaskEvent } from '../../../protocol/tasks/task-views.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { deriveTaskId } from '../../framework/tasks/model/identity.ts';
 import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';
 
 const json = (body: object) => encode(body, 'json');
@@ -196,6 +198,26 @@ test('a standby is ready only when the leader can stop at once without a loss', 
   publish('same', 50, 1);
   cluster.run(500);
   expect(count('same')).toBe(published + 50);
+});
+
+test('a failover between two multis does not leave a task without its dependency', () => {
+  const { cluster, masters, sender, publish, count, replace } = start(3);
+  masters[0].kill();
+  const first = { idempotencyKey: 'first', array: { indices: '1-2' } };
+  const dependsOn = [deriveTaskId('first', LOCAL_USER)];
+  sender.publish('mz.task.submit', task('first', first));
+  sender.publish('mz.task.submit', task('second', { idempotencyKey: 'second', dependsOn }));
+  publish('same', 1_100);
+  cluster.expireSessions(masters[0]);
+  let multis = 0;
+  cluster.coord.refuse = (name) => (name === 'multi' && ++multis > 1 ? 'NO_NODE' : undefined);
+  cluster.world.runUntil(() => multis > 1);
+  masters[1].kill();
+  cluster.run(100);
+  expect(count('same')).toBeGreaterThan(0);
+  cluster.coord.refuse = () => undefined;
+  replace(masters[1], masters[2]);
+  expect(cluster.get(deriveTaskId('second', LOCAL_USER)).state).toBe('TASK_BLOCKED');
 });
 
 test('a request that reaches the standby late, after its receipt, is not repeated', () => {

@@ -242,7 +242,8 @@ function* visitUpTo(
 
 /**
  * Writes arrays after their elements, so that every element that an array records as created
- * exists. A reopened array goes first, so that no ended array has a live element.
+ * exists. A reopened array goes first, so that no ended array has a live element. A new task that
+ * names other tasks goes last, because a new leader takes a missing dependency as satisfied.
  */
 function* encodeChanges(
   changes: Changes,
@@ -250,17 +251,27 @@ function* encodeChanges(
   encodeState: StateEncoder,
 ): Generator<WriteGroup> {
   const arrays: WriteGroup[] = [];
+  const dependents: { order: number; group: WriteGroup }[] = [];
   for (const change of changes.values()) {
     if (change.kind === 'removed') continue;
     const op =
       change.kind === 'created' ? 'create' : change.kind === 'replaced' ? 'set' : undefined;
     const group = buildWrites(change.task, op, acl, encodeState);
-    if (change.task.array === undefined || change.kind === 'reopened') yield group;
+    if (op !== undefined && namesOtherTasks(change.task))
+      dependents.push({ order: change.task.order, group });
+    else if (change.task.array === undefined || change.kind === 'reopened') yield group;
     else arrays.push(group);
   }
   yield* arrays;
+  for (const { group } of dependents.sort((a, b) => a.order - b.order)) yield group;
   for (const { task, kind } of changes.values())
     if (kind === 'removed') yield buildDeleteWrites(task.id, task.hasStateZnode);
+}
+
+/** An element shares the dependencies of its array, and does not count until that is written. */
+function namesOtherTasks({ element, request }: Task): boolean {
+  const { dependsOn, lease } = request;
+  return element === undefined && (dependsOn.length > 0 || lease?.taskId !== undefined);
 }
 
 /** Looks up a task in memory or in the history. Throws NO_TASK or NO_HISTORY. */
