@@ -81,6 +81,8 @@ export interface LaunchRecovery {
   add(launch: StoredLaunch): void;
   /** Like `add`, for an attempt whose task has no launch records. Undefined if it has no znode. */
   addFromZnode(attemptId: AttemptId): LaunchBacklog | undefined;
+  /** For a task whose record was skipped: its agent keeps running the attempt, if it has one. */
+  keepRunning(taskId: TaskId): void;
   /** Call after the last `add`, and before the first call of the LaunchHost. */
   load(): Steps<void>;
 }

@@ -4,6 +4,8 @@
  * of the system secret. The leader runs without these records, leaves them in the tree for repair,
  * and reports them in its log and in `mesozoo status` (decision 86).
  */
+import type { AttemptId, TaskId } from '../../../protocol/core/ids.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { Logger } from '../../ports/actor.ts';
 import type { Write, WriteGroup } from './bundled-framework.ts';
 
@@ -18,6 +20,7 @@ export class SkippedRecords {
   private readonly causes = new Map<string, string>();
   /** The znodes of the skipped records, children before their parent. */
   private readonly paths = new Set<string>();
+  private readonly tasksKeptRunning = new Set<TaskId>();
 
   constructor(log: Logger) {
     this.log = log;
@@ -30,6 +33,20 @@ export class SkippedRecords {
     this.log.error(SKIPPED_RECORD, { znode, cause, remedy: REMEDY });
     this.causes.set(znode, cause);
     for (const path of [...children, znode]) this.paths.add(path);
+  }
+
+  /** Call for a task whose record was skipped. */
+  keepRunning(taskId: TaskId): void {
+    this.tasksKeptRunning.add(taskId);
+  }
+
+  /**
+   * Whether the attempt must neither be abandoned nor have its updates acknowledged, because a
+   * later leader continues it once the record of its task is repaired.
+   */
+  awaitsRepair(attemptId: AttemptId): boolean {
+    const taskId = attemptId.split('.', 1)[0] as TaskId;
+    return this.tasksKeptRunning.has(taskId) && this.causes.has(treePaths.task(taskId));
   }
 
   warnings(): string[] {

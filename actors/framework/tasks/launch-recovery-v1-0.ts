@@ -34,8 +34,7 @@ export function reconcileLaunchZnodes(
         buildMasterStatus(launched, atMs, { state, reason: 'REASON_RECONCILIATION' }),
       );
   }
-  const { chart, attempt, changed } = task;
-  if (chart.state === 'TASK_KILLING' || attempt?.firstFailure !== undefined)
-    killLaunches(host, task);
+  const { attempt, changed } = task;
+  if (attempt?.firstFailure !== undefined) killLaunches(host, task);
   if ((changed ?? attempt?.suspendedMs) !== undefined) amendLaunches(host, task);
 }

@@ -3,7 +3,7 @@ import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { LaunchHost, StoredLaunch } from '../../client/system/launch-host.ts';
 import { findProducers } from './files/files.ts';
 import type { AttemptController } from './lifecycle/attempts.ts';
-import { listLaunched } from './lifecycle/launches.ts';
+import { killLaunches, listLaunched } from './lifecycle/launches.ts';
 import { buildMasterStatus, isLive } from './lifecycle/statuses.ts';
 import { toTaskInfo } from './lifecycle/translation.ts';
 import type { Task } from './model/task.ts';
@@ -24,13 +24,17 @@ export function* listStoredLaunches(task: Task, taskStore?: TaskStore): Generato
   }
 }
 
-/** Ends the attempt, without counting it, if one of its launches was not recovered. */
-export function endIfUnlaunched(
+/**
+ * Ends the attempt, without counting it, if one of its launches was not recovered. Repeats a kill in
+ * progress, because a launch does not store that its task is being requeued.
+ */
+export function resumeAttempt(
   host: LaunchHost,
   attempts: AttemptController,
   task: Task,
   atMs: number,
 ): void {
+  if (task.chart.state === 'TASK_KILLING') killLaunches(host, task);
   const message = 'the new leading master has no valid record of its launch';
   const fields = { state: 'TASK_LOST', reason: 'REASON_TASK_UNKNOWN', message } as const;
   for (const launched of listLaunched(task))

@@ -32,7 +32,7 @@ type Restore = (tasks: readonly Task[], orphans: readonly Orphan[]) => Steps<voi
 
 export class TaskRecovery {
   /** The ids of tasks whose records were skipped. */
-  readonly unreadable = new Set<string>();
+  readonly unreadable = new Set<TaskId>();
   private readonly reader: TreeReader;
   private readonly work: TimeSlicer;
   /** Includes the arrays. */

@@ -46,7 +46,7 @@ import { HistoryHealth } from './history/health.ts';
 import { MemoryHistory } from './history/memory-store.ts';
 import { defaultRetention, type Retention } from './history/options.ts';
 import { HistoryReplica, type ReplicaOptions } from './history/replica.ts';
-import { endIfUnlaunched, listStoredLaunches } from './launch-recovery.ts';
+import { listStoredLaunches, resumeAttempt } from './launch-recovery.ts';
 import { addLaunchZnodes, type Backlogs, reconcileLaunchZnodes } from './launch-recovery-v1-0.ts';
 import { AttemptController } from './lifecycle/attempts.ts';
 import { TaskEventPublisher } from './lifecycle/events.ts';
@@ -255,6 +255,9 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       for (const launch of listStoredLaunches(task, taskStore)) launches.add(launch);
       task.storedLaunches = undefined;
     });
+    // A service replaces a task that it cannot find, so the old process must end.
+    for (const id of this.recovery.unreadable)
+      if (this.services.findPlaceId(id) === undefined) launches.keepRunning(id);
     yield* launches.load();
     this.schedules.onRecovered();
     this.notifications.onRecovered();
@@ -266,7 +269,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       const [backlog, atMs] = [backlogs.get(task), deps.ports.clock.wallMs()];
       if (backlog !== undefined)
         reconcileLaunchZnodes(deps.launches, attempts, task, backlog, atMs);
-      endIfUnlaunched(deps.launches, attempts, task, atMs);
+      resumeAttempt(deps.launches, attempts, task, atMs);
     });
     lifecycle.onRecovered();
     this.deps.secrets.watchUse({

@@ -2,7 +2,8 @@
  * Agent registration and reregistration: reconciles the attempts that an agent reports with the
  * master's launches.
  *
- * - Reported, but with no active launch: an orphan. The agent is told to abandon it.
+ * - Reported, but with no active launch: an orphan. The agent is told to abandon it, unless the
+ *   record of its task awaits repair.
  * - Active, not reported, and without any status update: the launch message was lost or is in
  *   transit. It is resent with the same attempt id. That is safe: the agent checkpoints an attempt
  *   before starting it, and remembers a finished one until its last update is acknowledged, after
@@ -18,6 +19,7 @@ import type { AgentInfo, AttemptReport } from '../../../protocol/agents/messages
 import type { AgentId, AttemptId, Epoch, FrameworkId } from '../../../protocol/core/ids.ts';
 import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
 import { isFinal } from '../../../protocol/tasks/task-states.ts';
+import type { SkippedRecords } from '../../client/system/skipped-records.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { UserStore } from '../auth/user-store.ts';
 import type { MasterTiming } from '../config/options.ts';
@@ -55,6 +57,7 @@ export interface RegistrationHandlerDeps {
   readonly writes: WriteBatcher;
   readonly dispatcher: LaunchDispatcher;
   readonly leader: LeaderStatus;
+  readonly skipped: SkippedRecords;
 }
 
 /** The owner of orphans' allocations, since their framework is unknown. */
@@ -156,7 +159,7 @@ export class RegistrationHandler {
     for (const report of attempts) {
       const launch = agent.attempts.get(report.attemptId);
       if (launch === undefined) {
-        abandon.push(report.attemptId);
+        if (!this.deps.skipped.awaitsRepair(report.attemptId)) abandon.push(report.attemptId);
         if (report.state !== 'TASK_STAGING' && isFinal(report.state)) continue;
         // The place of a lost instance may still keep the very ports that its process has.
         this.deps.allocator.instances.places.releaseOn(agent.id);

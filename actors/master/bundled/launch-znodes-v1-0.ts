@@ -69,7 +69,8 @@ export class EarlierLaunchZnodes {
 
   /** An agent that still runs one of these attempts is told to abandon it when it registers. */
   deleteUnclaimed(): void {
-    for (const launch of this.unclaimed.values()) this.writer.persist(launch, 'removed');
+    for (const [attemptId, launch] of this.unclaimed)
+      if (!this.kernel.skipped.awaitsRepair(attemptId)) this.writer.persist(launch, 'removed');
     this.unclaimed.clear();
   }
 

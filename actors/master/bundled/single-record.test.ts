@@ -75,6 +75,16 @@ test('waiting tasks and elements have no state znode, and look the same after a 
     expect(read(statePath(id)).chart).toMatchObject({ attemptsLeft: 3, held: true });
 });
 
+test('a task that is changed and killed in one turn leaves no request behind', () => {
+  const { runTask } = start();
+  runTask();
+  const taskId = cluster.submit({ name: 'large', resources: { cpus: 8 } });
+  cluster.publish('task.change', { taskId, changes: { priority: -1 } });
+  cluster.publish('task.kill', { taskId });
+  cluster.run(100);
+  expect(cluster.get(runTask()).state).toBe('TASK_RUNNING');
+});
+
 describe.each(['1.0', '1.1'])('at the cluster version %s', (version) => {
   test.each([
     { env: { A: 'b' }, sealedEnv: { C: 'd' }, timeoutSeconds: 60, resources: { ports: 2 } },
@@ -103,6 +113,45 @@ describe.each(['1.0', '1.1'])('at the cluster version %s', (version) => {
     expect(cluster.ask('cluster.frameworks', { frameworkId: 'tasks' }).details).toMatchObject({
       tasks: [{ role: 'first', state: 'TASK_RUNNING' }],
     });
+  });
+
+  test('an attempt outlives an invalid task record, and reports its end after the repair', () => {
+    const { master, agent, runTask } = start(version);
+    const taskId = runTask({ resources: { cpus: 8 } });
+    const [attemptId, valid] = [cluster.attempt(taskId), read(statePath(taskId))];
+    write(statePath(taskId), {});
+    const next = cluster.failOver(master);
+    const waiting = cluster.submit({ name: 'waiting' });
+    cluster.run(10_000);
+    expect([agent.abandoned, cluster.get(waiting).state]).toEqual([[], 'TASK_QUEUED']);
+    agent.finish(attemptId);
+    cluster.run(1_000);
+    expect(cluster.get(waiting).state).toBe('TASK_STAGING');
+    write(statePath(taskId), valid);
+    cluster.failOver(next);
+    expect(cluster.get(taskId)).toMatchObject({ state: 'TASK_FINISHED', attempts: 1 });
+  });
+
+  test('an attempt is abandoned when a new task replaces its invalid record', () => {
+    const { master, agent, runTask } = start(version);
+    const taskId = runTask({ idempotencyKey: 'k' });
+    const attemptId = cluster.attempt(taskId);
+    write(statePath(taskId), {});
+    cluster.failOver(master);
+    expect(agent.abandoned).toEqual([]);
+    runTask({ idempotencyKey: 'k' });
+    cluster.run(10_000);
+    expect(agent.abandoned).toEqual([attemptId]);
+  });
+
+  test('a new leader tells the agent that a kill is for a requeue', () => {
+    const { master, agent, runTask } = start(version);
+    const taskId = runTask();
+    agent.silent = true;
+    cluster.ask('task.requeue', { taskId });
+    agent.silent = false;
+    cluster.failOver(master);
+    expect(agent.killCauses).toEqual(['requeue']);
   });
 
   test('an eviction that a failover interrupts does not count as an attempt', () => {

@@ -11,6 +11,7 @@ import type { AttemptState, StatusUpdate } from '../../../protocol/agents/messag
 import { assert } from '../../../protocol/core/errors.ts';
 import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
 import { isFinal, refusalReasons } from '../../../protocol/tasks/task-states.ts';
+import type { SkippedRecords } from '../../client/system/skipped-records.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Launch } from '../model/launch.ts';
 import type { LaunchEventType } from '../model/launch-chart.ts';
@@ -93,6 +94,7 @@ export class StatusUpdateHandler {
     readonly messenger: AgentMessenger;
     readonly writes: WriteBatcher;
     readonly volumes: VolumeManager;
+    readonly skipped: SkippedRecords;
     readonly injectedBugs: InjectedBugs;
   };
 
@@ -104,9 +106,10 @@ export class StatusUpdateHandler {
     const launch = this.deps.agents.get(agentId)?.attempts.get(update.attemptId);
     if (launch === undefined) {
       this.deps.eventBus.counts.add('updates of unknown tasks');
-      this.acknowledge(agentId, update);
       if (isFinal(update.state)) this.deps.agents.releaseOrphan(agentId, update.attemptId);
-      else this.abandon(agentId, update);
+      if (this.deps.skipped.awaitsRepair(update.attemptId)) return;
+      this.acknowledge(agentId, update);
+      if (!isFinal(update.state)) this.abandon(agentId, update);
       return;
     }
     if (update.number > launch.updateNumber) this.apply(launch, update);

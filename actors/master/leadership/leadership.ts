@@ -305,6 +305,7 @@ export class Leadership implements ServingLeadership {
       add: (stored) => recoveredLaunches.addStored(stored, framework, skip),
       addFromZnode: (id) =>
         znodes.claim(id, (found) => recoveredLaunches.addFound(found, framework)),
+      keepRunning: (taskId) => this.kernel.skipped.keepRunning(taskId),
       load: () => this.loadLaunches(),
     };
   }

@@ -64,6 +64,7 @@ export class FakeAgent {
   refusal: TaskReason | undefined;
   /** The grace periods of the kill messages received. */
   readonly graces: number[] = [];
+  readonly killCauses: MasterMessages['kill']['cause'][] = [];
   /** If set, killed attempts keep running. */
   slowToKill = false;
   /** If set, abandoned attempts keep running. */
@@ -191,6 +192,7 @@ export class FakeAgent {
         this.launch(message);
         return;
       case 'kill':
+        this.killCauses.push(message.cause);
         this.kill(message.attemptId, message.graceMs);
         return;
       case 'amend':

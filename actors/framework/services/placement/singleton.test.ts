@@ -1,5 +1,7 @@
 /** `singleton: true` on a real master. `bounds` counts the processes at every message. */
 import { beforeEach, expect, test } from 'vitest';
+import type { TaskId } from '../../../../protocol/core/ids.ts';
+import { treePaths } from '../../../../protocol/znodes/paths.ts';
 import type { FakeAgent } from '../../../master/testing/fake-agent.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 
@@ -115,4 +117,11 @@ test('whatever would start a second process is refused', () => {
   );
   world.deploy({ count: 2 });
   expect(() => world.apply({ singleton: true, count: undefined })).toThrow('at most one process');
+});
+
+test('it is killed and replaced if the record of its task is invalid', () => {
+  const path = treePaths.taskState(world.status.instances[0]!.taskId as TaskId);
+  world.cluster.coord.write('set', { path, data: '{}' });
+  world.failOver();
+  expectReplacement();
 });

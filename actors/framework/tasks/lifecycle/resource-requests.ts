@@ -61,7 +61,9 @@ export class ResourceRequests {
   dequeue(task: Task): void {
     const { id } = task;
     if (!this.queued.delete(id)) return;
-    if (!this.unsent.delete(id)) this.withdrawn.push(id);
+    // An unsent request may be the replacement of one that the master has.
+    this.unsent.delete(id);
+    this.withdrawn.push(id);
   }
 
   /** Marks the task's request as placed. Returns false if it had been withdrawn. */

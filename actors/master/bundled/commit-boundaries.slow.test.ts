@@ -1,0 +1,82 @@
+/** A leader fails at each of its commits in turn, while a commit holds only one record. */
+import { afterEach, expect, test } from 'vitest';
+import { limits } from '../../../protocol/core/limits.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { FakeAgent } from '../testing/fake-agent.ts';
+import { SmallCluster } from '../testing/small-cluster.ts';
+
+const { multiOperations } = limits;
+afterEach(() => Object.assign(limits, { multiOperations }));
+
+/** Finishes each attempt after 2 ms, except the first of a task named `lost`. */
+function runAttempts({ world }: SmallCluster, agent: FakeAgent): void {
+  agent.onLaunch = ({ attemptId, info }) => {
+    agent.run(attemptId);
+    if (info.name === 'lost' && attemptId.endsWith('.1')) return;
+    world.clock.after(2, () => agent.finish(attemptId));
+  };
+}
+
+/** Returns the number of commits that the first leader has made. */
+function failAtCommit(version: string, isFinalized: boolean, failAt: number): number {
+  Object.assign(limits, { multiOperations });
+  const cluster = new SmallCluster(version);
+  const master = cluster.master('m1');
+  cluster.lead(master);
+  const agent = cluster.agent('a1', master, { cpus: 2, ports: [[31000, 31001]] });
+  runAttempts(cluster, agent);
+  cluster.run(4_000);
+  const resources = { cpus: 1, ports: 1 };
+  const lost = [1, 2].map(() => cluster.submit({ name: 'lost', resources }));
+  const ids = [
+    ...lost,
+    // It takes the port of a task that is placed again in the same turn.
+    cluster.submit({ name: 'urgent', resources, priority: 5 }),
+    cluster.submit({ name: 'gang', resources, gang: { ranks: 2, perAgent: 2 } }),
+    cluster.submit({ name: 'step', resources: { cpus: 1 }, array: { indices: '1-16' } }),
+  ];
+  cluster.run(100);
+  Object.assign(limits, { multiOperations: 2 });
+  let commits = 0;
+  const { refuse } = cluster.coord;
+  cluster.coord.refuse = (name, request, member) => {
+    if (name !== 'multi') return refuse(name, request, member);
+    if (++commits === failAt) master.kill();
+    if (commits === 3 && isFinalized)
+      cluster.coord.write('set', { path: treePaths.root, data: '1.1' });
+    return refuse(name, request, member);
+  };
+  for (const id of lost)
+    agent.status(cluster.attempt(id), 'TASK_LOST', { reason: 'REASON_AGENT_RESTARTED' });
+  cluster.run(400);
+  const count = commits;
+  cluster.failOver(master);
+  cluster.run(5_000);
+  expect(
+    {
+      crashes: cluster.crashes,
+      states: ids.map((id) => cluster.get(id).state),
+      started: agent.started.length,
+      warnings: cluster.ask('cluster.overview', {}).warnings,
+      agents: cluster.ask('cluster.state', {}).agents,
+    },
+    `after a failure at commit ${failAt}`,
+  ).toMatchObject({
+    crashes: [],
+    states: ids.map(() => 'TASK_FINISHED'),
+    started: 2 * 2 + 1 + 2 + 16,
+    warnings: [],
+    agents: [{ attempts: 0, available: { cpus: 2 } }],
+  });
+  if (failAt === 0) expect(agent.started).toContainEqual(expect.stringMatching(/p$/));
+  return count;
+}
+
+test.each([
+  ['after finalization', '1.1', false],
+  ['before finalization', '1.0', false],
+  ['during finalization', '1.0', true],
+])('%s, no task, rank or series is lost or repeated', { timeout: 300_000 }, (_, ...upgrade) => {
+  const commits = failAtCommit(...upgrade, 0);
+  for (let failAt = 1; failAt <= commits; failAt++) failAtCommit(...upgrade, failAt);
+});
