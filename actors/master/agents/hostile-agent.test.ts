@@ -7,8 +7,10 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { pack } from '../../../protocol/core/codec.ts';
 import { formatVersions } from '../../../protocol/core/formats.ts';
+import type { TaskId } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { taskReasons } from '../../../protocol/tasks/task-states.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { SmallCluster, subjects } from '../testing/small-cluster.ts';
 
@@ -128,3 +130,28 @@ test('no forged message from a host harms the leader or a task on another host',
     { numRuns: 15 },
   );
 }, 120_000);
+
+const padding = 'x'.repeat(limits.statusDetailsBytes);
+test.each([
+  { container: { id: 'c', network: 'n', padding } },
+  { checks: { failures: 0, padding } },
+  { used: { cpuSeconds: 0, padding } },
+  { checks: { failures: 1 }, message: '\u0001'.repeat(2000) },
+])('the updates of the ranks of a gang cannot overfill its znode (%#)', (fields) => {
+  const cluster = new SmallCluster();
+  const master = cluster.master('m1');
+  cluster.lead(master);
+  const evil = cluster.agent(EVIL, master, { cpus: 100, mem: 100_000 });
+  cluster.run(4_000);
+  const gang = { ranks: 100, perAgent: 100 };
+  const taskId = cluster.submit({ name: 'gang', gang, healthCheck: { command: 'true' } });
+  cluster.run(100);
+  expect(evil.started).toHaveLength(100);
+  const epoch = master.actor.epoch();
+  const state = 'used' in fields ? 'TASK_FINISHED' : 'TASK_RUNNING';
+  for (const attemptId of evil.started) evil.status(attemptId, state, fields);
+  cluster.run(100);
+  const { data } = cluster.coord.nodes.get(treePaths.taskState(taskId as TaskId))!;
+  expect([cluster.crashes, master.actor.epoch()]).toEqual([[], epoch]);
+  expect(data.length).toBeLessThan(limits.znodeDataBytes / 2);
+});

@@ -15,6 +15,8 @@ import type { AgentRegistry } from '../state/agent-registry.ts';
  * labels.
  */
 const UPDATE_BYTES = 4096;
+/** Limit on each field of an update that the znode of a gang stores for every rank. */
+const RANK_FIELD_BYTES = 400;
 /** Keeps sums of task usage finite. */
 const CPU_SECONDS_MAX = 1e12;
 /** The maximum length of a DNS name. */
@@ -63,6 +65,8 @@ function isInvalidUpdate({ message, report, ...update }: StatusUpdate): boolean 
   if (report !== undefined && /[^\P{Cc}\t\n]/u.test(report)) return true;
   if ((update.used?.cpuSeconds ?? 0) > CPU_SECONDS_MAX) return true;
   if (jsonLength(update) > limits.statusDetailsBytes + UPDATE_BYTES) return true;
+  for (const field of [update.container, update.checks, update.used])
+    if (field && Buffer.byteLength(JSON.stringify(field)) > RANK_FIELD_BYTES) return true;
   return update.details !== undefined && !statusDetails.strict().safeParse(update.details).success;
 }
 

@@ -8,6 +8,9 @@ import {
 } from '../../../../protocol/tasks/check-results.ts';
 import type { Task } from './task.ts';
 
+/** The ranks of a gang share this, because one znode has the messages of them all. */
+const MESSAGES_CHARACTERS_MAX = 32 * 1024;
+
 /**
  * Copies the check results from a status of the attempt or one of its ranks. Returns whether they
  * changed.
@@ -22,7 +25,8 @@ export function recordChecks(
   target.healthy = status.healthy;
   target.ready = status.check_status && hasPassed(status.check_status);
   const isPassing = target.healthy !== false && target.ready !== false;
-  target.checkMessage = isPassing ? undefined : (status.message ?? target.checkMessage);
+  const message = status.message?.slice(0, MESSAGES_CHARACTERS_MAX / (attempt?.ranks?.length ?? 1));
+  target.checkMessage = isPassing ? undefined : (message ?? target.checkMessage);
   if (attempt?.ranks !== undefined) {
     const { ranks } = attempt;
     // A rank that has finished is no longer checked.
