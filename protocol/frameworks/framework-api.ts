@@ -12,7 +12,7 @@
  * Events carry a consecutive `sequence`; a framework that detects a gap resubscribes with the same
  * id. Calls may carry an increasing `sequence`, which the master uses to discard duplicates.
  *
- * `REQUEST` may include `id`, `role`, `priority`, `order` and `constraints`. The allocator then
+ * `REQUEST` may include `id`, `role`, `priority` and `constraints`. The allocator then
  * queues the request, and an offer lists the requests that it satisfies in `requests`.
  *
  * `EXPLAIN`, `READ_OUTPUT`, `FOLLOW_OUTPUT` and `ATTACH` query a task or request. `EXEC` runs a
@@ -88,11 +88,6 @@ const request = z.object({
   /** The `max_completion_time` that the task will have. It lets the request backfill. */
   time_limit_seconds: z.number().positive().optional(),
   priority: z.int().min(-1_000_000).max(1_000_000).default(0),
-  /**
-   * Bundled frameworks only: within a priority, lower values go first. Requests of other frameworks
-   * are FIFO.
-   */
-  order: z.int().min(0).default(0),
   constraints,
 });
 export type ResourcesRequest = z.output<typeof request>;

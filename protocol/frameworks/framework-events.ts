@@ -28,7 +28,7 @@ export interface Offer {
   readonly requests?: readonly {
     readonly id: string;
     readonly resources: readonly MesosResource[];
-    /** The rank within a gang. */
+    /** Always 0: only submitted tasks form gangs. */
     readonly rank: number;
   }[];
 }

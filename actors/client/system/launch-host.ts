@@ -10,6 +10,8 @@ import type { Resources } from '../../../protocol/resources/resources.ts';
 
 /** A task's resource request. Its id is that of the task. */
 export interface PlacementRequest extends ResourcesRequest {
+  /** Within a priority, lower values go first. */
+  readonly order: number;
   /** The task may run in a series, in the allocation of another. */
   readonly mayPrefetch: boolean;
 }

@@ -6,6 +6,7 @@ import { assert } from '../../../protocol/core/errors.ts';
 import type { AttemptId, RequestId, TaskId } from '../../../protocol/core/ids.ts';
 import type { TaskInfo } from '../../../protocol/frameworks/framework-api.ts';
 import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
+import { getReservation } from '../../../protocol/resources/mesos-resources.ts';
 import type { BundledFrameworkFactory } from '../../client/system/bundled-framework.ts';
 import type {
   LaunchHost,
@@ -29,9 +30,9 @@ import { type PendingRequest, type Placement, toKind } from '../scheduling/place
 import { toLaunchRecord } from './launch-record.ts';
 import { EarlierLaunchZnodes } from './launch-znodes-v1-0.ts';
 
-type Placed = TaskPlacement & { readonly allocation: Allocation; readonly ranks: number };
+type Placed = TaskPlacement & { readonly allocation: Allocation };
 
-/** Each rank's record repeats its reservation, and all must fit into the task's state znode. */
+/** The launch's record has its reserved resources, and must fit into the task's state znode. */
 const RESERVATION_BYTES_MAX = 128 * 1024;
 
 export class BundledOwner implements LaunchOwner, LaunchHost {
@@ -82,7 +83,6 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
         resources: allocation.resources,
         prefetched: prefetched.map(takeId),
         allocation,
-        ranks: request!.gang?.ranks ?? 1,
       };
     });
     this.listener.onPlaced(placed);
@@ -115,7 +115,7 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
       isCommitted: false,
       allocations: first === undefined ? [allocation] : [],
     };
-    const rejection = this.validate(launch, first, placement as Placed);
+    const rejection = this.validate(launch, first);
     if (rejection !== undefined) {
       const { state, ...cause } = rejection;
       const status = buildStatus(launch, state, { ...cause, atMs: launch.stagedAtMs });
@@ -163,11 +163,7 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
     return launch?.chart.isActive ? launch : undefined;
   }
 
-  private validate(
-    launch: Launch,
-    first: Launch | undefined,
-    { allocation, ranks }: Placed,
-  ): Rejection | undefined {
+  private validate(launch: Launch, first: Launch | undefined): Rejection | undefined {
     const { agents, volumes } = this.kernel;
     const { info, agentId, user } = launch;
     const isFull = agents.get(agentId)!.attempts.size >= attemptsPerAgentMax;
@@ -176,9 +172,9 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
         'REASON_INSUFFICIENT_RESOURCES',
         `it cannot join the series ${info.series}`,
       );
-    if (allocation.pool.reservation && ranks * measureJson(info.resources) > RESERVATION_BYTES_MAX)
+    if (info.resources.some(getReservation) && measureJson(info.resources) > RESERVATION_BYTES_MAX)
       return rejectAsInvalid(
-        `its reservation on the agent ${agentId} is too large to store for ${ranks} ranks: give the reservation fewer labels`,
+        `its reservation on the agent ${agentId} is too large to store: give the reservation fewer labels`,
       );
     if (measureJson(info) > LAUNCH_BYTES_MAX)
       return rejectAsInvalid(`the task is larger than ${LAUNCH_BYTES_MAX} bytes`);

@@ -1,5 +1,5 @@
 /**
- * The event stream of one framework subscription. Each API (NATS, HTTP, in-process) has its own
+ * The event stream of one framework subscription. Each API (NATS, HTTP) has its own
  * implementation.
  */
 import type { FrameworkEvent } from '../../../protocol/frameworks/framework-events.ts';

@@ -86,20 +86,20 @@ export class OfferManager {
     placed: readonly Placement[],
   ): { readonly offer: Offer; readonly message: OfferMessage } {
     const requests = placed.flatMap(({ request }) => request ?? []);
-    const answered = placed.flatMap(({ request, allocation, rank }) =>
+    const answered = placed.flatMap(({ request, allocation }) =>
       request === undefined
         ? []
         : {
             id: getRequestName(framework, request.requestId),
             resources: toMesosResources(allocation),
-            rank,
+            rank: 0,
           },
     );
-    for (const { request, rank } of placed) {
-      if (request === undefined || rank > 0) continue;
-      const waited = framework.requests.delete(request.requestId);
-      assert(waited, `request ${request.requestId} was placed but is not pending`);
-    }
+    for (const { requestId } of requests)
+      assert(
+        framework.requests.delete(requestId),
+        `the placed request ${requestId} is not pending`,
+      );
     const allocations = placed.map(({ allocation }) => allocation);
     const offer = this.add(framework, allocations, requests);
     const message = {

@@ -12,8 +12,8 @@ const listAgents = (master: SmallMaster) =>
   master
     .allocate()
     .map(
-      (placement) =>
-        `${placement.request?.requestId} ${placement.rank} ${getPlacedAgent(placement)}`,
+      (placement, at, all) =>
+        `${placement.request?.requestId} ${at - all.findIndex(({ request }) => request === placement.request)} ${getPlacedAgent(placement)}`,
     );
 
 function masterWith(agents: number, policy: PolicyName = 'fcfs'): SmallMaster {

@@ -138,9 +138,9 @@ class World {
     const { master } = this;
     // Once more: a request may have lost its agent to tasks of its kind that were placed elsewhere.
     const placements = [...master.allocate(true), ...master.allocate(true)];
-    for (const { request, allocation, rank } of placements) {
+    for (const [at, { request, allocation }] of placements.entries()) {
       this.allocated.push({ request, allocation });
-      if (request === undefined || rank > 0) continue;
+      if (request === undefined || request === placements[at - 1]?.request) continue;
       expect(this.waiting.delete(request.requestId)).toBe(true);
       const ofIt = placements.filter((other) => other.request === request);
       expect(ofIt).toHaveLength(request.gang?.ranks ?? 1);

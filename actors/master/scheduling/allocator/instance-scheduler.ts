@@ -238,7 +238,7 @@ export class InstanceScheduler {
       const place = places.find(placeId);
       const allocate = (kept: Resources) => this.allocateTask(entry, pool, kept);
       const allocation = place ? places.handOver(place, pool, allocate) : allocate(NOTHING);
-      placements.push({ frameworkId: request.frameworkId, request, allocation, rank: 0 });
+      placements.push({ frameworkId: request.frameworkId, request, allocation });
       if (place !== undefined) this.withdraw(place);
     } else this.secure(entry, pool, places.getOrCreate(placeId));
     allocator.dequeue(request.requestId);

@@ -185,7 +185,7 @@ export class OfferQueues {
     if (reserved === undefined && backfiller.reserveForEarlier(isEarlier)) return false;
     const allocation = ledger.allocateTo(account, pool, { user: '' }, queue.getOfferable(pool), 0);
     queue.next = this.createEntry();
-    placements.push({ frameworkId: account.frameworkId, request: undefined, allocation, rank: 0 });
+    placements.push({ frameworkId: account.frameworkId, request: undefined, allocation });
     reservations.onPlaced(pool);
     return true;
   }

@@ -238,8 +238,7 @@ export class Rounds {
     const { queue, requestClass } = group;
     const { account } = queue;
     const { frameworkId } = account;
-    let rank = 0;
-    for (const pool of agents) {
+    for (const [rank, pool] of agents.entries()) {
       if (pool.reservation === undefined) requestClass.search.markUsed(pool);
       assert(
         requestClass.hasCapacity(pool),
@@ -265,7 +264,7 @@ export class Rounds {
       );
       this.deps.ledger.setRunTime(allocation, this.deps.nowMs(), request.timeLimitMs);
       this.deps.reservations.onPlaced(pool);
-      placements.push({ frameworkId, request, allocation, rank: rank++ });
+      placements.push({ frameworkId, request, allocation });
     }
     if (!group.isForInstances) this.series.onPlaced(entry, placements.at(-1)!);
     this.take(entry);

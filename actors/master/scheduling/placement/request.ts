@@ -48,7 +48,7 @@ export function toKind(owner: string, name: string): string {
 export interface InstanceRequest {
   /** The place (places.ts) whose allocations the request may use. */
   readonly placeId: string;
-  /** Otherwise no offer is made, and the place keeps the allocation. */
+  /** Otherwise nothing is launched, and the place keeps the allocation. */
   readonly isTask: boolean;
   /** Where the place's last task ran, if it has no task now. */
   readonly lastAgentId?: AgentId | undefined;
@@ -64,13 +64,12 @@ export interface OfferConsumer {
   isFull(): boolean;
 }
 
+/** A gang has one for each rank. They are consecutive, and in rank order. */
 export interface Placement {
   readonly frameworkId: FrameworkId;
   /** Undefined for an offer-based framework. */
   readonly request: PendingRequest | undefined;
   readonly allocation: Allocation;
-  /** The rank within a gang. A gang's placements are consecutive and in rank order. */
-  readonly rank: number;
   /** The requests that follow `request` in the same allocation, as a series. */
   prefetched?: PendingRequest[];
 }
