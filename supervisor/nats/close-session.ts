@@ -15,6 +15,8 @@ const RETRY_MS = 400;
 
 /** Retries through an election of the coords. If no attempt succeeds, the session expires as usual. */
 export function closeSession(transport: Transport, session: SessionCredentials): void {
+  // A connection that has been closed would throw.
+  if (!transport.isConnected()) return;
   const requests = new RequestMultiplexer({ clock: systemClock, random: systemRandom, transport });
   const isClosed = (outcome: Outcome) =>
     outcome.kind === 'reply' || (outcome.kind === 'error' && isSessionGone(outcome.error));
