@@ -75,14 +75,14 @@ export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
     settings,
     pins: deps.store.config.pin(settings.config),
     restartedBy: current?.restartedBy,
+    mayStopFirst: spec.update.maxUnavailable === undefined,
+    hasDefaultSurge: spec.update.maxSurge === undefined,
   };
   const count = spec.count ?? service?.count ?? 1;
-  const mayStopFirst = spec.update.maxUnavailable === undefined;
-  return { service, owner, task, definition, count, mayStopFirst };
+  return { service, owner, task, definition, count };
 }
 
 export interface AdmissionOptions {
-  readonly mayStopFirst: boolean | undefined;
   /** Default: `apply`. */
   readonly cause?: Deployment['cause'];
   /** Finds the services that the definition refers to. Default: those in the store. */
@@ -96,7 +96,7 @@ export function requireDeployable(
   definition: Definition,
   owner: string,
   count: InstanceCount,
-  options: AdmissionOptions,
+  options?: AdmissionOptions,
 ): void {
   const [error] = listObstacles(deps, definition, owner, count, options);
   if (error !== undefined) throw error;
@@ -108,7 +108,7 @@ export function listObstacles(
   definition: Definition,
   owner: string,
   count: InstanceCount,
-  { mayStopFirst, releasing, cause = 'apply', lookUp = lookUpIn(deps.store) }: AdmissionOptions,
+  { releasing, cause = 'apply', lookUp = lookUpIn(deps.store) }: AdmissionOptions = {},
 ): MesozooError[] {
   const proposal = { definition, owner, count };
   const { name, config, volumes = [] } = definition.settings;
@@ -132,9 +132,7 @@ export function listObstacles(
   const errors = collectErrors(checks);
   // The other checks name a more precise cause.
   if (errors.length > 0) return errors;
-  return collectErrors([
-    () => checkReplacements(deps, { ...proposal, mayStopFirst, releasing }, cause),
-  ]);
+  return collectErrors([() => checkReplacements(deps, { ...proposal, releasing }, cause)]);
 }
 
 export function collectErrors(checks: readonly (() => unknown)[]): MesozooError[] {

@@ -58,11 +58,10 @@ export class Application {
 
   /** Throws NOT_ALLOWED or NOT_FINALIZED. */
   listObstacles(spec: ServiceSpec, payload?: TaskTemplate['payload']): MesozooError[] {
-    const { definition, owner, count, mayStopFirst } = readSpec(this.deps, spec, this.caller);
+    const { definition, owner, count } = readSpec(this.deps, spec, this.caller);
     const errors = [
       ...this.findConflicts(spec),
       ...listObstacles(this.deps, { ...definition, payload }, owner, count, {
-        mayStopFirst,
         lookUp: this.lookUp,
         releasing: this.resized.filter((name) => !this.listPredecessors(name).includes(spec.name)),
       }),

@@ -35,8 +35,6 @@ export interface ProposedVersion {
   readonly definition: Definition;
   readonly owner: string;
   readonly count: InstanceCount;
-  /** Whether the update may stop an instance first, if the new one needs its room. */
-  readonly mayStopFirst?: boolean | undefined;
   /** The services of the same request that may release room without waiting for this one. */
   readonly releasing?: readonly string[] | undefined;
 }
@@ -124,7 +122,7 @@ export function explainShortage(deps: RolloutDeps, proposal: ProposedVersion): s
 /** Throws unless the new instances fit that must be available before the first old one may stop. */
 function checkOverlap(deps: RolloutDeps, proposal: ProposedVersion, usesCanaries: boolean): void {
   const { name, update } = proposal.definition.settings;
-  if (proposal.mayStopFirst && !usesCanaries) return;
+  if (proposal.definition.mayStopFirst && !usesCanaries) return;
   const indexes = listIndexes(deps, proposal);
   const ready = listInstances(deps.store.get(name)).filter(isReady);
   const byIndex = new Map(ready.map((one) => [one.index, one]));

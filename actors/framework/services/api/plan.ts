@@ -28,8 +28,8 @@ export function planService(
   caller: Caller,
   obstacles?: readonly Error[],
 ): ServicePlan {
-  const { service, owner, definition, count, mayStopFirst } = readSpec(deps, spec, caller);
-  const proposal = { definition, owner, count, mayStopFirst };
+  const { service, owner, definition, count } = readSpec(deps, spec, caller);
+  const proposal = { definition, owner, count };
   const indexes = listIndexes(deps, proposal);
   const live = (service ? listInstances(service) : []).filter((one) => !isRetired(one));
   const taskHash = hashTask(definition);
@@ -55,7 +55,7 @@ export function planService(
     changes,
     instances,
     ...checkCapacity(deps, { ...proposal, live }, instances),
-    errors: (obstacles ?? listObstacles(deps, definition, owner, count, { mayStopFirst })).map(
+    errors: (obstacles ?? listObstacles(deps, definition, owner, count)).map(
       ({ message }) => message,
     ),
   };
@@ -102,7 +102,7 @@ function checkCapacity(
   const beside = additional > 0 && stop.length === 0 ? replacements[0]?.assessBeside() : undefined;
   if (beside?.obstacle === 'batchWork')
     return { fits: false, capacity: describeWait(replacements[0]!.index, beside) };
-  if (beside?.obstacle === 'instances' && proposal.mayStopFirst && canary === 0)
+  if (beside?.obstacle === 'instances' && definition.mayStopFirst && canary === 0)
     return {
       fits: true,
       capacity: 'the new instances fit only in place of the old ones, so each old one stops first',

@@ -56,8 +56,8 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
   return {
     'service.apply': {
       handle(spec, { caller, respond, refuse }) {
-        const { task, owner, definition, count, mayStopFirst } = readSpec(deps, spec, caller);
-        requireDeployable(deps, definition, owner, count, { mayStopFirst });
+        const { task, owner, definition, count } = readSpec(deps, spec, caller);
+        requireDeployable(deps, definition, owner, count);
         const next = (template: TaskTemplate) => respond(apply(deps, spec, template, caller));
         deps.tasks.seal({ request: task, owner }, next, refuse);
       },
@@ -115,8 +115,8 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
 
 /** Repeats all checks, because other requests may have run while the secrets were being stored. */
 function apply(deps: HandlerDeps, spec: ServiceSpec, { payload }: TaskTemplate, caller: Caller) {
-  const { owner, count, definition, mayStopFirst } = readSpec(deps, spec, caller);
-  requireDeployable(deps, { ...definition, payload }, owner, count, { mayStopFirst });
+  const { owner, count, definition } = readSpec(deps, spec, caller);
+  requireDeployable(deps, { ...definition, payload }, owner, count);
   return deploy(deps, spec, payload, caller);
 }
 
@@ -146,23 +146,22 @@ function deploy(
   caller: Caller,
   after: readonly string[] = [],
 ): ServiceChangeReply {
-  const { service: existing, owner, count, mayStopFirst, ...read } = readSpec(deps, spec, caller);
+  const { service: existing, owner, count, ...read } = readSpec(deps, spec, caller);
   const definition = { ...read.definition, payload };
   if (!deps.injectedBugs.has('volume-not-grown'))
     deps.serviceHost.volumes.grow(listResized(deps, { definition, owner, count }), owner);
   const service = existing ?? deps.store.addService({ name: spec.name, owner, count });
-  const hasDefaultSurge = spec.update.maxSurge === undefined;
-  if (service.mayStopFirst !== mayStopFirst || service.hasDefaultSurge !== hasDefaultSurge)
-    deps.store.saveService(service);
-  service.mayStopFirst = mayStopFirst;
-  service.hasDefaultSurge = hasDefaultSurge;
-  if (existing && isApplied(existing, definition)) return scale(deps, existing, count, caller);
+  if (existing && isApplied(existing, definition)) {
+    deps.store.updateDefaults(getTargetVersion(existing), definition);
+    return scale(deps, existing, count, caller);
+  }
   deps.deployments.start(service, definition, {
     cause: 'apply',
     author: caller.name,
     count,
     after,
   });
+  deps.store.updateDefaults(getTargetVersion(service), definition);
   return toReply(deps, service, true, caller);
 }
 
@@ -215,8 +214,7 @@ function deployOnce(
   if (earlier) return toReply(deps, service, true, caller, earlier);
   const definition = getDefinition(service);
   deps.tasks.authorize(definition.request, service.owner);
-  const { mayStopFirst, owner, count } = service;
-  requireDeployable(deps, definition, owner, count, { mayStopFirst, cause: request.cause });
+  requireDeployable(deps, definition, service.owner, service.count, { cause: request.cause });
   deps.deployments.start(service, definition, { ...request, author: caller.name });
   return toReply(deps, service, true, caller);
 }

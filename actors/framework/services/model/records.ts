@@ -23,6 +23,10 @@ export interface Definition extends TaskTemplate {
   readonly pins: readonly ConfigPin[];
   /** The number of the last `restart` deployment, which replaces instances that are otherwise equal. */
   readonly restartedBy?: number;
+  /** The file leaves `update.maxUnavailable` to its default, which then yields to necessity. */
+  mayStopFirst?: boolean;
+  /** The file leaves `update.maxSurge` to its default, which lets drains overlap. */
+  hasDefaultSurge?: boolean;
 }
 
 export interface ConfigPin {
@@ -33,7 +37,7 @@ export interface ConfigPin {
   readonly digest: string;
 }
 
-/** Immutable. */
+/** Immutable, except for `mayStopFirst` and `hasDefaultSurge`, by which versions are not compared. */
 export interface Version extends Definition {
   readonly number: number;
   /** Versions with equal hashes run the same task, so an instance passes between them unrestarted. */
@@ -147,10 +151,6 @@ export interface Service {
   beforeDeploy?: { readonly taskId: string; readonly deployment: number; isWithdrawn?: true };
   /** The versions whose `beforeDeploy` has succeeded. */
   preparedVersions?: number[];
-  /** The last `apply` left `update.maxUnavailable` to its default, which then yields to necessity. */
-  mayStopFirst?: boolean;
-  /** The last `apply` left `update.maxSurge` to its default, which lets drains overlap. */
-  hasDefaultSurge?: boolean;
   /** With `count: per-agent`: each agent's instance index. */
   agentIndexes: [agentId: string, index: number][];
   /** Never empty, and replaced as a whole (discovery/stable-ports.ts). */

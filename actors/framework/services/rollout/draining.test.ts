@@ -38,6 +38,24 @@ test.each([
   expect(world.commands.includes('v1')).toBe(runningCount < 6);
 });
 
+test('a rollback returns to the explicit limits of its version', () => {
+  const world = new ServiceCluster();
+  world.deploy();
+  world.deploy({ update: { maxSurge: 1, maxUnavailable: 0 } });
+  world.apply({ command: 'crash' });
+  expect(world.finish().state).toBe('rolledBack');
+  world.failOver();
+  world.run(3_000);
+  world.call('role.set', { role: 'default', tasksMax: 3 });
+  expect(() => world.call('service.restart')).toThrow('only in place of');
+  world.call('role.set', { role: 'default', tasksMax: 9 });
+  const draining = world.status.instances.map(({ taskId }) => taskId!);
+  for (const agent of world.agents) agent.proxyReport = { ...agent.proxyReport, draining };
+  world.call('service.restart');
+  world.run(15_000);
+  expect(world.running).toHaveLength(4);
+});
+
 test.each([
   [undefined, 'v2'],
   [5, 'v1'],

@@ -42,7 +42,7 @@ export function isLingering(
 ): boolean {
   const { volatile, location, version } = instance;
   if (!isRetired(instance) || !location?.ports.length) return false;
-  if (!service.hasDefaultSurge || next.settings.update.maxSurge === 0) return false;
+  if (!next.hasDefaultSurge || next.settings.update.maxSurge === 0) return false;
   volatile.retiredAtMs ??= ports.clock.monotonicMs();
   const { delaySeconds } = getVersion(service, version).settings.shutdown;
   return timers.isDue(service, volatile.retiredAtMs + delaySeconds * 1000 + LINGERING_AFTER_MS);

@@ -108,7 +108,8 @@ export class PlacePlan {
     rules: RetirementRules<Planned>,
     warning: string,
   ) {
-    const { volatile, mayStopFirst } = this.service;
+    const { volatile } = this.service;
+    const { mayStopFirst } = getTargetVersion(this.service);
     // An index that has no instance yet is no reason to keep the old ones, whose room it needs.
     const served = new Set(
       planned.filter(({ instance }) => instance.location).map(({ index }) => index),
@@ -126,8 +127,8 @@ export class PlacePlan {
   }
 
   /** Tasks may run for hours, and an update that waits for them would only reach its deadline. */
-  private hasWaitedForBatchWork({ settings }: Version): boolean {
-    const { mayStopFirst, volatile } = this.service;
+  private hasWaitedForBatchWork({ settings, mayStopFirst }: Version): boolean {
+    const { volatile } = this.service;
     const { value } = getDeployment(this.service).chart;
     if (!mayStopFirst || (value !== 'rolling' && value !== 'rollingBack')) return false;
     if (volatile.roomWarning === STOPS_FIRST_FOR_BATCH) return true;

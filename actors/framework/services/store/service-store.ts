@@ -161,6 +161,14 @@ export class ServiceStore {
     return version;
   }
 
+  /** Call when a file is applied again: it may differ from the version only in what it leaves out. */
+  updateDefaults(version: Version, { mayStopFirst, hasDefaultSurge }: Definition): void {
+    if (version.mayStopFirst === mayStopFirst && version.hasDefaultSurge === hasDefaultSurge)
+      return;
+    Object.assign(version, { mayStopFirst, hasDefaultSurge });
+    this.versionRecords.put(getRecordName(version), version);
+  }
+
   /** Also drops the oldest deployment, and the versions to which nothing refers any more. */
   addDeployment(service: Service, deployment: Deployment): void {
     if (service.deployments.length > 0) this.inspected?.deployments.removed(service);
