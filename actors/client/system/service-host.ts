@@ -23,6 +23,8 @@ export interface AgentCondition {
   readonly address: string | undefined;
   /** `away`: unreachable, stopping, or not yet registered with this leader. */
   readonly state: 'open' | 'away' | 'draining' | 'pastDrainDeadline';
+  /** Also set while the agent is away. */
+  readonly isDrained: boolean;
 }
 
 export type FileReplacement = Pick<

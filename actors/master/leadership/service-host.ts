@@ -45,7 +45,8 @@ export function createServiceHost(
     getAgent(agentId) {
       const agent = agents.get(agentId as AgentId);
       const address = agent?.info?.ip ?? agent?.info?.hostname;
-      return agent && { address, state: getAgentState(kernel, agent) };
+      const isDrained = kernel.maintenance.getDrain(agentId as AgentId) !== undefined;
+      return agent && { address, state: getAgentState(kernel, agent), isDrained };
     },
     isAgentReconciled(agentId) {
       const agent = agents.get(agentId as AgentId);

@@ -179,6 +179,48 @@ test('a singleton leaves a drained agent before batch work takes the room', () =
   expect(batch.instances.map((one) => one.agent === agent)).toEqual([false]);
 });
 
+test('a drain keeps its replacement, although the drained agent is late for the next leader', () => {
+  world.deploy({ count: 1, ...sized(1), update: { minReadySeconds: 5 } });
+  batch.submit(30);
+  const { agent } = batch.instances[0]!;
+  world.call('cluster.drain', { agentId: agent.agentId });
+  world.run(1_500);
+  finishOnEachAgent(1);
+  const replacement = batch.instances[1]!;
+  world.setReady(replacement, false);
+  world.run(100);
+  agent.silent = true;
+  world.failOver();
+  agent.silent = false;
+  if (world.running.includes(replacement)) world.setReady(replacement, true);
+  world.run(10_000);
+  expect(batch.instances.map(({ launch }) => launch)).toEqual([replacement.launch]);
+});
+
+test.each([{ maximum: 'cpus=6' }, { tasksMax: 6 }])(
+  'the quota %j is left to instances whose agents return late after a stop of the cluster',
+  (quota) => {
+    world.call('role.set', { role: 'team', ...quota });
+    world.deploy({ ...withVolume(5), count: 2, queue: 'team' });
+    const late = batch.instances.map(({ agent }) => agent);
+    for (let second = 0; second < 3; second++) {
+      for (const agent of late)
+        agent.send({ type: 'draining', epoch: agent.epoch, instances: [...agent.attempts.keys()] });
+      world.run(1_000);
+    }
+    expect(world.running).toEqual([]);
+    for (const agent of late) agent.silent = true;
+    world.failOver();
+    world.addAgent();
+    batch.submit(30, { queue: 'team' });
+    world.run(5_000);
+    expect(batch.running).toHaveLength(4);
+    for (const agent of late) agent.silent = false;
+    world.run(3_000);
+    expect([world.status.ready, batch.running.length]).toEqual([2, 4]);
+  },
+);
+
 test('retries leave the agent on which the version fails before batch work takes the room', () => {
   world.deploy({ count: 1, ...sized(1) });
   batch.submit(50);

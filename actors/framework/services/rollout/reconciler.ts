@@ -188,7 +188,8 @@ export class Reconciler {
 
   private assess(service: Service, instance: Instance, version: Version): PlannedInstance {
     const { index, chart, location, taskId } = instance;
-    const agent = location && this.deps.serviceHost.getAgent(location.agentId)?.state;
+    const { state: agent, isDrained } =
+      (location && this.deps.serviceHost.getAgent(location.agentId)) ?? {};
     const isUnreachable = location && this.deps.tasks.get(taskId!)?.state === 'TASK_UNREACHABLE';
     let health: PlannedInstance['health'] = isReady(instance) ? 'ready' : 'down';
     if (isUnreachable) health = 'unreachable';
@@ -213,6 +214,8 @@ export class Reconciler {
     else if (isOutdated || isMisplaced || agent === 'pastDrainDeadline') intent = 'replace';
     // A singleton stops first, and so only when its successor has room (places.ts).
     else if (agent === 'draining' && isMovable) intent = singleton ? 'replace' : 'move';
+    // The replacement must not count as surplus while the drained agent registers with a new leader.
+    else if (isDrained && isMovable && !singleton) intent = 'move';
     return {
       index,
       health,

@@ -2,7 +2,7 @@
  * Serves the requests of service instances, before the policy serves any other (decision 90). A
  * request is either for a task, or for the room that a place keeps for its next task.
  */
-import type { RequestId } from '../../../../protocol/core/ids.ts';
+import type { AgentId, RequestId } from '../../../../protocol/core/ids.ts';
 import {
   contains,
   countPorts,
@@ -79,11 +79,19 @@ export class InstanceScheduler {
       }
     }
     if (pending.instanceGroups.size === 0 && !quotas.isAwaited) return true;
-    const waiting = this.listHeads()
+    const heads = this.listHeads();
+    const waiting = heads
       .filter(({ group }) => group.requestClass.isPossible)
       .slice(0, EXAMINED_MAX)
       .filter((entry) => entry.group.requestClass.lacksOnlyCapacity && this.fitsQuotas(entry));
-    for (const role of quotas.setAwaited(waiting)) allocator.unblockRole(role);
+    const withoutAgent = heads
+      .values()
+      .filter((entry) => this.isPinnedToClosedAgent(entry))
+      .flatMap(({ group }) => group.entries())
+      .take(EXAMINED_MAX)
+      .filter((entry) => this.fitsQuotas(entry))
+      .toArray();
+    for (const role of quotas.setAwaited(waiting, withoutAgent)) allocator.unblockRole(role);
     for (const entry of waiting) this.reserve(entry);
     return true;
   }
@@ -291,6 +299,16 @@ export class InstanceScheduler {
     }
     Object.assign(place, { securedIn: pool, demandKey });
     this.listener?.onPlaceSecured(getServiceName(place.id));
+  }
+
+  /** As after a start of the cluster, when the agent with the instance's volume registers last. */
+  private isPinnedToClosedAgent({ request }: QueueEntry): boolean {
+    return request.constraints.some(
+      ({ attribute, equals }) =>
+        attribute === 'agentId' &&
+        equals !== undefined &&
+        this.deps.ledger.get(equals as AgentId)?.agent === undefined,
+    );
   }
 
   private fitsQuotas(entry: QueueEntry): boolean {

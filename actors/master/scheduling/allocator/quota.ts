@@ -30,8 +30,8 @@ export class QuotaEnforcer {
   private readonly headroom: Headroom;
   /** Blocked request groups, by the role whose quota blocks them. */
   private readonly blocked = new Map<Role, Set<RequestGroup>>();
-  /** For each role with a limit: the first instance that waits for batch work to end. */
-  private awaited = new Map<Role, QueueEntry>();
+  /** For each role with a limit: the instances to which a part of it is left. Never an empty list. */
+  private awaited = new Map<Role, readonly QueueEntry[]>();
 
   constructor(ledger: Ledger, headroom: Headroom) {
     this.headroom = headroom;
@@ -70,19 +70,29 @@ export class QuotaEnforcer {
   }
 
   /**
-   * Leaves a part of their quotas to the first of these instances. Otherwise small tasks would take
-   * whatever becomes free. Returns the roles whose other requests may no longer be blocked.
+   * Leaves a part of their quotas to the first of these instances, which wait for batch work, and to
+   * all that wait for their agents. Otherwise small tasks would take whatever is free. Returns the
+   * roles whose other requests may no longer be blocked.
    */
-  setAwaited(instances: readonly QueueEntry[]): readonly Role[] {
+  setAwaited(
+    instances: readonly QueueEntry[],
+    withoutAgent: readonly QueueEntry[],
+  ): readonly Role[] {
     const before = this.awaited;
+    const listLimited = ({ group }: QueueEntry) => group.queue.account.role.path.filter(hasLimit);
     this.awaited = new Map();
     for (const entry of instances)
-      for (const role of entry.group.queue.account.role.path)
-        if (hasLimit(role) && !this.awaited.has(role)) this.awaited.set(role, entry);
+      for (const role of listLimited(entry))
+        if (!this.awaited.has(role)) this.awaited.set(role, [entry]);
+    for (const entry of withoutAgent)
+      for (const role of listLimited(entry))
+        this.awaited.set(role, [...(this.awaited.get(role) ?? []), entry]);
     const inHeadroom = instances.find(({ group }) => this.findHeadroomConflict(group));
     this.headroom.awaited = inHeadroom && getMissing(inHeadroom.group).quantities;
-    if (inHeadroom) this.awaited.set(this.ledger.roles.root, inHeadroom);
-    return [...before.keys()].filter((role) => before.get(role) !== this.awaited.get(role));
+    if (inHeadroom) this.awaited.set(this.ledger.roles.root, [inHeadroom]);
+    return [...before]
+      .filter(([role, entries]) => entries.some((one, at) => one !== this.awaited.get(role)?.[at]))
+      .map(([role]) => role);
   }
 
   /**
@@ -112,17 +122,21 @@ export class QuotaEnforcer {
     });
   }
 
-  /** Returns what counts against a request: the role's allocation, and what an instance waits for. */
+  /** Returns what counts against a request: the role's allocation, and what instances wait for. */
   private sumUse(role: Role, { request, group }: QueueEntry): Use {
     const { quantities } = role.allocated;
     const use = { quantities, tasks: role.tasks, userTasks: countUserTasks(role, request.user) };
     const awaited = group.isForInstances ? undefined : this.awaited.get(role);
-    if (awaited === undefined || awaited.isRemoved) return use;
-    const { quantities: missing, tasks } = getMissing(awaited.group, role);
-    const sum = { ...quantities };
-    add(sum, missing);
-    const userTasks = use.userTasks + (awaited.request.user === request.user ? tasks : 0);
-    return { quantities: sum, tasks: use.tasks + tasks, userTasks };
+    if (awaited === undefined) return use;
+    const sum = { ...use, quantities: { ...quantities } };
+    for (const instance of awaited) {
+      if (instance.isRemoved) continue;
+      const missing = getMissing(instance.group, role);
+      add(sum.quantities, missing.quantities);
+      sum.tasks += missing.tasks;
+      if (instance.request.user === request.user) sum.userTasks += missing.tasks;
+    }
+    return sum;
   }
 
   /** What adds nothing exceeds no limit, so an instance restarts even if its quota was lowered. */
@@ -157,7 +171,7 @@ export class QuotaEnforcer {
     if (role.parent === undefined) {
       const name = this.findHeadroomConflict(entry.group)!;
       const [other] = this.headroom.findUnmetRoles(entry.group.queue.account.role, name);
-      const awaited = this.awaited.get(role);
+      const awaited = this.awaited.get(role)?.[0];
       // Without an unmet guarantee of this resource, only the waiting instance is in the way.
       const description = other
         ? `an unused guarantee of ${name}, which is kept free for it`
@@ -183,7 +197,7 @@ export class QuotaEnforcer {
     const setting = this.findExceededLimit(role, entry.group, use, getMissing(entry.group, role));
     const awaited = entry.group.isForInstances
       ? undefined
-      : this.awaited.get(role)?.request.instance;
+      : this.awaited.get(role)?.[0]?.request.instance;
     const kept = awaited === undefined ? '' : `; the instance ${awaited.placeId} goes first`;
     if (setting === undefined)
       return describe('userLimit', false, `reached the user limit for ${user}`);
