@@ -85,7 +85,7 @@ const rows: readonly Row[] = [
     bug: 'stale-epoch-accepted',
     profile: 'late',
     seeds: 100,
-    knownSeed: 3,
+    knownSeed: 1,
     checker: 'epoch-fencing',
   },
   {
@@ -163,7 +163,7 @@ const rows: readonly Row[] = [
     bug: 'capacity-not-notified',
     profile: 'day',
     seeds: 12,
-    knownSeed: 2,
+    knownSeed: 4,
     checker: 'work-conserving',
   },
   {
@@ -261,7 +261,7 @@ const rows: readonly Row[] = [
     bug: 'config-files-not-replaced',
     profile: 'services',
     seeds: 20,
-    knownSeed: 12,
+    knownSeed: 3,
     checker: 'service-convergence',
   },
   {
@@ -324,7 +324,7 @@ const rows: readonly Row[] = [
     bug: 'lost-singleton-replaced',
     profile: 'stateful',
     seeds: 20,
-    knownSeed: 1,
+    knownSeed: 3,
     checker: 'single-process',
   },
 ];
