@@ -51,7 +51,7 @@ export async function measureNewLeader(
     const tasks = new RunningTasks(client, `system:${secrets.system}`, agents, tasksPerAgent);
     await tasks.fill();
     if (successor === 'waiting') {
-      await waitForPreload(cluster.httpPorts.masters[secondIndex]!, 2 * tasks.count);
+      await waitForPreload(cluster.httpPorts.masters[secondIndex]!, tasks.count);
       await tasks.replaceOldest(Math.ceil(tasks.count / 20));
     } else cluster.start(second);
     const all = new EmulatedAgents(ports, 'mz', tasks.groupByAgent());
