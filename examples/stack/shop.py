@@ -62,5 +62,6 @@ def ship(order, seconds):
     while True:
         try:
             return query("update orders set shipped = true where id = %s", order)
-        except psycopg2.OperationalError:
+        # If the server dies during a statement, the rollback raises InterfaceError instead.
+        except (psycopg2.OperationalError, psycopg2.InterfaceError):
             time.sleep(1)

@@ -43,7 +43,10 @@ export async function runDrill(file: string, variables: Record<string, string>):
   const step = async (title: string, action: () => Promise<unknown>) => {
     const beganMs = performance.now();
     await action();
-    await customer.expectNothingLost();
+    await customer.expectNothingLost().catch(async (error: unknown) => {
+      console.log(await run('mesozoo service status worker; mesozoo service logs worker'));
+      throw error;
+    });
     for (const name of SERVICES)
       await expect.poll(() => getStatus(name), PATIENT).toMatchObject({ state: 'healthy' });
     const seconds = Math.round((performance.now() - beganMs) / 1000);
