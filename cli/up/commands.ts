@@ -159,7 +159,7 @@ export async function runUp(
     if (handover === undefined) printSummary({ terminal, options, data, command }, ready);
     writeReadyFile(data);
     notifyParentReady();
-    await removeShutdownUnit(data);
+    await removeShutdownUnit(data, terminal);
   });
   await startShutdownUnit(data, COMMAND_PATH, terminal);
   process.exit(exitCode);
@@ -186,7 +186,7 @@ export function addDown(program: Command): void {
     .action(async (rawOptions: { data?: string; now?: boolean; notAtBoot?: boolean }) => {
       const [data, terminal] = [resolveDataDirectory(rawOptions), createStdoutTerminal()];
       await stopCluster(data, terminal, rawOptions.now);
-      await removeShutdownUnit(data);
+      await removeShutdownUnit(data, terminal);
       stopAtBoot(data, rawOptions.notAtBoot === true, terminal);
     });
 }

@@ -4,6 +4,7 @@
  * all their processes at once (decision 88).
  */
 import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import {
   deriveScopeName,
   findOwnUnit,
@@ -16,7 +17,10 @@ import { isAlive } from '../core/process-identity.ts';
 import type { Reporter } from '../core/reporter.ts';
 import { quoteWord } from './unit.ts';
 
-const MANAGER = process.getuid?.() === 0 ? '--system' : '--user';
+const UID = process.getuid?.();
+const MANAGER = UID === 0 ? '--system' : '--user';
+/** Has a file for each transient unit of the manager; see systemd.unit(5). */
+const TRANSIENT_UNITS = `${UID === 0 ? '/run' : `/run/user/${UID}`}/systemd/transient`;
 /** The unit also stops when it is removed, which must not stop the cluster. */
 const STOP_SCRIPT =
   '[ "$(/bin/sh "$HOST_STATE")" != stopping ] || exec "$PROGRAM" down --data "$DATA"';
@@ -33,7 +37,7 @@ export async function startShutdownUnit(
     const { supervisor } = data.readProcesses();
     if ((supervisor && supervisor.pid !== process.pid && isAlive(supervisor)) || isHostStopping())
       return;
-    await removeShutdownUnit(data);
+    await removeShutdownUnit(data, reporter);
     const { PATH = '' } = process.env;
     const env = {
       PATH,
@@ -62,12 +66,25 @@ export async function startShutdownUnit(
   }
 }
 
-/** Never rejects. */
-export async function removeShutdownUnit(data: DataDirectory): Promise<void> {
+/** Reports a unit that remains. Never rejects. */
+export async function removeShutdownUnit(
+  data: Pick<DataDirectory, 'path'>,
+  reporter: Pick<Reporter, 'error'>,
+  unitDirectory = TRANSIENT_UNITS,
+): Promise<void> {
+  const name = getUnitName(data);
+  // systemctl cannot tell that the unit is missing if the account has no manager.
+  const exists = () => existsSync(join(unitDirectory, name));
   // During a shutdown, the caller may be the unit's own command.
-  if (!hasSystemd() || isHostStopping()) return;
-  // Usually there is no such unit.
-  await runSystemdProgram('systemctl', [MANAGER, 'stop', getUnitName(data)]).catch(() => undefined);
+  if (!exists() || isHostStopping()) return;
+  try {
+    await runSystemdProgram('systemctl', [MANAGER, 'stop', name]);
+  } catch (error) {
+    if (exists())
+      reporter.error(
+        `the unit that runs "mesozoo down" at a shutdown of this host was not removed (${(error as Error).message}): run "systemctl ${MANAGER} stop ${name}"`,
+      );
+  }
 }
 
 /** Returns the scopes that may hold tasks or the proxy. systemd stops them after the unit. */
@@ -78,7 +95,7 @@ async function listScopes(): Promise<string[]> {
   return own?.endsWith('.scope') ? [...scopes, own] : scopes;
 }
 
-function getUnitName({ path }: DataDirectory): string {
+export function getUnitName({ path }: Pick<DataDirectory, 'path'>): string {
   return deriveScopeName('mesozoo-shutdown', path).replace(/scope$/, 'service');
 }
 
