@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 
+const volumes = [{ name: 'data', sizeMiB: 1 }];
 const getEntry = (world: ServiceCluster) => world.agents[0]!.catalog.get('web')!;
 
 test('the proxies learn why an instance is unlisted, and the status says what a drain awaits', () => {
@@ -25,7 +26,7 @@ test('the proxies learn why an instance is unlisted, and the status says what a 
 test.each([
   ['overlap by default', {}, 6],
   ['stay within an explicit maxSurge', { update: { maxSurge: 1 } }, 4],
-  ['do not overlap with volumes', { volumes: [{ name: 'data', sizeMiB: 1 }] }, 3],
+  ['do not overlap with volumes', { volumes }, 3],
 ])('drains of long polls %s', (_, settings, runningCount) => {
   const world = new ServiceCluster();
   world.deploy({ count: 3, ...settings });
@@ -36,6 +37,20 @@ test.each([
   expect(world.running).toHaveLength(runningCount);
   world.run(15_000);
   expect(world.commands.includes('v1')).toBe(runningCount < 6);
+});
+
+test.each([
+  ['a higher maxSurge', { update: { maxSurge: 3 } }, 40_000],
+  ['a higher maxUnavailable', { volumes, update: { maxUnavailable: 3 } }, 40_000],
+  ['a shorter timeout', { volumes, shutdown: { timeoutSeconds: 3 } }, 20_000],
+])('%s shortens a bounded rollout with long polls', (_, settings, durationMs) => {
+  const world = new ServiceCluster();
+  world.deploy(settings);
+  const draining = world.status.instances.map(({ taskId }) => taskId!);
+  for (const agent of world.agents) agent.proxyReport = { ...agent.proxyReport, draining };
+  world.apply({ ...settings, command: 'v2' });
+  world.run(durationMs);
+  expect(world.commands).toEqual(['v2', 'v2', 'v2']);
 });
 
 test('a rollback returns to the explicit limits of its version', () => {
