@@ -141,15 +141,31 @@ test('after a failover, an update does not rely on an instance whose agent is mi
   ]);
 });
 
-test.each([
-  [undefined, {}],
-  [0, {}],
-  [undefined, { maxSurge: 0 }],
-])('a drain within %s seconds moves instances surge-first (%o)', (withinSeconds, update) => {
-  world.deploy({ count: 6, update });
+test.each([undefined, 0])(
+  'a drain within %s seconds moves instances surge-first',
+  (withinSeconds) => {
+    world.deploy({ count: 6 });
+    drain('a1', withinSeconds);
+    expect(countByAgent()).toEqual([0, 3, 3]);
+    expect(world.bounds).toEqual({ readyMin: 6, runningMax: 7 });
+  },
+);
+
+test.each([undefined, 0])('a drain within %s seconds honours maxSurge 0', (withinSeconds) => {
+  world.deploy({ count: 6, update: { maxSurge: 0 } });
   drain('a1', withinSeconds);
   expect(countByAgent()).toEqual([0, 3, 3]);
-  expect(world.bounds).toEqual({ readyMin: 6, runningMax: 7 });
+  expect(world.bounds).toEqual({ readyMin: 5, runningMax: 6 });
+});
+
+test('a drain without surge stops no instance that fits nowhere else', () => {
+  world.deploy({ resources: { cpus: 3, ports: 1 }, update: { maxSurge: 0 } });
+  drain('a1');
+  expect(world.status.warnings).toEqual([expect.stringContaining('another agent has room')]);
+  expect(countByAgent()).toEqual([1, 1, 1]);
+  world.addAgent();
+  world.run(5_000);
+  expect([countByAgent(), world.bounds.runningMax]).toEqual([[0, 1, 1, 1], 3]);
 });
 
 test('a drain waits, and says so, while the instance fits nowhere else', () => {

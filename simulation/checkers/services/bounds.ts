@@ -4,7 +4,6 @@
  * when an instance was retired, and which failures the master could know of.
  */
 import { PER_AGENT } from '../../../protocol/services/service-spec.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { Violations } from '../../core/violations.ts';
 import {
   getTaskId,
@@ -99,10 +98,9 @@ export class BoundsChecker {
     const service = oracle.getService(name);
     if (service === undefined) return 0;
     const { value } = service.deployments.at(-1)!.chart;
-    const isDraining = oracle.listChildren(treePaths.maintenance).length > 0;
     return (
       (service.count === PER_AGENT ? agentCount : service.count) +
-      Math.max(maxSurge, isDraining ? 1 : 0) +
+      maxSurge +
       (value === 'canary' || value === 'awaitingPromotion' ? canary : 0)
     );
   }

@@ -4,7 +4,7 @@ import { warnIfFilling } from '../../../../protocol/cluster/volume-usage.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { getMinReadySeconds } from '../../../../protocol/services/health-defaults.ts';
 import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
-import { PER_AGENT } from '../../../../protocol/services/service-spec.ts';
+import { PER_AGENT, type ServiceSettings } from '../../../../protocol/services/service-spec.ts';
 import type {
   DeploymentView,
   InstanceView,
@@ -158,7 +158,6 @@ function countRequests({ serviceHost }: RolloutDeps, service: Service): ServiceS
 
 function* listWarnings({ serviceHost, registry, store }: RolloutDeps, service: Service) {
   const { settings } = getTargetVersion(service);
-  const { singleton, volumes = [] } = settings;
   yield* registry.listErrors(service.name);
   yield* listPortWarnings(service);
   const brokenLink = explainBrokenLink(store, getTargetVersion(service));
@@ -177,10 +176,19 @@ function* listWarnings({ serviceHost, registry, store }: RolloutDeps, service: S
   for (const { index, location, chart } of listInstances(service)) {
     const state = location && serviceHost.getAgent(location.agentId)?.state;
     if (!chart.isActive || (state !== 'draining' && state !== 'pastDrainDeadline')) continue;
-    const condition =
-      state === 'draining' && volumes.length > 0
-        ? 'it cannot leave its volume, and stops only if the drain has a deadline'
-        : `it stops once ${singleton ? 'another agent has room for it' : 'enough other instances are available'}`;
+    const condition = explainDrainDelay(settings, state === 'draining');
     yield `instance ${index} delays the drain of ${location!.agentId}: ${condition}`;
   }
+}
+
+function explainDrainDelay(
+  { singleton, update, volumes = [] }: ServiceSettings,
+  isBeforeDeadline: boolean,
+): string {
+  if (isBeforeDeadline && volumes.length > 0)
+    return 'it cannot leave its volume, and stops only if the drain has a deadline';
+  const room = 'another agent has room for it';
+  if (singleton) return `it stops once ${room}`;
+  const needsRoom = isBeforeDeadline && update.maxSurge === 0;
+  return `it stops once enough other instances are available${needsRoom ? `, and ${room}` : ''}`;
 }

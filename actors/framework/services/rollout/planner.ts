@@ -11,7 +11,7 @@ export interface PlannedInstance {
   readonly index: number;
   /**
    * - `keep`: it may stay.
-   * - `replace`: it is outdated, and may stop before its replacement is available.
+   * - `replace`: it is outdated, or drained without surge, and may stop before its replacement is available.
    * - `move`: its agent is drained or unreachable, and it stops only after that.
    * - `retired`: it is already shutting down.
    */
@@ -129,9 +129,7 @@ function chooseStarts(
   const occupied = new Set(instances.map(({ index }) => index));
   const serving = instances.filter(({ health }) => health === 'ready' || health === 'available');
   const served = new Set(serving.map(({ index }) => index));
-  // A drain needs one additional instance, even if updates use none.
-  const surge = Math.max(maxSurge, serving.some(({ intent }) => intent === 'move') ? 1 : 0);
-  const room = indexes.length + surge - usedSurge - countTowardSurge(instances, indexes.length);
+  const room = indexes.length + maxSurge - usedSurge - countTowardSurge(instances, indexes.length);
   return indexes
     .filter((index) => !kept.has(index) && !(isExclusive && occupied.has(index)))
     .sort((a, b) => Number(served.has(a)) - Number(served.has(b)))

@@ -200,7 +200,8 @@ export class Reconciler {
     if (injectedBugs.has('retired-instance-not-counted') && isRetired(instance))
       health = 'unreachable';
 
-    const { volumes, singleton } = version.settings;
+    const { volumes, singleton, update } = version.settings;
+    const stopsFirst = update.maxSurge === 0;
     const isMovable = service.count !== PER_AGENT && !volumes?.length;
     const isOutdated =
       (instance.version !== version.number && !mayStayOutdated(service, instance)) ||
@@ -212,10 +213,10 @@ export class Reconciler {
     if (isRetired(instance)) intent = 'retired';
     else if (isUnreachable) intent = isMovable && !singleton ? 'move' : 'keep';
     else if (isOutdated || isMisplaced || agent === 'pastDrainDeadline') intent = 'replace';
-    // A singleton stops first, and so only when its successor has room (places.ts).
-    else if (agent === 'draining' && isMovable) intent = singleton ? 'replace' : 'move';
+    // Without surge, an instance stops first, and so only when its successor has room (places.ts).
+    else if (agent === 'draining' && isMovable) intent = stopsFirst ? 'replace' : 'move';
     // The replacement must not count as surplus while the drained agent registers with a new leader.
-    else if (isDrained && isMovable && !singleton) intent = 'move';
+    else if (isDrained && isMovable && !stopsFirst) intent = 'move';
     return {
       index,
       health,
