@@ -272,10 +272,17 @@ const rows: readonly Row[] = [
     checker: 'instance-keeps-place',
   },
   {
+    bug: 'places-not-recovered',
+    profile: 'full-queue',
+    seeds: 20,
+    knownSeed: 1,
+    checker: 'instance-keeps-place',
+  },
+  {
     bug: 'instance-gets-no-reservation',
     profile: 'full-queue',
     seeds: 20,
-    knownSeed: 2,
+    knownSeed: 1,
     checker: 'instance-before-batch',
   },
   {

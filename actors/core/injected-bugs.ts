@@ -32,6 +32,7 @@ export type InjectedBug =
   | 'starting-instance-counted'
   | 'retired-instance-not-counted'
   | 'instance-loses-place'
+  | 'places-not-recovered'
   | 'instance-gets-no-reservation'
   | 'successor-needs-no-room'
   | 'instances-preempted-first'

@@ -113,6 +113,20 @@ export const storedLaunch = record({
   membership: optional(record({ executor: anyText, group: optional(anyList) })),
 });
 
+/** The allocations that the place of a service's instance keeps. */
+export const storedKept = list(
+  record({
+    agentId: anyText,
+    reservation: optional(anyText),
+    role: anyText,
+    user: anyText,
+    kind: optional(anyText),
+    priority: anyNumber,
+    resources,
+    attempts: integer(),
+  }),
+);
+
 export const storedFramework = record({
   info: record({
     name: anyText,

@@ -111,6 +111,22 @@ export interface PlaceDemand {
   readonly newVolumesMiB?: number;
 }
 
+/** One of the allocations that a place keeps unused, as JSON that the services store. */
+export interface KeptAllocation {
+  readonly agentId: string;
+  /** The key of the reservation that has the resources, if one does. */
+  readonly reservation?: string | undefined;
+  readonly role: string;
+  readonly user: string;
+  readonly kind?: string | undefined;
+  readonly priority: number;
+  readonly resources: Resources;
+  /** What it adds to the role's number of tasks. */
+  readonly attempts: number;
+  /** The quotas have allowed it only in place of the running task. */
+  readonly isSubstitute?: true | undefined;
+}
+
 /**
  * The resources that instances keep between their tasks (decision 90). A place's id begins with
  * `<service>[`. When an instance's task ends, its place keeps the resources until `declare` omits it.
@@ -129,6 +145,8 @@ export interface ServicePlaces {
   prepareVolumes(placeId: string, demand: PlaceDemand): string | undefined;
   /** Returns what the place keeps unused, if anything. */
   getKept(placeId: string): { readonly agentId: string; readonly resources: Resources } | undefined;
+  /** Like `getKept`, with all that the next leader needs to restore it. Never returns an empty list. */
+  listKept(placeId: string): readonly KeptAllocation[] | undefined;
   /** Returns what would keep this demand waiting. Changes nothing. */
   findObstacle(placeId: string, demand: PlaceDemand): Obstacle;
   /** Like `findObstacle`, with an explanation for which every agent is examined. */
@@ -152,6 +170,8 @@ export interface PortClaim {
 
 /** The master's calls to the services. */
 export interface ServiceListener extends PlaceListener {
+  /** Returns the stored results of `listKept`, by the id of the place. */
+  listStoredPlaces(): ReadonlyMap<string, readonly KeptAllocation[]>;
   /** False while the last preempted instance stops, and for a while until it is replaced. */
   mayPreempt(): boolean;
   /** Returns a number from 1. Of two instances, the one with the lower number is preempted first. */

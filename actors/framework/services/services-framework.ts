@@ -6,7 +6,11 @@
  * asks rollout/planner.ts for the next step, and publishes the ready instances (discovery/).
  */
 import { PER_AGENT } from '../../../protocol/services/service-spec.ts';
-import type { ServiceListener, VolumeClaim } from '../../client/system/service-host.ts';
+import type {
+  KeptAllocation,
+  ServiceListener,
+  VolumeClaim,
+} from '../../client/system/service-host.ts';
 import type { WeightedSteps } from '../../core/commit-slicer.ts';
 import type { MetricFamily } from '../../shared/prometheus.ts';
 import type { EndpointHandlers, EndpointsIn } from '../../shared/scheduler/handlers.ts';
@@ -171,6 +175,15 @@ export class ServicesFramework implements ServiceListener {
     // A user may retry the last task of an instance that waits. That is an ordinary task then.
     if (instance === undefined || instance.chart.outerState === 'waiting') return undefined;
     return getPlaceId(this.store.get(instance.service), instance);
+  }
+
+  listStoredPlaces(): Map<string, readonly KeptAllocation[]> {
+    const stored = new Map<string, readonly KeptAllocation[]>();
+    if (this.deps.injectedBugs.has('places-not-recovered')) return stored;
+    for (const service of this.store.services.values())
+      for (const instance of service.volatile.instances)
+        if (instance.kept) stored.set(getPlaceId(service, instance), instance.kept);
+    return stored;
   }
 
   onPlaceSecured(service: string): void {

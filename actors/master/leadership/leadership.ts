@@ -334,7 +334,7 @@ export class Leadership implements ServingLeadership {
     this.deps.cache.clear();
     kernel.log.info('recovered', { launches: kernel.launches.size });
     kernel.leader.startServing();
-    adoptInstances(kernel);
+    adoptInstances(kernel, this.bundledOwner.framework.id);
     kernel.clusterMetrics.addPastAllocations(this.bundled.pastAllocations());
     kernel.eventBus.recoveryMs = kernel.clock.wallMs() - this.sinceMs;
     kernel.frameworks.begin(this.bundledOwner.framework);

@@ -1,8 +1,17 @@
 /** Turns the places that services declare into requests to the allocator (decision 90). */
 import type { AgentId, AttemptId, FrameworkId, RequestId } from '../../../protocol/core/ids.ts';
+import { reservationKey } from '../../../protocol/resources/mesos-resources.ts';
+import {
+  addResources,
+  isNegative,
+  isNothing,
+  NOTHING,
+  subtractResources,
+} from '../../../protocol/resources/resources.ts';
 import {
   ANY_PLACE_ID,
   type Assessment,
+  type KeptAllocation,
   type Obstacle,
   type PlaceDemand,
   type Release,
@@ -15,13 +24,48 @@ import type { Allocation } from '../scheduling/ledger/ledger.ts';
 import type { Place } from '../scheduling/placement/places.ts';
 import type { PendingRequest } from '../scheduling/placement/request.ts';
 
-/** Call after recovery. Only the services know which of the recovered launches are instances. */
-export function adoptInstances({ allocator, catalog, launches, ledger }: Kernel): void {
+/**
+ * Call after recovery, before any agent registers. Only the services know which of the recovered
+ * launches are instances, and what their places have kept.
+ */
+export function adoptInstances(kernel: Kernel, frameworkId: FrameworkId): void {
+  const { allocator, catalog, launches, ledger } = kernel;
   const { listener } = catalog;
   allocator.instances.listener = listener;
-  for (const { attemptId, allocations } of launches.all())
-    if (listener?.findPlaceId(attemptId) !== undefined)
-      for (const allocation of allocations) ledger.instances.add(allocation);
+  const running = new Map<string, Allocation>();
+  for (const { attemptId, allocations } of launches.all()) {
+    const placeId = listener?.findPlaceId(attemptId);
+    if (placeId === undefined) continue;
+    for (const allocation of allocations) {
+      ledger.instances.add(allocation);
+      running.set(placeId, allocation);
+    }
+  }
+  for (const [placeId, kept] of listener?.listStoredPlaces() ?? [])
+    for (const stored of kept) {
+      const allocation = allocateStored(kernel, frameworkId, stored);
+      const replaces = stored.isSubstitute && running.get(placeId);
+      if (allocation)
+        allocator.instances.places.recover(placeId, Object.assign(allocation, { replaces }));
+    }
+}
+
+/** Like a launch, a place has its resources until its agent has registered or is removed. */
+function allocateStored(
+  { agents, ledger, liveness, maintenance }: Kernel,
+  frameworkId: FrameworkId,
+  stored: KeptAllocation,
+): Allocation | undefined {
+  const { resources, attempts, reservation: key } = stored;
+  const agentId = stored.agentId as AgentId;
+  const reserved = key === undefined ? undefined : ledger.reservations.on(agentId).get(key);
+  if (maintenance.isGone(agentId) || (key !== undefined && !reserved)) return undefined;
+  if (agents.get(agentId) === undefined) liveness.awaitAgents(new Map([[agentId, new Map()]]));
+  // The record may be older than a launch that has one of the ports.
+  const taken = { ...NOTHING, ports: ledger.sumAllocatedOn(agentId).ports };
+  const unused = subtractResources(resources, taken);
+  const consumer = { ...stored, frameworkId };
+  return ledger.allocate(agentId, consumer, unused, attempts, reserved?.reservation);
 }
 
 export class KernelPlaces implements ServicePlaces {
@@ -37,7 +81,7 @@ export class KernelPlaces implements ServicePlaces {
     const { instances } = this.kernel.allocator;
     const { places } = instances;
     for (const place of places.list(service)) {
-      if (this.hasLostAgent(place)) places.release(place);
+      if (this.hasLostAgent(place) || this.isOvercommitted(place)) places.release(place);
       if (demands.get(place.id)) continue;
       instances.withdraw(place);
       if (!demands.has(place.id) || place.kept.length === 0) places.delete(place);
@@ -71,6 +115,23 @@ export class KernelPlaces implements ServicePlaces {
   getKept(placeId: string) {
     const { kept = [] } = this.kernel.allocator.instances.places.find(placeId) ?? {};
     return kept[0] && { agentId: kept[0].pool.agentId, resources: sumResources(kept) };
+  }
+
+  listKept(placeId: string): KeptAllocation[] | undefined {
+    const { kept } = this.kernel.allocator.instances.places.find(placeId) ?? {};
+    if (!kept?.length) return undefined;
+    return kept.map(({ pool, account, user, kind, priority, resources, attempts, replaces }) => ({
+      agentId: pool.agentId,
+      reservation: pool.reservation && reservationKey(pool.reservation),
+      role: account.role.name,
+      user,
+      kind,
+      priority,
+      resources,
+      attempts,
+      isSubstitute:
+        (replaces?.pool.allocations.has(replaces) && !kept.includes(replaces)) || undefined,
+    }));
   }
 
   findObstacle(placeId: string, demand: PlaceDemand): Obstacle {
@@ -156,5 +217,16 @@ export class KernelPlaces implements ServicePlaces {
   private hasLostAgent({ kept: [first] }: Place): boolean {
     const agent = first && this.kernel.agents.get(first.pool.agentId);
     return first !== undefined && (agent === undefined || agent.chart.context.isDrained);
+  }
+
+  /**
+   * Whether the instances on the place's agent have more than it does, and so would wait for each
+   * other for ever. The agent may have shrunk, or a stored place may have been outdated.
+   */
+  private isOvercommitted({ kept: [first] }: Place): boolean {
+    if (first?.pool.agent === undefined || !isNothing(first.pool.free)) return false;
+    const { total, externallyUsed = NOTHING } = first.pool.agent;
+    const used = sumResources(this.kernel.ledger.instances.listIn(first.pool));
+    return isNegative(subtractResources(addResources(total, externallyUsed), used));
   }
 }

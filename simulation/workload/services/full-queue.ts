@@ -1,6 +1,7 @@
 /**
  * Workload of two large services beside a batch queue that never runs empty: a database on one agent,
  * whose versions differ in size, and a stateless service. Both are updated while their instances crash.
+ * A third service waits for the database's room, and must never get it.
  * Like the backfill workload, it has its own masters and agents.
  */
 import type { InjectedBugs } from '../../../actors/core/injected-bugs.ts';
@@ -26,6 +27,10 @@ const ROLE = { role: 'services', guarantee: 'cpus=12', force: true };
 /** The sizes of successive versions. The stateless service and its surge have the two agents that the database does not use. */
 const CPUS = { db: [2, 4, 2, 3], web: [3] } as const;
 const BATCH_SECONDS = [1.9, 3.1];
+/** It fits beside no version of the database. */
+const RIVAL_CPUS = 3;
+/** Longer than a failover and the time in which agents register, but within the ping timeout. */
+const LATE_AGENT_MS = 8000;
 const SAMPLE_INTERVAL_MS = 250;
 /** A new leader allocates once the agents have had time to register. */
 const SETTLED_AFTER_MS = 4000;
@@ -42,6 +47,7 @@ export class FullQueueWorkload implements Workload {
   private leader: { readonly actor: MasterActor; readonly sinceMs: number } | undefined;
   private readonly versions = { db: 0, web: 0 };
   private isIssuing = true;
+  private hasRival = false;
 
   constructor(world: World, logOracle: LogOracle, profile: Profile, injectedBugs: InjectedBugs) {
     const { violations } = world;
@@ -123,6 +129,9 @@ export class FullQueueWorkload implements Workload {
       this.repeat(12_000, () => this.apply(name, this.random.chance(0.8)));
     }
     this.repeat(6000, () => this.crashInstance());
+    this.world.scheduler.after(this.random.between(8000, 20_000) * 1000, () =>
+      this.failOverWithLateAgent(),
+    );
     this.sample();
   }
 
@@ -161,8 +170,40 @@ export class FullQueueWorkload implements Workload {
     this.queue.push({ endpoint: 'service.apply', request });
   }
 
-  private crashInstance(): void {
-    const name = this.random.pick(['db', 'db', 'web']);
+  private applyRival(): void {
+    const request: ServiceInput = {
+      name: 'rival',
+      command: 'sleep 86400',
+      env: { [taskEnvironment.key]: 'rival', [taskEnvironment.cpus]: String(RIVAL_CPUS) },
+      queue: ROLE.role,
+      resources: { cpus: RIVAL_CPUS, mem: 32 },
+      constraints: [{ attribute: 'hostname', equals: this.agents[0]!.name }],
+    };
+    this.hasRival = true;
+    this.queue.push({ endpoint: 'service.apply', request });
+  }
+
+  /** The leader crashes during the database's backoff, and the next one misses its agent at first. */
+  private failOverWithLateAgent(): void {
+    const { scheduler } = this.world;
+    const agent = this.agents[0]!.process;
+    this.crashInstance('db');
+    scheduler.after(200 * 1000, () => {
+      const leader = this.findLeader();
+      leader?.crash('process');
+      agent.pause();
+      scheduler.after(1000 * 1000, () => leader?.start());
+      scheduler.after(LATE_AGENT_MS * 1000, () => agent.resume());
+    });
+  }
+
+  private findLeader() {
+    return this.masters.find(
+      ({ process }) => process.isRunning && process.actor?.state() === 'elected.leading.serving',
+    )?.process;
+  }
+
+  private crashInstance(name = this.random.pick(['db', 'db', 'web'])): void {
     const process = this.oracle.listProcesses(name).find(({ end }) => end === undefined);
     const agent = this.agents.find((one) => one.name === process?.hostname);
     agent?.taskProcesses.crashProcess(process!);
@@ -179,9 +220,8 @@ export class FullQueueWorkload implements Workload {
   private sample(): void {
     const { scheduler, nowMs } = this.world;
     scheduler.after(SAMPLE_INTERVAL_MS * 1000, () => this.sample());
-    const actor = this.masters.find(
-      ({ process }) => process.isRunning && process.actor?.state() === 'elected.leading.serving',
-    )?.process.actor;
+    if (!this.hasRival && this.oracle.listProcesses('db').length > 0) this.applyRival();
+    const actor = this.findLeader()?.actor;
     if (actor !== this.leader?.actor) this.leader = actor && { actor, sinceMs: nowMs };
     if (nowMs < (this.leader?.sinceMs ?? nowMs) + SETTLED_AFTER_MS) this.checker.resetQueued();
     else this.checker.checkQueued('web', nowMs);

@@ -11,6 +11,7 @@ import type {
   InstanceEnd,
   InstanceFailure,
 } from '../../../../protocol/services/service-views.ts';
+import type { KeptAllocation } from '../../../client/system/service-host.ts';
 import type { deploymentChart, instanceChart, serviceChart } from './charts.ts';
 import type { TaskTemplate } from './contract.ts';
 
@@ -90,6 +91,8 @@ export interface Instance {
   taskId?: string;
   /** Set while the current task has an agent. */
   location?: { readonly agentId: string; readonly address: string; readonly ports: number[] };
+  /** What its place keeps unused, for the next leader. Only the place's newest instance has it. */
+  kept?: readonly KeptAllocation[];
   lastFailure?: InstanceFailure;
   /** Its latest consecutive crashes, counted from the start of the deployment with this number. */
   tries?: Readonly<Record<'deployment' | 'crashes' | 'firstAtMs' | 'lastAtMs', number>>;

@@ -93,10 +93,10 @@ export function assignAgentIndexes(
   const open = serviceHost.listAgents(tasks.getDemand(request).constraints);
   const wanted = new Set(open.map(({ agentId }) => agentId));
   const running = new Map<string, number>();
-  for (const { location, index } of instances.filter((one) => !isRetired(one))) {
-    if (location === undefined) continue;
-    running.set(location.agentId, index);
-    if (serviceHost.getAgent(location.agentId)?.state === 'away') wanted.add(location.agentId);
+  for (const { location, kept, index } of instances.filter((one) => !isRetired(one))) {
+    if (location !== undefined) running.set(location.agentId, index);
+    const { agentId } = location ?? kept?.[0] ?? {};
+    if (agentId && serviceHost.getAgent(agentId)?.state === 'away') wanted.add(agentId);
   }
   const occupied = new Set(instances.map(({ index }) => index));
   // The index names the volumes on the agent, so it is reserved for the agent's return.

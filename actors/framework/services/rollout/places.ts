@@ -3,7 +3,6 @@
  * its successor only when the successor has room (decision 90).
  */
 
-import { findExceeded, toQuantities } from '../../../../protocol/resources/quantities.ts';
 import { collectDependencies } from '../../../../protocol/services/dependency-order.ts';
 import { listVolumes, PER_AGENT } from '../../../../protocol/services/service-spec.ts';
 import type { Obstacle, PlaceDemand } from '../../../client/system/service-host.ts';
@@ -161,10 +160,7 @@ export class PlacePlan {
       if (instance.volatile.waitingFor !== undefined && yieldsToDependency) continue;
       if (this.deps.injectedBugs.has('instance-loses-place') && instance.chart.value === 'backoff')
         continue;
-      const fallback = this.deps.serviceHost.isSettled() ? undefined : this.findFallback(instance);
-      if (fallback !== undefined)
-        this.request(id, instance.index, fallback, { predecessor: instance });
-      else if (this.needsRoom(instance)) {
+      if (this.needsRoom(instance)) {
         const demand = this.request(id, instance.index, version, {
           avoided: this.listAvoided(instance),
           perAgentMax: this.search.getPerAgentMax(instance),
@@ -176,10 +172,28 @@ export class PlacePlan {
       } else if (!this.hasAgent(instance) || (!hasQueued && this.mayBeRolledBack(instance)))
         demands.set(id, undefined);
     }
-    // The planner adds the successor of a stopped instance in the next pass.
-    for (const index of wanted.difference(new Set(instances.map((one) => one.index))))
-      demands.set(getPlaceId(service, { index }), undefined);
+    // The planner adds the successor of a retired or stopped instance in a later pass.
+    const staying = new Set(instances.flatMap((one) => (isRetired(one) ? [] : one.index)));
+    for (const index of wanted.difference(staying)) {
+      const id = getPlaceId(service, { index });
+      if (!demands.has(id)) demands.set(id, undefined);
+    }
     this.deps.serviceHost.places.declare(service.name, demands);
+    this.storeKept();
+  }
+
+  /** The record that says that a task has ended also says what the place keeps of it. */
+  private storeKept(): void {
+    const { deps, service } = this;
+    const seen = new Set<string>();
+    for (const instance of listInstances(service).reverse()) {
+      const id = getPlaceId(service, instance);
+      const kept = seen.has(id) ? undefined : deps.serviceHost.places.listKept(id);
+      seen.add(id);
+      if (JSON.stringify(kept) === JSON.stringify(instance.kept)) continue;
+      instance.kept = kept;
+      deps.store.saveInstance(instance);
+    }
   }
 
   /**
@@ -352,17 +366,6 @@ export class PlacePlan {
       chart.value !== 'available' &&
       getVersion(this.service, version).settings.update.maxSurge === 0
     );
-  }
-
-  /** Returns the larger version whose room a new leader must reserve again for a rollback. */
-  private findFallback(instance: Instance): Version | undefined {
-    const { service, deps } = this;
-    if (service.stableVersion === undefined || !this.mayBeRolledBack(instance)) return undefined;
-    const stable = getVersion(service, service.stableVersion);
-    const [own, former] = [getVersion(service, instance.version), stable].map(({ request }) =>
-      toQuantities(deps.tasks.getDemand(request).resources),
-    );
-    return findExceeded({}, former!, own!) && !findExceeded({}, own!, former!) ? stable : undefined;
   }
 
   private hasAgent({ chart, taskId }: Instance): boolean {

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { instanceCount } from '../../../../protocol/services/service-spec.ts';
 import { portNumber } from '../../../../protocol/tasks/spec/container-info.ts';
-import { storedRequest } from '../../../../protocol/znodes/stored-records.ts';
+import { storedKept, storedRequest } from '../../../../protocol/znodes/stored-records.ts';
 import { deploymentChart, instanceChart, serviceChart } from '../model/charts.ts';
 
 const anyObject = z.looseObject({});
@@ -76,6 +76,7 @@ export const instanceRecord = z.object({
   index: z.int(),
   version: z.int(),
   chart: createChartSchema(instanceChart, z.looseObject({ crashes: z.int().min(0) })),
+  kept: z.custom(storedKept).optional(),
 });
 
 export const endRecord = z.object({

@@ -129,17 +129,22 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
       const most = { ...this.demands.resources, cpus: 0, mem: 0 };
       let ranksPerAgent = this.isExclusive ? this.gang.perAgent : 1;
       for (const pool of this.candidates) {
-        if (!this.fitsIfEmpty(pool)) continue;
+        if (!this.countsForSize(pool)) continue;
         const got = this.isExclusive ? pool.agent!.total : this.getFullResources(pool).resources;
         most.cpus = Math.max(most.cpus, got.cpus);
         most.mem = Math.max(most.mem, got.mem);
-        ranksPerAgent = Math.min(ranksPerAgent, this.countIfEmpty(pool));
+        ranksPerAgent = Math.min(ranksPerAgent, this.countIfEmpty(pool) || 1);
       }
       const agents = Math.ceil(this.gang.ranks / (this.kind === undefined ? ranksPerAgent : 1));
       const { cpus = 0, mem = 0 } = times(toQuantities(most), agents);
       this.largest = { version, quantities: { ...this.requested, cpus, mem } };
     }
     return this.largest.quantities;
+  }
+
+  /** Whether the amounts that the request would get in this pool count toward `quantities`. */
+  protected countsForSize(pool: ResourcePool): boolean {
+    return this.fitsIfEmpty(pool);
   }
 
   /** The dominant share of the cluster that one request needs. */

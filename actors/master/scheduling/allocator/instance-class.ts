@@ -2,6 +2,7 @@
  * The equivalence class of requests for service instances. Such a request lacks only what its place
  * (placement/places.ts) does not own yet, and never waits for another instance to end.
  */
+import type { AgentId } from '../../../../protocol/core/ids.ts';
 import {
   countFitting,
   inUnits,
@@ -43,6 +44,8 @@ export function getInstanceClassKey(request: PendingRequest, owned: readonly All
 export class InstanceClass extends EquivalenceClass {
   override readonly key: string;
   readonly owned: readonly Allocation[];
+  /** The only agent that the instance may use, for example because that has its volume. */
+  readonly boundAgentId: string | undefined;
   private readonly role: Role;
   private readonly newVolumesMiB: number;
   private readonly reclaimed: InstanceClassDeps['reclaimed'];
@@ -54,6 +57,9 @@ export class InstanceClass extends EquivalenceClass {
     super(request, deps.candidates, deps.ledger, ({ free }) => free);
     this.key = getInstanceClassKey(request, owned);
     this.owned = owned;
+    this.boundAgentId = request.constraints.find(
+      ({ attribute, equals }) => attribute === 'agentId' && equals !== undefined,
+    )?.equals;
     this.role = deps.ledger.roles.getOrCreate(request.role);
     this.newVolumesMiB = request.instance!.newVolumesMiB ?? 0;
     this.reclaimed = deps.reclaimed;
@@ -67,6 +73,17 @@ export class InstanceClass extends EquivalenceClass {
     const charged = { ...all };
     subtract(charged, toQuantities({ ...NOTHING, disk: this.newVolumesMiB }));
     return charged;
+  }
+
+  /** As after a start of the cluster, when the agent with the instance's volume registers last. */
+  get isBoundToClosedAgent(): boolean {
+    const agentId = this.boundAgentId as AgentId | undefined;
+    return agentId !== undefined && this.ledger.get(agentId)?.agent === undefined;
+  }
+
+  /** The size of an absent agent is unknown, so the quota that is left for it goes by the others. */
+  protected override countsForSize(pool: ResourcePool): boolean {
+    return this.isBoundToClosedAgent || super.countsForSize(pool);
   }
 
   /** Returns the least that an instance counts toward a quota in one of these pools. */

@@ -2,7 +2,7 @@
  * Serves the requests of service instances, before the policy serves any other (decision 90). A
  * request is either for a task, or for the room that a place keeps for its next task.
  */
-import type { AgentId, RequestId } from '../../../../protocol/core/ids.ts';
+import type { RequestId } from '../../../../protocol/core/ids.ts';
 import {
   contains,
   countPorts,
@@ -68,16 +68,11 @@ export class InstanceScheduler {
     const { pending, quotas, allocator } = this.deps;
     this.refreshChanged();
     this.updateReclaimed();
-    // Each round takes one request of each group, and a placement may change the other groups.
-    for (let hasPlaced = this.hasRequests; hasPlaced; ) {
-      hasPlaced = false;
-      for (const entry of this.listHeads()) {
-        const pool = entry.isRemoved ? undefined : this.findPool(entry);
-        if (pool !== undefined) this.place(entry, pool, placements);
-        hasPlaced ||= pool !== undefined;
-        if (pool !== undefined && mustStop()) return false;
-      }
-    }
+    // An instance that is bound to an agent goes first, or one that has waited for longer would take
+    // its room when that agent returns from a reboot.
+    const isBound = (entry: QueueEntry) => getClass(entry).boundAgentId !== undefined;
+    for (const isSelected of [isBound, () => true])
+      if (!this.placeAll(isSelected, placements, mustStop)) return false;
     if (pending.instanceGroups.size === 0 && !quotas.isAwaited) return true;
     const heads = this.listHeads();
     const waiting = heads
@@ -86,7 +81,7 @@ export class InstanceScheduler {
       .filter((entry) => entry.group.requestClass.lacksOnlyCapacity && this.fitsQuotas(entry));
     const withoutAgent = heads
       .values()
-      .filter((entry) => this.isPinnedToClosedAgent(entry))
+      .filter((entry) => getClass(entry).isBoundToClosedAgent)
       .flatMap(({ group }) => group.entries())
       .take(EXAMINED_MAX)
       .filter((entry) => this.fitsQuotas(entry))
@@ -96,9 +91,27 @@ export class InstanceScheduler {
     return true;
   }
 
+  private placeAll(
+    isSelected: (entry: QueueEntry) => boolean,
+    placements: Placement[],
+    mustStop: () => boolean,
+  ): boolean {
+    // Each round takes one request of each group, and a placement may change the other groups.
+    for (let hasPlaced = this.hasRequests; hasPlaced; ) {
+      hasPlaced = false;
+      for (const entry of this.listHeads().filter(isSelected)) {
+        const pool = entry.isRemoved ? undefined : this.findPool(entry);
+        if (pool !== undefined) this.place(entry, pool, placements);
+        hasPlaced ||= pool !== undefined;
+        if (pool !== undefined && mustStop()) return false;
+      }
+    }
+    return true;
+  }
+
   /**
-   * For a new leader, while agents are still registering: returns to places the room on their last
-   * agents, before any other instance can take it.
+   * For a new leader, while agents are still registering: secures the places on their own or last
+   * agents, before any other instance can take that room.
    */
   restore(): void {
     const { pending, quotas } = this.deps;
@@ -157,7 +170,7 @@ export class InstanceScheduler {
   ): Room {
     const { pending, quotas, ledger } = this.deps;
     const entry = pending.get(requestId)!;
-    const requestClass = entry.group.requestClass as InstanceClass;
+    const requestClass = getClass(entry);
     const pools = [...ledger.openAgents()]
       .filter((pool) => requestClass.fitsIfEmpty(pool))
       .concat(this.listReservedPools(entry));
@@ -301,19 +314,8 @@ export class InstanceScheduler {
     this.listener?.onPlaceSecured(getServiceName(place.id));
   }
 
-  /** As after a start of the cluster, when the agent with the instance's volume registers last. */
-  private isPinnedToClosedAgent({ request }: QueueEntry): boolean {
-    return request.constraints.some(
-      ({ attribute, equals }) =>
-        attribute === 'agentId' &&
-        equals !== undefined &&
-        this.deps.ledger.get(equals as AgentId)?.agent === undefined,
-    );
-  }
-
   private fitsQuotas(entry: QueueEntry): boolean {
-    const { owned } = entry.group.requestClass as InstanceClass;
-    return this.deps.quotas.fitsBesideInstances(entry, owned);
+    return this.deps.quotas.fitsBesideInstances(entry, getClass(entry).owned);
   }
 
   /** Returns the pools of the role's reservations that are large enough for the instance. */
@@ -352,4 +354,8 @@ export class InstanceScheduler {
       for (const { requestClass } of pending.instanceGroups) allocator.restartSearch(requestClass);
     }
   }
+}
+
+function getClass({ group }: QueueEntry): InstanceClass {
+  return group.requestClass as InstanceClass;
 }

@@ -1,7 +1,7 @@
 /**
  * The places of service instances (decision 90). A place keeps allocations in the ledger while its
  * instance has no running task, and the instance's next task takes them over. The kernel fills
- * places; only their service gives them up. They are not stored: a new leader's services ask again.
+ * places; only their service gives them up. The service also stores them for the next leader.
  */
 import {
   intersectResources,
@@ -35,6 +35,8 @@ export class Places {
   private readonly ledger: Ledger;
   private readonly byService = new Map<string, Map<string, Place>>();
   private readonly byAllocation = new Map<Allocation, Place>();
+  /** An earlier leader has secured these, which this one can do only when their agent registers. */
+  private readonly recovered = new WeakSet<Allocation>();
 
   constructor(ledger: Ledger) {
     this.ledger = ledger;
@@ -82,7 +84,8 @@ export class Places {
   /** Keeps the allocation of an instance's ended task, unless the next task has room elsewhere. */
   onTaskEnded(id: string, allocation: Allocation): void {
     const place = this.getOrCreate(id);
-    const pool = place.securedIn ?? allocation.pool;
+    const recovered = place.kept.find((one) => this.recovered.has(one));
+    const pool = place.securedIn ?? (recovered ?? allocation).pool;
     if (place.predecessor === allocation) this.setPredecessor(place, undefined);
     if (this.preempted.has(allocation) || pool !== allocation.pool) this.ledger.release(allocation);
     else this.keep(place, allocation);
@@ -91,6 +94,12 @@ export class Places {
   /** Call for each released allocation of an instance. */
   onReleased(allocation: Allocation): void {
     this.preempted.delete(allocation);
+  }
+
+  /** Like `keep`, for what the place had under the previous leader. */
+  recover(id: string, allocation: Allocation): void {
+    this.recovered.add(allocation);
+    this.keep(this.getOrCreate(id), allocation);
   }
 
   /** Adds an allocation, and gives up those in other pools. */
