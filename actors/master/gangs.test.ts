@@ -1,6 +1,7 @@
 /** Gang tasks, on one master with fake agents. */
 import { describe, expect, test } from 'vitest';
 import type { AttemptId } from '../../protocol/core/ids.ts';
+import { MPI_GUARD_VARIABLES } from '../../protocol/tasks/spec/mpi.ts';
 import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
@@ -42,6 +43,7 @@ describe('a gang', () => {
     expect(ranks.map(({ agentId }) => agentId)).toEqual(['a0', 'a1', 'a2']);
     const { info } = ranks[1]!.agent.attempts.get(ranks[1]!.attemptId)!.message;
     expect(info.command?.environment?.variables).toEqual([
+      ...Object.entries(MPI_GUARD_VARIABLES).map(([name, value]) => ({ name, value })),
       { name: 'MESOZOO_TASK_NUMBER', value: '1' },
       { name: 'MESOZOO_RANK', value: '1' },
       { name: 'MESOZOO_RANKS', value: '3' },
@@ -77,9 +79,34 @@ describe('a gang', () => {
     });
   });
 
-  test('may end when its first rank ends', () => {
+  test.each([{ mpi: true }, { mpi: false }, { endsWithFirst: true }])(
+    'with %o lets MPI_Init run, and starts srun only for MPI',
+    (fields) => {
+      const { agent, attemptId } = withAgents().start({
+        ...threeRanks,
+        gang: { ranks: 3, ...fields },
+      }).ranks[1]!;
+      const command = JSON.stringify(agent.attempts.get(attemptId)!.message.info.command);
+      expect(command).not.toContain('PMI_PORT');
+      expect(command.includes('--run-gang')).toBe(fields.mpi === true);
+    },
+  );
+
+  test.each([
+    { sandbox: true },
+    { image: 'debian' },
+    { resources: { ports: 1 } },
+    { keepsReport: true },
+  ])('with mpi and %o is refused', (fields) => {
+    const request = { name: 'mpi', command: 'true', gang: { ranks: 3, mpi: true }, ...fields };
+    expect(withAgents().cluster.ask('task.submit', request)).toMatchObject({
+      error: { message: expect.stringContaining('gang.mpi: MPI cannot be used') },
+    });
+  });
+
+  test.each(['endsWithFirst', 'mpi'])('with %s ends when its first rank ends', (field) => {
     const { cluster, start } = withAgents();
-    const { id, ranks } = start({ ...threeRanks, gang: { ranks: 3, endsWithFirst: true } });
+    const { id, ranks } = start({ ...threeRanks, gang: { ranks: 3, [field]: true } });
     ranks[0]!.agent.finish(ranks[0]!.attemptId);
     cluster.run(50);
     expect(ranks.map(({ agent }) => agent.killed.length)).toEqual([0, 1, 1]);

@@ -63,7 +63,7 @@ export interface JobStart {
   readonly name: string;
   readonly options: Options;
   readonly allocation: Allocation;
-  readonly cluster: string;
+  readonly cluster: string | undefined;
   readonly submitDirectory: string;
   /** The script's arguments or, without a script, a program and its arguments. */
   readonly words: readonly string[];
@@ -72,12 +72,21 @@ export interface JobStart {
   readonly limits: ResourceLimits;
   /** True if a variable has a name that /bin/sh would drop, such as an exported bash function. */
   readonly needsBash: boolean;
+  readonly login?: Login | undefined;
+  /** See `JobInfo`. By default a new one. */
+  readonly secret?: string;
+}
+
+/** A Perl program that runs the batch script in the login environment, and its first arguments. */
+export interface Login {
+  readonly program: string;
+  readonly words: readonly string[];
 }
 
 export function buildLaunchFields(
   job: JobStart,
 ): Pick<SubmitInput, 'argv' | 'files' | 'keepsReport'> {
-  const { script, words, name } = job;
+  const { script, words, name, login } = job;
   const shell = job.needsBash ? ['/bin/bash', '-p'] : ['/bin/sh'];
   return {
     argv: [...shell, '-c', RUN_PROLOGUE, name, ...words],
@@ -85,6 +94,7 @@ export function buildLaunchFields(
     files: [
       { path: 'slurm/prologue', data: buildPrologue(job) },
       { path: `slurm/${JOB_INFO_FILE}`, data: JSON.stringify(buildJobInfo(job)) },
+      ...(login === undefined ? [] : [{ path: 'slurm/login.pl', data: login.program }]),
       ...(script === undefined
         ? []
         : [
@@ -159,8 +169,14 @@ PATH="\${mesozoo_commands:+$mesozoo_commands:}$PATH"
 [ "\${MESOZOO_RANK:-0}" = 0 ] || exec srun --serve-steps
 ${buildLimitLines(job.limits, job.needsBash).join('\n')}
 ${script === undefined ? REQUIRE_PROGRAM : ''}
-exec ${command}
+${job.login ? buildLoginWords(job.login) : 'exec'} ${command}
 `;
+}
+
+/** Perl would warn if the node lacks the job's locale. */
+function buildLoginWords({ words }: Login): string {
+  const program = `"$(command -pv perl || echo perl)" "$${JOB_DIRECTORY_VARIABLE}/login.pl"`;
+  return `export PERL_BADLANG=0\nexec ${program} ${words.map(quoteShellWord).join(' ')}`;
 }
 
 /** Corrects the variables of a job that `scontrol update` has changed. */
@@ -223,6 +239,7 @@ function buildVariables(job: JobStart): Variables {
     ...buildOptionVariables(options),
     ...(job.kind === 'batch' && {
       ENVIRONMENT: 'BATCH',
+      SLURM_GET_USER_ENV: job.login && 1,
       SLURM_OPEN_MODE: options.get('open-mode')?.[0],
       SLURM_EXPORT_ENV: exported.toUpperCase() === 'ALL' ? undefined : exported,
     }),
@@ -281,6 +298,6 @@ function buildJobInfo(job: JobStart): JobInfo {
     variables: buildVariables(job),
     overcommits: options.has('overcommit'),
     appends: options.get('open-mode')?.[0] === 'a',
-    secret: Buffer.from(readRandomBytes(16)).toString('hex'),
+    secret: job.secret ?? Buffer.from(readRandomBytes(16)).toString('hex'),
   };
 }

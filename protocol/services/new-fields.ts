@@ -44,8 +44,10 @@ export function requireSupportedTaskFields(
   request: TaskRequest | TaskChanges,
   clusterVersion: string,
 ): void {
-  if (!isFeatureEnabled('serviceFields', clusterVersion))
-    refuseField(findField(request, [...TASK_FIELDS, 'dependsOn.only']), clusterVersion);
+  if (isFeatureEnabled('serviceFields', clusterVersion)) return;
+  // Release 1.0 runs each rank alone, which is right for `mpi: false`.
+  const mpi = 'gang' in request && request.gang?.mpi ? 'gang.mpi' : undefined;
+  refuseField(findField(request, [...TASK_FIELDS, 'dependsOn.only']) ?? mpi, clusterVersion);
 }
 
 function refuseField(field: string | undefined, clusterVersion: string): void {

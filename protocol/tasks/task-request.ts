@@ -258,10 +258,10 @@ export const submitRequest = z
         'Runs the task once per index ("1-500") or value, at most `atOnce` at a time; `{}` in the command is replaced by the value. When more than `maxFails` elements have failed, the others are killed. With `numbered`, the elements get the task numbers that follow that of the array',
       ),
     gang: gang
-      .extend({ endsWithFirst: z.boolean().optional() })
+      .extend({ endsWithFirst: z.boolean().optional(), mpi: z.boolean().optional() })
       .optional()
       .describe(
-        'Gang scheduling: `ranks` processes, each with these resources, start together, at most `perAgent` per agent. With `endsWithFirst`, the others are killed when rank 0 finishes',
+        'Gang scheduling: `ranks` processes, each with these resources, start together, at most `perAgent` per agent. With `endsWithFirst`, the others are killed when rank 0 finishes. With `mpi: true` the ranks form one MPI world, whose output rank 0 has; with `false` each runs alone. With neither field, `MPI_Init` fails',
       ),
     notify: notifyUrl
       .optional()
@@ -291,6 +291,14 @@ export const submitRequest = z
   .superRefine((request, context) => {
     const message = validateContainerRequest(request);
     if (message !== undefined) context.addIssue({ code: 'custom', message });
+  })
+  .refine(({ gang, image, sandbox }) => !(gang?.mpi && (image !== undefined || sandbox)), {
+    message:
+      'gang.mpi: MPI cannot be used in a container, which has no srun to start the ranks; see --no-mpi',
+  })
+  .refine(({ gang, resources, keepsReport }) => !(gang?.mpi && (resources.ports || keepsReport)), {
+    message:
+      'gang.mpi: MPI cannot be used with --ports or keepsReport, which srun takes; let the ranks choose free ports',
   })
   .refine(({ array, stdin, terminal }) => !array || !(stdin ?? terminal), {
     message: 'an array cannot have stdin or a terminal',

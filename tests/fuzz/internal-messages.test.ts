@@ -158,10 +158,12 @@ fuzz({
     samples: [
       { type: 'output', stream: 'stdout', dataBase64: 'YQ==' },
       { type: 'pmi', text: 'cmd=init\n' },
+      { type: 'pmix', message: { type: 'fence', id: 1, ranks: [0, 1], dataBase64: 'YQ==' } },
       { type: 'ended', end: { status: 256, usage: { userMs: 1, systemMs: 1, maxKiB: 1 } } },
     ],
     async parse(bytes) {
-      const { status } = await startRemoteTask(createSocket(bytes), spec, ignore, ignore).ended;
+      const handlers = { onPmi: ignore, onPmix: ignore };
+      const { status } = await startRemoteTask(createSocket(bytes), spec, ignore, handlers).ended;
       expect(status).toBeTypeOf('number');
     },
   },

@@ -68,6 +68,7 @@ const table = {
       'tests/operations/unusual-hosts.',
       'tests/guest/',
       'tests/services/etcd/',
+      'tests/cluster/slurm/login.',
     ],
     explainMissing: () => (process.getuid?.() === 0 ? undefined : 'run the command as root'),
   },
@@ -253,13 +254,18 @@ const table = {
     packages: { gcc: 'gcc', mpich: 'mpiexec.mpich', 'libmpich-dev': '/usr/include/*/mpich/mpi.h' },
   },
   'Open MPI': {
-    suites: ['tests/workloads/mpi/one-host.', 'tests/workloads/mpi/two-hosts.'],
+    suites: ['tests/workloads/mpi/'],
     packages: {
-      ...virtualenv,
       'openmpi-bin': 'mpirun.openmpi',
       'libopenmpi-dev': '/usr/lib/*/openmpi/include/mpi.h',
-      'libpmi2-0-dev': '/usr/lib/*/libpmi2.so',
+      'libpmix-dev': '/usr/lib/*/pmix2/include/pmix.h',
     },
+  },
+  'other MPI libraries': {
+    suites: ['tests/workloads/mpi/one-host.', 'tests/workloads/mpi/two-hosts.'],
+    packages: { ...virtualenv, 'libpmi2-0-dev': '/usr/lib/*/libpmi2.so' },
+    explainMissing: () => explainMissingProgram('mpirun'),
+    download: ['Open MPI 5 from conda-forge', () => ensureCondaProgram('mpirun')],
   },
   'npm package': {
     suites: [...HOST_SUITES, 'tests/client/', 'tests/cluster/join-leave.', 'tests/operations/'],

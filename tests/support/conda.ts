@@ -6,8 +6,12 @@ import { promisify } from 'node:util';
 import { which } from '../../supervisor/core/programs.ts';
 
 const CACHE = join(import.meta.dirname, '../../node_modules/.cache/conda');
-const versions = { nomad: '1.11.3', traefik: '3.7.1' };
+const versions = { nomad: '1.11.3', traefik: '3.7.1', mpirun: '5.0.11' };
 type Program = keyof typeof versions;
+/** The packages of a program, if they are not named after it. */
+const packages: Partial<Record<Program, string[]>> = {
+  mpirun: ['openmpi'],
+};
 
 const getPrefix = (name: Program) => join(CACHE, `${name}-${versions[name]}`);
 const getPath = (name: Program) => join(getPrefix(name), 'bin', name);
@@ -27,7 +31,8 @@ export async function ensureCondaProgram(name: Program): Promise<string> {
   mkdirSync(CACHE, { recursive: true });
   await promisify(execFile)(installer, [
     ...['create', '--yes', '--quiet', '--prefix', getPrefix(name)],
-    ...['--override-channels', '--channel', 'conda-forge', `${name}==${versions[name]}`],
+    ...['--override-channels', '--channel', 'conda-forge'],
+    ...(packages[name] ?? [name]).map((each) => `${each}==${versions[name]}`),
   ]);
   return getPath(name);
 }

@@ -20,7 +20,7 @@ import {
   createSubmitEnvironment,
   type SubmitEnvironment,
 } from '../../tasks/options/submit-environment.ts';
-import { addSubmit, buildRequest, completeRequest, type SubmitOptions } from './submit.ts';
+import { addSubmit, buildRequest, type SubmitOptions } from './submit.ts';
 import { rejectTaskOptions } from './submit-job.ts';
 
 interface AddOptions extends SubmitOptions, Pick<ScheduleInput, 'missed' | 'overlap' | 'replace'> {
@@ -159,12 +159,7 @@ Examples:
       const tasks =
         file === undefined
           ? {
-              task: await completeRequest(
-                context.connection,
-                await buildRequest(context.connection, words, options),
-                submitEnvironment,
-                options,
-              ),
+              task: submitEnvironment.apply(await buildRequest(context.connection, words, options)),
             }
           : await readScheduledJob(context, file, options, submitEnvironment);
       const request: ScheduleInput = {

@@ -3,6 +3,7 @@
  */
 
 import { type Command, Option } from 'commander';
+import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
 import type { PlanReply } from '../../../protocol/tasks/task-views.ts';
 import { deriveTaskName } from '../../../protocol/tasks/text/parse-values.ts';
@@ -49,7 +50,6 @@ import {
   buildLimits,
   type LimitOptions,
 } from '../../tasks/options/limit-options.ts';
-import { isMpiProgram, MISSING_PMI_PORT } from '../../tasks/options/mpi-options.ts';
 import { collectResources, parsePlacement } from '../../tasks/options/placement-arguments.ts';
 import {
   addHostOptions,
@@ -59,10 +59,7 @@ import {
   type HostOptions,
   type WaitOptions,
 } from '../../tasks/options/start-options.ts';
-import {
-  createSubmitEnvironment,
-  type SubmitEnvironment,
-} from '../../tasks/options/submit-environment.ts';
+import { createSubmitEnvironment } from '../../tasks/options/submit-environment.ts';
 import { warnOfUnenforcedLimits } from '../../tasks/options/unenforced-limits.ts';
 import { submitTask } from '../../tasks/requests.ts';
 import { reportTaskEnd, taskToExitCode } from '../../tasks/task-end.ts';
@@ -146,7 +143,7 @@ export function addSubmit(program: Command, deps: CommandDeps): void {
     .option('--tasks-per-node <count>', 'number of ranks on each agent (default: 1)', parseCount)
     .option(
       '--mpi',
-      'connect the ranks as one MPI world (default if linked with MPICH or Intel MPI)',
+      'connect the ranks as one MPI world (default if the program is linked with MPI)',
     )
     .option('--no-mpi', 'run each rank of an MPI program alone')
     .optionsGroup('Arrays:')
@@ -262,15 +259,14 @@ async function submitAndFollow(
 ): Promise<number> {
   const { connection } = context;
   const submitEnvironment = createSubmitEnvironment(context, options);
-  const described = await completeRequest(connection, baseRequest, submitEnvironment, options);
-  const request = withInput(context, described, options);
+  const request = withInput(context, submitEnvironment.apply(baseRequest), options);
   await warnOfUnenforcedLimits(context, [request]);
   if (options.dryRun === true)
     return runDryRun(context, request).finally(submitEnvironment.cleanUp);
   const submitted = await submitTask(connection, request).finally(submitEnvironment.cleanUp);
   const number = formatTaskNumber(submitted);
   // In an MPI gang, rank 0 has the output of all.
-  const ranks = request.gang?.endsWithFirst ? 1 : (request.gang?.ranks ?? 1);
+  const ranks = request.gang?.mpi ? 1 : (request.gang?.ranks ?? 1);
   if (options.detach === true) {
     if (context.json) context.printJson(submitted);
     else context.print(`${number}\n`);
@@ -296,25 +292,6 @@ async function submitAndFollow(
   else if (task.state !== 'TASK_FINISHED') reportTaskEnd(context, task);
   else if (task.message !== undefined) reportTaskEnd(context, task, task.message);
   return taskToExitCode(task);
-}
-
-/** Applies the environment, and then --mpi, whose files must not change the working directory. */
-export async function completeRequest(
-  { cluster }: Connection,
-  request: SubmitInput,
-  environment: SubmitEnvironment,
-  { mpi }: SubmitOptions,
-): Promise<SubmitInput> {
-  const complete = environment.apply(request);
-  if (!(mpi ?? (complete.gang?.ranks ?? 1) > 1)) return complete;
-  try {
-    if (!(mpi ?? isMpiProgram(complete)))
-      return { ...complete, sealedEnv: { PMI_PORT: MISSING_PMI_PORT, ...complete.sealedEnv } };
-    return (await import('../../slurm/request/mpi-gang.ts')).toMpiGang(complete, cluster);
-  } catch (error) {
-    environment.cleanUp();
-    throw error;
-  }
 }
 
 /** Implements --dry-run. Exits with 0 even if the task would have to wait. */
@@ -376,8 +353,11 @@ export async function buildRequest(
   };
 }
 
-function buildGang({ nodes, tasksPerNode }: SubmitOptions): SubmitInput['gang'] {
-  if (nodes === undefined && tasksPerNode === undefined) return undefined;
+function buildGang({ nodes, tasksPerNode, mpi }: SubmitOptions): SubmitInput['gang'] {
+  if (nodes === undefined && tasksPerNode === undefined) {
+    if (mpi) throw new MesozooError('BAD_ARGUMENT', '--mpi needs --nodes or --tasks-per-node');
+    return undefined;
+  }
   const perAgent = tasksPerNode ?? 1;
-  return { ranks: (nodes ?? 1) * perAgent, perAgent };
+  return { ranks: (nodes ?? 1) * perAgent, perAgent, ...(mpi !== undefined && { mpi }) };
 }

@@ -25,8 +25,8 @@ import { arrayIndices } from '../values.ts';
 export const sbatch: SlurmCommand = {
   usage: 'sbatch [OPTIONS] [SCRIPT [ARGUMENTS]]',
   options: `${JOB_OPTIONS} a|array= no-requeue requeue parsable W|wait wrap= export-file= ignore-pbs
-    wait-all-nodes=`,
-  ignored: `${IGNORED_JOB_OPTIONS} get-user-env? kill-on-invalid-dep=`,
+    wait-all-nodes= get-user-env?`,
+  ignored: `${IGNORED_JOB_OPTIONS} kill-on-invalid-dep=`,
   refused: { ...REFUSED_JOB_OPTIONS, 'batch=': 'use --constraint, which applies to all nodes' },
   endsAtOperand: true,
   async run(call, commandLine, [path, ...words]) {

@@ -11,6 +11,7 @@ import { createContext } from '../../core/context.ts';
 import { signalToExitCode } from '../../core/exit-codes.ts';
 import { withInput } from '../../tasks/attached/requested-input.ts';
 import { runSession } from '../../tasks/attached/session.ts';
+import { isMpiProgram } from '../../tasks/options/mpi-options.ts';
 import { taskToExitCode } from '../../tasks/task-end.ts';
 import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
 import { Options } from '../getopt.ts';
@@ -25,13 +26,15 @@ import {
   refuseHeterogeneousJob,
   warnAboutIgnored,
 } from '../job-options.ts';
+import { probeLibrary } from '../pmix/server-process.ts';
 import { JOB_DIRECTORY_VARIABLE } from '../prologue.ts';
 import { omitParentVariables, submitJob } from '../request/submission.ts';
 import { readOwnLimits } from '../resource-limits.ts';
 import { type CurrentJob, readCurrentJob } from '../steps/current-job.ts';
+import { PASSED_SIGNALS } from '../steps/local-task.ts';
 import { formatEnd } from '../steps/run-tasks.ts';
 import { type Caller, runStep } from '../steps/step.ts';
-import { MPI_TYPES, planCommands, validateStepOptions } from '../steps/step-options.ts';
+import { planCommands, validateStepOptions } from '../steps/step-options.ts';
 import { buildStepVariables, LOOPBACK_ADDRESS } from '../steps/step-variables.ts';
 
 const split = (names: string) => names.split(/\s+/);
@@ -52,9 +55,9 @@ export const srun: SlurmCommand = {
   // Every signal is passed to the tasks at once, as --disable-status and --quit-on-interrupt request.
   options: `${JOB_OPTIONS} X|disable-status epilog= exact I|immediate? jobid= K|kill-on-bad-exit? l|label mpi= multi-prog
     overlap E|preserve-env prolog= pty quit-on-interrupt r|relative= task-epilog= task-prolog= u|unbuffered W|wait=`,
-  // The last two are not Slurm's: the prologue and enter-job.ts use them.
+  // Those from serve-steps on are not Slurm's: they select the internal roles of this command.
   ignored: `${IGNORED_JOB_OPTIONS} accel-bind= cpu-bind= cpu_bind= msg-timeout= slurmd-debug= T|threads= serve-steps
-    run-request`,
+    run-request run-gang serve-pmix= probe-pmix`,
   refused: {
     ...REFUSED_JOB_OPTIONS,
     'bcast? bcast-exclude= compress? send-libs?':
@@ -67,6 +70,17 @@ export const srun: SlurmCommand = {
   endsAtOperand: true,
   async run(call, options, words) {
     const { env, workingDirectory } = call.platform;
+    if (options.has('serve-pmix')) {
+      // A signal to the whole job is meant for the ranks, which need their server until they end.
+      for (const signal of PASSED_SIGNALS) process.on(signal, () => undefined);
+      return (await import('../pmix/server.ts')).servePmix(options.get('serve-pmix')!);
+    }
+    if (options.has('probe-pmix')) {
+      call.print([(await import('../pmix/library.ts')).loadLibrary(env).getVersion()]);
+      return 0;
+    }
+    if (options.has('run-gang'))
+      return (await import('../request/mpi-gang.ts')).runGang(env, words);
     const job = env[JOB_DIRECTORY_VARIABLE] === undefined ? undefined : readCurrentJob(env);
     if (job && options.has('serve-steps'))
       return (await import('../steps/server.ts')).serveSteps(env);
@@ -74,10 +88,7 @@ export const srun: SlurmCommand = {
       const request = readStepRequest(env);
       return runStepHere(call, job, request.options, request.words, request.caller);
     }
-    if (options.get('mpi') === 'list') {
-      call.print(['MPI plugin types are...', ...MPI_TYPES.map((type) => `\t${type}`)]);
-      return 0;
-    }
+    if (options.get('mpi') === 'list') return listMpiTypes(call);
     if (words.length === 0) failUsage('No command given to execute, for example: srun hostname');
     // Slurm reads a colon, even among the program's arguments, as the start of another component.
     refuseHeterogeneousJob(words.includes(':') ? [':'] : []);
@@ -89,6 +100,15 @@ export const srun: SlurmCommand = {
     return runStepInJob(call, jobId, options, words, caller);
   },
 };
+
+/** As in Slurm, `pmix` is listed only if this host has the library. */
+async function listMpiTypes(call: SlurmContext): Promise<number> {
+  const { version } = await probeLibrary(call.platform.env);
+  call.print(['MPI plugin types are...', '\tnone', '\tpmi2']);
+  if (version !== undefined)
+    call.print(['\tpmix', `specific pmix plugin versions available: pmix_v${/\d+/.exec(version)}`]);
+  return 0;
+}
 
 /** Returns the job of salloc. Variables from a job of another cluster, or of Slurm, do not count. */
 async function findAllocation(call: SlurmContext): Promise<string | undefined> {
@@ -134,11 +154,13 @@ async function runJob(
   const pty = options.has('pty') && context.terminal !== undefined;
   const { name: _, ...input } = withInput(context, { name }, { pty });
   const passed = options.all.filter((option) => STEP_OPTIONS.includes(option.name));
-  // A single task without step options runs directly as the job's process. So does a terminal's.
-  const isPlain =
-    passed.length === 0 &&
-    (pty || MULTI_TASK_OPTIONS.every((option) => (options.get(option) ?? '1') === '1')) &&
-    (pty || !options.has('ntasks-per-gpu'));
+  // A single task without step options runs directly as the job's process. So does a terminal's,
+  // unless that would be one rank of an MPI program.
+  const isSingle =
+    MULTI_TASK_OPTIONS.every((option) => (options.get(option) ?? '1') === '1') &&
+    !options.has('ntasks-per-gpu');
+  const isMpi = () => isMpiProgram({ argv: [...words], cwd, env: { PATH: env.PATH ?? '' } });
+  const isPlain = passed.length === 0 && (isSingle || (pty && !isMpi()));
   const flags = [
     ...passed,
     { name: 'job-name', value: name },

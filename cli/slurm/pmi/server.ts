@@ -1,6 +1,7 @@
 /**
  * The PMI-1 and PMI-2 server of one step: a key-value store and a barrier, through which MPI ranks
- * exchange their addresses. It does no I/O; srun carries the bytes.
+ * exchange their addresses. It also decides which exits fail the step, for PMIx too. It does no I/O;
+ * srun carries the bytes.
  */
 import {
   decodeRequest,
@@ -12,7 +13,8 @@ import {
 } from './codec.ts';
 
 const VALUE_BYTES_MAX = 1024;
-const EXIT_CODE_1 = 1 << 8;
+/** Exit code 1, as a wait status. */
+export const FAILED_STATUS = 1 << 8;
 
 export interface PmiFailure {
   readonly rank: number;
@@ -43,7 +45,9 @@ export class PmiServer {
   private readonly unread: string[] = [];
   /** The ranks between `init` and `finalize`. */
   private readonly initialized = new Set<number>();
-  private readonly finalized = new Set<number>();
+  /** By rank: the number of its `init`s. A script may run several MPI programs in turn. */
+  private readonly starts: number[];
+  private startsMax = 0;
   /** The pending reply of each rank in the barrier. */
   private readonly barrier = new Map<number, () => void>();
   /** The first rank that has ended. No barrier can complete after that. */
@@ -51,6 +55,7 @@ export class PmiServer {
 
   constructor(options: PmiOptions) {
     this.options = options;
+    this.starts = options.nodes.map(() => 0);
     const mapping = formatProcessMapping(options.nodes);
     // Without the mapping, the ranks compare their hostnames.
     if (mapping.length < VALUE_BYTES_MAX) this.values.set('PMI_process_mapping', mapping);
@@ -77,10 +82,36 @@ export class PmiServer {
   /** `status` is as from wait(2). In a step that does not use PMI, an exit affects no other task. */
   recordExit(rank: number, status: number): void {
     const missing = this.initialized.has(rank) ? 'MPI_Finalize' : 'MPI_Init';
-    const exit = { rank, status: status || EXIT_CODE_1, reason: `ended before ${missing}` };
+    const exit = { rank, status: status || FAILED_STATUS, reason: `ended before ${missing}` };
     this.firstExit ??= exit;
-    const isAwaited = this.initialized.size > 0 && !this.finalized.has(rank);
-    if (isAwaited || this.barrier.size > 0) this.fail(exit);
+    const isAwaited = this.initialized.size > 0 && this.starts[rank]! < this.startsMax;
+    if (isAwaited || this.initialized.has(rank) || this.barrier.size > 0) this.fail(exit);
+  }
+
+  /** Fails the step if the rank would wait for one that has ended. */
+  initialize(rank: number): void {
+    const { starts, firstExit } = this;
+    if (!this.initialized.has(rank)) starts[rank]! += 1;
+    this.initialized.add(rank);
+    this.startsMax = Math.max(this.startsMax, starts[rank]!);
+    if (firstExit && starts[firstExit.rank]! < starts[rank]!) this.fail(firstExit);
+  }
+
+  finalize(rank: number): void {
+    this.initialized.delete(rank);
+  }
+
+  abort(rank: number, code: number): void {
+    // An exit code has eight bits, and 256 must not become a success.
+    const status = code === 0 ? 0 : (code & 0xff || 1) << 8;
+    this.fail({ rank, status, reason: `called MPI_Abort with code ${code}` });
+  }
+
+  /** Only the first failure counts. */
+  fail(failure: PmiFailure): void {
+    if (this.failure !== undefined) return;
+    this.failure = failure;
+    this.options.onFailure(failure);
   }
 
   private handleVersion1(rank: number, { fields }: Request): void {
@@ -90,11 +121,10 @@ export class PmiServer {
       send(rank, encodeReply(1, { cmd, rc: 0, ...more }));
     switch (cmd) {
       case 'init': {
-        this.initialized.add(rank);
-        this.finalized.delete(rank);
+        this.initialize(rank);
         const [major, minor] = fields.pmi_version === '2' ? [2, 0] : [1, 1];
-        if (this.firstExit && !this.finalized.has(this.firstExit.rank)) this.fail(this.firstExit);
-        else reply('response_to_init', { pmi_version: major, pmi_subversion: minor });
+        if (this.failure === undefined)
+          reply('response_to_init', { pmi_version: major, pmi_subversion: minor });
         break;
       }
       case 'get_maxes':
@@ -123,13 +153,9 @@ export class PmiServer {
         this.finalize(rank);
         reply('finalize_ack');
         break;
-      case 'abort': {
-        const code = Number(fields.exitcode);
-        // An exit code has eight bits, and 256 must not become a success.
-        const status = code === 0 ? 0 : (code & 0xff || 1) << 8;
-        this.fail({ rank, status, reason: `called MPI_Abort with code ${code}` });
+      case 'abort':
+        this.abort(rank, Number(fields.exitcode));
         break;
-      }
       default:
         this.refuse(rank, `the command ${JSON.stringify(cmd ?? '')}`);
     }
@@ -178,7 +204,11 @@ export class PmiServer {
         break;
       case 'abort':
         // PMI-2 carries no exit code.
-        this.fail({ rank, status: EXIT_CODE_1, reason: `aborted: ${fields.msg ?? 'no message'}` });
+        this.fail({
+          rank,
+          status: FAILED_STATUS,
+          reason: `aborted: ${fields.msg ?? 'no message'}`,
+        });
         break;
       default:
         this.refuse(rank, `the command ${JSON.stringify(cmd)}`);
@@ -194,19 +224,8 @@ export class PmiServer {
     }
   }
 
-  private finalize(rank: number): void {
-    this.initialized.delete(rank);
-    this.finalized.add(rank);
-  }
-
   private refuse(rank: number, request: string): void {
     const reason = `sent ${request} to PMI_FD, which is not supported (use mpirun inside a job, or --mpi=none)`;
-    this.fail({ rank, status: EXIT_CODE_1, reason });
-  }
-
-  private fail(failure: PmiFailure): void {
-    if (this.failure !== undefined) return;
-    this.failure = failure;
-    this.options.onFailure(failure);
+    this.fail({ rank, status: FAILED_STATUS, reason });
   }
 }

@@ -1,47 +1,41 @@
 /**
- * `mesozoo submit --mpi`: runs a gang's command as one step, so that srun serves PMI. Each rank is a
- * node of that step, and so keeps its own resources and MESOZOO_* variables.
+ * A gang with `mpi`: each rank turns itself into a node of a Slurm job with one step, so that srun
+ * serves PMI and PMIx. A rank thereby keeps its own resources and MESOZOO_* variables.
  */
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { GANG_SECRET_VARIABLE } from '../../../protocol/tasks/spec/mpi.ts';
 import { failUsage } from '../command.ts';
 import { Options } from '../getopt.ts';
 import { buildLaunchFields } from '../prologue.ts';
-import { readLimits } from '../resource-limits.ts';
-import { STEP_PORTS } from './submission.ts';
+import { readOwnLimits } from '../resource-limits.ts';
 
-/** `request` already has its environment and working directory. Throws BAD_ARGUMENT. */
-export function toMpiGang(request: SubmitInput, cluster: string): SubmitInput {
-  const { command, argv = ['/bin/sh', '-c', command!], gang, resources, ...rest } = request;
-  if (gang === undefined) return failUsage('--mpi needs --nodes or --tasks-per-node');
-  if (request.image !== undefined || request.sandbox)
-    failUsage(
-      'MPI cannot be used in a container, which has no srun to start the ranks; see --no-mpi',
-    );
-  if (resources?.ports)
-    failUsage('MPI cannot be used with --ports; let the ranks choose free ports');
-  const { ranks } = gang;
-  const launch = buildLaunchFields({
+/** Replaces this process with the job's prologue. Throws the system's error. */
+export function runGang(
+  { [GANG_SECRET_VARIABLE]: secret, ...env }: Readonly<Record<string, string | undefined>>,
+  words: readonly string[],
+): never {
+  if (secret === undefined) return failUsage('--run-gang is internal; use mesozoo submit --mpi');
+  const ranks = Number(env.MESOZOO_RANKS);
+  const { argv, files } = buildLaunchFields({
     kind: 'step',
-    name: request.name,
+    name: env.MESOZOO_TASK_ID!,
     options: new Options([]),
     // The step has nothing to divide: its one task on a node gets all that the rank has.
     allocation: { nodes: ranks, tasks: ranks, resources: { cpus: 1, gpus: 0 }, constraints: [] },
-    cluster,
-    submitDirectory: request.cwd ?? '',
-    words: ['srun', '--mpi=pmi2', '--input=0', '--', ...argv],
-    limits: readLimits(undefined),
+    cluster: env.MESOZOO_CLUSTER,
+    submitDirectory: env.PWD ?? '',
+    words: ['srun', '--mpi=pmi2', '--input=0', '--', ...words],
+    limits: readOwnLimits(env),
     needsBash: false,
+    secret,
   });
+  for (const { path, data } of files!) {
+    const target = join(env.MESOZOO_SANDBOX!, path);
+    mkdirSync(dirname(target), { recursive: true, mode: 0o700 });
+    writeFileSync(target, data!, { mode: 0o600 });
+  }
   // The variables of a surrounding job would be options to srun.
-  const variables = Object.entries(request.sealedEnv ?? {}).filter(
-    ([name]) => !/^(SLURM|SRUN)_/.test(name),
-  );
-  return {
-    ...rest,
-    ...launch,
-    sealedEnv: Object.fromEntries(variables),
-    files: [...(request.files ?? []), ...launch.files!],
-    resources: { ...resources, ports: STEP_PORTS },
-    gang: { ...gang, endsWithFirst: true },
-  };
+  const variables = Object.entries(env).filter(([name]) => !/^(SLURM|SRUN)_/.test(name));
+  return process.execve!(argv![0]!, argv, Object.fromEntries(variables));
 }

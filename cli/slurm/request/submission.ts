@@ -1,5 +1,6 @@
 /** Translates a job of sbatch or srun into a task request, and submits it. */
 import { resolve } from 'node:path';
+import { STEP_PORTS } from '../../../protocol/tasks/spec/mpi.ts';
 import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
 import type { PlanReply, TaskView } from '../../../protocol/tasks/task-views.ts';
 import { listAgents } from '../../core/agent-lookup.ts';
@@ -23,14 +24,10 @@ import {
   signalName,
 } from '../values.ts';
 import { buildDependencies, findSingletonDependency } from './dependencies.ts';
+import { planLogin } from './login.ts';
 
 /** Slurm's default KillWait. Job scripts rely on this time to clean up. */
 export const KILL_WAIT_SECONDS = 30;
-/**
- * Ports per node for the step server. Several are needed, because an outgoing connection may occupy
- * an allocated port.
- */
-export const STEP_PORTS = 4;
 const DEFAULT_NICE = 100;
 const LABEL_LENGTH_MAX = 4096;
 /** Every listing carries the labels. */
@@ -40,7 +37,7 @@ const PARENT_JOB_VARIABLES =
   /^SLURM_(JOB|ARRAY_|STEP|NTASKS|NPROCS|CPUS_|MEM_PER_|GPUS|RESTART_COUNT|LAUNCH_NODE)/;
 /** Variables that a job or a step sets, but that a user may also set as defaults for srun. */
 const PARENT_OPTION_VARIABLES =
-  /^SLURM_(NNODES|DISTRIBUTION|GPU_BIND|OVERCOMMIT|OPEN_MODE|EXPORT_ENV|LABELIO|UNBUFFEREDIO|THREADS_PER_CORE)$/;
+  /^SLURM_(NNODES|DISTRIBUTION|GPU_BIND|OVERCOMMIT|OPEN_MODE|EXPORT_ENV|GET_USER_ENV|LABELIO|UNBUFFEREDIO|THREADS_PER_CORE)$/;
 
 export interface Submission
   extends Pick<JobStart, 'kind' | 'name' | 'options' | 'words' | 'script' | 'variables'> {
@@ -91,7 +88,13 @@ async function buildRequest(call: SlurmContext, submission: Submission): Promise
   const { nodes, resources, constraints, tasks } = allocation;
   if (nodes > 1 && (options.get('no-kill') ?? 'off') !== 'off')
     failUsage("option '--no-kill' is not supported: a job ends when one of its nodes fails");
-  const sealedEnv = buildEnvironment(call, options);
+  const exported = selectVariables(call, options);
+  const sealedEnv = {
+    // Even with `--export=NONE`. A login on the node replaces them.
+    ...selectExported(call.platform.env, 'HOME,USER,LOGNAME,SHELL'),
+    ...exported,
+    ...call.clusterVariables,
+  };
   const nice = options.get('nice') === '' ? DEFAULT_NICE : options.read('nice', integer);
   const dependencies = await buildDependencies(
     call,
@@ -114,6 +117,7 @@ async function buildRequest(call: SlurmContext, submission: Submission): Promise
       cluster: connection.cluster,
       submitDirectory: call.platform.workingDirectory!().directory(),
       needsBash: Object.keys(sealedEnv).some((variable) => /\W/.test(variable)),
+      login: submission.kind === 'batch' ? planLogin(options, exported) : undefined,
     }),
     sealedEnv,
     resources: { ...resources, ports: nodes > 1 ? STEP_PORTS : 0 },
@@ -161,9 +165,8 @@ export function omitParentVariables(env: SlurmContext['platform']['env']): typeo
   return Object.fromEntries(Object.entries(env).filter(([name]) => !isOfParent(name)));
 }
 
-/** Even with `--export=NONE`, Slurm sets the variables of a login. */
-function buildEnvironment(
-  { platform: { env }, clusterVariables }: SlurmContext,
+function selectVariables(
+  { platform: { env } }: SlurmContext,
   options: Options,
 ): Record<string, string> {
   const file = options.last('export-file');
@@ -175,11 +178,7 @@ function buildEnvironment(
       ([, name, value]) => [name!, value!] as const,
     ),
   ];
-  return {
-    ...selectExported(env, 'HOME,USER,LOGNAME,SHELL'),
-    ...Object.fromEntries(chosen.filter(([name]) => !PARENT_JOB_VARIABLES.test(name))),
-    ...clusterVariables,
-  };
+  return Object.fromEntries(chosen.filter(([name]) => !PARENT_JOB_VARIABLES.test(name)));
 }
 
 function buildTimeFields(options: Options): Partial<SubmitInput> {

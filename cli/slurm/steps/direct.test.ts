@@ -5,8 +5,7 @@ import type { CurrentJob } from './current-job.ts';
 import { connectDirectly, createDirectServer } from './direct.ts';
 import { verifyToken } from './wire.ts';
 
-const jobWith = (secret: string) =>
-  ({ secret, taskId: 'a', hostnames: ['127.0.0.1'] }) as never as CurrentJob;
+const jobWith = (secret: string) => ({ secret, taskId: 'a' }) as never as CurrentJob;
 
 test("only a client with the job's secret is served", async () => {
   let served = 0;
@@ -17,7 +16,11 @@ test("only a client with the job's secret is served", async () => {
   onTestFinished(() => void server.close());
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
-  expect(await verifyToken(connectDirectly(jobWith('wrong'), 0, port), 'hello')).toBe(false);
+  expect(await verifyToken(connectDirectly(jobWith('wrong'), '127.0.0.1', port), 'hello')).toBe(
+    false,
+  );
   expect(served).toBe(0);
-  expect(await verifyToken(connectDirectly(jobWith('right'), 0, port), 'hello')).toBe(true);
+  expect(await verifyToken(connectDirectly(jobWith('right'), '127.0.0.1', port), 'hello')).toBe(
+    true,
+  );
 });

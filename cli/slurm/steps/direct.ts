@@ -1,7 +1,7 @@
 /**
  * Direct connections between a job's nodes, over TLS with a pre-shared key that only the job has.
  * Used when the script runs on an agent-only host, where srun has no login and so cannot forward
- * through the cluster.
+ * through the cluster, and by MPI gangs.
  */
 import type { Server, Socket } from 'node:net';
 import { connect, createServer } from 'node:tls';
@@ -25,10 +25,10 @@ export function createDirectServer(job: CurrentJob, serve: (socket: Socket) => v
 }
 
 /** No certificate is trusted, so only a peer with the pre-shared key completes the handshake. */
-export function connectDirectly(job: CurrentJob, node: number, port: number): Socket {
+export function connectDirectly(job: CurrentJob, host: string, port: number): Socket {
   return connect({
     ...SETTINGS,
-    host: job.hostnames[node]!,
+    host,
     port,
     ca: [],
     pskCallback: () => ({ psk: deriveKey(job), identity: 'srun' }),

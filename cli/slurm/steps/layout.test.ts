@@ -79,7 +79,7 @@ test.each([
   ['-m arbitrary', 'Invalid --distribution'],
   ['--propagate=foo', 'Bad rlimit name: foo'],
   ['--mpi=foo', 'Invalid --mpi'],
-  ['--mpi=pmix', 'mpirun'],
+  ['--mpi=pmix_4', 'Invalid --mpi'],
   ['--x11', 'not supported'],
   ['--lable', 'unrecognized'],
 ])('%s is refused', (line, message) => {

@@ -14,6 +14,9 @@ import { ProcessTable } from '../../../runtime/agent/linux/process-table.ts';
 import { sendSignal } from '../../../runtime/agent/linux/signals.ts';
 import { getKernelNumbers } from '../../../runtime/agent/wrapper/kernel-numbers.ts';
 import type { Stream } from '../../tasks/stream.ts';
+import { FAILED_STATUS } from '../pmi/server.ts';
+import { PmixEndpoint } from '../pmix/endpoint.ts';
+import type { PmixHandler } from '../pmix/messages.ts';
 import { GPUS_VARIABLE, JOB_DIRECTORY_VARIABLE, WRAPPER_VARIABLE } from '../prologue.ts';
 import { type ResourceLimits, readLimits } from '../resource-limits.ts';
 import type { Environment } from './current-job.ts';
@@ -35,8 +38,6 @@ export const PASSED_SIGNALS = [
   'SIGXCPU',
 ] as const;
 
-/** The wait status of a task that srun could not start or follow. */
-export const FAILED_STATUS = 1 << 8;
 /** A task with PMI_FD inherits one end of a socket pair, which no other process can connect to. */
 export const PMI_DESCRIPTOR = 4;
 const LAUNCHER = join(import.meta.dirname, 'launch-task.pl');
@@ -72,10 +73,15 @@ export interface StepTask {
   readonly ended: Promise<TaskEnd>;
   signal(signal: NodeJS.Signals): void;
   sendPmi(text: string): void;
+  /** Works after the task has ended too, because its endpoint may run the node's server. */
+  readonly sendPmix: PmixHandler;
 }
 
-/** Receives what the task writes to PMI_FD, in latin1. */
-export type PmiHandler = (text: string) => void;
+export interface PmiHandlers {
+  /** Receives what the task writes to PMI_FD, in latin1. */
+  onPmi(text: string): void;
+  readonly onPmix: PmixHandler;
+}
 
 /** Returning a promise applies backpressure: the stream is not read until it resolves. */
 export type OutputHandler = (stream: Stream, bytes: Buffer) => Promise<unknown> | undefined;
@@ -84,7 +90,7 @@ export type OutputHandler = (stream: Stream, bytes: Buffer) => Promise<unknown> 
 export function startLocalTask(
   spec: TaskSpec,
   output: OutputHandler,
-  onPmi: PmiHandler,
+  { onPmi, onPmix }: PmiHandlers,
   descriptors?: readonly number[],
 ): StepTask {
   const { env } = spec;
@@ -107,7 +113,11 @@ export function startLocalTask(
   child.on('exit', () => setImmediate(() => pmi?.destroy()));
   // Ignore EPIPE: the task does not have to read its input.
   child.stdin?.on('error', () => undefined);
-  const launcher = (child.stdio[3] as Socket).on('error', () => undefined).end(encodeRequest(spec));
+  const launcher = (child.stdio[3] as Socket).on('error', () => undefined);
+  const pmix = new PmixEndpoint(env, env[JOB_DIRECTORY_VARIABLE]!, onPmix);
+  const listening = pmix
+    .listen()
+    .then((variables) => launcher.end(encodeRequest({ ...spec, env: { ...env, ...variables } })));
   const { promise: exited, resolve: end } = Promise.withResolvers<TaskEnd>();
   const { promise: started, resolve: start } = Promise.withResolvers<number>();
   let hasEnded = false;
@@ -130,6 +140,7 @@ export function startLocalTask(
     hasEnded = true;
     end({ status: signal === null ? exitCode! << 8 : os.signals[signal] });
   });
+  void Promise.all([listening, exited]).then(() => pmix.stopListening());
   const reading = pipes.map(({ stream, reader, writer }) => {
     closeSync(writer);
     return readAll(reader, (bytes) => output(stream, bytes), exited);
@@ -139,6 +150,7 @@ export function startLocalTask(
     ended: Promise.all(reading).then(() => exited),
     signal: (signal) => void started.then((pid) => hasEnded || signalTask(pid, signal)),
     sendPmi: (text) => void pmi?.write(text, 'latin1'),
+    sendPmix: (message) => pmix.receive(message),
   };
 }
 
@@ -174,7 +186,8 @@ function encodeRequest({ argv, env, cwd, umask, limits, prolog, epilog, gpus }: 
  */
 function buildOpenMpiVariables(env: Environment): Environment {
   const hosts = env.MESOZOO_HOSTS?.split(',') ?? [];
-  if (hosts.filter((host) => host === env.HOSTNAME).length < 2) return {};
+  const nodes = env.MESOZOO_NODES?.split(',') ?? hosts;
+  if (new Set(nodes.filter((_, rank) => hosts[rank] === env.HOSTNAME)).size < 2) return {};
   const names = ['btl_vader', 'btl_sm', 'osc_sm', 'osc_rdma'].map(
     (name) => `${name}_backing_directory`,
   );

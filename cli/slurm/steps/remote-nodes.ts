@@ -3,6 +3,7 @@
  * cluster, like `mesozoo forward`, so nodes need not reach each other. Without a login they use
  * direct.ts.
  */
+import { lookup } from 'node:dns/promises';
 import { connect, type Socket } from 'node:net';
 import { Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -11,21 +12,16 @@ import { parseIndices } from '../../../protocol/tasks/arrays/index-ranges.ts';
 import type { TaskView } from '../../../protocol/tasks/task-views.ts';
 import { PortForwarder } from '../../tasks/attached/forwarding.ts';
 import { requestTask, type SlurmContext } from '../command.ts';
-import { type CurrentJob, deriveToken } from './current-job.ts';
+import { FAILED_STATUS } from '../pmi/server.ts';
+import { type CurrentJob, deriveToken, type Environment } from './current-job.ts';
 import { connectDirectly } from './direct.ts';
-import {
-  FAILED_STATUS,
-  type OutputHandler,
-  type PmiHandler,
-  type StepTask,
-  type TaskEnd,
-  type TaskSpec,
-} from './local-task.ts';
+import type { OutputHandler, PmiHandlers, StepTask, TaskEnd, TaskSpec } from './local-task.ts';
 import { onMessage, sendMessage, verifyToken } from './wire.ts';
 
 /** The batch script may start before the step servers of the other nodes. */
 const CONNECT_TIMEOUT_MS = 120_000;
 const RETRY_MS = 100;
+const LOST = 'lost the connection to its node';
 
 /** A route to one port of a node. */
 interface Route {
@@ -51,14 +47,7 @@ export class RemoteNodes {
     const failed = (text: string) => {
       reason = text;
     };
-    const routes =
-      job.directPorts === undefined
-        ? await this.forwardPorts(node, failed)
-        : [...(parseIndices(job.directPorts[node]!) ?? [])].map((port) => ({
-            port,
-            connect: () =>
-              connectDirectly(job, node, port).on('error', ({ message }) => failed(message)),
-          }));
+    const routes = await this.findRoutes(node, failed);
     const open = async () => {
       for (
         const untilMs = performance.now() + CONNECT_TIMEOUT_MS;
@@ -84,6 +73,21 @@ export class RemoteNodes {
     for (const forwarder of this.forwarders) forwarder.close();
   }
 
+  private async findRoutes(node: number, failed: (reason: string) => void): Promise<Route[]> {
+    const { job } = this;
+    const host = job.hostnames[node]!;
+    if (job.directPorts === undefined) return this.forwardPorts(node, failed);
+    // A gang has a login if it has its submitter's environment, and then needs no name service.
+    if (!(await lookup(host).catch(() => undefined))) {
+      const routes = await this.forwardPorts(node, failed).catch(() => undefined);
+      if (routes !== undefined) return routes;
+    }
+    return [...(parseIndices(job.directPorts[node]!) ?? [])].map((port) => ({
+      port,
+      connect: () => connectDirectly(job, host, port).on('error', ({ message }) => failed(message)),
+    }));
+  }
+
   private async forwardPorts(node: number, failed: (reason: string) => void): Promise<Route[]> {
     const { call, job } = this;
     this.task ??= requestTask(call, 'get', { taskId: job.taskId });
@@ -97,18 +101,33 @@ export class RemoteNodes {
         const local = await forwarder.listen('127.0.0.1', { local: 0, remote: port });
         routes.push({
           port,
-          connect: () => connect({ port: local, host: '127.0.0.1', noDelay: true }),
+          connect: () =>
+            job.directPorts === undefined
+              ? connect({ port: local, host: '127.0.0.1', noDelay: true })
+              : connectDirectly(job, '127.0.0.1', local),
         });
       }
     return routes;
   }
 }
 
+/** Resolves with the reason why the node cannot serve PMIx, if there is one. Closes the socket. */
+export function probeRemoteLibrary(socket: Socket, env: Environment): Promise<string | undefined> {
+  return new Promise<string | undefined>((resolve) => {
+    socket.on('close', () =>
+      resolve('it does not answer: upgrade it, or start the program with mpirun inside a job'),
+    );
+    onMessage(socket, (message) => message.type === 'probed' && resolve(message.error));
+    void sendMessage(socket, { type: 'probe', env });
+  }).finally(() => socket.destroy());
+}
+
+/** The caller closes the socket, when all tasks of the step have ended. */
 export function startRemoteTask(
   socket: Socket,
   spec: TaskSpec,
   output: OutputHandler,
-  onPmi: PmiHandler,
+  { onPmi, onPmix }: PmiHandlers,
 ): StepTask {
   let onAcknowledged: (() => void) | undefined;
   const stdin = new Writable({
@@ -118,12 +137,16 @@ export function startRemoteTask(
     },
   }).on('finish', () => void sendMessage(socket, { type: 'input' }));
   const ended = new Promise<TaskEnd>((resolve) => {
-    const lost = () => resolve({ status: FAILED_STATUS, error: 'lost the connection to its node' });
+    const lost = () => {
+      onPmix({ type: 'closed', reason: LOST });
+      resolve({ status: FAILED_STATUS, error: LOST });
+    };
     if (socket.destroyed) lost();
     socket.on('close', lost);
     onMessage(socket, (message) => {
       if (message.type === 'acknowledged') onAcknowledged?.();
       else if (message.type === 'pmi') onPmi(message.text);
+      else if (message.type === 'pmix') onPmix(message.message);
       else if (message.type === 'ended') resolve(message.end);
       else if (message.type === 'output') {
         const full = output(message.stream, Buffer.from(message.dataBase64, 'base64'));
@@ -131,15 +154,16 @@ export function startRemoteTask(
         void full?.then(() => socket.resume());
       }
     });
-  }).finally(() => {
-    socket.destroy();
-    stdin.destroy();
-  });
+  }).finally(() => stdin.destroy());
   void sendMessage(socket, { type: 'start', spec });
   return {
     stdin,
     ended,
     signal: (signal) => void sendMessage(socket, { type: 'signal', signal }),
     sendPmi: (text) => void sendMessage(socket, { type: 'pmi', text }),
+    sendPmix(message) {
+      if (socket.destroyed) onPmix({ type: 'closed', reason: LOST });
+      else void sendMessage(socket, { type: 'pmix', message });
+    },
   };
 }

@@ -6,13 +6,13 @@ import { fromWaitStatus } from '../../../protocol/mesos/wait-status.ts';
 import { getSignalName } from '../../../runtime/agent/linux/signals.ts';
 import type { SlurmContext } from '../command.ts';
 import type { Options } from '../getopt.ts';
-import { PmiServer } from '../pmi/server.ts';
+import { FAILED_STATUS, PmiServer } from '../pmi/server.ts';
+import { PmixRouter } from '../pmix/router.ts';
 import { KILL_WAIT_SECONDS } from '../request/submission.ts';
 import { integer, limitSeconds } from '../values.ts';
 import {
-  FAILED_STATUS,
   PASSED_SIGNALS,
-  type PmiHandler,
+  type PmiHandlers,
   type StepTask,
   startLocalTask,
   type TaskEnd,
@@ -54,17 +54,30 @@ export async function runTasks(
     call.report(`error: *** STEP ${label} CANCELLED DUE TO TIME LIMIT ***`);
     terminate();
   });
+  const nodes = planned.map(({ hostname }) => hostname);
   const pmi = new PmiServer({
     name: planned[0]!.spec.env.PMI_JOBID ?? label,
-    nodes: planned.map(({ hostname }) => hostname),
+    nodes,
     send: (rank, text) => tasks[rank]!.sendPmi(text),
     onFailure({ rank, reason }) {
       call.report(`error: ${planned[rank]!.hostname}: task ${rank} ${reason}; killing all tasks`);
       signalAll('SIGKILL');
     },
   });
+  const pmix = new PmixRouter({
+    name: planned[0]!.spec.env.PMIX_NAMESPACE ?? label,
+    nodes,
+    pmi,
+    send: (rank, message) => tasks[rank]?.sendPmix(message),
+    log: (text) => call.platform.stderr.write(text),
+  });
   for (const [rank, task] of planned.entries())
-    tasks.push(startTask(task, rank, planned.length, options, (text) => pmi.receive(rank, text)));
+    tasks.push(
+      startTask(task, rank, planned.length, options, {
+        onPmi: (text) => pmi.receive(rank, text),
+        onPmix: (message) => pmix.receive(rank, message),
+      }),
+    );
   const inputs = tasks.map(({ stdin }, rank) => {
     const input = stdin && openInput(planned[rank]!.descriptors);
     // A read error counts as the end of input.
@@ -90,6 +103,8 @@ export async function runTasks(
   );
   for (const timer of [limit, waiting]) clearTimeout(timer);
   for (const input of inputs) input?.destroy();
+  await pmix.close();
+  for (const { socket } of planned) socket?.destroy();
   // The step's result is that of the cause, not that of the tasks that were killed for it.
   return {
     ends: ends.map((end) => ({ ...end, status: pmi.failure?.status ?? end.status })),
@@ -108,14 +123,14 @@ function startTask(
   rank: number,
   tasks: number,
   options: Options,
-  onPmi: PmiHandler,
+  handlers: PmiHandlers,
 ): StepTask {
   const label = options.has('label') ? `${String(rank).padStart(String(tasks - 1).length)}: ` : '';
   const output = new TaskOutput(descriptors, label, options.has('unbuffered'));
   const isDirect = (tasks === 1 && label === '') || (rank === 0 && options.has('pty'));
   const task = socket
-    ? startRemoteTask(socket, spec, output.onOutput, onPmi)
-    : startLocalTask(spec, output.onOutput, onPmi, isDirect ? descriptors : undefined);
+    ? startRemoteTask(socket, spec, output.onOutput, handlers)
+    : startLocalTask(spec, output.onOutput, handlers, isDirect ? descriptors : undefined);
   const ended = task.ended.then((end) => {
     output.end();
     return output.error === undefined ? end : { status: FAILED_STATUS, error: output.error };

@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { MesozooError } from '../../../protocol/core/errors.ts';
+import { probeLibrary } from '../pmix/server-process.ts';
 import { OPEN_FILES_VARIABLE } from '../resource-limits.ts';
 import { type CurrentJob, deriveToken, type Environment, readCurrentJob } from './current-job.ts';
 import { createDirectServer } from './direct.ts';
@@ -53,10 +54,16 @@ async function serve(socket: Socket, job: CurrentJob, nodeEnv: Environment): Pro
   socket.write(deriveToken(job, `node ${job.node} port ${socket.localPort}`));
   if (!(await verifyToken(socket, deriveToken(job, 'srun')))) return;
   let task: StepTask | undefined;
-  socket.on('close', () => task?.signal('SIGKILL'));
+  socket.on('close', () => {
+    task?.signal('SIGKILL');
+    task?.sendPmix({ type: 'close' });
+  });
   onMessage(socket, async (message) => {
     if (message.type === 'signal') task?.signal(message.signal);
     else if (message.type === 'pmi') task?.sendPmi(message.text);
+    else if (message.type === 'pmix') task?.sendPmix(message.message);
+    else if (message.type === 'probe')
+      await sendMessage(socket, { type: 'probed', error: (await probeLibrary(message.env)).error });
     else if (message.type === 'input') {
       if (message.dataBase64 === undefined) task?.stdin?.end();
       else
@@ -73,10 +80,13 @@ async function serve(socket: Socket, job: CurrentJob, nodeEnv: Environment): Pro
         { ...spec, env: { ...spec.env, ...nodeEnv, TMPDIR } },
         (stream, bytes) =>
           sendMessage(socket, { type: 'output', stream, dataBase64: bytes.toString('base64') }),
-        (text) => void sendMessage(socket, { type: 'pmi', text }),
+        {
+          onPmi: (text) => void sendMessage(socket, { type: 'pmi', text }),
+          onPmix: (message) => void sendMessage(socket, { type: 'pmix', message }),
+        },
       );
       await sendMessage(socket, { type: 'ended', end: await task.ended });
-      // srun closes the socket after it has read everything.
+      // srun closes the socket when the step has ended.
       socket.unref();
     }
   });

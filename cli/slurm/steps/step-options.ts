@@ -1,14 +1,10 @@
 /** The options of srun that concern a step, wherever it is started. */
 import { resolve } from 'node:path';
-import { failUsage } from '../command.ts';
 import { Options } from '../getopt.ts';
 import { selectPropagated } from '../resource-limits.ts';
 import { distributionSize, gpuBinding } from '../task-binding.ts';
 import { integer, limitSeconds } from '../values.ts';
 import { MultiProgram } from './multi-prog.ts';
-
-/** As in Slurm, `pmi2` also serves PMI-1. */
-export const MPI_TYPES = ['none', 'pmi2'];
 
 /** Throws BAD_ARGUMENT for a malformed value, before a job or a step is created. */
 export function validateStepOptions(options: Options): void {
@@ -18,14 +14,10 @@ export function validateStepOptions(options: Options): void {
   options.read('wait', integer);
   readImmediateMs(options);
   selectPropagated([], options);
-  if (options.get('mpi')?.startsWith('pmix'))
-    failUsage(
-      '--mpi=pmix is not supported: start an Open MPI program with mpirun inside a job; MPICH and Intel MPI work with --mpi=pmi2',
-    );
   for (const [name, form, expected] of [
     ['open-mode', /^(a|t|append|truncate)$/, 'append or truncate'],
     ['kill-on-bad-exit', /^[01]?$/, '0 or 1'],
-    ['mpi', new RegExp(`^(${MPI_TYPES.join('|')})$`), MPI_TYPES.join(' or ')],
+    ['mpi', /^(none|pmi2|pmix(_v\d)?)$/, 'none, pmi2 or pmix'],
     ...['cpu-bind', 'cpu_bind'].map(
       (each) =>
         [

@@ -6,20 +6,24 @@ import { spawnSync } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { basename, resolve } from 'node:path';
 import { patternValues } from '../../../protocol/tasks/spec/file-patterns.ts';
+import { MPICH_VARIABLES, PMI_VARIABLES } from '../../../protocol/tasks/spec/mpi.ts';
 import { STEP_VARIABLE } from '../../../protocol/tasks/spec/signals.ts';
 import { selectExported } from '../../tasks/options/submit-environment.ts';
 import { failUsage, type SlurmContext } from '../command.ts';
 import type { Options } from '../getopt.ts';
 import { getOwnUser } from '../job.ts';
+import { FAILED_STATUS } from '../pmi/server.ts';
+import { toPmixHostname } from '../pmix/messages.ts';
+import { probeLibrary } from '../pmix/server-process.ts';
 import { ENTER_VARIABLE } from '../prologue.ts';
 import { OPEN_FILES_VARIABLE, type ResourceLimits, selectPropagated } from '../resource-limits.ts';
 import { limitSeconds } from '../values.ts';
 import { type CurrentJob, deriveToken, type Environment } from './current-job.ts';
 import { computeLayout, type Layout, refuseStep } from './layout.ts';
-import { FAILED_STATUS, PMI_DESCRIPTOR } from './local-task.ts';
+import { PMI_DESCRIPTOR } from './local-task.ts';
 import { acquireResources, type Placement, placeOverlapping } from './locks.ts';
 import { recordEnd, recordStart } from './recorder.ts';
-import { RemoteNodes } from './remote-nodes.ts';
+import { probeRemoteLibrary, RemoteNodes } from './remote-nodes.ts';
 import { type PlannedTask, runTasks, toExitCode } from './run-tasks.ts';
 import { planCommands, readImmediateMs } from './step-options.ts';
 import { buildStepVariables, findOwnAddress } from './step-variables.ts';
@@ -59,6 +63,8 @@ export async function runStep(
   const placements = await place(job, options, layout, caller);
   const remoteNodes = new RemoteNodes(call, job);
   try {
+    if (options.get('mpi')?.startsWith('pmix'))
+      await requirePmix(job, placements, remoteNodes, selectVariables(caller.env, options));
     const sockets = await Promise.all(
       placements.map(({ node }, at) =>
         node === job.node ? [] : remoteNodes.connect(node, layout.shares[at]!.ranks.length),
@@ -91,6 +97,22 @@ async function place(
     (await acquireResources(job, layout, readImmediateMs(options))) ??
     refuseStep(job, 'Requested nodes are busy')
   );
+}
+
+/** Rejects with BAD_ARGUMENT unless every node has libpmix. */
+async function requirePmix(
+  job: CurrentJob,
+  placements: readonly Placement[],
+  remoteNodes: RemoteNodes,
+  env: Environment,
+): Promise<void> {
+  const probe = async (node: number) =>
+    node === job.node
+      ? (await probeLibrary(env)).error
+      : probeRemoteLibrary((await remoteNodes.connect(node, 1))[0]!, env);
+  const errors = await Promise.all(placements.map(({ node }) => probe(node)));
+  const at = errors.findIndex((error) => error !== undefined);
+  if (at >= 0) failUsage(`--mpi=pmix: node ${job.hostnames[placements[at]!.node]}: ${errors[at]}`);
 }
 
 async function runRecorded(call: SlurmContext, step: Step, name: string): Promise<number> {
@@ -139,6 +161,8 @@ function planTasks(step: Step, id: number): PlannedTask[] {
   // A single task is a complete world without a server.
   const hasPmi = options.has('mpi') ? options.get('mpi') !== 'none' : layout.tasks > 1;
   const pmiName = deriveToken(job, `step ${id}`).slice(0, 16);
+  // A secret, unlike the name above, which appears in /dev/shm: libpmix has no other authentication.
+  const namespace = deriveToken(job, `namespace ${id}`).slice(0, 32);
   const tasks: PlannedTask[] = [];
   for (const [at, { node, gpus }] of placements.entries()) {
     const { ranks, reportedCpus, gpusByTask } = layout.shares[at]!;
@@ -166,6 +190,9 @@ function planTasks(step: Step, id: number): PlannedTask[] {
           PMI_RANK: String(rank),
           PMI_SIZE: String(layout.tasks),
           PMI_JOBID: pmiName,
+          PMIX_NAMESPACE: namespace,
+          PMIX_HOSTNAME: toPmixHostname(hostname),
+          ...MPICH_VARIABLES,
         }),
       };
       const spec = {
@@ -185,16 +212,22 @@ function buildEnvironment(step: Step, id: number): Environment {
   const { job, options, caller, layout, placements } = step;
   const { env, umask } = caller;
   const counts = layout.shares.map(({ ranks }) => ranks.length);
-  const always = /^(SLURM|MESOZOO_|(PATH|HOSTNAME|TMPDIR|(CUDA|NVIDIA)_VISIBLE_DEVICES)$)/;
   return {
-    ...Object.fromEntries(Object.entries(env).filter(([name]) => always.test(name))),
-    ...selectExported(env, options.get('export')),
+    ...selectVariables(env, options),
     ...buildStepVariables({ id, counts, umask, address: findOwnAddress(job.hosts) }, options),
     SLURM_JOB_ID: job.id,
     SLURM_STEP_NODELIST: placements.map(({ node }) => job.hostnames[node]).join(),
     [OPEN_FILES_VARIABLE]: undefined,
     [ENTER_VARIABLE]: undefined,
-    // A nested step is no part of its parent's MPI world.
-    ...{ PMI_FD: undefined, PMI_RANK: undefined, PMI_SIZE: undefined, PMI_JOBID: undefined },
   };
+}
+
+/** Returns what the tasks inherit. A nested step is no part of its parent's MPI world. */
+function selectVariables(env: Environment, options: Options): Environment {
+  const always = /^(SLURM|MESOZOO_|(PATH|HOSTNAME|TMPDIR|(CUDA|NVIDIA)_VISIBLE_DEVICES)$)/;
+  const selected = [
+    ...Object.entries(env).filter(([name]) => always.test(name)),
+    ...Object.entries(selectExported(env, options.get('export'))),
+  ];
+  return Object.fromEntries(selected.filter(([name]) => !PMI_VARIABLES.test(name)));
 }

@@ -20,6 +20,8 @@ import {
   union,
 } from '../../../protocol/core/checks.ts';
 import type { Stream } from '../../tasks/stream.ts';
+import { isPmixMessage, type PmixMessage } from '../pmix/messages.ts';
+import type { Environment } from './current-job.ts';
 import type { TaskEnd, TaskSpec } from './local-task.ts';
 
 const HANDSHAKE_MS = 30_000;
@@ -34,6 +36,10 @@ export type Message =
   | { readonly type: 'signal'; readonly signal: NodeJS.Signals }
   /** Bytes from or for the task's PMI_FD, in latin1. */
   | { readonly type: 'pmi'; readonly text: string }
+  | { readonly type: 'pmix'; readonly message: PmixMessage }
+  /** Instead of `start`: asks whether a task with these variables would find libpmix. */
+  | { readonly type: 'probe'; readonly env: Environment }
+  | { readonly type: 'probed'; readonly error?: string | undefined }
   | { readonly type: 'acknowledged' }
   | { readonly type: 'output'; readonly stream: Stream; readonly dataBase64: string }
   | { readonly type: 'ended'; readonly end: TaskEnd };
@@ -50,6 +56,9 @@ const isMessage = union<Message>('type', {
   input: { dataBase64: optional(anyText) },
   signal: { signal: oneOf(Object.keys(constants.signals)) },
   pmi: { text: anyText },
+  pmix: { message: isPmixMessage },
+  probe: { env: table(anyText) },
+  probed: { error: optional(anyText) },
   acknowledged: {},
   output: { stream: oneOf(['stdout', 'stderr']), dataBase64: anyText },
   ended: { end: record({ status: anyNumber, usage: optional(table(anyNumber)) }) },

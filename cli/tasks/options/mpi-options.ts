@@ -1,36 +1,32 @@
-/** Keeps the ranks of an MPI program from running as separate worlds, which would report success. */
+/** Recognizes a gang whose program is linked with MPI, so that it forms one world without asking. */
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MPI_GUARD_VARIABLES } from '../../../protocol/tasks/spec/mpi.ts';
 import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
 
-/**
- * The PMI_PORT of a gang without a PMI server. MPI_Init fails and prints this text as the host that
- * it cannot find. An mpirun inside the task is not affected, because its PMI_FD takes precedence.
- */
-export const MISSING_PMI_PORT = 'the PMI server; submit this gang with --mpi or --no-mpi:0';
 /** Linkers put the names of the needed libraries before the code. */
 const HEAD_BYTES = 4 << 20;
+/** The number is that of the ABI: 12 is MPICH's and Intel's, and 40 is Open MPI's. */
+const MPI_LIBRARY = /\0libmpi\w*\.so\.(12|40)\0/;
 
-/**
- * Returns whether the request's program is linked with MPICH or Intel MPI. `request` already has
- * its environment and working directory. Throws BAD_ARGUMENT for Open MPI.
- */
-export function isMpiProgram(request: SubmitInput): boolean {
+/** `request` already has its environment and working directory. */
+export function withMpiDefault<Request extends Partial<SubmitInput>>(request: Request): Request {
+  const { gang } = request;
+  if (!gang || gang.ranks === 1 || gang.mpi !== undefined || gang.endsWithFirst) return request;
+  if (isMpiProgram(request)) return { ...request, gang: { ...gang, mpi: true } };
+  // A master of release 1.0 does not add these.
+  return { ...request, sealedEnv: { ...MPI_GUARD_VARIABLES, ...request.sealedEnv } };
+}
+
+/** False if this host lacks the program. */
+export function isMpiProgram(request: Partial<SubmitInput>): boolean {
   const { argv, command = '', cwd = '', image, env, sealedEnv } = request;
   if (image !== undefined) return false;
   const program = argv?.[0] ?? command.trim().split(/\s/)[0]!;
   const path = program.includes('/') ? '' : (env?.PATH ?? sealedEnv?.PATH ?? '');
   for (const directory of path.split(':')) {
     const head = readHead(resolve(cwd, directory, program));
-    if (head === undefined) continue;
-    // The number is that of the ABI: 12 is MPICH's, and 40 is Open MPI's.
-    const abi = /\0libmpi\w*\.so\.(12|40)\0/.exec(head)?.[1];
-    if (abi !== '40') return abi !== undefined;
-    throw new MesozooError(
-      'BAD_ARGUMENT',
-      `${program} uses Open MPI, which needs PMIx: start it with mpirun inside an sbatch job, or add --no-mpi to run each rank alone`,
-    );
+    if (head !== undefined) return MPI_LIBRARY.test(head);
   }
   return false;
 }

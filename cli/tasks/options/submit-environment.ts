@@ -8,12 +8,13 @@ import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, isAbsolute, join, normalize, resolve } from 'node:path';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
+import { MPI_GUARD_VARIABLES } from '../../../protocol/tasks/spec/mpi.ts';
 import { SECRET_NAMES_VARIABLE } from '../../../protocol/tasks/spec/task-secrets.ts';
 import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
 import { readRandomBytes } from '../../../runtime/basics/entropy.ts';
 import type { Platform, WorkingDirectory } from '../../core/context.ts';
 import { signalToExitCode } from '../../core/exit-codes.ts';
-import { MISSING_PMI_PORT } from './mpi-options.ts';
+import { withMpiDefault } from './mpi-options.ts';
 import { findExposedSecret, readSecrets } from './secrets.ts';
 
 export interface SubmitEnvironmentOptions {
@@ -90,8 +91,10 @@ export function createSubmitEnvironment(
       // Check before creating the marker file, which the caller would not remove after an error.
       checkSize(complete);
       // A task with URIs starts in its sandbox, where they are fetched to, unless --cwd is set.
-      if (request.uris?.length && typeof options.cwd !== 'string') return complete;
-      return hasOwnDirectory ? complete : { ...getDirectoryFields(), ...complete };
+      const staysInSandbox = request.uris?.length && typeof options.cwd !== 'string';
+      return withMpiDefault(
+        staysInSandbox || hasOwnDirectory ? complete : { ...getDirectoryFields(), ...complete },
+      );
     },
     cleanUp: () => marker?.remove(),
   };
@@ -183,7 +186,7 @@ export function selectExported(env: Environment, selection = 'ALL'): Record<stri
   const isViaNpm = env.npm_command !== undefined || env.npm_lifecycle_event !== undefined;
   const isOurs = (name: string, value: string) =>
     (name === 'NODE_COMPILE_CACHE' && value.includes('.cache/mesozoo')) ||
-    value === MISSING_PMI_PORT ||
+    value === MPI_GUARD_VARIABLES[name as keyof typeof MPI_GUARD_VARIABLES] ||
     (isViaNpm && NPM_VARIABLES.test(name));
   const selected = new Map<string, string>();
   for (const [name, value] of Object.entries(env))

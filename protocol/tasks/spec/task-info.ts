@@ -11,6 +11,7 @@ import { labels, mesosResources } from '../../resources/mesos-resources.ts';
 import { namedVolumes } from '../../resources/volumes.ts';
 import { containerFields } from './container-info.ts';
 import { checkInfo, healthCheckInfo, NO_NETWORK, usesNetwork } from './health.ts';
+import { PMI_VARIABLES } from './mpi.ts';
 import { processSettingFields } from './process-settings.ts';
 import { text, unlessEmpty } from './process-text.ts';
 import { signalTargets, taskSignals } from './signals.ts';
@@ -40,10 +41,12 @@ export const variableName = z
   .regex(/^[^=\0]+$/, 'the name of a variable: at least one character, neither "=" nor NUL');
 /**
  * Variables that describe the submitting process, and would be wrong in a task that inherits its
- * environment. The few MESOZOO_ variables that pass let the task find the submitter's cluster.
+ * environment. The few MESOZOO_ variables that pass let the task find the submitter's cluster,
+ * or come from the master.
  */
-export const NOT_INHERITABLE =
-  /^(PWD|OLDPWD|TMPDIR|SHLVL|_|PORT\d+|MESOS_SANDBOX|MESOZOO_(?!(NATS|CA|CLUSTER|CONTEXT|CONFIG)$).*|PMI_(FD|RANK|SIZE|JOBID)|NODE_CHANNEL_.*|LISTEN_(PID|FDS|FDNAMES)|NOTIFY_SOCKET|WATCHDOG_.*)$/;
+export const NOT_INHERITABLE = new RegExp(
+  `^(PWD|OLDPWD|TMPDIR|SHLVL|_|PORT\\d+|MESOS_SANDBOX|MESOZOO_(?!(NATS|CA|CLUSTER|CONTEXT|CONFIG|GANG_SECRET)$).*|NODE_CHANNEL_.*|LISTEN_(PID|FDS|FDNAMES)|NOTIFY_SOCKET|WATCHDOG_.*)$|${PMI_VARIABLES.source}`,
+);
 export const directory = z
   .string()
   .max(limits.pathBytes)

@@ -2,8 +2,10 @@
  * Translates a LaunchSpec into the request that the wrapper executes: command, directory, umask,
  * user, limits and environment.
  */
+import { dirname, join } from 'node:path';
 import type { LaunchSpec } from '../../../actors/ports/processes.ts';
 import { assert, MesozooError } from '../../../protocol/core/errors.ts';
+import { GANG_SECRET_VARIABLE, SRUN_VARIABLE } from '../../../protocol/tasks/spec/mpi.ts';
 import type { CgroupRequest } from '../cgroups/cgroup-manager.ts';
 import { computeOomAdjustment } from '../cgroups/oom-score.ts';
 import type { User } from '../host/users.ts';
@@ -11,6 +13,7 @@ import { getRecordPath } from '../sandbox/layout.ts';
 import type { TemporaryDirectory } from '../sandbox/temporary.ts';
 import type { WrapperRequest } from '../wrapper/request.ts';
 
+const SRUN = join(import.meta.dirname, '../../../cli/slurm/bin/srun');
 const MIB = 1024 * 1024;
 /** The limit for one argument or variable, including its NUL: MAX_ARG_STRLEN in execve(2). */
 const STRING_BYTES_MAX = 128 * 1024;
@@ -82,6 +85,9 @@ function buildEnvironment({ env, directory }: LaunchSpec, { work, temporary }: R
   const environment = new Map([['HOME', work]]);
   if (temporary !== undefined) environment.set('TMPDIR', temporary.link ?? temporary.directory);
   for (const name of Object.keys(env)) environment.set(name, env[name]!);
+  // An MPI gang runs under this installation's srun, which may need the agent's Node.
+  if (env[GANG_SECRET_VARIABLE] !== undefined)
+    environment.set(SRUN_VARIABLE, SRUN).set('PATH', `${env.PATH}:${dirname(process.execPath)}`);
   return environment
     .set('MESOZOO_SANDBOX', work)
     .set('MESOS_SANDBOX', work)

@@ -122,13 +122,11 @@ END
     ]);
   });
 
-  it('run the programs of --multi-prog after a task prolog, and refuse PMIx', async () => {
+  it('run the programs of --multi-prog after a task prolog', async () => {
     const lines = await shell(`
       printf '%s\\n' '0 printenv P' '1,2 echo %t %o' >programs
       printf '%s\\n' '#!/bin/sh' 'echo export P=set' >prolog; chmod +x prolog
-      srun -l --task-prolog=./prolog --multi-prog programs 2>/dev/null | sort
-      srun -n2 --mpi=pmix true || echo $?`);
-    // Slurm has PMIx.
-    expect(lines).toEqual(['0: set', '1: 1 0', '2: 2 1', has('with mpirun'), '1']);
+      srun -l --task-prolog=./prolog --multi-prog programs 2>/dev/null | sort`);
+    expect(lines).toEqual(['0: set', '1: 1 0', '2: 2 1']);
   });
 });

@@ -34,6 +34,7 @@ test('new settings of services and tasks are refused until the upgrade is finali
     'update.maxSurge': { volumes: [{ name: 'shared' }], update: { maxSurge: 1 } },
     'update.canary': { volumes: [{ name: 'shared' }], update: { canary: 1 } },
   };
+  const mpiGang = { gang: { ranks: 2, mpi: true }, resources: {} };
   const task = (fields: object) => ({
     name: 'job',
     command: 'job',
@@ -45,7 +46,7 @@ test('new settings of services and tasks are refused until the upgrade is finali
       [field, 'service.apply', { ...web, ...fields }],
       [field, 'service.applyAll', { services: [{ ...web, ...fields }] }],
     ]),
-    ...Object.entries(ofTasks).flatMap(([field, fields]) => [
+    ...Object.entries({ ...ofTasks, 'gang.mpi': mpiGang }).flatMap(([field, fields]) => [
       [field, 'task.submit', task(fields)],
       [field, 'cron.add', { schedule: '@yearly', task: task(fields) }],
     ]),

@@ -1,7 +1,7 @@
 /**
  * Combines the ranks of a gang, each a separate task to the master, into one attempt. The attempt
  * is running once all ranks have started, and finished once all have finished. When a rank fails,
- * the others are killed and the attempt takes that rank's result. With `endsWithFirst`, the same
+ * the others are killed and the attempt takes that rank's result. With `endsWithFirst` or `mpi`, the same
  * happens when rank 0 finishes.
  */
 
@@ -34,7 +34,7 @@ export class GangController {
     this.recordStatus(gang, rank, status);
     const endsAll =
       rank.state !== 'TASK_FINISHED' ||
-      (task.request.gang?.endsWithFirst && rank === gang.ranks[0]);
+      ((task.request.gang?.endsWithFirst || task.request.gang?.mpi) && rank === gang.ranks[0]);
     const isCause = gang.firstFailure === undefined || explainsFailure(task, gang, status);
     if (!isLive(rank) && endsAll && isCause) this.recordFirstFailure(task, gang, rank, status);
     this.updateTaskState(task, gang, status);

@@ -14,6 +14,11 @@ import {
   containerConstraints,
   countPorts,
 } from '../../../../protocol/tasks/spec/container-request.ts';
+import {
+  buildMpiArgv,
+  MPI_GUARD_VARIABLES,
+  STEP_PORTS,
+} from '../../../../protocol/tasks/spec/mpi.ts';
 import { UNLIMITED } from '../../../../protocol/tasks/spec/task-limits.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
 import { MISSING_DIRECTORY } from '../../../client/system/bundled-framework.ts';
@@ -46,6 +51,9 @@ export function toTaskInfo(task: Task, rank: number, inputs: boolean): TaskInfo 
   const info = taskInfo({
     // The execution fields pass through unchanged, except for those overridden below.
     ...request,
+    ...(request.gang?.mpi && {
+      argv: buildMpiArgv(request.argv ?? ['/bin/sh', '-c', request.command!]),
+    }),
     id: attemptId,
     on: { agent_id: { value: agentId } },
     resources,
@@ -59,16 +67,22 @@ export function toTaskInfo(task: Task, rank: number, inputs: boolean): TaskInfo 
     secretsId,
     limits: resolveLimits(request),
     env: {
+      ...(needsMpiGuard(request) && MPI_GUARD_VARIABLES),
       ...request.env,
       MESOZOO_TASK_NUMBER: String(task.order),
       ...(elementNumber && { MESOZOO_ELEMENT_NUMBER: String(elementNumber) }),
       ...buildChangeVariables(task),
       ...(task.attempts > 1 && { MESOZOO_RESTARTS: String(task.attempts - 1) }),
       ...buildNodeVariables(attempt.ranks ?? [attempt], rank),
-      ...(isGang(attempt) && buildGangVariables(attempt, rank)),
+      ...(isGang(attempt) && buildGangVariables(attempt, rank, request)),
     },
   }) as TaskInfo;
   return attempt.series === undefined ? info : { ...info, series: attempt.series };
+}
+
+/** With `endsWithFirst`, as in a Slurm job, rank 0 starts the work, and the others only assist it. */
+function needsMpiGuard({ gang }: TaskRequest): boolean {
+  return gang !== undefined && gang.ranks > 1 && gang.mpi === undefined && !gang.endsWithFirst;
 }
 
 type AgentNames = Pick<Attempt, 'hostname' | 'nodeName'>;
@@ -128,7 +142,7 @@ export function toResourceRequest(
   return {
     resources: toMesos({ ...NOTHING, ...resources, cpus, mem, ports: [] }),
     unnamed: unnamed.cpus || unnamed.mem ? unnamed : undefined,
-    port_count: countPorts(request),
+    port_count: gang?.mpi ? STEP_PORTS : countPorts(request),
     queue,
     priority,
     constraints,
@@ -152,13 +166,18 @@ export function formatMissingDirectory(path: string): string {
  * Returns the variables by which ranks find each other. MESOZOO_HOSTS has one entry per rank, even
  * if ranks share a host.
  */
-function buildGangVariables({ ranks }: Gang, rank: number): Readonly<Record<string, string>> {
+function buildGangVariables(
+  { ranks }: Gang,
+  rank: number,
+  { gang }: TaskRequest,
+): Readonly<Record<string, string>> {
   return {
     MESOZOO_RANK: String(rank),
     MESOZOO_RANKS: String(ranks.length),
     MESOZOO_HOSTS: ranks.map(({ hostname }) => hostname).join(','),
-    // On a joined host, rank 0 has no credentials to query the ports of the other ranks.
-    ...(parseJoinedHost(ranks[0]!.agentId) !== undefined && {
+    // On a joined host, or without its submitter's environment, rank 0 has no credentials to query
+    // the ports of the other ranks.
+    ...((gang?.mpi || parseJoinedHost(ranks[0]!.agentId) !== undefined) && {
       MESOZOO_RANK_PORTS: ranks
         .map(({ resources }) => resources.ports.map((range) => range.join('-')).join(','))
         .join(';'),

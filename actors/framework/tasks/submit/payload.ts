@@ -3,11 +3,14 @@
  * their names.
  */
 import { createHash } from 'node:crypto';
+import { GANG_SECRET_VARIABLE } from '../../../../protocol/tasks/spec/mpi.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
 import type { Random } from '../../../ports/actor.ts';
 import type { Seal } from '../../../shared/auth/seal.ts';
 import { buildSenderVariables } from '../completion/sender.ts';
 import type { SealedRequest } from '../model/submission.ts';
+
+const GANG_SECRET_BYTES = 16;
 
 export function sealPayload(
   { notify: url, ...submitted }: TaskRequest,
@@ -25,7 +28,9 @@ export function sealPayload(
 }
 
 function sealEnvironment(submitted: TaskRequest, seal: Seal, random: Random): SealedRequest {
-  const { sealedEnv = {}, files = [], cwdMarker, ...request } = submitted;
+  const { sealedEnv: given = {}, files = [], cwdMarker, ...request } = submitted;
+  const secret = request.gang?.mpi && Buffer.from(random.bytes(GANG_SECRET_BYTES)).toString('hex');
+  const sealedEnv = secret ? { ...given, [GANG_SECRET_VARIABLE]: secret } : given;
   const variables = Object.keys(sealedEnv);
   if (variables.length === 0 && files.length === 0) return { request };
   const contents = files.map(({ path, data, dataBase64, executable = false }) => ({
