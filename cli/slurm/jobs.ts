@@ -201,7 +201,7 @@ function isLikeArray(element: TaskView, array: TaskView): boolean {
 }
 
 async function listSorted(call: SlurmContext, filter: object): Promise<TaskView[]> {
-  const tasks = await listTasks(await call.connect(), { ...filter, limit: limits.listPage });
+  const tasks = await listTasks(await call.connect(), filter);
   return tasks.sort((a, b) => a.number - b.number);
 }
 

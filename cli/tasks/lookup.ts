@@ -4,6 +4,7 @@
  */
 
 import { MesozooError } from '../../protocol/core/errors.ts';
+import { limits } from '../../protocol/core/limits.ts';
 import type { ServiceStatus } from '../../protocol/services/service-views.ts';
 import { getArrayIndices, type Indices } from '../../protocol/tasks/arrays/index-ranges.ts';
 import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
@@ -147,7 +148,7 @@ export async function* listTaskPages(
   filter: object,
 ): AsyncGenerator<TaskReplies['list']> {
   for (let request = filter; ; ) {
-    const page = await readTaskPage(connection, request);
+    const page = await readTaskPage(connection, { limit: limits.listPage, ...request });
     yield page;
     const after = page.tasks.at(-1)?.taskId;
     if (!page.more || after === undefined) return;

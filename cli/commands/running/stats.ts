@@ -106,7 +106,7 @@ async function readTaskNumbers(connection: Connection): Promise<Map<string, numb
   const states = taskStates.filter(
     (state) => !isFinal(state) && state !== 'TASK_QUEUED' && state !== 'TASK_BLOCKED',
   );
-  const tasks = await listTasks(connection, { states, limit: limits.listPage });
+  const tasks = await listTasks(connection, { states });
   return new Map(tasks.map(({ taskId, number }) => [taskId, number]));
 }
 

@@ -92,8 +92,8 @@ describe('ps', () => {
       'b',
     ]);
     expect(cluster.requests.map(({ request }) => request)).toEqual([
-      { states: ['TASK_QUEUED', 'TASK_FAILED'], name: 'x' },
-      { states: ['TASK_QUEUED', 'TASK_FAILED'], name: 'x', after: 'b' },
+      { states: ['TASK_QUEUED', 'TASK_FAILED'], name: 'x', limit: 500 },
+      { states: ['TASK_QUEUED', 'TASK_FAILED'], name: 'x', limit: 500, after: 'b' },
     ]);
   });
 

@@ -5,6 +5,7 @@ import { Option } from 'commander';
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import { formatDuration, formatMebibytes } from '../../../protocol/core/format.ts';
+import { limits } from '../../../protocol/core/limits.ts';
 import { formatHealth } from '../../../protocol/tasks/check-results.ts';
 import { isFinal, type TaskState, taskStates } from '../../../protocol/tasks/task-states.ts';
 import type { TaskView, Used } from '../../../protocol/tasks/task-views.ts';
@@ -125,7 +126,7 @@ async function findTasks(
     for await (const page of listTaskPages(connection, {
       ...filter,
       ...more,
-      ...(last && { order: 'newest' }),
+      ...(last && { order: 'newest', limit: Math.min(last, limits.listPage) }),
     })) {
       for (const task of page.tasks) found.set(task.taskId, task);
       for (const warning of page.warnings ?? []) warnings.add(warning);

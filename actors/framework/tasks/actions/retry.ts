@@ -96,29 +96,25 @@ export function* retryBulk(
   const states =
     request.states?.filter(isFinal) ?? finalTaskStates.filter((state) => state !== 'TASK_FINISHED');
   const limit = limits.retriesPerRequest;
-  const { first, offered } = yield* selectPage(taskStore, {
-    ...request,
-    states,
-    order: 'oldest',
-    limit,
-  });
-  validateRetryCount(offered);
+  const found = yield* selectPage(taskStore, { ...request, states, order: 'oldest', limit });
+  const count = found.length;
+  validateRetryCount(count);
   if (array === undefined) {
     const targets: RetryTarget[] = [];
-    for (const [at, { id }] of first.entries()) {
+    for (const [at, { id }] of found.entries()) {
       const task = taskStore.find(id as TaskId);
       if (task && isRetryCandidate(taskStore, task, request)) targets.push({ task, count: 1 });
       if (at % READS_PER_STEP === READS_PER_STEP - 1) yield;
     }
     retryEach(deps, request, targets, respond);
-  } else if (dryRun || offered === 0) respond({ count: offered, taskIds: [] });
+  } else if (dryRun || count === 0) respond({ count, taskIds: [] });
   else {
-    const elements = first.map(({ id }) => id.slice(array.length + 1)).join(',');
+    const elements = found.map(({ id }) => id.slice(array.length + 1)).join(',');
     retryTask(
       deps,
       findTask(taskStore, array),
       { elements, idempotencyKey, changes },
-      ({ taskId }) => respond({ count: offered, taskIds: [taskId] }),
+      ({ taskId }) => respond({ count, taskIds: [taskId] }),
     );
   }
 }

@@ -1,17 +1,20 @@
 import { expect, test } from 'vitest';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
 import { taskRequests } from '../../../../protocol/tasks/task-api.ts';
 import { submitRequest } from '../../../../protocol/tasks/task-request.ts';
 import { localCaller } from '../../../master/testing/local-caller.ts';
+import { comparisons, type ListPosition } from '../../../ports/history-store.ts';
 import { MemoryHistory } from '../history/memory-store.ts';
 import { createTaskChart } from '../model/chart.ts';
 import { ArchivedTasks } from '../store/archived-tasks.ts';
-import { toColumns } from '../store/filter.ts';
+import { createMatcher, toColumns } from '../store/filter.ts';
 import { TaskStore } from '../store/task-store.ts';
-import { listTasks as listInSteps } from './list.ts';
+import { listTasks as listInSteps, selectPage } from './list.ts';
 
-function listTasks(...args: Parameters<typeof listInSteps>) {
-  const steps = listInSteps(...args);
+const listTasks = (...args: Parameters<typeof listInSteps>) => finish(listInSteps(...args));
+
+function finish<Result>(steps: Steps<Result>): Result {
   for (;;) {
     const step = steps.next();
     if (step.done) return step.value;
@@ -88,15 +91,69 @@ test('a cursor for a deleted task works in id order, and is rejected in submissi
   expect(() => list('newest')).toThrow(/task b no longer exists/);
 });
 
-test('a step of a list examines a part of the tasks and of the history', () => {
-  const taskStore = createStore(...Array.from({ length: 3000 }, (_, index) => `t${index}`));
+/** Archives a copy of the first task under each id. Their numbers are `getNumber` of their positions. */
+function addHistory(taskStore: TaskStore, ids: string[], getNumber: (at: number) => number) {
   const history = new MemoryHistory(() => undefined);
-  const records = Array.from({ length: 5000 }, (_, number) => ({
-    ...toColumns(taskStore.get('t0' as TaskId)!),
-    ...{ id: `old${number}`, epoch: 1, serial: number, digest: '', keyUntilMs: 0, body: '' },
+  const [first] = taskStore.all();
+  const records = ids.map((id, at) => ({
+    ...toColumns(first!),
+    ...{ id, number: getNumber(at), name: 'old', state: 'TASK_FINISHED' as const, endedAtMs: 1 },
+    ...{ epoch: 1, serial: at, digest: '', keyUntilMs: 0, body: '' },
   }));
   history.write({ records, nowMs: 0, oldestMs: 0, bytesMax: 1e9 }, () => undefined);
   taskStore.archived = new ArchivedTasks(history, () => undefined);
-  const steps = listInSteps(taskStore, taskRequests.list.parse({ name: 'none' }), localCaller);
-  expect([...steps]).toHaveLength(3 + 2);
+  return records;
+}
+
+const createIds = (count: number, suffix = '') =>
+  Array.from({ length: count }, (_, index) => `t${(index * 7919) % count}${suffix}`);
+
+test('a step of a list examines a part of the tasks and of the history', () => {
+  const taskStore = createStore(...createIds(3500));
+  const countSteps = () =>
+    [...listInSteps(taskStore, taskRequests.list.parse({ name: 'none' }), localCaller)].length;
+  // The first list also sorts the tasks.
+  expect([countSteps(), countSteps()]).toEqual([3 + 3, 3]);
+  const small = createStore('a');
+  addHistory(small, createIds(5000), (at) => at + 2);
+  expect([...selectPage(small, { order: 'id', limit: 1, name: 'none' })]).toHaveLength(2);
 });
+
+test.each(['id', 'oldest', 'newest'] as const)(
+  'all pages by %s together examine each task about once',
+  (order) => {
+    const taskStore = createStore(...createIds(3000));
+    let reads = 0;
+    for (const task of taskStore.all()) {
+      const { chart } = task;
+      Object.defineProperty(task, 'chart', { get: () => ++reads && chart });
+    }
+    pages(taskStore, { order, limit: 500 });
+    const readsInLargePages = reads;
+    reads = 0;
+    expect(pages(taskStore, { order, limit: 50 })).toHaveLength(60);
+    expect(reads).toBeLessThan(1.1 * readsInLargePages);
+  },
+);
+
+test.each(['id', 'oldest', 'newest'] as const)(
+  'pages by %s merge the tasks in memory with the history',
+  (order) => {
+    const taskStore = createStore(...createIds(2200));
+    // Both orders interleave the two kinds.
+    const archived = addHistory(taskStore, createIds(2500, 'x'), (at) => at + 0.5);
+    const all = [...[...taskStore.all()].map(toColumns), ...archived].sort(comparisons[order]);
+    for (const name of [undefined, 'old', 't*7']) {
+      const listed: ListPosition[] = [];
+      for (let more = true; more; ) {
+        const found = finish(
+          selectPage(taskStore, { order, name, limit: 900, after: listed.at(-1) }),
+        );
+        more = found.length > 900;
+        listed.push(...found.slice(0, 900));
+      }
+      const expected = all.filter(createMatcher({ order, name, limit: 1 }));
+      expect(listed.map(({ id }) => id)).toEqual(expected.map(({ id }) => id));
+    }
+  },
+);

@@ -14,12 +14,19 @@ import type { TaskStore } from '../store/task-store.ts';
 import { toAuthorizedView } from './authorization.ts';
 
 type Filter = z.output<(typeof taskRequests)['list']>;
-type Comparison = (a: ListPosition, b: ListPosition) => number;
+
+/** The matches from a cursor up to `until`. Without `until`, there are no others. */
+interface Examined {
+  readonly matches: readonly ListPosition[];
+  readonly until?: ListPosition | undefined;
+}
 
 /** A reply must fit into one NATS message, so a page of large tasks is cut short. */
 const PAGE_BYTES = limits.natsPayloadBytes / 2;
 /** The history is read on the main thread, so one query examines at most this many tasks. */
 const ARCHIVED_PER_STEP = 2000;
+/** Few enough for a name pattern that takes 10 µs per task. */
+const LIVE_PER_STEP = 1000;
 
 /** Throws NO_HISTORY, or NO_TASK if the task that `after` refers to no longer exists. */
 export function* listTasks(
@@ -28,19 +35,20 @@ export function* listTasks(
   caller: Caller,
 ): Steps<TaskReplies['list']> {
   const query = { ...filter, after: resolveCursor(taskStore, filter) };
-  const page = yield* selectPage(taskStore, query);
-  const more = page.first.length < page.offered;
+  const found = yield* selectPage(taskStore, query);
+  const page = found.slice(0, query.limit);
+  const more = found.length > page.length;
   const matches = createMatcher(query);
   const tasks: TaskReplies['list']['tasks'] = [];
   let bytes = 0;
-  for (const { id } of page.first) {
+  for (const { id } of page) {
     // A damaged record, of which the reply warns, must not hide the other tasks.
     const task = filter.numbers
       ? taskStore.find(id as TaskId)
       : taskStore.findIfReadable(id as TaskId);
     if (task === undefined) continue;
     // The task may have changed since its slice. The last one stays, as the cursor of the next page.
-    if (!matches(toColumns(task)) && !(more && id === page.first.at(-1)!.id)) continue;
+    if (!matches(toColumns(task)) && !(more && id === page.at(-1)!.id)) continue;
     const view = toAuthorizedView(caller, task);
     bytes += JSON.stringify(view).length;
     if (tasks.length > 0 && bytes > PAGE_BYTES) return { tasks, more: true };
@@ -50,41 +58,51 @@ export function* listTasks(
 }
 
 /**
- * Returns the first page of matches and the number of matches seen, which exceeds the page size if
- * there are more.
+ * Returns the first `limit` matches, and one more if there are more. Each step examines the same
+ * range in memory and in the history, so a task that is archived between two steps is found once.
  */
-export function* selectPage(
-  taskStore: TaskStore,
-  query: HistoryQuery,
-): Steps<Pick<Page, 'first' | 'offered'>> {
-  const matches = createMatcher(query);
-  const page = new Page(query.limit, comparisons[query.order]);
-  yield* taskStore.scan((task) => {
-    const columns = toColumns(task);
-    if (matches(columns)) page.offer(columns);
-  });
-  // The history comes second, so that a task that is archived between two slices is not missed.
-  if (query.states?.some(isFinal) !== false)
-    for (const position of yield* listArchived(taskStore, query)) page.offer(position);
-  return page;
-}
-
-/**
- * Returns archived matches, more than one page if possible. Skips tasks that are being archived and
- * are still in memory.
- */
-function* listArchived(taskStore: TaskStore, query: HistoryQuery): Steps<readonly ListPosition[]> {
-  const history = taskStore.archived?.history;
-  if (history === undefined) return [];
-  const limit = query.limit + 1;
+export function* selectPage(taskStore: TaskStore, query: HistoryQuery): Steps<ListPosition[]> {
+  const compare = comparisons[query.order];
   const found: ListPosition[] = [];
   for (let { after } = query; ; yield) {
-    const until = history.seek({ ...query, after }, ARCHIVED_PER_STEP);
-    const places = history.list({ ...query, after, until, limit });
-    found.push(...places.filter(({ id }) => taskStore.get(id as TaskId) === undefined));
-    after = places.length < limit ? until : places.at(-1);
-    if (after === undefined || found.length >= limit) return found;
+    const rest = { ...query, after, limit: query.limit + 1 - found.length };
+    const ranges = [yield* examineLive(taskStore, rest), examineArchived(taskStore, rest)];
+    const [until] = ranges.flatMap((range) => range.until ?? []).sort(compare);
+    const matches = ranges
+      .flatMap((range) => range.matches)
+      .filter((match) => until === undefined || compare(match, until) <= 0);
+    found.push(...matches.sort(compare).slice(0, rest.limit));
+    if (until === undefined || found.length > query.limit) return found;
+    after = until;
   }
+}
+
+function* examineLive(taskStore: TaskStore, query: HistoryQuery): Steps<Examined> {
+  const { numbers, array, limit } = query;
+  const isMatch = createMatcher(query);
+  if (numbers !== undefined && !array) {
+    const tasks = [...new Set(numbers)].flatMap((number) => taskStore.getByNumber(number) ?? []);
+    return { matches: tasks.map(toColumns).filter(isMatch) };
+  }
+  const tasks = yield* taskStore.listIndex.list(query, LIVE_PER_STEP);
+  const matches: ListPosition[] = [];
+  for (const task of tasks) {
+    const columns = toColumns(task);
+    if (isMatch(columns) && matches.push(columns) === limit) return { matches, until: columns };
+  }
+  return { matches, until: tasks.length < LIVE_PER_STEP ? undefined : toColumns(tasks.at(-1)!) };
+}
+
+/** Skips tasks that are being archived and are still in memory. */
+function examineArchived(taskStore: TaskStore, query: HistoryQuery): Examined {
+  const history = taskStore.archived?.history;
+  if (history === undefined || query.states?.some(isFinal) === false) return { matches: [] };
+  const until = history.seek(query, ARCHIVED_PER_STEP);
+  const places = history.list({ ...query, until });
+  return {
+    matches: places.filter(({ id }) => taskStore.get(id as TaskId) === undefined),
+    until: places.length < query.limit ? until : places.at(-1),
+  };
 }
 
 function resolveCursor(
@@ -104,36 +122,4 @@ function resolveCursor(
       `after: task ${after} no longer exists; restart the listing, or order it by id`,
     );
   return toColumns(last);
-}
-
-/**
- * Keeps the first `size` items (top-k selection), which avoids sorting up to 200,000 tasks for
- * every page.
- */
-class Page {
-  readonly first: ListPosition[] = [];
-  offered = 0;
-  private readonly size: number;
-  private readonly compare: Comparison;
-
-  constructor(size: number, compare: Comparison) {
-    this.size = size;
-    this.compare = compare;
-  }
-
-  offer(task: ListPosition): void {
-    this.offered += 1;
-    const { first, size, compare } = this;
-    if (first.length === size && compare(task, first[size - 1]!) > 0) return;
-    let low = 0;
-    for (let high = first.length; low < high; ) {
-      const middle = (low + high) >>> 1;
-      if (compare(first[middle]!, task) < 0) low = middle + 1;
-      else high = middle;
-    }
-    // A task that was archived during the scan is found twice.
-    if (first[low]?.id === task.id) this.offered -= 1;
-    else first.splice(low, 0, task);
-    if (first.length > size) first.pop();
-  }
 }

@@ -13,6 +13,7 @@ import { withoutContent } from '../model/submission.ts';
 import { getLastNumber, type Task } from '../model/task.ts';
 import { buildDeleteWrites, buildWrites, type StateEncoder } from '../model/task-codec.ts';
 import type { ArchivedTasks } from './archived-tasks.ts';
+import { ListIndex } from './list-index.ts';
 
 /**
  * `replaced`: a removed task's znodes still exist, and a new task with the same id overwrites them.
@@ -28,6 +29,7 @@ type Changes = Map<
 
 export class TaskStore {
   private readonly tasks = new Map<TaskId, Task>();
+  readonly listIndex = new ListIndex(this.tasks);
   /** Without array elements, which have the number of their array. */
   private readonly idsByNumber = new Map<number, TaskId>();
   /** Task counts by state. Array elements are counted, arrays are not. */
@@ -75,6 +77,11 @@ export class TaskStore {
       if (error instanceof MesozooError) return undefined;
       throw error;
     }
+  }
+
+  getByNumber(number: number): Task | undefined {
+    const id = this.idsByNumber.get(number);
+    return id && this.tasks.get(id);
   }
 
   /** Falls back to the history. Throws NO_HISTORY. */
@@ -163,6 +170,7 @@ export class TaskStore {
   remove(task: Task): void {
     assert(task.chart.isFinal, `task ${task.id} is removed before it has ended`);
     this.tasks.delete(task.id);
+    this.listIndex.delete(task);
     if (task.element === undefined) this.idsByNumber.delete(task.order);
     this.endedTasks.delete(task);
     this.adjustCount(task, task.chart.state, -1);
@@ -202,6 +210,7 @@ export class TaskStore {
   private insert(task: Task): void {
     assert(!this.tasks.has(task.id), `task ${task.id} is already in the store`);
     this.tasks.set(task.id, task);
+    this.listIndex.add(task);
     if (task.element === undefined) this.idsByNumber.set(task.order, task.id);
     this.lastNumber = Math.max(this.lastNumber, getLastNumber(task));
     this.adjustCount(task, task.chart.state, 1);
