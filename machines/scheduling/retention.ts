@@ -11,6 +11,7 @@ export const retentionMachine = setup({
       | { type: 'GAP_SUSPECTED' }
       | { type: 'RECEIPTS_READ' }
       | { type: 'MARKER_HANDLED' }
+      | { type: 'COUNTS_DOUBTED' }
       | { type: 'ELECTED' }
       | { type: 'DEPOSED' }
       | { type: 'RECEIPTS_FOUND' }
@@ -35,7 +36,8 @@ export const retentionMachine = setup({
       states: {
         reading: { entry: 'readReceipts', on: { RECEIPTS_READ: 'aligning' } },
         aligning: { entry: 'publishMarker', on: { MARKER_HANDLED: 'following' } },
-        following: {},
+        /** A request may have passed the marker, so equal requests are counted at further ones. */
+        following: { on: { COUNTS_DOUBTED: 'aligning' } },
       },
     },
     leading: { on: { DEPOSED: 'standby', RECEIPTS_MISSING: 'off' } },

@@ -14,6 +14,7 @@ import { Lifetime } from '../core/lifetime.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { Profile } from '../faults/profile.ts';
 import { SimulatedConnection } from '../network/connection.ts';
+import type { Fate } from '../network/server.ts';
 import { makeMasterNode } from '../nodes/master.ts';
 import { CLUSTER, type ClusterNode } from '../nodes/node.ts';
 import { appliedOperations } from '../oracles/applied-operations.ts';
@@ -25,12 +26,14 @@ type Master = ClusterNode<MasterActor>;
 
 const PUBLISHERS = 2;
 const POLL_MS = 50;
-/** A standby listens within this time after it has become a candidate. */
+/** A standby listens and has checked its counts within this time after it has become a candidate. */
 const JOIN_MS = 400;
-/** A leader gets the requests that it missed while it was disconnected within this time. */
+/** A leader gets the requests that it has missed within this time. */
 const FORWARD_MS = 10_000;
 /** After the faults, late duplicates have this long to appear. */
 const SETTLE_MS = 12_000;
+/** NATS orders only the messages of one publisher, so a request can pass a master's marker. */
+const SKEW = { chance: 0.3, msMax: 10 };
 const TASK_PATH = new RegExp(`^${treePaths.tasks}/../([^/]+)$`);
 const subjects = createSubjects(CLUSTER);
 
@@ -41,6 +44,8 @@ export class PublishWorkload implements Workload {
   private readonly isExact: boolean;
   private readonly records = new Map<string, PublishRecord>();
   private stoppedAtMs: number | undefined;
+  /** The route to this master drops requests, or holds them back until `untilMs`. */
+  private brokenRoute: { to: string; untilMs: number; drops: boolean } | undefined;
 
   constructor(world: World, logOracle: LogOracle, profile: Profile, injectedBugs: InjectedBugs) {
     this.world = world;
@@ -58,6 +63,8 @@ export class PublishWorkload implements Workload {
         this.records.get(request.name)!.taskIds.add(taskId);
       }
     });
+    world.server.intercept = ({ subject, to, payload }) =>
+      subject === subjects.task('submit') ? this.route(to, payload) : 'deliver';
     this.whenHealthy(JOIN_MS, () => {
       for (let number = 1; number <= PUBLISHERS; number++) this.startPublisher(number);
       if (this.isExact) this.injectFault();
@@ -125,6 +132,18 @@ export class PublishWorkload implements Workload {
     publish(0);
   }
 
+  /**
+   * A broken route spares the equal requests. They never pause, and a standby must see a pause to
+   * tell one that the leader has missed from an error in its own count.
+   */
+  private route(to: string, payload: Uint8Array): Fate {
+    const { brokenRoute, random } = this;
+    const leftMs = brokenRoute?.to === to ? brokenRoute.untilMs - this.world.nowMs : 0;
+    if (leftMs > 0 && !Buffer.from(payload).includes('"equal'))
+      return brokenRoute!.drops ? 'lose' : { delayMs: leftMs };
+    return random.chance(SKEW.chance) ? { delayMs: random.between(0, SKEW.msMax) } : 'deliver';
+  }
+
   private getRecord(name: string, isInvalid: boolean, hasReply: boolean): PublishRecord {
     const record = this.records.get(name) ?? {
       expected: 0,
@@ -150,7 +169,7 @@ export class PublishWorkload implements Workload {
       if (successor === undefined) return this.later(1, harmSuccessor);
       this.later(random.between(0, 30), () => this.harm(successor, 'crash', next));
     };
-    const how = random.pick(['crash', 'crashInTurn', 'stop', 'pause', 'cut'] as const);
+    const how = random.pick(['crash', 'crashInTurn', 'stop', 'pause', 'cut', 'route'] as const);
     const isDouble = nodes.length > 2 && victim === leader && how === 'crash';
     this.harm(victim, how, isDouble ? harmSuccessor : next);
   }
@@ -169,6 +188,10 @@ export class PublishWorkload implements Workload {
       restart();
     } else if (how === 'cut') {
       process.breakConnections(random.pick(['clean', 'silent'] as const));
+      this.later(FORWARD_MS, then);
+    } else if (how === 'route') {
+      const untilMs = this.world.nowMs + random.pick([500, 5000]);
+      this.brokenRoute = { to: process.name, untilMs, drops: random.chance(0.5) };
       this.later(FORWARD_MS, then);
     } else {
       process.pause();

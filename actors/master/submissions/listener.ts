@@ -18,10 +18,11 @@ import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Delivery, Ports, Subscription, Timer } from '../../ports/actor.ts';
 import { Seal } from '../../shared/auth/seal.ts';
 import type { MasterOptions } from '../config/options.ts';
+import { ExpectedOriginals, FORWARDED, listForwards } from './forwarding.ts';
 import { type Message, type Messages, readMessage } from './messages.ts';
-import { ReceiptFollower, SKEW_MS } from './receipt-follower.ts';
+import { ReceiptFollower } from './receipt-follower.ts';
 import { readReceipts, type StoredReceipts } from './receipts.ts';
-import { type Answered, countBytes, type Retained, RetainedRequests } from './retained-requests.ts';
+import { type Answered, type Retained, RetainedRequests, SKEW_MS } from './retained-requests.ts';
 
 /** The leadership that serves the requests. */
 export interface SubmissionSink {
@@ -39,8 +40,10 @@ export interface SubmissionSink {
 /** 64 bits: the key is secret, and a digest is compared with those of two minutes. */
 const DIGEST_DIGITS = 16;
 const TICK_MS = 1_000;
-/** What one tick forwards to the leader. */
-const FORWARDED = { requests: 2_000, bytes: 4 * 1024 * 1024 };
+/** The pause between the markers that check the counts after a gap. */
+const RECOUNT_MS = 20;
+/** The pause between the markers that ask whether the leader has missed a request. */
+const PROBE_MS = 2_000;
 const DIGESTS_PER_MESSAGE = 10_000;
 
 export class SubmissionListener {
@@ -55,6 +58,7 @@ export class SubmissionListener {
   private readonly digestKey: string;
   private readonly peerSubject: string;
   private readonly follower: ReceiptFollower;
+  private readonly originals: ExpectedOriginals;
   private readonly lifecycle: Lifecycle<typeof retentionMachine>;
   private readonly subscriptions = new Map<string, Subscription>();
   /** By subject: dropped requests that may have no receipt. */
@@ -64,6 +68,8 @@ export class SubmissionListener {
   private reader: { cancel(): void } | undefined;
   private watch: { stop(): void } | undefined;
   private timer: Timer | undefined;
+  private recountTimer: Timer | undefined;
+  private markedAtMs = 0;
 
   constructor(ports: Ports, options: MasterOptions, client: CoordClient) {
     const { clock, transport } = ports;
@@ -75,10 +81,14 @@ export class SubmissionListener {
     this.follower = new ReceiptFollower(this.requests, clock, () =>
       this.lifecycle.trySend({ type: 'MARKER_HANDLED' }),
     );
+    this.originals = new ExpectedOriginals(clock);
     const actions = {
       stopListening: () => this.stopListening(),
       readReceipts: () => this.read(),
-      publishMarker: () => this.publishMarker(),
+      publishMarker: () => {
+        if (!options.injectedBugs?.has('standby-not-aligned')) this.follower.beginAlignment();
+        this.publishMarker();
+      },
     };
     const id = `retention.${options.masterId}`;
     this.lifecycle = new Lifecycle(retentionMachine.provide({ actions }), { id, clock });
@@ -187,7 +197,8 @@ export class SubmissionListener {
     const body = Buffer.from(payload.buffer, payload.byteOffset, payload.length).toString('latin1');
     // An HMAC takes ten times as long, and a truncated hash cannot be extended either.
     const digest = hash('sha256', this.digestKey + header + body).slice(0, DIGEST_DIGITS);
-    if (!this.follower.takeEarlyReceipt(digest)) this.retain(delivery, digest);
+    if (this.originals.take(digest) || this.follower.takeEarlyReceipt(digest)) return;
+    this.retain(delivery, digest);
   }
 
   private retain(delivery: Delivery, digest: string, wasTruncated = false): void {
@@ -229,7 +240,7 @@ export class SubmissionListener {
     else if (message.type === 'missed') this.onForwarded(message);
     else {
       const empty = { subject: this.peerSubject, payload: new Uint8Array(), isTruncated: false };
-      this.add({ ...empty, digest: message.id, isMarker: true });
+      this.add({ ...empty, digest: message.id, isMarker: true, isLeaders: message.isLeaders });
     }
   }
 
@@ -241,15 +252,26 @@ export class SubmissionListener {
     if (!isApplied && !this.lifecycle.matches('standby.reading')) this.suspectGap();
     if (this.requests.all.size === 0) this.dropped.clear();
     this.scheduleTick();
+    if (this.follower.gap.recountsLeft > 0)
+      this.recountTimer ??= this.ports.clock.after(RECOUNT_MS, () => {
+        this.recountTimer = undefined;
+        if (this.follower.gap.recountsLeft > 0) this.lifecycle.trySend({ type: 'COUNTS_DOUBTED' });
+      });
   }
 
   /** Takes a request that only a standby has heard, unless its count may be out of date. */
   private onForwarded(missed: Messages['missed']): void {
-    const { digest, position, count, isTruncated } = missed;
+    const { digest, position, count, isCertain, isTruncated } = missed;
     if (this.sink?.mayServe !== true || this.requests.has(digest)) return;
     if (this.sink.hasHandledSince(digest, position)) return;
-    for (let left = Math.min(count, FORWARDED.requests); left > 0 && !this.requests.isFull; left--)
+    for (
+      let left = Math.min(count, FORWARDED.requests);
+      left > 0 && !this.requests.isFull;
+      left--
+    ) {
       this.retain(missed, digest, isTruncated);
+      if (!isCertain) this.originals.add(digest);
+    }
   }
 
   /** The leader's markers make the standbys forward what it has missed. */
@@ -264,7 +286,7 @@ export class SubmissionListener {
 
   /** Returns false unless this master is a standby that listens. */
   private suspectGap(): boolean {
-    this.follower.endAlignment();
+    this.follower.beginGap();
     return this.lifecycle.trySend({ type: 'GAP_SUSPECTED' });
   }
 
@@ -285,7 +307,7 @@ export class SubmissionListener {
         this.beginSession();
       } else if (stored.requested === undefined) this.suspectGap();
       else {
-        if (!this.options.injectedBugs?.has('standby-not-aligned')) this.follower.beginAlignment();
+        this.follower.endGap();
         this.lifecycle.send({ type: 'RECEIPTS_READ' });
       }
     });
@@ -315,7 +337,8 @@ export class SubmissionListener {
 
   private publishMarker(): void {
     const id = Buffer.from(this.ports.random.bytes(DIGEST_DIGITS / 2)).toString('hex');
-    this.send({ type: 'marker', id });
+    this.send({ type: 'marker', id, isLeaders: this.lifecycle.matches('leading') });
+    this.markedAtMs = this.ports.clock.monotonicMs();
     this.isStarting = false;
   }
 
@@ -350,27 +373,22 @@ export class SubmissionListener {
     this.loggedCount = this.droppedCount;
     if (this.follower.isMarkerOverdue) this.suspectGap();
     if (this.lifecycle.matches('standby.following')) this.forwardMissed();
+    if (this.lifecycle.matches('standby') && this.needsProbe()) this.publishMarker();
+  }
+
+  /** A leader that stays connected cannot notice that a route has dropped a request. */
+  private needsProbe(): boolean {
+    const nowMs = this.ports.clock.monotonicMs();
+    const oldest = this.requests.all.values().find(({ isMarker }) => !isMarker);
+    return nowMs - (oldest?.heardAtMs ?? nowMs) >= SKEW_MS && nowMs - this.markedAtMs >= PROBE_MS;
   }
 
   private forwardMissed(): void {
     const { clock, transport } = this.ports;
+    const { position, gap } = this.follower;
     if (this.options.injectedBugs?.has('missed-requests-not-forwarded')) return;
-    const position = this.follower.position!;
-    const room = { ...FORWARDED };
-    for (const [request, count] of this.requests.listMissed(clock.monotonicMs() - SKEW_MS)) {
-      const { digest, subject, reply } = request;
-      // Such a request is far above the size limit, and would not fit with the other fields.
-      const content =
-        countBytes(request) > transport.maxPayloadBytes / 2
-          ? { payload: request.payload.subarray(0, 1), isTruncated: true }
-          : {
-              payload: request.payload,
-              messageId: request.messageId,
-              isTruncated: request.isTruncated,
-            };
-      this.send({ type: 'missed', position, count, digest, subject, reply, ...content });
-      room.bytes -= content.payload.length;
-      if (--room.requests === 0 || room.bytes <= 0) return;
-    }
+    const { maxPayloadBytes } = transport;
+    const context = { position: position!, nowMs: clock.monotonicMs(), maxPayloadBytes };
+    for (const message of listForwards(this.requests, context, gap)) this.send(message);
   }
 }

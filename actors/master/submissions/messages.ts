@@ -12,7 +12,7 @@ import {
 
 const messages = {
   /** Retained and handled like a request, in its place among the requests. */
-  marker: { id: anyText },
+  marker: { id: anyText, isLeaders: flag },
   /**
    * The leader has committed these receipts, of which the first has the index `from`, and has sent
    * the answers to them and to all earlier ones.
@@ -22,6 +22,8 @@ const messages = {
   missed: {
     position: integer(),
     count: integer(1),
+    /** The leader was not listening, so the originals will not arrive. */
+    isCertain: flag,
     digest: anyText,
     subject: anyText,
     reply: optional(anyText),

@@ -3,23 +3,22 @@
  *
  * After a gap, some receipts are for requests that this master has not heard. They must not cancel
  * equal requests that arrive later. So the master aligns itself: a receipt that precedes the receipt
- * of a marker applies only to requests that preceded that marker.
+ * of a marker applies only to requests that preceded that marker, and gap-estimator.ts decides about
+ * the receipts that are left.
  */
 import { limits } from '../../../protocol/core/limits.ts';
 import type { Clock } from '../../ports/actor.ts';
+import { GapEstimator } from './gap-estimator.ts';
 import type { Receipt } from './receipts.ts';
-import type { Answered, RetainedRequests } from './retained-requests.ts';
+import type { Answered, Retained, RetainedRequests } from './retained-requests.ts';
 
 /** If receipts arrive for this long without the marker's, the leader has not heard the marker. */
 const MARKER_TIMEOUT_MS = 5_000;
-/** How much later than another master one may hear a request, or NATS learn of a subscription. */
-export const SKEW_MS = 1_000;
 const EARLY_ANNOUNCEMENTS_MAX = 1_000;
 
 interface Alignment {
   /** Markers that arrived up to this order may precede the gap. */
   readonly afterOrder: number;
-  readonly wasDisconnected: boolean;
   /** Receipts that wait for the marker's, with their indexes. */
   readonly deferred: [Receipt, number][];
   deferredAtMs?: number;
@@ -30,6 +29,7 @@ export class ReceiptFollower {
   position: number | undefined;
   /** Handled requests whose answers no announcement has confirmed, oldest first. */
   unconfirmed: Answered[] = [];
+  readonly gap: GapEstimator;
   private readonly requests: RetainedRequests;
   private readonly clock: Clock;
   private readonly onAligned: () => void;
@@ -38,18 +38,11 @@ export class ReceiptFollower {
   /** Announcements beyond `position`, which wait until the tree has been read. */
   private early: (readonly [from: number, digests: readonly string[]])[] = [];
   private alignment: Alignment | undefined;
-  /** How many receipts each digest has had since the gap. Undefined without a gap. */
-  private counts: Map<string, number> | undefined;
-  /** Whether NATS has certainly discarded the requests of the gap. Otherwise they may be delayed. */
+  /** Whether the connection was broken since the tree was last read. */
   private wasDisconnected = false;
-  /**
-   * By digest, with the monotonic time of the alignment: a receipt whose request has either passed
-   * the marker, or was discarded in the gap. In that case it must cancel no later request, or this
-   * master would stay one short for as long as equal requests keep coming.
-   */
-  private readonly doubtful = new Map<string, number>();
 
   constructor(requests: RetainedRequests, clock: Clock, onAligned: () => void) {
+    this.gap = new GapEstimator(requests, clock);
     this.requests = requests;
     this.clock = clock;
     this.onAligned = onAligned;
@@ -66,7 +59,7 @@ export class ReceiptFollower {
     this.confirmedUpTo = position ?? 0;
     this.unconfirmed = [];
     this.alignment = undefined;
-    this.doubtful.clear();
+    this.gap.begin();
     this.wasDisconnected = true;
   }
 
@@ -76,11 +69,10 @@ export class ReceiptFollower {
 
   /** Whether the request's receipt has arrived before it. That receipt is then used up. */
   takeEarlyReceipt(digest: string): boolean {
-    if (this.alignment !== undefined || !this.requests.takeUnheard(digest)) return false;
-    const sinceMs = this.doubtful.get(digest);
-    if (sinceMs === undefined || this.clock.monotonicMs() - sinceMs < SKEW_MS) return true;
-    this.doubtful.delete(digest);
-    return false;
+    const isAligned = this.alignment === undefined;
+    if (isAligned) this.gap.settle(digest);
+    this.gap.onRequest(digest);
+    return isAligned && this.requests.takeUnheard(digest) > 0;
   }
 
   /** Returns false if receipts are missing before these. */
@@ -115,49 +107,40 @@ export class ReceiptFollower {
 
   expire(beforeMs: number): void {
     this.requests.expireUnheard(beforeMs);
-    for (const [digest, sinceMs] of this.doubtful)
-      if (sinceMs < beforeMs) this.doubtful.delete(digest);
+    if (this.alignment === undefined) this.gap.settleAll();
     this.unconfirmed = this.unconfirmed.filter(({ request }) => request.heardAtMs >= beforeMs);
   }
 
-  /** Call when the tree has been read, and before the marker is published. */
-  beginAlignment(): void {
-    const { wasDisconnected } = this;
-    this.forgetDiscarded();
-    this.alignment = { afterOrder: this.requests.lastOrder, wasDisconnected, deferred: [] };
+  beginGap(): void {
+    this.endAlignment();
+    this.gap.begin();
   }
 
-  /**
-   * Applies the deferred receipts to the requests before the order `before`. By default these are
-   * all: without the marker's receipt, losing an equal request is preferred to repeating one.
-   */
-  endAlignment(before = Number.POSITIVE_INFINITY): void {
-    const { alignment, counts } = this;
-    this.alignment = undefined;
-    this.counts = new Map();
-    if (alignment === undefined) return;
-    for (const [receipt, index] of alignment.deferred) this.subtract(receipt, index, before);
-    // A request can pass the marker on its way here. That is recognizable only if it is unique.
-    this.requests.filterUnheard((digest, count) => {
-      const isUnique = (counts?.get(digest) ?? count) === 1;
-      if (isUnique && alignment.wasDisconnected)
-        this.doubtful.set(digest, this.clock.monotonicMs());
-      return isUnique;
-    });
+  /** Call when the receipts of the gap have been read from the tree. */
+  endGap(): void {
+    this.gap.onRead(this.wasDisconnected);
+    this.wasDisconnected = false;
+  }
+
+  /** Call before a marker is published. */
+  beginAlignment(): void {
+    this.alignment = { afterOrder: this.requests.lastOrder, deferred: [] };
   }
 
   /** Call when this master has read the last receipts of its predecessor. */
   endFollowing(): void {
     this.endAlignment();
-    this.forgetDiscarded();
-    this.counts = undefined;
+    if (this.wasDisconnected) this.endGap();
   }
 
-  private forgetDiscarded(): void {
-    if (!this.wasDisconnected) return;
-    this.requests.filterUnheard(() => false);
-    this.doubtful.clear();
-    this.wasDisconnected = false;
+  /** Applies the deferred receipts to the requests before the marker, or else to all. */
+  private endAlignment(marker?: Retained): void {
+    const { alignment } = this;
+    this.alignment = undefined;
+    if (alignment === undefined) return;
+    for (const [receipt, index] of alignment.deferred) this.subtract(receipt, index, marker?.order);
+    this.gap.vote(marker);
+    this.requests.applyUnheard();
   }
 
   private applyAll(from: number, receipts: readonly Receipt[]): void {
@@ -166,15 +149,13 @@ export class ReceiptFollower {
   }
 
   private apply(receipt: Receipt, index: number): void {
-    const { alignment, counts } = this;
+    const { alignment } = this;
     const [digest] = receipt;
     const request = this.requests.findOldest(digest);
-    if (counts !== undefined && counts.size < limits.retainedRequests)
-      counts.set(digest, (counts.get(digest) ?? 0) + 1);
+    if (request?.isMarker !== true) this.gap.onReceipt(digest);
     if (alignment === undefined) this.subtract(receipt, index);
     else if (request?.isMarker && request.order > alignment.afterOrder) {
-      this.endAlignment(request.order);
-      this.counts = undefined;
+      this.endAlignment(request);
       this.subtract(receipt, index);
       this.onAligned();
     } else {
@@ -187,10 +168,10 @@ export class ReceiptFollower {
     const nowMs = this.clock.monotonicMs();
     const [digest] = receipt;
     const request = this.requests.subtract(digest, nowMs, before);
-    if (request?.isMarker) this.requests.markMissed(request, nowMs);
-    else if (request !== undefined) this.awaitConfirmation({ request, receipt, index });
-    // The doubtful receipt has cancelled the request of this one.
-    else if (this.doubtful.delete(digest)) this.requests.takeUnheard(digest);
+    if (request?.isMarker) {
+      this.gap.settleBefore(request);
+      this.requests.markMissed(request, nowMs);
+    } else if (request !== undefined) this.awaitConfirmation({ request, receipt, index });
   }
 
   private awaitConfirmation(answered: Answered): void {

@@ -6,11 +6,16 @@ import { limits } from '../../../protocol/core/limits.ts';
 import type { Delivery } from '../../ports/actor.ts';
 import type { Receipt } from './receipts.ts';
 
+/** How much later than another master one may hear a request, or NATS learn of a subscription. */
+export const SKEW_MS = 1_000;
+
 export interface Retained extends Delivery {
   /** A keyed hash of subject, reply subject, `Nats-Msg-Id` and payload. For a marker: its id. */
   readonly digest: string;
   /** A marker asks for no task. Its receipt shows how far the leader has come. */
   readonly isMarker: boolean;
+  /** The marker of a leader that knows that it has not heard all requests. */
+  readonly isLeaders?: boolean;
   /** For lack of memory only the first byte of the payload was kept, so it can only be refused. */
   readonly isTruncated: boolean;
   /** Increases with each arrival. */
@@ -32,6 +37,11 @@ interface Tally {
   readonly atMs: number;
 }
 
+interface Missed extends Tally {
+  /** The leader was not listening. Otherwise the requests may only be delayed. */
+  isCertain: boolean;
+}
+
 /** The room beyond `limits.retainedBytes` for the subjects and ids of truncated requests. */
 const TRUNCATED_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -42,7 +52,7 @@ export class RetainedRequests {
   /** By digest. */
   private readonly copies = new Map<string, Set<Retained>>();
   /** By digest: requests that preceded a marker that the leader has passed without them. */
-  private readonly missed = new Map<string, Tally>();
+  private readonly missed = new Map<string, Missed>();
   /** By digest: receipts of requests that were not heard. A delayed request may still arrive. */
   private readonly unheard = new Map<string, Tally>();
   private bytes = 0;
@@ -63,6 +73,16 @@ export class RetainedRequests {
 
   has(digest: string): boolean {
     return this.copies.has(digest);
+  }
+
+  count(digest: string): number {
+    return this.copies.get(digest)?.size ?? 0;
+  }
+
+  countBefore(digest: string, order: number): number {
+    let count = 0;
+    for (const copy of this.copies.get(digest) ?? []) if (copy.order < order) count += 1;
+    return count;
   }
 
   findOldest(digest: string): Retained | undefined {
@@ -108,23 +128,29 @@ export class RetainedRequests {
     return undefined;
   }
 
-  /** Uses up a receipt that arrived before its request. Returns whether there was one. */
-  takeUnheard(digest: string): boolean {
-    const unheard = this.unheard.get(digest);
-    if (unheard === undefined) return false;
-    if (--unheard.count === 0) this.unheard.delete(digest);
-    return true;
+  listUnheard(): Iterable<string> {
+    return this.unheard.keys();
   }
 
-  /**
-   * Forgets the receipts of unheard requests that `isKept` rejects, and applies the others to the
-   * requests that have arrived since.
-   */
-  filterUnheard(isKept: (digest: string, count: number) => boolean): void {
-    for (const [digest, { count }] of this.unheard) {
-      if (!isKept(digest, count)) this.unheard.delete(digest);
-      while (this.has(digest) && this.takeUnheard(digest)) this.remove(this.findOldest(digest)!);
-    }
+  countUnheard(digest: string): number {
+    return this.unheard.get(digest)?.count ?? 0;
+  }
+
+  /** Uses up at most `countMax` receipts that arrived before their requests. Returns how many. */
+  takeUnheard(digest: string, countMax = 1): number {
+    const unheard = this.unheard.get(digest);
+    if (unheard === undefined) return 0;
+    const count = Math.min(countMax, unheard.count);
+    unheard.count -= count;
+    if (unheard.count === 0) this.unheard.delete(digest);
+    return count;
+  }
+
+  /** Applies the receipts of unheard requests to those that have arrived since. */
+  applyUnheard(): void {
+    for (const digest of this.unheard.keys())
+      while (this.has(digest) && this.takeUnheard(digest) > 0)
+        this.remove(this.findOldest(digest)!);
   }
 
   expireUnheard(beforeMs: number): void {
@@ -134,24 +160,36 @@ export class RetainedRequests {
     }
   }
 
-  /** Notes that the leader has handled all that it heard before the marker. */
-  markMissed(marker: Retained, nowMs: number): void {
-    const counts = new Map<string, number>();
+  /**
+   * Notes that the leader has handled all that it heard before the marker. Some copies may have
+   * passed the marker, so all count at first, and `remove` lowers the count to the fewest that remain.
+   */
+  markMissed(marker: Retained, atMs: number): void {
     for (const request of this.all) {
-      if (request.order > marker.order) break;
-      if (request.isMarker) this.remove(request);
-      else counts.set(request.digest, (counts.get(request.digest) ?? 0) + 1);
-    }
-    for (const [digest, count] of counts) {
-      const known = this.missed.get(digest) ?? { count, atMs: nowMs };
-      this.missed.set(digest, { ...known, count: Math.max(count, known.count) });
+      const { digest, order, isMarker } = request;
+      if (order > marker.order) break;
+      if (isMarker) {
+        this.remove(request);
+        continue;
+      }
+      const missed = this.missed.get(digest) ?? {
+        count: this.count(digest),
+        atMs,
+        isCertain: false,
+      };
+      missed.isCertain ||= marker.isLeaders === true;
+      this.missed.set(digest, missed);
     }
   }
 
-  /** Yields a copy and the count of each request that has been missed since before `beforeMs`. */
-  *listMissed(beforeMs: number): Generator<[request: Retained, count: number]> {
-    for (const [digest, { count, atMs }] of this.missed)
-      if (atMs < beforeMs) yield [this.findOldest(digest)!, count];
+  isCertainlyMissed(digest: string): boolean {
+    return this.missed.get(digest)?.isCertain === true;
+  }
+
+  /** Yields a copy of each request that has been missed since before `beforeMs`. */
+  *listMissed(beforeMs: number): Generator<[request: Retained, missed: Readonly<Missed>]> {
+    for (const [digest, missed] of this.missed)
+      if (missed.atMs < beforeMs) yield [this.findOldest(digest)!, missed];
   }
 }
 

@@ -1,55 +1,13 @@
 /** Every task request creates exactly one task or gets its error, whatever happens to the leader. */
 import { describe, expect, test } from 'vitest';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import { decode, encode } from '../../../protocol/core/codec.ts';
+import { decode } from '../../../protocol/core/codec.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import type { TaskEvent } from '../../../protocol/tasks/task-views.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import { deriveTaskId } from '../../framework/tasks/model/identity.ts';
-import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';
-
-const json = (body: object) => encode(body, 'json');
-const task = (name: string, more: object = {}) => json({ name, command: 'true', ...more });
-
-function start(masterCount = 2, clusterVersion?: string) {
-  const cluster = new SmallCluster();
-  if (clusterVersion) cluster.coord.write('set', { path: treePaths.root, data: clusterVersion });
-  const masters = Array.from({ length: masterCount }, (_, at) => {
-    const master = cluster.master(`m${at + 1}`);
-    cluster.run(200);
-    return master;
-  }) as [RunningMaster, RunningMaster, RunningMaster];
-  const sender = cluster.world.ports('sender').transport;
-  const paths = () => [...cluster.coord.nodes.keys()];
-  return {
-    cluster,
-    masters,
-    sender,
-    /** Publishes `count` equal requests, one every `everyMs`. */
-    publish(name: string, count = 1, everyMs = 0) {
-      for (let sent = 0; sent < count; sent++) {
-        sender.publish('mz.task.submit', task(name));
-        if (everyMs > 0) cluster.run(everyMs);
-      }
-    },
-    count: (name: string) =>
-      paths().filter((path) => new RegExp(`^/mesozoo/tasks/../${name}-[^/]+$`).test(path)).length,
-    listPages: () => paths().filter((path) => path.startsWith(`${treePaths.receipts}/`)),
-    listErrors: () => cluster.events.filter(({ state }) => state === 'TASK_ERROR'),
-    replace(leader: RunningMaster, next: RunningMaster) {
-      leader.kill();
-      cluster.expireSessions(leader);
-      cluster.lead(next);
-      cluster.run(500);
-      expect(cluster.crashes).toEqual([]);
-    },
-    /** The master's writes still reach the quorum, but it does not learn of their commit. */
-    hideCommits(master: RunningMaster) {
-      cluster.world.intercept = ({ from, to }) =>
-        from.startsWith('coord') && to === master.id ? 'lose' : 'deliver';
-    },
-  };
-}
+import type { RunningMaster } from '../testing/small-cluster.ts';
+import { start, task } from './testing/masters.ts';
 
 function readDropped({ actor }: RunningMaster): number | undefined {
   return actor.metricFamilies().find(({ name }) => name.includes('dropped'))?.samples[0]?.value;
@@ -218,26 +176,6 @@ test('a failover between two multis does not leave a task without its dependency
   cluster.coord.refuse = () => undefined;
   replace(masters[1], masters[2]);
   expect(cluster.get(deriveTaskId('second', LOCAL_USER)).state).toBe('TASK_BLOCKED');
-});
-
-test('a request that reaches the standby late, after its receipt, is not repeated', () => {
-  const { cluster, masters, publish, count, replace } = start();
-  cluster.world.intercept = ({ from, to }) =>
-    from === 'sender' && to === 'm2' ? { delayMs: 3_000 } : 'deliver';
-  publish('late', 2, 10);
-  cluster.run(100);
-  replace(masters[0], masters[1]);
-  cluster.run(5_000);
-  expect(count('late')).toBe(2);
-});
-
-test('a request that reaches the leader late is not forwarded to it', () => {
-  const { cluster, publish, count } = start();
-  cluster.world.intercept = ({ from, to }) =>
-    from === 'sender' && to === 'm1' ? { delayMs: 8_000 } : 'deliver';
-  publish('late');
-  cluster.run(12_000);
-  expect(count('late')).toBe(1);
 });
 
 test('the successor sends the answers that the leader owed, and no others', () => {

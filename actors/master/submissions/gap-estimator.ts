@@ -1,0 +1,151 @@
+/**
+ * Estimates, for each digest, how many receipts belong to requests that this master did not hear
+ * because it was starting or cut off, and keeps those from cancelling equal requests.
+ *
+ * At a marker, that number is the difference between the receipts and the requests before it. But a
+ * request can pass the marker on its way to one master, because NATS orders only the messages of one
+ * publisher. So several markers vote, until the equal requests pause: then none is on its way, and
+ * the difference is exact.
+ */
+import { limits } from '../../../protocol/core/limits.ts';
+import type { Clock } from '../../ports/actor.ts';
+import { type Retained, type RetainedRequests, SKEW_MS } from './retained-requests.ts';
+
+/** The markers that vote, in addition to the first. */
+const RECOUNTS = 14;
+
+interface Estimate {
+  /** The number of receipts since the gap. */
+  receipts: number;
+  /** How many of them have cancelled no request. */
+  skipped: number;
+  /** By value of `skipped`: the number of markers that have shown it. */
+  readonly votes: Map<number, number>;
+  /** The monotonic time of the latest request or receipt. */
+  seenAtMs: number;
+}
+
+export class GapEstimator {
+  /** The number of markers that should still vote. */
+  recountsLeft = 0;
+  private readonly requests: RetainedRequests;
+  private readonly clock: Clock;
+  /** By digest, until its requests have paused. */
+  private readonly estimates = new Map<string, Estimate>();
+  /** When the first marker after the gap was handled. Undefined until then. */
+  private alignedAtMs: number | undefined;
+  /** Whether NATS has certainly discarded the requests of the gap. Otherwise they may be delayed. */
+  private wasDisconnected = false;
+
+  constructor(requests: RetainedRequests, clock: Clock) {
+    this.requests = requests;
+    this.clock = clock;
+  }
+
+  begin(): void {
+    this.alignedAtMs = undefined;
+    for (const { votes } of this.estimates.values()) votes.clear();
+  }
+
+  /** Call when the receipts of the gap have been read. */
+  onRead(wasDisconnected: boolean): void {
+    this.wasDisconnected = wasDisconnected;
+    if (!wasDisconnected) return;
+    for (const digest of this.requests.listUnheard()) this.skip(digest);
+  }
+
+  /** Whether copies of this request may be left over although the leader has handled all. */
+  mayHaveSurplus(digest: string): boolean {
+    return (this.estimates.get(digest)?.skipped ?? 0) > 0;
+  }
+
+  onRequest(digest: string): void {
+    const estimate = this.estimates.get(digest);
+    if (estimate !== undefined) estimate.seenAtMs = this.clock.monotonicMs();
+  }
+
+  onReceipt(digest: string): void {
+    const { estimates, alignedAtMs } = this;
+    const nowMs = this.clock.monotonicMs();
+    const known = estimates.get(digest);
+    if (known !== undefined) {
+      known.receipts += 1;
+      known.seenAtMs = nowMs;
+      if (known.receipts === 2 || alignedAtMs === undefined) this.recountsLeft = RECOUNTS;
+    } else if (
+      nowMs - (alignedAtMs ?? nowMs) < SKEW_MS &&
+      estimates.size < limits.retainedRequests
+    ) {
+      const votes = new Map(alignedAtMs === undefined ? [] : [[0, 1]]);
+      estimates.set(digest, { receipts: 1, skipped: 0, votes, seenAtMs: nowMs });
+    }
+  }
+
+  /**
+   * Call when the receipts before the marker's have been applied to the requests before the marker.
+   * Without a marker they have been applied to all: losing an equal request is preferred to
+   * repeating one.
+   */
+  vote(marker: Retained | undefined): void {
+    const { requests } = this;
+    if (marker === undefined && this.alignedAtMs !== undefined) return;
+    if (this.alignedAtMs !== undefined) this.recountsLeft -= 1;
+    this.alignedAtMs ??= this.clock.monotonicMs();
+    for (const [digest, estimate] of this.estimates) {
+      const { votes, skipped } = estimate;
+      const surplus = requests.countBefore(digest, marker?.order ?? 0);
+      if (surplus > 0 && this.hasLeaderMissed(digest, marker!)) continue;
+      const value = Math.max(0, skipped + requests.countUnheard(digest) - surplus);
+      votes.set(value, (votes.get(value) ?? 0) + 1);
+      // The only request of its kind may just be late, and must never be repeated.
+      if (estimate.receipts === 1) continue;
+      let best = skipped;
+      for (const [each, count] of votes) if (count > (votes.get(best) ?? 0)) best = each;
+      if (best > skipped) this.skip(digest, best - skipped);
+      else this.unskip(digest, estimate, skipped - best);
+    }
+  }
+
+  /** Ends the estimates of requests that paused before the marker. The leader has handled those. */
+  settleBefore(marker: Retained): void {
+    for (const [digest, estimate] of this.estimates) {
+      if (marker.heardAtMs - estimate.seenAtMs < SKEW_MS) continue;
+      const surplus = this.hasLeaderMissed(digest, marker) ? 0 : this.requests.count(digest);
+      this.unskip(digest, estimate, Math.min(surplus, estimate.skipped));
+      this.finish(digest, estimate);
+    }
+  }
+
+  /** Ends the estimate if the requests have paused, unless copies are left: these need a marker. */
+  settle(digest: string): void {
+    const estimate = this.estimates.get(digest);
+    if (estimate === undefined || this.clock.monotonicMs() - estimate.seenAtMs < SKEW_MS) return;
+    if (estimate.skipped === 0 || !this.requests.has(digest)) this.finish(digest, estimate);
+  }
+
+  settleAll(): void {
+    for (const digest of this.estimates.keys()) this.settle(digest);
+  }
+
+  private finish(digest: string, { receipts }: Estimate): void {
+    if (receipts > 1 || this.wasDisconnected) this.skip(digest);
+    this.estimates.delete(digest);
+  }
+
+  private hasLeaderMissed(digest: string, marker: Retained): boolean {
+    return marker.isLeaders === true || this.requests.isCertainlyMissed(digest);
+  }
+
+  /** Forgets up to `count` receipts that have found no request. */
+  private skip(digest: string, count = Number.POSITIVE_INFINITY): void {
+    const taken = this.requests.takeUnheard(digest, count);
+    const estimate = this.estimates.get(digest);
+    if (estimate !== undefined) estimate.skipped += taken;
+  }
+
+  private unskip(digest: string, estimate: Estimate, count: number): void {
+    estimate.skipped -= count;
+    for (let left = count; left > 0; left--)
+      this.requests.subtract(digest, this.clock.monotonicMs());
+  }
+}

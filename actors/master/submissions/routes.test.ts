@@ -1,0 +1,98 @@
+/** NATS delivers a request to the masters at different times, or to only one of them. */
+import { describe, expect, test } from 'vitest';
+import type { Fate } from '../../../simulation/network/server.ts';
+import { start, task } from './testing/masters.ts';
+
+/** `setRoute` decides what happens to the requests on their way to one master. */
+function startWithRoutes(masterCount = 2) {
+  const started = start(masterCount);
+  const setRoute = (master: string, fate: Fate) => {
+    started.cluster.world.intercept = ({ subject, to }) =>
+      subject === 'mz.task.submit' && to === master ? fate : 'deliver';
+  };
+  return { ...started, setRoute };
+}
+
+describe.each(['m1', 'late'])('equal requests pass a marker on their way to %s', (slow) => {
+  /** The standby `late` starts in a burst of requests, each of which is 25 ms late. */
+  function joinDuringBurst() {
+    const started = startWithRoutes();
+    const { cluster, masters, publish, setRoute } = started;
+    masters[1].kill();
+    cluster.expireSessions(masters[1]);
+    setRoute(slow, { delayMs: 25 });
+    publish('same', 20, 5);
+    const late = cluster.master('late');
+    let published = 20;
+    for (; late.actor.isStarting; published++) publish('same', 1, 5);
+    return { ...started, late, published };
+  }
+
+  test('later markers correct the count while the burst goes on', () => {
+    const { masters, publish, count, replace, setRoute, late, published } = joinDuringBurst();
+    setRoute(slow, 'deliver');
+    publish('same', 60, 5);
+    masters[0].kill();
+    publish('same', 20, 5);
+    replace(masters[0], late);
+    expect(count('same')).toBe(published + 80);
+  });
+
+  test('if they pass all markers, a pause corrects the count', () => {
+    const { cluster, masters, publish, count, replace, late, published } = joinDuringBurst();
+    publish('same', 200, 5);
+    cluster.run(8_000);
+    expect(count('same')).toBe(published + 200);
+    masters[0].kill();
+    publish('same', 20, 5);
+    replace(masters[0], late);
+    expect(count('same')).toBe(published + 220);
+  });
+});
+
+test.each([2, 3])('with %i masters, a connected leader gets what only it has missed', (masters) => {
+  const { cluster, sender, publish, count, setRoute } = startWithRoutes(masters);
+  publish('same', 2, 10);
+  // The markers of the standbys are lost too.
+  cluster.world.intercept = ({ subject, to }) =>
+    to === 'm1' && /submit|submissions/.test(subject) ? 'lose' : 'deliver';
+  publish('same', 3, 10);
+  sender.publish('mz.task.submit', task('single'));
+  const asked = cluster.send('task.submit', task('asked'));
+  cluster.run(3_000);
+  setRoute('m1', 'deliver');
+  cluster.run(5_000);
+  expect([count('same'), count('single'), count('asked')]).toEqual([5, 1, 1]);
+  expect(asked.answer).toMatchObject({ state: 'TASK_QUEUED' });
+
+  // The leader takes the next three for the missed ones, until a standby forwards them too.
+  publish('same', 4, 10);
+  cluster.run(5_000);
+  expect(count('same')).toBe(9);
+  publish('same', 4, 50);
+  expect(count('same')).toBe(13);
+});
+
+test('requests that reach the leader late, after a standby has forwarded them, are not repeated', () => {
+  const { cluster, publish, count, setRoute } = startWithRoutes();
+  setRoute('m1', { delayMs: 15_000 });
+  publish('single');
+  publish('same', 3, 2_000);
+  cluster.run(4_000);
+  expect([count('single'), count('same')]).toEqual([1, 3]);
+  cluster.run(20_000);
+  expect([count('single'), count('same')]).toEqual([1, 3]);
+});
+
+test('a request that reaches the standby late, after its receipt, is not repeated', () => {
+  const { cluster, masters, publish, count, replace } = start();
+  // Until then, the standby would take the receipts for those of requests before its start.
+  cluster.run(1_000);
+  cluster.world.intercept = ({ from, to }) =>
+    from === 'sender' && to === 'm2' ? { delayMs: 3_000 } : 'deliver';
+  publish('late', 2, 10);
+  cluster.run(100);
+  replace(masters[0], masters[1]);
+  cluster.run(5_000);
+  expect(count('late')).toBe(2);
+});
