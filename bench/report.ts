@@ -4,9 +4,11 @@ import { median } from './load/histogram.ts';
 
 export interface Figure {
   readonly what: string;
-  /** One value per round. */
+  /** One value per round. Infinity: over `limit`. NaN: not measured. */
   readonly values: readonly number[];
   readonly unit: string;
+  /** The value at which the measurement is given up. */
+  readonly limit?: number;
   /** The target: a minimum for rates, a maximum for times. */
   readonly goal?: { readonly atLeast: number } | { readonly atMost: number };
   /** The values of the systems compared against, keyed by name. */
@@ -39,8 +41,8 @@ export function printFigures(figures: readonly Figure[], json: boolean): void {
   );
   const rows = figures.map((figure) => [
     figure.what,
-    `${formatNumber(median(figure.values))} ${figure.unit}`,
-    formatRange(figure.values),
+    formatMissing(figure, figure.values) ?? `${formatNumber(median(figure.values))} ${figure.unit}`,
+    formatMissing(figure, figure.values) ? '' : formatRange(figure.values),
     formatGoal(figure),
     formatPeers(figure),
   ]);
@@ -64,13 +66,21 @@ export function printTable([header = [], ...rows]: readonly (readonly string[])[
     );
 }
 
-function formatPeers({ peers = {}, values }: Figure): string {
+function formatPeers(figure: Figure): string {
+  const { peers = {}, values } = figure;
+  const format = (theirs: readonly number[]) =>
+    formatMissing(figure, theirs) ??
+    `${formatNumber(median(theirs))} (${formatRange(theirs)}; ${formatNumber(median(values) / median(theirs))}×)`;
   return Object.entries(peers)
-    .map(
-      ([name, theirs]) =>
-        `${name} ${formatNumber(median(theirs))} (${formatRange(theirs)}; ${formatNumber(median(values) / median(theirs))}×)`,
-    )
+    .map(([name, theirs]) => `${name} ${format(theirs)}`)
     .join(', ');
+}
+
+/** Returns undefined if every round has a value. */
+function formatMissing({ limit, unit }: Figure, values: readonly number[]): string | undefined {
+  if (limit !== undefined && values.includes(Number.POSITIVE_INFINITY))
+    return `over ${limit} ${unit}`;
+  return values.some(Number.isNaN) ? 'not measured' : undefined;
 }
 
 function formatGoal({ goal, values }: Figure): string {

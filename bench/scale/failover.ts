@@ -5,7 +5,7 @@
 import { pause } from '../../tests/cluster/harness.ts';
 import { Relay } from '../../tests/support/relay.ts';
 import { readOptions } from '../options.ts';
-import type { Figure } from '../report.ts';
+import { type Figure, printFigures } from '../report.ts';
 import { type MeasuredCluster, waitFor } from './measured-cluster.ts';
 import { compareReleases, releaseOptions } from './releases.ts';
 
@@ -13,9 +13,17 @@ const options = readOptions({
   rounds: { type: 'string', default: '5' },
   /** The rounds of the faults that only the session's timeout reveals. */
   'timeout-rounds': { type: 'string', default: '3' },
+  /** Measures only this checkout under Docker Compose, in `timeout-rounds` rounds. Needs root. */
+  compose: { type: 'boolean', default: false },
   ...releaseOptions,
 });
 const timeoutRounds = Number(options['timeout-rounds']);
+
+if (options.compose) {
+  const { measureCompose } = await import('./compose-failover.ts');
+  printFigures(await measureCompose(timeoutRounds), options.json);
+  process.exit(0);
+}
 
 await compareReleases(options, async (cluster) => {
   const killed = await repeat(Number(options.rounds), () => measureSignal(cluster, 'SIGKILL'));
@@ -23,12 +31,19 @@ await compareReleases(options, async (cluster) => {
   if (timeoutRounds === 0) return figures;
   const alone = await repeat(timeoutRounds, () => measureUnsupervised(cluster, 'kill'));
   const cutOff = await repeat(timeoutRounds, () => measureUnsupervised(cluster, 'cutOff'));
-  const frozen = await repeat(timeoutRounds, () => measureSignal(cluster, 'SIGSTOP'));
+  const extensions: number[] = [];
+  const frozen = await repeat(timeoutRounds, async () => {
+    const { masterId } = (await cluster.readState()).leader;
+    const seconds = await measureSignal(cluster, 'SIGSTOP');
+    extensions.push(cluster.readExtensionSeconds(masterId));
+    return seconds;
+  });
   return [
     ...figures,
-    { what: 'kill -9 without a supervisor, as under Compose', values: alone, unit: 's' },
+    { what: 'kill -9 without a supervisor', values: alone, unit: 's' },
     { what: 'cut off from NATS', values: cutOff, unit: 's' },
     { what: 'frozen', values: frozen, unit: 's' },
+    { what: '  the longest extension that it had asked for', values: extensions, unit: 's' },
   ];
 });
 process.exit(0);

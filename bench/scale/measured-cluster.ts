@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, existsSync, globSync, openSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { connect, type NatsConnection, NatsError } from 'nats';
 import type { ClusterState } from '../../protocol/cluster/cluster-api.ts';
 import { END_TASKS_SIGNAL } from '../../runtime/agent/host/shutdown-report.ts';
@@ -74,6 +74,7 @@ export class MeasuredCluster {
   /** Retries until a master serves the request, so the request must be idempotent. */
   async ask<Reply>(endpoint: string, request: object = {}, timeoutMs = 15_000): Promise<Reply> {
     return waitFor(`a reply to ${endpoint}`, async () => {
+      requireOpen(this.client);
       const reply = await requestJson(this.client, `mz.${endpoint}`, request, timeoutMs).catch(
         ignoreNatsError,
       );
@@ -103,24 +104,12 @@ export class MeasuredCluster {
     return this.listPids(new RegExp(`^${name}$`))[0]!;
   }
 
-  /**
-   * Calls `fault`, submits a task, and returns the seconds until that task's process has started.
-   * The request is resent under one idempotency key, because release 1.0.0 loses it.
-   */
+  /** Calls `fault`, submits a task, and returns the seconds until that task's process has started. */
   async measureNextStart(fault: () => void): Promise<number> {
-    const idempotencyKey = `probe-${this.probeCount++}`;
-    const file = join(this.release.directory, idempotencyKey);
-    const command = `date +%s%3N >> ${file}`;
-    const request = { name: 'probe', command, resources: { cpus: 0.1 }, idempotencyKey };
+    const file = join(this.release.directory, `probe-${this.probeCount++}`);
     const faultAtMs = Date.now();
     fault();
-    let isAccepted = false;
-    while (!isAccepted) {
-      requestJson(this.client, 'mz.task.submit', request).then((reply) => {
-        isAccepted ||= reply.error === undefined;
-      }, ignoreNatsError);
-      await pause(RESEND_MS);
-    }
+    await submitProbe(this.client, file);
     const [startedAtMs] = await waitFor('the next task', () => {
       const lines = readLines(file);
       return lines.length > 0 && lines;
@@ -135,10 +124,42 @@ export class MeasuredCluster {
       .filter((line) => line.includes(`"${message}"`)).length;
   }
 
+  /** Returns the seconds by which a master has at most asked to extend its session (decision 65). */
+  readExtensionSeconds(masterId: string): number {
+    const extensions = globSync(this.data.logPath('master-*'))
+      .flatMap(readLines)
+      .filter((line) => line.includes(`"${masterId}"`))
+      .map((line) => Number(/"extensionMs":(\d+)/.exec(line)?.[1] ?? 0));
+    return Math.max(0, ...extensions) / 1000;
+  }
+
   /** Counts the elections that a master has won since the start. */
   countLeaderships(): number {
     return this.countLogged('master-*', 'recovering');
   }
+}
+
+/**
+ * Submits a task that writes the wall time of its start to `file`. The request is resent under one
+ * idempotency key, because release 1.0.0 loses it.
+ */
+export async function submitProbe(client: NatsConnection, file: string): Promise<void> {
+  const command = `date +%s%3N >> ${file}`;
+  const idempotencyKey = basename(file);
+  const request = { name: 'probe', command, resources: { cpus: 0.1 }, idempotencyKey };
+  let isAccepted = false;
+  while (!isAccepted) {
+    requireOpen(client);
+    requestJson(client, 'mz.task.submit', request).then((reply) => {
+      isAccepted ||= reply.error === undefined;
+    }, ignoreNatsError);
+    await pause(RESEND_MS);
+  }
+}
+
+/** Ends the loops of a measurement that was given up. */
+function requireOpen(client: NatsConnection): void {
+  if (client.isClosed()) throw new Error('the cluster has been stopped');
 }
 
 /** Polls until `check` returns something other than false or undefined. Rejects after ten minutes. */

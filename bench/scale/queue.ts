@@ -1,6 +1,7 @@
 /**
  * `npm run bench -- queue`: a long queue of separate tasks that fit on no agent. Measures the
- * servers' memory, `mesozoo ps`, and a failover to a warm standby.
+ * servers' memory, `mesozoo ps`, and a failover to a warm standby. Each measurement has a time
+ * limit, so that the run ends even if a release cannot bear the load.
  */
 import { defaultTiming } from '../../actors/master/config/options.ts';
 import { pause } from '../../tests/cluster/harness.ts';
@@ -15,37 +16,78 @@ const options = readOptions({ tasks: { type: 'string', default: '200000' }, ...r
 const queued = Number(options.tasks) - 1;
 
 const IN_FLIGHT = 1000;
-const PS_ROUNDS = 3;
+const COMMAND_ROUNDS = 3;
 const IDLE_CPU_MS_PER_SECOND = 30;
+const LIMITS_SECONDS = { submit: 150, command: 30, standby: 60, failover: 60, state: 10 };
 
 await compareReleases(options, async (cluster) => {
-  const startedMs = performance.now();
-  await fillQueue(cluster);
+  const figures: Figure[] = [];
+  const add = (what: string, unit: string, values: readonly number[], limit?: number) => {
+    console.error(`  ${what}: ${values.map((value) => value.toFixed(2)).join(', ')} ${unit}`);
+    figures.push({ what, unit, values, ...(limit !== undefined && { limit }) });
+  };
+  const filling = await measureWithin(LIMITS_SECONDS.submit, () => fillQueue(cluster));
   const filledAtMs = performance.now();
-  const rate = queued / ((filledAtMs - startedMs) / 1000);
-  const ps: number[] = [];
-  while (ps.length < PS_ROUNDS) ps.push((await cluster.release.command('ps')).wallMs / 1000);
-  const leader = await cluster.findLeaderPid();
+  add(`submitting ${options.tasks} tasks`, 's', [filling], LIMITS_SECONDS.submit);
+  // A shorter queue would be another load.
+  const ifFilled: typeof measureWithin = async (...args) =>
+    Number.isFinite(filling) ? measureWithin(...args) : Number.NaN;
+
+  for (const args of [['status'], ['explain', `${queued}`], ['ps', '--last', '10'], ['ps']]) {
+    const limit = LIMITS_SECONDS.command;
+    const run = async () => (await cluster.release.commandWithin(limit + 1, ...args)).wallMs / 1000;
+    const values: number[] = [];
+    while (values.length < COMMAND_ROUNDS && values.every(Number.isFinite))
+      values.push(await ifFilled(limit, run));
+    add(`mesozoo ${args.join(' ')}`, 's', values, limit);
+  }
+
+  const leader = await ifFilled(LIMITS_SECONDS.state, () => cluster.findLeaderPid());
+  const ifLeading: typeof measureWithin = async (...args) =>
+    Number.isFinite(leader) ? measureWithin(...args) : Number.NaN;
   const standby = cluster.listPids(/^master-/).filter((pid) => pid !== leader);
-  await waitForWarmStandby(standby[0]!, filledAtMs);
-  const figures: Figure[] = [
-    { what: `submitting ${options.tasks} tasks`, values: [rate], unit: 'per s' },
-    { what: 'memory of the leading master', values: readMemory([leader]), unit: 'MiB' },
-    { what: 'memory of the standby', values: readMemory(standby), unit: 'MiB' },
-    { what: 'memory of a coord', values: readMemory(cluster.listPids(/^coord-/)), unit: 'MiB' },
-    { what: 'mesozoo ps', values: ps, unit: 's' },
-  ];
-  const nextStart = await cluster.measureNextStart(() => process.kill(leader, 'SIGKILL'));
-  const lost = queued - (await cluster.readState()).tasks.TASK_QUEUED;
-  return [
-    ...figures,
-    { what: 'kill -9 of the leader: the next task starts', values: [nextStart], unit: 's' },
-    { what: '  tasks that were lost', values: [lost], unit: '' },
-    // The first election and the one after the kill are expected.
-    { what: 'other changes of leader', values: [cluster.countLeaderships() - 2], unit: '' },
-  ];
+  await ifLeading(LIMITS_SECONDS.standby, () => waitForWarmStandby(standby[0]!, filledAtMs));
+  const readMemory = (pids: readonly number[]) =>
+    pids.map((pid) => (Number.isFinite(leader) && readUsage(pid)?.pssMiB) || Number.NaN);
+  add('memory of the leading master', 'MiB', readMemory([leader]));
+  add('memory of the standby', 'MiB', readMemory(standby));
+  add('memory of a coord', 'MiB', readMemory(cluster.listPids(/^coord-/)));
+  // The first election is expected.
+  add('changes of leader before the kill', '', [cluster.countLeaderships() - 1]);
+
+  const nextStart = await ifLeading(LIMITS_SECONDS.failover, () =>
+    cluster.measureNextStart(() => process.kill(leader, 'SIGKILL')),
+  );
+  add('kill -9 of the leader: the next task starts', 's', [nextStart], LIMITS_SECONDS.failover);
+  const lost = await ifLeading(
+    LIMITS_SECONDS.state,
+    async () => queued - (await cluster.readState()).tasks.TASK_QUEUED,
+  );
+  add('  tasks that were lost', '', [Number.isFinite(lost) ? lost : Number.NaN]);
+  return figures;
 });
 process.exit(0);
+
+/**
+ * Returns the result of `measure`, or else the seconds that it took. Returns Infinity at the limit,
+ * and NaN if it fails.
+ */
+async function measureWithin(
+  limitSeconds: number,
+  measure: () => Promise<unknown>,
+): Promise<number> {
+  const startedMs = performance.now();
+  try {
+    const result = await Promise.race([
+      measure(),
+      pause(limitSeconds * 1000).then(() => Number.POSITIVE_INFINITY),
+    ]);
+    return typeof result === 'number' ? result : (performance.now() - startedMs) / 1000;
+  } catch (error) {
+    console.error(error);
+    return Number.NaN;
+  }
+}
 
 async function fillQueue(cluster: MeasuredCluster): Promise<void> {
   const task = { name: 'queued', command: 'true', resources: { cpus: 1000 } };
@@ -55,10 +97,6 @@ async function fillQueue(cluster: MeasuredCluster): Promise<void> {
       await cluster.ask('task.submit', { ...task, idempotencyKey: `${submitted++}` });
   };
   await Promise.all(Array.from({ length: IN_FLIGHT }, submitSome));
-}
-
-function readMemory(pids: readonly number[]): number[] {
-  return pids.map((pid) => readUsage(pid)!.pssMiB);
 }
 
 /** Waits until the standby has begun to read the last tasks, and is idle again. */

@@ -13,6 +13,8 @@ export interface ReleaseCluster {
   readonly directory: string;
   /** Runs the release's command. Rejects if that fails. */
   command(...args: string[]): Promise<CommandCost>;
+  /** Like `command`, but kills it after this time. */
+  commandWithin(seconds: number, ...args: string[]): Promise<CommandCost>;
   /** These wait for the deployment, and reject unless it succeeds. */
   apply(spec: ServiceInput): Promise<void>;
   restart(name: string): Promise<void>;
@@ -38,6 +40,8 @@ export async function startRelease(installation: string): Promise<ReleaseCluster
     natsUrl: env.MESOZOO_NATS,
     directory,
     command,
+    commandWithin: (seconds, ...args) =>
+      runProgram(['timeout', '-sKILL', `${seconds}`, process.execPath, launcher, ...args], env),
     apply(spec) {
       const file = join(directory, 'service.json');
       writeFileSync(file, JSON.stringify(spec));
