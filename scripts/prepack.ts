@@ -3,7 +3,7 @@
  * no bundler, and Node strips no types inside node_modules.
  */
 import { execFile } from 'node:child_process';
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -15,6 +15,10 @@ const dist = join(root, 'dist');
 rmSync(dist, { recursive: true, force: true });
 await Promise.all([emitClientTypes(), bundleAll(dist)]);
 writeFileSync(join(root, COMMIT_FILE), readCommit(root) ?? '');
+// npm leaves links out of a package. The script `postpack` restores this one.
+const link = join(root, 'examples/python/mesozoo.py');
+rmSync(link, { force: true });
+copyFileSync(join(root, 'integrations/python/mesozoo/__init__.py'), link);
 
 async function emitClientTypes(): Promise<void> {
   const compiler = join(root, 'node_modules/typescript/bin/tsc');

@@ -57,3 +57,10 @@ it('CommonJS can require it', async () => {
   const { stdout } = await run(node, '-p', "typeof require('mesozoo/client').connect");
   expect(stdout).toBe('function\n');
 });
+
+it('the package has the Python module at both of its paths', () => {
+  const read = (...path: string[]) => readFileSync(join(...path), 'utf8');
+  const source = 'integrations/python/mesozoo/__init__.py';
+  for (const path of [source, 'examples/python/mesozoo.py'])
+    expect(read(project, 'node_modules/mesozoo', path)).toBe(read(root, source));
+});
