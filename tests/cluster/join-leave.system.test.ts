@@ -8,6 +8,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { connect, type NatsConnection } from 'nats';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { HostReplies } from '../../protocol/cluster/host-api.ts';
@@ -158,6 +159,27 @@ test(
     expect((await psByContext()).all).toMatch(/tls:.* rejected a connection without credentials/);
     // That context does not become the default when the cluster runs on the same host.
     expect((await mesozoo('ps')).all).not.toContain('tls:');
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'mesozoo/client runs a task over TLS, and only if it trusts the certificate',
+  async () => {
+    const login = JSON.parse(await operator('whoami', '--env', '--json'));
+    expect(login.MESOZOO_NATS).toMatch(/^tls:/);
+    const program = `require(${JSON.stringify(join(entry, '../client.cjs'))}).connect().then(async (client) => {
+      const task = await client.submit({ name: 'tls', command: 'echo hi', resources: { cpus: 0.1 } });
+      console.log((await client.wait(task)).state, await client.output(task));
+      await client.close();
+    }, (error) => console.log(error.code, error.message))`;
+    const runWithCa = async (ca: string) => {
+      const env = { ...process.env, ...login, MESOZOO_CA: ca };
+      return (await promisify(execFile)(process.execPath, ['-e', program], { env })).stdout;
+    };
+    expect(await runWithCa(login.MESOZOO_CA)).toMatch(/^TASK_FINISHED hi\n/);
+    for (const ca of ['', getData('first').resolve('tls/https-ca.pem')])
+      expect(await runWithCa(ca)).toMatch(/^[A-Z_]+ .*certificate/);
   },
   TIMEOUT_MS,
 );

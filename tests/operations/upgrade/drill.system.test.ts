@@ -12,6 +12,7 @@ import { buildFirstRelease } from '../releases/build.ts';
 import { openShell } from '../shell.ts';
 import { type Shell, startLoad } from './load.ts';
 import { packCheckout } from './release.ts';
+import { startSeries } from './series.ts';
 import { StatefulService, writeApplication } from './services.ts';
 
 const GUIDE = 'upgrading.md';
@@ -78,7 +79,7 @@ test('release 1.0.0 is upgraded, rolled back, upgraded and finalized, and loses 
 
   await run('echo jute.maxbuffer=4194304 > zoo.cfg');
   await run(
-    'mesozoo up --detach --no-example --no-link --agents 2 --resources "before:1;during:1" --zoo-cfg zoo.cfg',
+    'mesozoo up --detach --no-example --no-link --agents 2 --resources "before:1;during:1;series:1" --zoo-cfg zoo.cfg',
   );
   const data = new DataDirectory(join(directory, '.mesozoo'));
   const clientPorts = [1, 2, 3].map(findLocalCluster(data)!.clientPort);
@@ -88,7 +89,9 @@ test('release 1.0.0 is upgraded, rolled back, upgraded and finalized, and loses 
   await db.deploy('before', 8);
   expect(await listReleases()).toEqual(['1.0.0']);
 
+  const finishEarlierSeries = await startSeries(shell, 'before');
   await runGuide(GUIDE, 'Upgrade');
+  await finishEarlierSeries();
   expect(await listReleases()).toEqual([releaseVersion]);
   expect(await readClusterVersion()).toBe('1.0');
   expect(await createLargeZnode(clientPorts[0]!)).toBe(BAD_ARGUMENTS);
@@ -102,7 +105,9 @@ test('release 1.0.0 is upgraded, rolled back, upgraded and finalized, and loses 
   await db.deploy('during', 16, NEXT);
   const finishLaterTasks = await submitBlockingTasks(shell, 'during');
 
+  const finishLaterSeries = await startSeries(shell, 'during');
   await runGuide(GUIDE, 'Roll back');
+  await finishLaterSeries();
   expect(await listReleases()).toEqual(['1.0.0']);
   await finishLaterTasks();
   await db.check(16);
