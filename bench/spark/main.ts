@@ -13,10 +13,10 @@ import { promisify } from 'node:util';
 import { ensureJar } from '../../cli/spark/jar.ts';
 import { startCluster } from '../../tests/cluster/harness.ts';
 import { requirePrerequisites } from '../../tests/prerequisites/install.ts';
+import { startStandalone } from '../../tests/workloads/spark/differential/standalone.ts';
 import { ensureSpark, SPARK_4 } from '../../tests/workloads/spark/distribution.ts';
 import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
-import { startStandalone } from './standalone.ts';
 
 const half = Math.max(1, Math.floor(availableParallelism() / 2));
 const cores = 2 * half;
@@ -43,7 +43,13 @@ const mesozoo = (...args: string[]) =>
 
 async function runApplication(master: string[], phases: number, ...settings: string[]) {
   const startedSeconds = Date.now() / 1000;
-  const all = ['executor.cores=1', 'executorEnv.SPARK_LOCAL_IP=127.0.0.1', ...settings];
+  const all = [
+    'executor.cores=1',
+    'executorEnv.SPARK_LOCAL_IP=127.0.0.1',
+    // The standalone manager's default. The application itself waits for its first executor.
+    'scheduler.minRegisteredResourcesRatio=0',
+    ...settings,
+  ];
   const { stdout } = await run(
     'spark-submit',
     ...master,

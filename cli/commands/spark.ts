@@ -1,6 +1,4 @@
 /** `mesozoo spark jar` and `mesozoo spark submit`. See docs/guides/spark.md. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import type { Login } from '../../protocol/auth/logins.ts';
@@ -8,17 +6,22 @@ import { MesozooError } from '../../protocol/core/errors.ts';
 import type { ClusterAddress } from '../../runtime/nats/client-connection.ts';
 import { encodeCaData } from '../../runtime/net/tls/ca-data.ts';
 import type { Context } from '../core/context.ts';
-import { signalToExitCode } from '../core/exit-codes.ts';
 import { addClusterOptions, resolveClusterOptions } from '../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../core/run-command.ts';
 import {
-  computeDriverResources,
+  formatOptions,
+  isClusterMode,
   type SparkArguments,
   translateArguments,
 } from '../spark/arguments.ts';
+import { buildDriverCommand, computeDriverResources } from '../spark/cluster-mode.ts';
+import { resolveSettings } from '../spark/defaults.ts';
 import { findSparkHome } from '../spark/installation.ts';
 import { ensureJar } from '../spark/jar.ts';
 import { readExternalAddress } from './admin/whoami.ts';
+
+/** As on Kubernetes. A driver's shutdown hooks stop its context and complete its event log. */
+const DRIVER_GRACE_SECONDS = 30;
 
 export function addSpark(program: Command, deps: CommandDeps): void {
   const spark = program
@@ -53,11 +56,13 @@ Examples:
 async function submitApplication(
   context: Context,
   address: ClusterAddress,
-  translated: SparkArguments,
+  given: SparkArguments,
 ): Promise<number> {
   const home = findSparkHome(context.env);
+  const settings = resolveSettings(given, context.env, home);
+  const isDriverTask = isClusterMode(settings);
   // A driver in cluster mode may run on another host, where a loopback address is of no use.
-  const outside = translated.isClusterMode && (await readExternalAddress(context.connection));
+  const outside = isDriverTask && (await readExternalAddress(context.connection));
   const driverAddress = outside
     ? { ...address, url: outside.url, tls: { ca: encodeCaData(outside.authority) } }
     : address;
@@ -70,22 +75,28 @@ async function submitApplication(
     SPARK_HOME: home,
     SPARK_DIST_CLASSPATH: classPath.join(':'),
   };
-  const program = join(home, 'bin/spark-submit');
-  const args = ['--master', master, '--deploy-mode', 'client', ...translated.words];
-  if (translated.isClusterMode) {
-    const { runSubmit } = await import('./tasks/submit.ts');
-    return runSubmit({ ...context, env, piped: undefined }, [program, ...args], {
-      ...computeDriverResources(translated),
-      name: 'spark-driver',
-      queue: translated.settings.get('spark.mesozoo.queue') ?? 'default',
-      detach: translated.settings.get('spark.mesozoo.submit.waitAppCompletion') === 'false',
-      secret: ['MESOZOO_NATS'],
-    });
-  }
-  const driver = spawn(program, args, { env, stdio: 'inherit' });
-  const interrupts = context.onInterrupt((signal) => driver.kill(signal));
-  const [code, signal] = await once(driver, 'exit').finally(() => interrupts.stop());
-  return code ?? signalToExitCode(signal);
+  const submit = [join(home, 'bin/spark-submit'), '--master', master, '--deploy-mode', 'client'];
+  if (!isDriverTask)
+    return replaceProcess(['bash', ...submit, ...formatOptions(given), ...given.application], env);
+  const directory = context.workingDirectory?.().directory() ?? process.cwd();
+  const command = buildDriverCommand(submit, given, settings, directory);
+  const { runSubmit } = await import('./tasks/submit.ts');
+  return runSubmit({ ...context, env, piped: undefined }, command, {
+    ...computeDriverResources(settings),
+    name: 'spark-driver',
+    queue: settings.get('spark.mesozoo.queue') ?? 'default',
+    detach: settings.get('spark.mesozoo.submit.waitAppCompletion') === 'false',
+    killGraceSeconds: DRIVER_GRACE_SECONDS,
+    secret: ['MESOZOO_NATS'],
+  });
+}
+
+/** The driver takes over this process' id, so that every signal reaches it, as with spark-submit. */
+function replaceProcess(argv: readonly string[], env: NodeJS.ProcessEnv): never {
+  // Node has made pipes non-blocking, and a JVM loses what it writes to such a pipe when it is full.
+  for (const stream of [process.stdout, process.stderr])
+    (stream as { _handle?: { setBlocking(isBlocking: boolean): void } })._handle?.setBlocking(true);
+  return process.execve!('/usr/bin/env', ['env', ...argv], env);
 }
 
 /** Returns the master URL, and the variables from which the plug-in reads its credentials. */

@@ -1,24 +1,31 @@
 /** Translates the options of spark-submit that Spark drops or refuses for a plug-in's master URL. */
 import { MesozooError } from '../../protocol/core/errors.ts';
 
+type Option = readonly [name: string] | readonly [name: string, value: string];
+
 export interface SparkArguments {
-  /** For spark-submit in client mode, without --master. */
-  readonly words: readonly string[];
+  /** The options that have not become settings. */
+  readonly options: readonly Option[];
   /** The settings that the command line gives, by Spark's names. */
   readonly settings: ReadonlyMap<string, string>;
-  readonly isClusterMode: boolean;
+  /** The script or jar, and its arguments. */
+  readonly application: readonly string[];
 }
 
+const DEPLOY_MODE = 'spark.submit.deployMode';
 const settingsByOption = new Map([
   ['--num-executors', 'spark.executor.instances'],
   ['--queue', 'spark.mesozoo.queue'],
   ['--driver-cores', 'spark.driver.cores'],
   ['--driver-memory', 'spark.driver.memory'],
-  ['--deploy-mode', 'spark.submit.deployMode'],
+  ['--deploy-mode', DEPLOY_MODE],
+  ['--files', 'spark.files'],
+  ['--archives', 'spark.archives'],
+  ['--py-files', 'spark.submit.pyFiles'],
+  ['--jars', 'spark.jars'],
 ]);
 const remediesByOption = new Map([
   ['--master', 'select the cluster with: mesozoo --nats URL spark submit …'],
-  ['--total-executor-cores', 'use --num-executors and --executor-cores'],
   ['--supervise', 'use: mesozoo submit --retry N -- mesozoo spark submit …'],
   ['--kill', 'use: mesozoo kill TASK'],
   ['--status', 'use: mesozoo explain TASK'],
@@ -28,7 +35,7 @@ const switches = ['--verbose', '-v', '--version', '--help', '-h', '--load-spark-
 /** The application's own arguments are left alone. Throws BAD_ARGUMENT. */
 export function translateArguments(given: readonly string[]): SparkArguments {
   const rest = [...given];
-  const words: string[] = [];
+  const options: Option[] = [];
   const settings = new Map<string, string>();
   const overrides = new Map<string, string>();
   while (rest[0]?.startsWith('-')) {
@@ -36,7 +43,7 @@ export function translateArguments(given: readonly string[]): SparkArguments {
     if (remediesByOption.has(option))
       refuse(`${option} is not supported; ${remediesByOption.get(option)}`);
     if (switches.includes(option)) {
-      words.push(option);
+      options.push([option]);
       continue;
     }
     const value = inlineValue ?? rest.shift() ?? refuse(`${option} needs a value`);
@@ -47,33 +54,25 @@ export function translateArguments(given: readonly string[]): SparkArguments {
     else if (option === '--conf' || option === '-c') {
       const [name, text] = splitAssignment(value);
       settings.set(name, text ?? refuse(`--conf: expected NAME=VALUE (given: ${value})`));
-    } else words.push(option, value);
+    } else options.push([option, value]);
   }
   // As in Spark, an option takes precedence over --conf.
   for (const [name, value] of overrides) settings.set(name, value);
-  const mode = settings.get('spark.submit.deployMode') ?? 'client';
-  if (mode !== 'client' && mode !== 'cluster')
-    refuse(`--deploy-mode: expected client or cluster (given: ${mode})`);
-  settings.delete('spark.submit.deployMode');
-  for (const [name, value] of settings) words.push('--conf', `${name}=${value}`);
-  return { words: [...words, ...rest], settings, isClusterMode: mode === 'cluster' };
+  return { options, settings, application: rest };
 }
 
-/** Returns the driver's cpus, and its memory with Spark's overhead in MiB. Throws BAD_ARGUMENT. */
-export function computeDriverResources({ settings }: SparkArguments) {
-  const readMiB = (name: string, fallback: number) => {
-    const text = settings.get(name) ?? `${fallback}`;
-    const [, amount, unit = 'm'] =
-      /^(\d+)(?:([kmgt])b?)?$/.exec(text.toLowerCase()) ??
-      refuse(`${name}: expected a size such as 512m or 2g (given: ${text})`);
-    return Math.ceil(Number(amount) * 1024 ** ('kmgt'.indexOf(unit) - 1));
-  };
-  const heapMiB = readMiB('spark.driver.memory', 1024);
-  const overheadMiB = readMiB(
-    'spark.driver.memoryOverhead',
-    Math.max(384, Math.floor(heapMiB / 10)),
-  );
-  return { cpus: Number(settings.get('spark.driver.cores') ?? 1), mem: heapMiB + overheadMiB };
+/** Returns the options for spark-submit, without --master and --deploy-mode. */
+export function formatOptions({ options, settings }: SparkArguments): string[] {
+  const passed = [...settings].filter(([name]) => name !== DEPLOY_MODE);
+  return [...options.flat(), ...passed.flatMap(([name, value]) => ['--conf', `${name}=${value}`])];
+}
+
+/** Throws BAD_ARGUMENT. */
+export function isClusterMode(settings: SparkArguments['settings']): boolean {
+  const mode = settings.get(DEPLOY_MODE) ?? 'client';
+  if (mode !== 'client' && mode !== 'cluster')
+    refuse(`--deploy-mode: expected client or cluster (given: ${mode})`);
+  return mode === 'cluster';
 }
 
 function splitAssignment(word: string): [name: string, value?: string] {

@@ -7,7 +7,7 @@ import type { Platform } from '../core/context.ts';
 
 const PRINT_PYSPARK_PATH = 'import importlib.util as u; print(u.find_spec("pyspark").origin)';
 
-/** Tries SPARK_HOME, then the spark-submit on PATH, then Python's pyspark package. */
+/** Tries SPARK_HOME, then the spark-submit on PATH, then the pyspark package of a Python. */
 export function findSparkHome(env: Platform['env']): string {
   const isSpark = (home: string) =>
     ['jars', 'bin/spark-submit'].every((path) => existsSync(join(home, path)));
@@ -20,8 +20,19 @@ export function findSparkHome(env: Platform['env']): string {
   }
   const bin = findProgramDirectory('spark-submit', env.PATH);
   if (bin !== undefined && isSpark(dirname(bin))) return dirname(bin);
-  const python = spawnSync(env.PYSPARK_PYTHON || 'python3', ['-c', PRINT_PYSPARK_PATH], { env });
-  if (python.status === 0) return dirname(python.stdout.toString());
+  // Spark's find-spark-home tries only the first of these. In cluster mode, PYSPARK_PYTHON may be
+  // in an archive. A virtualenv has its Python beside spark-submit.
+  const pythons = [
+    env.PYSPARK_DRIVER_PYTHON,
+    env.PYSPARK_PYTHON,
+    'python3',
+    bin && `${bin}/python`,
+  ];
+  for (const program of pythons) {
+    const python = program ? spawnSync(program, ['-c', PRINT_PYSPARK_PATH], { env }) : undefined;
+    const home = python?.status === 0 ? dirname(python.stdout.toString()) : undefined;
+    if (home !== undefined && isSpark(home)) return home;
+  }
   throw new MesozooError(
     'MISSING_PROGRAM',
     'Spark was not found; set SPARK_HOME, or run: pip install pyspark',

@@ -1,22 +1,71 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { computeDriverResources, translateArguments } from './arguments.ts';
+import { formatOptions, isClusterMode, translateArguments } from './arguments.ts';
+import { buildDriverCommand, computeDriverResources } from './cluster-mode.ts';
+import { resolveSettings } from './defaults.ts';
 import { findJdk, findSparkHome } from './installation.ts';
 import { fetchArtifact } from './maven.ts';
 
 const translate = (line: string) => translateArguments(line.split(' '));
 
+/** Returns a temporary directory with these files, which are executable. */
+function createFiles(files: Readonly<Record<string, string>>): string {
+  const directory = mkdtempSync(join(tmpdir(), 'mesozoo-spark-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(directory, path)), { recursive: true });
+    writeFileSync(join(directory, path), text, { mode: 0o755 });
+  }
+  return directory;
+}
+
 test("options become settings, and the application's arguments stay", () => {
-  const { words } = translate('-v --queue=a -c spark.mesozoo.queue=b --name n app.py --queue c');
-  expect(words.join(' ')).toBe('-v --name n --conf spark.mesozoo.queue=a app.py --queue c');
+  const given = translate('-v --queue=a -c spark.mesozoo.queue=b --name n app.py --queue c');
+  expect(formatOptions(given).join(' ')).toBe('-v --name n --conf spark.mesozoo.queue=a');
+  expect(given.application).toEqual(['app.py', '--queue', 'c']);
 });
 
-test('a driver in cluster mode gets its memory with overhead', () => {
-  const translated = translate('--deploy-mode cluster --driver-memory 10G --driver-cores 2 app.py');
-  expect(translated.isClusterMode).toBe(true);
-  expect(computeDriverResources(translated)).toEqual({ cpus: 2, mem: 11264 });
+test.each([
+  ['--driver-memory 10G --driver-cores 2', { cpus: 2, gpus: 0, mem: 11264 }],
+  ['-c spark.driver.memoryOverheadFactor=0.5', { mem: 1536 }],
+  ['-c spark.driver.minMemoryOverhead=1g', { mem: 2048 }],
+  ['-c spark.driver.resource.gpu.amount=1', { gpus: 1, mem: 1408 }],
+])('a driver in cluster mode with %s gets %o', (options, resources) => {
+  expect(computeDriverResources(translate(`${options} app.py`).settings)).toMatchObject(resources);
+});
+
+test('the command line overrides spark-defaults.conf, and a properties file replaces it', () => {
+  const home = createFiles({
+    'conf/spark-defaults.conf':
+      '# spark.a 0 \\\nspark.b  1 \n  spark.c = x,\\\n  y\\:z\r\nspark.d:2\n',
+    other: 'spark.e=3',
+  });
+  const resolve = (line: string) => Object.fromEntries(resolveSettings(translate(line), {}, home));
+  expect(resolve('-c spark.d=4')).toEqual({ 'spark.b': '1', 'spark.c': 'x,y:z', 'spark.d': '4' });
+  expect(resolve(`--properties-file ${home}/other`)).toEqual({ 'spark.e': '3' });
+  expect(() => resolve('--properties-file /missing')).toThrow('cannot read /missing');
+});
+
+test('a driver with files gets absolute paths, because it starts in its sandbox', () => {
+  const build = (line: string, defaults: [string, string][] = []) => {
+    const given = translate(line);
+    const settings = new Map([...defaults, ...given.settings]);
+    return buildDriverCommand([], given, settings, '/my work').slice(4);
+  };
+  expect(build('--jars a.jar app.py input').join(' ')).toBe('--conf spark.jars=a.jar app.py input');
+  expect(
+    build('--properties-file p --jars a.jar,/b.jar,hdfs:/c.jar app.py input', [
+      ['spark.archives', 'env.zip#env'],
+      ['spark.authenticate.secret', 'stays in its file'],
+    ]),
+  ).toEqual([
+    ...['--properties-file', '/my work/p'],
+    ...['--conf', 'spark.jars=file:///my%20work/a.jar,/b.jar,hdfs:/c.jar'],
+    ...['--conf', 'spark.archives=file:///my%20work/env.zip#env'],
+    ...['/my work/app.py', 'input'],
+  ]);
 });
 
 test.each([
@@ -24,9 +73,33 @@ test.each([
   ['--deploy-mode remote app.py', 'expected client or cluster'],
   ['--master yarn app.py', 'mesozoo --nats'],
   ['--driver-memory lots app.py', 'expected a size'],
+  ['-c spark.driver.cores=many app.py', 'expected a number'],
   ['--queue', 'needs a value'],
 ])('%s is refused', (line, message) => {
-  expect(() => computeDriverResources(translate(line))).toThrow(message);
+  expect(() => {
+    const { settings } = translate(line);
+    isClusterMode(settings);
+    computeDriverResources(settings);
+  }).toThrow(message);
+});
+
+test('Spark is found although PYSPARK_PYTHON exists only in an archive', () => {
+  const python = '#!/bin/sh\necho "$HOME/pyspark/__init__.py"';
+  const HOME = createFiles({
+    'pyspark/jars/a.jar': '',
+    'pyspark/bin/spark-submit': '',
+    'system/python3': python,
+    'venv/python': python,
+    'venv/spark-submit': '',
+  });
+  for (const env of [
+    { PATH: '/missing', PYSPARK_DRIVER_PYTHON: `${HOME}/venv/python` },
+    { PATH: `${HOME}/system` },
+    { PATH: `${HOME}/venv` },
+  ])
+    expect(findSparkHome({ ...env, HOME, PYSPARK_PYTHON: './env/bin/python' })).toBe(
+      `${HOME}/pyspark`,
+    );
 });
 
 test('a missing JDK or Spark is named', () => {

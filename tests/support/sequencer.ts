@@ -15,6 +15,7 @@ const LONG_FILES = [
   'tests/cluster/web-ui.',
   'web/page.',
   'tests/workloads/spark/shuffle.',
+  'tests/workloads/spark/differential/everyday.',
   'tests/cluster/slurm/differential/replay.',
   'tests/services/guide.',
   'tests/services/discovery/discovery.',

@@ -99,6 +99,8 @@ export interface SubmitOptions
   readonly timeout?: number;
   readonly user?: string;
   readonly key?: string;
+  /** Not an option of `submit`, but other commands set it. */
+  readonly killGraceSeconds?: number;
 }
 
 /** The maximum number of ranks whose output is followed; each needs its own requests. */
@@ -346,6 +348,7 @@ export async function buildRequest(
     ...optional('priority', options.priority),
     ...(options.retry !== undefined && { retry: { attempts: options.retry } }),
     ...optional('timeoutSeconds', options.timeout),
+    ...optional('killGraceSeconds', options.killGraceSeconds),
     ...buildCheckFields(options),
     ...optional('notify', options.notify),
     ...optional('user', options.user),

@@ -21,6 +21,10 @@ def count_executors():
     return context._jsc.sc().getExecutorIds().size()
 
 
+def count_excluded_nodes():
+    return context._jsc.sc().taskScheduler().excludedNodes().size()
+
+
 def shuffle(gate=None):
     """With a gate (a directory), reduce tasks leave their executor's task id in it and wait."""
 
@@ -33,6 +37,10 @@ def shuffle(gate=None):
 
     pairs = context.range(100_000, numSlices=4).map(lambda number: (number % 3, number))
     return sorted(pairs.reduceByKey(add).mapPartitions(wait).collect())
+
+
+def fail_once():
+    return context.range(1, numSlices=1).map(lambda _: 1 / TaskContext.get().attemptNumber()).count()
 
 
 def use_gpu():

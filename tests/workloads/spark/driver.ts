@@ -9,7 +9,8 @@ import { onTestFailed, onTestFinished } from 'vitest';
 
 export const launcher = join(import.meta.dirname, '../../../cli/launcher/mesozoo.mjs');
 /** Short-lived JVMs need half the cpu time without the optimizing compiler. */
-const JAVA_OPTIONS = '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC';
+export const JAVA_OPTIONS =
+  `-XX:TieredStopAtLevel=1 -XX:+UseSerialGC ${process.env.JAVA_TOOL_OPTIONS ?? ''}`.trim();
 /** Applies JAVA_OPTIONS to the driver and executors, without changing the command. */
 export const quickJavaEnv = {
   JAVA_TOOL_OPTIONS: JAVA_OPTIONS,
@@ -62,6 +63,8 @@ export function startDriver(env: Readonly<Record<string, string>>, ...options: s
     call<string>('start', {
       'spark.ui.enabled': 'false',
       'spark.executorEnv.SPARK_LOCAL_IP': '127.0.0.1',
+      // A busy host may need more than the default of 30 s to start an executor.
+      'spark.scheduler.maxRegisteredResourcesWaitingTime': '300s',
       ...settings,
     });
   return { call, start, kill, readLog: () => log };

@@ -1,5 +1,7 @@
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
+import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { TLSSocket } from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
@@ -9,7 +11,7 @@ import { startCluster, type TestCluster } from '../../cluster/harness.ts';
 import { createAuthority } from '../../support/certificates.ts';
 import { reservePort } from '../../support/nats-server.ts';
 import { ensureSpark } from './distribution.ts';
-import { startDriver } from './driver.ts';
+import { SUMS, startDriver } from './driver.ts';
 
 let cluster: TestCluster;
 const { mesozoo } = createCommandRunners(() => cluster.natsUrl);
@@ -49,4 +51,22 @@ test("the plug-in verifies the server's name, and reports a missing right", asyn
   await expect(start(servers[0]!)).rejects.toThrow(/task\.plan: .*submit/);
   await expect(start(servers[1]!)).rejects.toThrow(/No subject alternative names matching/);
   expect(driver.readLog()).not.toContain(login!.password);
+});
+
+test("executors get the passwords of the key store for Spark's own TLS", async () => {
+  cluster = await startCluster({ coords: 1, masters: 1, agents: 1 });
+  onTestFinished(() => cluster.stop());
+  const [store, password] = [join(cluster.directory, 'store.p12'), 'only-for-executors'];
+  const key = ['-genkeypair', '-keyalg', 'EC', '-dname', 'CN=spark'];
+  execFileSync('keytool', [...key, '-keystore', store, '-storepass', password]);
+  const env = { ...(await ensureSpark()), MESOZOO_NATS: cluster.natsUrl };
+  const driver = startDriver(env, '--num-executors', '1');
+  await driver.start({
+    'spark.ssl.rpc.enabled': 'true',
+    'spark.ssl.rpc.keyStore': store,
+    'spark.ssl.rpc.keyStorePassword': password,
+    'spark.ssl.rpc.trustStore': store,
+    'spark.ssl.rpc.trustStorePassword': password,
+  });
+  expect(await driver.call('shuffle')).toEqual(SUMS);
 });

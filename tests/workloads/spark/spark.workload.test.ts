@@ -121,7 +121,7 @@ test('two applications share by their guarantees, and preemption fails no Spark 
     await first.start({ 'spark.task.maxFailures': '1', 'spark.mesozoo.executor.grace': '1s' }),
   ];
   const { resume } = await pauseShuffle(first, 3);
-  ids.push(await second.start());
+  ids.push(await second.start({ 'spark.scheduler.minRegisteredResourcesRatio': '0.3' }));
   expect(await second.call('shuffle')).toEqual(SUMS);
   expect(await resume()).toEqual(SUMS);
   expect(await listLiveStates(ids[0]!)).toEqual(['TASK_RUNNING', 'TASK_RUNNING', 'TASK_QUEUED']);
@@ -135,11 +135,10 @@ test('mistakes end in errors that name them', async () => {
     ['spark.master', `spark+mesozoo://127.0.0.1:${await reservePort()}`, /Cannot connect/],
     ['spark.executor.memory', '9g', /No agent can run an executor with .*mem=10137/],
     ['spark.mesozoo.queue', 'a b', /queue/],
+    ['spark.cores.max', '0', /spark.cores.max is below spark.executor.cores/],
+    ['spark.mesozoo.executor.home', '/missing', /Executors fail to start.*mesozoo logs \d/],
   ] as const)
     await expect(driver.start({ [name]: value })).rejects.toThrow(message);
-  await driver.start({ 'spark.mesozoo.executor.home': '/missing' });
-  await poll(driver.readLog).toMatch(/Executors fail to start.*mesozoo logs \d/);
-  await expect(driver.call('shuffle')).rejects.toThrow();
 });
 
 test('executors that fail after they have registered stop the application', async () => {
@@ -156,9 +155,34 @@ test('executors that fail after they have registered stop the application', asyn
   expect(await listTasks(application)).toHaveLength(5);
 });
 
+test('new executors avoid an excluded host, and failures count up to the set limit', async () => {
+  const driver = await submit(SPARK_3, '--num-executors', '1');
+  const application = await driver.start({
+    'spark.excludeOnFailure.enabled': 'true',
+    'spark.excludeOnFailure.task.maxTaskAttemptsPerExecutor': '2',
+    'spark.excludeOnFailure.application.maxFailedTasksPerExecutor': '1',
+    'spark.excludeOnFailure.application.maxFailedExecutorsPerNode': '1',
+    'spark.executor.maxNumFailures': '1',
+    'spark.mesozoo.executor.disk': '1g',
+  });
+  await driver.call('fail_once');
+  await poll(() => driver.call('count_excluded_nodes')).toBe(1);
+  await driver.call('context._jsc.sc().requestExecutors', 1);
+  await poll(async () => (await listTasks(application)).length).toBeGreaterThan(1);
+  const [first, second] = await listTasks(application);
+  expect(second!.request).toMatchObject({
+    constraints: [{ attribute: 'hostname', not: first!.attempt!.hostname }],
+    resources: { disk: 1024 },
+  });
+  await request('signal', { taskId: first!.taskId, signal: 'SIGKILL' });
+  await poll(driver.readLog).toMatch(/have reached spark.executor.maxNumFailures/);
+  await poll(() => listLiveStates(application)).toEqual([]);
+});
+
 test('an executor that exceeds its memory is reported as that', async () => {
   const driver = await submit(SPARK_4, '--num-executors', '1');
   await driver.start({
+    'spark.scheduler.minRegisteredResourcesRatio': '0',
     'spark.executor.memory': '512m',
     'spark.executor.memoryOverhead': '1m',
     'spark.executor.extraJavaOptions': '-Xms512m -XX:+AlwaysPreTouch',

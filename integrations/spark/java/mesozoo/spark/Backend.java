@@ -1,24 +1,33 @@
 package mesozoo.spark;
 
+import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import org.apache.spark.SparkContext;
+import org.apache.spark.api.python.PythonUtils;
+import org.apache.spark.deploy.security.HadoopDelegationTokenManager;
 import org.apache.spark.resource.ResourceProfile;
 import org.apache.spark.rpc.RpcAddress;
 import org.apache.spark.scheduler.TaskSchedulerImpl;
 import org.apache.spark.scheduler.cluster.CoarseGrainedClusterMessages.LaunchedExecutor;
 import org.apache.spark.scheduler.cluster.CoarseGrainedSchedulerBackend;
 import org.apache.spark.scheduler.cluster.SchedulerBackendUtils;
+import scala.Option;
 import scala.PartialFunction;
 import scala.concurrent.Future;
 import scala.concurrent.Future$;
 import scala.runtime.AbstractPartialFunction;
 import scala.runtime.BoxedUnit;
 
-/** Passes Spark's requests for executors to the Reconciler. */
+/**
+ * Passes Spark's requests for executors to the Reconciler. docs/reference/spark-backends.md compares
+ * its methods with those of the backends for YARN and Kubernetes.
+ */
 final class Backend extends CoarseGrainedSchedulerBackend {
-  /** As on YARN and Kubernetes. */
+  // As on YARN and Kubernetes.
   private static final int DEFAULT_EXECUTORS = 2;
+  private static final double DEFAULT_REGISTERED_RATIO = 0.8;
 
   private final String id = "spark-" + UUID.randomUUID().toString().substring(24);
   private final SparkContext context;
@@ -27,6 +36,11 @@ final class Backend extends CoarseGrainedSchedulerBackend {
   private Client client;
   private Session session;
   private volatile Reconciler reconciler;
+  /** Null if it is unknown. */
+  private String webUi;
+  private int initialExecutors;
+  private boolean hasBeenReady;
+  private String startFailure;
 
   Backend(SparkContext context, TaskSchedulerImpl scheduler, Address address) {
     super(scheduler, context.env().rpcEnv());
@@ -47,13 +61,77 @@ final class Backend extends CoarseGrainedSchedulerBackend {
     conf().set("spark.app.id", id);
     client = new Client(address);
     session = new Session(client, conf().getTimeAsMs("spark.mesozoo.sessionTimeout", "20s"));
-    var planner = new Planner(client, new RequestBuilder(context, id));
-    planner.requireFeasible(context.resourceProfileManager().defaultResourceProfile());
+    webUi =
+        conf().contains("spark.mesozoo.ui.url")
+            ? conf().get("spark.mesozoo.ui.url").replaceFirst("/$", "")
+            : TaskLinks.findWebUi(client);
+    var planner = new Planner(client, new RequestBuilder(context, id, webUi));
+    var profile = context.resourceProfileManager().defaultResourceProfile();
+    planner.requireFeasible(profile);
+    int executorsMax = getExecutorsMax(profile);
+    if (executorsMax < 1) {
+      throw new MesozooException(
+          "BAD_ARGUMENT", "No executor can start: spark.cores.max is below spark.executor.cores");
+    }
+    int fallback = conf().contains("spark.cores.max") ? executorsMax : DEFAULT_EXECUTORS;
+    initialExecutors =
+        Math.min(SchedulerBackendUtils.getInitialTargetExecutorNumber(conf(), fallback), executorsMax);
     reconciler = new Reconciler(this, client, session, planner);
     if (!conf().getBoolean("spark.dynamicAllocation.enabled", false)) {
-      requestExecutors(
-          SchedulerBackendUtils.getInitialTargetExecutorNumber(conf(), DEFAULT_EXECUTORS));
+      requestExecutors(initialExecutors);
     }
+  }
+
+  @Override
+  public double minRegisteredRatio() {
+    boolean isSet = conf().contains("spark.scheduler.minRegisteredResourcesRatio");
+    return isSet ? super.minRegisteredRatio() : DEFAULT_REGISTERED_RATIO;
+  }
+
+  /** The default parallelism is the number of registered cores, so SparkContext waits for this. */
+  @Override
+  public boolean sufficientResourcesRegistered() {
+    return totalRegisteredExecutors().get() >= initialExecutors * minRegisteredRatio();
+  }
+
+  /** SparkContext's constructor polls this, so an exception here tells the user why it has failed. */
+  @Override
+  public synchronized boolean isReady() {
+    if (startFailure != null) throw new MesozooException("BAD_ARGUMENT", startFailure);
+    hasBeenReady |= super.isReady();
+    return hasBeenReady;
+  }
+
+  @Override
+  public Option<scala.collection.immutable.Map<String, String>> getDriverLogUrls() {
+    if (webUi == null || !isDriverTask()) return Option.empty();
+    return Option.apply(PythonUtils.toScalaMap(TaskLinks.buildLogUrls(webUi, System::getenv)));
+  }
+
+  @Override
+  public Option<scala.collection.immutable.Map<String, String>> getDriverAttributes() {
+    if (!isDriverTask()) return Option.empty();
+    var attributes = new HashMap<>(Map.of("APP_ID", id, "EXECUTOR_ID", "driver"));
+    attributes.putAll(TaskLinks.buildAttributes(name -> System.getenv().getOrDefault(name, "")));
+    return Option.apply(PythonUtils.toScalaMap(attributes));
+  }
+
+  /** Overrides a method of Spark 4.3. A target of zero only cancels the executors that wait. */
+  public boolean supportsExecutorHold() {
+    return true;
+  }
+
+  /** Gives executors the delegation tokens for a Hadoop that uses Kerberos. */
+  @Override
+  public Option<HadoopDelegationTokenManager> createTokenManager() {
+    return Option.apply(
+        new HadoopDelegationTokenManager(conf(), context.hadoopConfiguration(), driverEndpoint()));
+  }
+
+  /** Spark asks this when an executor registers. One that has been given up must not come back. */
+  @Override
+  public boolean isExecutorExcluded(String executorId, String node) {
+    return !reconciler.onRegistering(executorId, node);
   }
 
   /** Spark also calls this after start has failed. */
@@ -126,12 +204,32 @@ final class Backend extends CoarseGrainedSchedulerBackend {
     return hosts == null ? Map.of() : ScalaCollections.toMap(hosts);
   }
 
-  /** Fails the running jobs with this message, and stops the application. */
+  List<String> getExcludedNodes() {
+    return ScalaCollections.toList(scheduler.excludedNodes());
+  }
+
+  /** Applies spark.cores.max (--total-executor-cores), as the standalone manager does. */
+  int getExecutorsMax(ResourceProfile profile) {
+    long cores = new ExecutorResources(conf(), profile).cores;
+    return (int) (conf().getInt("spark.cores.max", Integer.MAX_VALUE) / cores);
+  }
+
+  /** Fails the context's creation or its running jobs with this message, and stops the application. */
   void abort(String message) {
+    synchronized (this) {
+      if (!hasBeenReady) {
+        startFailure = message;
+        return;
+      }
+    }
     try {
       scheduler.error(message);
     } finally {
       context.stopInNewThread();
     }
+  }
+
+  private static boolean isDriverTask() {
+    return System.getenv("MESOZOO_TASK_ID") != null;
   }
 }

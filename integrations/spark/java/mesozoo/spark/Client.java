@@ -9,8 +9,11 @@ import io.nats.client.Nats;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
+import org.apache.spark.util.ThreadUtils;
 
 /** Sends JSON requests to the cluster. Every failure is a MesozooException. */
 final class Client {
@@ -18,6 +21,13 @@ final class Client {
   private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
   private static final Duration RETRY_TIMEOUT = Duration.ofSeconds(15);
   private static final Duration RETRY_DELAY = Duration.ofMillis(250);
+
+  // The NATS client's own threads are not daemons. They would keep the JVM of a driver that does
+  // not call stop() from exiting, and so from running the shutdown hook that stops its context.
+  private static final ExecutorService THREADS =
+      ThreadUtils.newDaemonCachedThreadPool("mesozoo-nats");
+  private static final ScheduledExecutorService TIMER =
+      ThreadUtils.newDaemonSingleThreadScheduledExecutor("mesozoo-nats-timer");
 
   private final Address address;
   private final Connection connection;
@@ -35,6 +45,8 @@ final class Client {
         };
     var options = address.toOptions().connectionName("spark").errorListener(listener);
     options.connectionTimeout(RETRY_TIMEOUT).maxReconnects(-1).reconnectWait(RETRY_DELAY);
+    options.executor(THREADS).connectExecutor(THREADS).callbackExecutor(THREADS);
+    options.readerExecutor(THREADS).writerExecutor(THREADS).scheduledExecutor(TIMER);
     try {
       connection = Nats.connect(options.build());
     } catch (IOException | InterruptedException error) {
@@ -68,6 +80,10 @@ final class Client {
 
   JsonNode requestSession(String endpoint, Object body) {
     return request(address.cluster + ".session." + endpoint, body);
+  }
+
+  JsonNode requestZnode(String endpoint, Object body) {
+    return request(address.cluster + ".znode." + endpoint, body);
   }
 
   /** Returns a function that ends the subscription. Events may be lost. */

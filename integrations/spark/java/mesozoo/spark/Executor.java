@@ -3,6 +3,7 @@ package mesozoo.spark;
 import com.fasterxml.jackson.databind.JsonNode;
 import java.time.Instant;
 import java.util.Map;
+import java.util.Set;
 import org.apache.spark.scheduler.ExecutorExited;
 
 /** The driver's record of one executor and its task. */
@@ -11,6 +12,7 @@ final class Executor {
   final int profileId;
   /** Null if the executor may run anywhere. */
   final String preferredHost;
+  final Set<String> excludedHosts;
   final Map<String, Object> request;
   final Instant createdAt = Instant.now();
 
@@ -18,14 +20,22 @@ final class Executor {
   String taskId;
   Runnable stopWatching;
   boolean isQueued = true;
+  /** Spark's name for the executor's host. Null until the executor registers. */
+  volatile String node;
   volatile boolean hasStarted;
   volatile boolean isReleased;
   volatile Instant disconnectedAt;
 
-  Executor(String id, int profileId, String preferredHost, Map<String, Object> request) {
+  Executor(
+      String id,
+      int profileId,
+      String preferredHost,
+      Set<String> excludedHosts,
+      Map<String, Object> request) {
     this.id = id;
     this.profileId = profileId;
     this.preferredHost = preferredHost;
+    this.excludedHosts = excludedHosts;
     this.request = request;
   }
 
@@ -35,6 +45,8 @@ final class Executor {
     String message = task.path("message").asText(reason);
     if (reason.equals("REASON_CONTAINER_LIMITATION_MEMORY")) {
       message = "killed for exceeding its memory; raise spark.executor.memoryOverhead. " + message;
+    } else if (reason.equals("REASON_CONTAINER_LIMITATION_DISK")) {
+      message = "killed for exceeding its disk; raise spark.mesozoo.executor.disk. " + message;
     }
     boolean isCausedByApplication = task.path("state").asText().matches("TASK_(FAILED|ERROR)");
     return new ExecutorExited(

@@ -15,6 +15,8 @@ final class ExecutorResources {
   final long cores;
   final long heapMiB;
   private final long totalMiB;
+  /** 0 neither allocates nor limits disk space. */
+  private final long diskMiB;
   /** GPUs and custom resources, by Spark's names. */
   private final Map<String, Long> devices = new HashMap<>();
 
@@ -32,12 +34,14 @@ final class ExecutorResources {
             + amounts.getOrDefault("memoryOverhead", readMiB(conf, "memoryOverhead", overheadMiB))
             + amounts.getOrDefault("pyspark.memory", readMiB(conf, "pyspark.memory", 0))
             + amounts.getOrDefault("offHeap", offHeapMiB);
+    diskMiB = conf.getSizeAsMb("spark.mesozoo.executor.disk", "0");
     devices.putAll(amounts);
     devices.keySet().removeAll(List.of(ResourceProfile.allSupportedExecutorResources()));
   }
 
   Map<String, Long> toTaskResources() {
     var resources = new HashMap<>(Map.of("cpus", cores, "mem", totalMiB));
+    if (diskMiB > 0) resources.put("disk", diskMiB);
     devices.forEach((name, count) -> resources.put(name.equals("gpu") ? "gpus" : name, count));
     return resources;
   }

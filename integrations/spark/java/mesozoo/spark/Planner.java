@@ -26,7 +26,7 @@ final class Planner {
   /** Throws if the user may not submit such an executor, or if no agent could run it even when idle. */
   void requireFeasible(ResourceProfile profile) {
     if (feasibleProfiles.contains(profile.id())) return;
-    var request = requests.build("0", profile, null);
+    var request = requests.build("0", profile, null, Set.of());
     // A gang is told if it can never fit, whereas a plain task waits for a larger agent.
     request.put("gang", Map.of("ranks", 1));
     JsonNode plan = Client.retry(() -> client.requestTask("plan", request));
@@ -44,20 +44,25 @@ final class Planner {
 
   /** Prefers the host with the most local tasks per executor, among those that have room now. */
   Executor createExecutor(
-      ResourceProfile profile, Map<String, Object> tasksByHost, List<Executor> existing) {
+      ResourceProfile profile,
+      Map<String, Object> tasksByHost,
+      Set<String> excludedHosts,
+      List<Executor> existing) {
     requireFeasible(profile);
     String id = Integer.toString(++lastExecutorId);
     var hosts = new ArrayList<>(tasksByHost.keySet());
+    hosts.removeAll(excludedHosts);
     hosts.sort(
         Comparator.comparingDouble(
             host -> (countOnHost(existing, host) + 1.0) / (Integer) tasksByHost.get(host)));
     for (String host : hosts.subList(0, Math.min(hosts.size(), HOSTS_TRIED))) {
-      var request = requests.build(id, profile, host);
+      var request = requests.build(id, profile, host, excludedHosts);
       if (client.requestTask("plan", request).path("runsNow").asBoolean()) {
-        return new Executor(id, profile.id(), host, request);
+        return new Executor(id, profile.id(), host, excludedHosts, request);
       }
     }
-    return new Executor(id, profile.id(), null, requests.build(id, profile, null));
+    var request = requests.build(id, profile, null, excludedHosts);
+    return new Executor(id, profile.id(), null, excludedHosts, request);
   }
 
   private static long countOnHost(List<Executor> executors, String host) {

@@ -7,12 +7,15 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.apache.spark.deploy.ExecutorFailureTracker;
 import org.apache.spark.resource.ResourceProfile;
 import org.apache.spark.scheduler.ExecutorExited;
+import org.apache.spark.util.SystemClock;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -40,6 +43,8 @@ final class Reconciler {
   private final Map<String, Executor> executors = new ConcurrentHashMap<>();
   private final Semaphore wakeUps = new Semaphore(0);
   private final AtomicInteger startFailures = new AtomicInteger();
+  private final ExcludedHosts excludedHosts = new ExcludedHosts();
+  private final ExecutorFailureTracker failures;
   private volatile Map<ResourceProfile, Object> targets = Map.of();
   private volatile boolean isStopped;
   private Instant submittedAt;
@@ -50,6 +55,7 @@ final class Reconciler {
     this.client = client;
     this.session = session;
     this.planner = planner;
+    failures = new ExecutorFailureTracker(backend.conf(), new SystemClock());
     var thread = new Thread(this::run, "mesozoo-reconciler");
     thread.setDaemon(true);
     thread.start();
@@ -65,6 +71,13 @@ final class Reconciler {
     var executor = executors.get(executorId);
     if (executor != null) executor.isReleased = true;
     wakeUps.release();
+  }
+
+  /** Returns false if the executor's task has ended or has been killed. */
+  boolean onRegistering(String executorId, String node) {
+    var executor = executors.get(executorId);
+    if (executor != null) executor.node = node;
+    return executor != null;
   }
 
   void onStarted(String executorId) {
@@ -106,7 +119,9 @@ final class Reconciler {
         if (executor.taskId == null) submit(executor);
         else update(executor, tasks.get(executor.taskId));
       }
-      targets.forEach((profile, target) -> scale(profile, (Integer) target));
+      targets.forEach(
+          (profile, target) ->
+              scale(profile, Math.min((Integer) target, backend.getExecutorsMax(profile))));
     } catch (MesozooException error) {
       if (!error.isTransient) throw error;
       if (!isStopped) LOG.warn("Cannot update the executors, retrying: {}", error.getMessage());
@@ -132,12 +147,16 @@ final class Reconciler {
         listed != null ? listed : client.requestTask("get", Map.of("taskId", executor.taskId));
     String state = task.path("state").asText();
     executor.isQueued = state.equals("TASK_QUEUED");
+    String host = task.at("/attempt/hostname").textValue();
+    if (executor.node != null && host != null) excludedHosts.addAlias(executor.node, host);
     if (task.hasNonNull("endedAtMs")) onEnded(executor, Executor.toLossReason(task));
     else if (executor.isReleased) kill(executor, "the driver has released it");
     else if (hasElapsed(executor.disconnectedAt, LOSS_REASON_TIMEOUT)) {
       kill(executor, "it has disconnected, and its agent has not reported why");
     } else if (state.equals("TASK_UNREACHABLE") && !backend.isExecutorActive(executor.id)) {
       kill(executor, "its agent is unreachable");
+    } else if (executor.isQueued && !executor.excludedHosts.equals(listExcludedHosts())) {
+      kill(executor, "Spark now excludes other hosts");
     } else if (executor.isQueued && hasElapsed(executor.createdAt, QUEUE_WAIT)) {
       if (executor.preferredHost != null) kill(executor, "its preferred host is full");
       else warnOfWait(executor);
@@ -146,7 +165,9 @@ final class Reconciler {
 
   private void onEnded(Executor executor, ExecutorExited exit) {
     remove(executor, exit);
-    if (executor.hasStarted || !exit.exitCausedByApp()) return;
+    if (!exit.exitCausedByApp()) return;
+    countFailure(exit);
+    if (executor.hasStarted) return;
     LOG.warn("Executor {} failed to start: {}", executor.id, exit.reason());
     // One broken agent must not stop an application that has working executors.
     boolean hasWorking = executors.values().stream().anyMatch(other -> other.hasStarted);
@@ -157,6 +178,21 @@ final class Reconciler {
               + " route to spark.driver.host. The last one: "
               + exit.reason());
     }
+  }
+
+  /** As on the standalone manager, an application outlives any number of failures by default. */
+  private void countFailure(ExecutorExited exit) {
+    String setting = "spark.executor.maxNumFailures";
+    if (!backend.conf().contains(setting)) return;
+    failures.registerExecutorFailure();
+    if (failures.numFailedExecutors() < backend.conf().getInt(setting, 0)) return;
+    throw new MesozooException(
+        "BAD_ARGUMENT",
+        "The failures of executors have reached " + setting + ". The last one: " + exit.reason());
+  }
+
+  private Set<String> listExcludedHosts() {
+    return excludedHosts.translate(backend.getExcludedNodes());
   }
 
   private void scale(ResourceProfile profile, int target) {
@@ -172,7 +208,8 @@ final class Reconciler {
     boolean isBackingOff = startFailures.get() >= START_FAILURES_MAX && !own.isEmpty();
     if (isBackingOff && !hasElapsed(submittedAt, START_BACKOFF)) return;
     for (; missing > 0 && !isStopped; missing--) {
-      var executor = planner.createExecutor(profile, backend.getPreferredHosts(profile), own);
+      var tasksByHost = backend.getPreferredHosts(profile);
+      var executor = planner.createExecutor(profile, tasksByHost, listExcludedHosts(), own);
       executor.request.put("lease", Map.of("session", session.getId()));
       executor.request.put("idempotencyKey", backend.applicationId() + "-" + executor.id);
       executors.put(executor.id, executor);

@@ -4,7 +4,11 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.function.UnaryOperator;
 import org.apache.spark.SparkConf;
 import org.apache.spark.SparkContext;
 import org.apache.spark.launcher.JavaModuleOptions;
@@ -15,8 +19,11 @@ import org.apache.spark.util.Utils;
 final class RequestBuilder {
   /** The driver's JAVA_HOME may not exist on the agent. */
   private static final String START_SCRIPT =
-      "export SPARK_LOCAL_DIRS=\"${SPARK_LOCAL_DIRS:-$PWD}\"; java=$JAVA_HOME/bin/java;"
-          + " [ -x \"$java\" ] || java=java; exec \"$java\" \"$@\"";
+      "java=$JAVA_HOME/bin/java; [ -x \"$java\" ] || java=java;"
+          + " exec \"$java\" -Djava.io.tmpdir=\"$TMPDIR\" \"$@\"";
+
+  /** Holds the URL of the web UI, which then needs no quoting in the script. */
+  private static final String WEB_UI_VARIABLE = "SPARK_MESOZOO_UI_URL";
 
   /** Hadoop's login fails for a uid without a name, and an image does not know the task's account. */
   private static final String ADD_ACCOUNT_SCRIPT =
@@ -27,12 +34,15 @@ final class RequestBuilder {
   private final SparkContext context;
   private final SparkConf conf;
   private final String applicationId;
+  private final String webUi;
   private final String image;
   private final String sparkHome;
 
-  RequestBuilder(SparkContext context, String applicationId) {
+  /** Without `webUi` (null), executors have no log URLs. */
+  RequestBuilder(SparkContext context, String applicationId, String webUi) {
     this.context = context;
     this.applicationId = applicationId;
+    this.webUi = webUi;
     conf = context.conf();
     image = conf.get("spark.mesozoo.executor.image", null);
     var driverHome = context.getSparkHome();
@@ -41,10 +51,11 @@ final class RequestBuilder {
         conf.get("spark.mesozoo.executor.home", usesDriverHome ? driverHome.get() : "/opt/spark");
   }
 
-  /** With a host, the executor runs only there; null allows any. */
-  Map<String, Object> build(String executorId, ResourceProfile profile, String host) {
+  /** With a host, the executor runs only there; null allows any that is not excluded. */
+  Map<String, Object> build(
+      String executorId, ResourceProfile profile, String host, Set<String> excludedHosts) {
     var resources = new ExecutorResources(conf, profile);
-    String script = image == null ? START_SCRIPT : ADD_ACCOUNT_SCRIPT + START_SCRIPT;
+    String script = (image == null ? "" : ADD_ACCOUNT_SCRIPT) + buildExports() + START_SCRIPT;
     var argv = new ArrayList<>(List.of("sh", "-c", script, "spark-executor"));
     argv.add("-Xmx" + resources.heapMiB + "m");
     argv.addAll(buildJavaOptions(executorId));
@@ -56,11 +67,14 @@ final class RequestBuilder {
     Collections.addAll(argv, "--resourceProfileId", Integer.toString(profile.id()));
 
     var request = new HashMap<String, Object>();
+    var constraints = new ArrayList<Object>();
+    for (String name : excludedHosts) constraints.add(Map.of("attribute", "hostname", "not", name));
     if (host != null) {
       // Spark compares host names as text to find local data.
       Collections.addAll(argv, "--hostname", host, "--bind-address", "0.0.0.0");
-      request.put("constraints", List.of(Map.of("attribute", "hostname", "equals", host)));
+      constraints.add(Map.of("attribute", "hostname", "equals", host));
     }
+    request.put("constraints", constraints);
     var files = new ArrayList<Object>();
     String devices = resources.toResourcesFile();
     if (devices != null) {
@@ -75,13 +89,11 @@ final class RequestBuilder {
       request.put("container", Map.of("mounts", List.of(mount)));
     }
     if (!files.isEmpty()) request.put("files", files);
-    var security = context.env().securityManager();
-    if (security.isAuthenticationEnabled()) {
-      request.put("secrets", Map.of("_SPARK_AUTH_SECRET", security.getSecretKey()));
-    }
+    var secrets = buildSecrets();
+    if (!secrets.isEmpty()) request.put("secrets", secrets);
     request.put("name", applicationId);
     request.put("argv", argv);
-    request.put("sealedEnv", buildEnvironment());
+    request.put("sealedEnv", buildEnvironment(executorId));
     request.put("labels", buildLabels(executorId));
     request.put("resources", resources.toTaskResources());
     request.put("queue", conf.get("spark.mesozoo.queue", "default"));
@@ -104,21 +116,77 @@ final class RequestBuilder {
       String text = conf.get("spark.executor." + name, "");
       options.addAll(splitWords(Utils.substituteAppNExecIds(text, applicationId, executorId)));
     }
-    String extra = conf.get("spark.executor.extraClassPath", "");
-    String classPath = sparkHome + "/conf:" + sparkHome + "/jars/*";
-    Collections.addAll(options, "-cp", extra.isEmpty() ? classPath : extra + ":" + classPath);
+    Collections.addAll(options, "-cp", buildClassPath());
     return options;
   }
 
-  private Map<String, String> buildEnvironment() {
+  /** Follows spark-class. As on YARN and Kubernetes, the fetched files are resources too. */
+  private String buildClassPath() {
+    // An image has none of the driver's directories.
+    Map<String, String> driver = image == null ? System.getenv() : Map.of();
+    var entries = new ArrayList<>(List.of(conf.get("spark.executor.extraClassPath", "")));
+    entries.add(driver.getOrDefault("SPARK_CONF_DIR", ""));
+    Collections.addAll(entries, sparkHome + "/conf", sparkHome + "/jars/*");
+    for (String name : List.of("HADOOP_CONF_DIR", "SPARK_DIST_CLASSPATH")) {
+      entries.add(driver.getOrDefault(name, ""));
+    }
+    entries.add(".");
+    entries.removeIf(String::isEmpty);
+    return String.join(":", entries);
+  }
+
+  /** Sets the variables that depend on the task, unless spark.executorEnv has set them. */
+  private String buildExports() {
+    var variables = new TreeMap<String, String>();
+    // The agent deletes TMPDIR however the executor ends. As on the other managers, this overrides
+    // spark.local.dir, where nobody would delete the files of a killed executor.
+    variables.put("SPARK_LOCAL_DIRS", "$TMPDIR");
+    UnaryOperator<String> refer = name -> "$" + name;
+    TaskLinks.buildAttributes(refer)
+        .forEach((name, value) -> variables.put("SPARK_EXECUTOR_ATTRIBUTE_" + name, value));
+    if (webUi != null) {
+      TaskLinks.buildLogUrls(refer.apply(WEB_UI_VARIABLE), refer)
+          .forEach(
+              (name, url) -> variables.put("SPARK_LOG_URL_" + name.toUpperCase(Locale.ROOT), url));
+    }
+    var script = new StringBuilder("export");
+    variables.forEach(
+        (name, value) -> script.append(String.format(" %1$s=\"${%1$s:-%2$s}\"", name, value)));
+    return script + "; ";
+  }
+
+  /** An executor needs these before it can ask the driver for the configuration. */
+  @SuppressWarnings("unchecked")
+  private Map<String, String> buildSecrets() {
+    var security = context.env().securityManager();
+    var secrets = new HashMap<String, String>();
+    if (security.isAuthenticationEnabled()) {
+      secrets.put("_SPARK_AUTH_SECRET", security.getSecretKey());
+    }
+    try {
+      Object passwords =
+          security.getClass().getMethod("getEnvironmentForSslRpcPasswords").invoke(security);
+      secrets.putAll(ScalaCollections.toMap((scala.collection.Map<String, String>) passwords));
+    } catch (NoSuchMethodException error) {
+      // Spark 3.5 has no TLS for its RPC.
+    } catch (ReflectiveOperationException error) {
+      throw new IllegalStateException("Cannot read the passwords of spark.ssl.rpc", error);
+    }
+    return secrets;
+  }
+
+  private Map<String, String> buildEnvironment(String executorId) {
     var variables = new HashMap<>(Map.of("SPARK_HOME", sparkHome));
+    variables.put("SPARK_EXECUTOR_ATTRIBUTE_APP_ID", applicationId);
+    variables.put("SPARK_EXECUTOR_ATTRIBUTE_EXECUTOR_ID", executorId);
+    if (webUi != null) variables.put(WEB_UI_VARIABLE, webUi);
     if (image == null) {
       variables.put("JAVA_HOME", System.getProperty("java.home"));
       // Finds the same Python as the driver, for example that of a virtualenv.
       variables.computeIfAbsent("PATH", System::getenv);
     }
-    Map.of("SPARK_LOCAL_DIRS", "spark.local.dir", "LD_LIBRARY_PATH", "spark.executor.extraLibraryPath")
-        .forEach((name, setting) -> variables.computeIfAbsent(name, key -> conf.get(setting, null)));
+    variables.computeIfAbsent(
+        "LD_LIBRARY_PATH", name -> conf.get("spark.executor.extraLibraryPath", null));
     variables.putAll(ScalaCollections.toMap(context.executorEnvs()));
     return variables;
   }
