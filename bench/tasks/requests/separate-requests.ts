@@ -29,7 +29,7 @@ const NATS_PORT = 4222;
 /** The ports of `mesozoo up` beyond those of the coords. */
 const SERVER_PORTS = [NATS_PORT, 5050, 5150, 5250];
 const CPU_TIME = 'cpu time per task';
-const FAIRNESS_MIN = 0.8;
+const FAIRNESS_MIN = 0.95;
 
 export interface RequestsOptions {
   readonly rounds: number;

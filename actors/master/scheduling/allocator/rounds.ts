@@ -69,6 +69,7 @@ export class Rounds {
     this.series = new SeriesPlanner({
       ...deps,
       mayGoNext: (entry) => !deps.policy().isStrict || this.isStrictlyNext(entry),
+      isShared: ({ group }) => group.queue.roleUsers.isShared,
       take: (entry) => this.take(entry),
     });
   }

@@ -85,6 +85,23 @@ test.each([
   expect(listSeries(master)[0]!.split(' ')).toHaveLength(length);
 });
 
+test('a user who keeps more tasks waiting than another gets no more of them run', () => {
+  const [RUN_MS, ROUND_TRIP_MS] = [3, 30];
+  const master = createMaster('fcfs', 1, { runMs: 1 });
+  master.enqueue(...steps('l', 64), ...steps('a', 16, { user: 'ada' }));
+  const served: Record<string, number> = { local: 0, ada: 0 };
+  for (let round = 0; round < 100; round++) {
+    const { request, prefetched = [] } = master.allocate()[0]!;
+    const { user, requestId } = request!;
+    const count = 1 + prefetched.length;
+    master.nowMs += ROUND_TRIP_MS + count * RUN_MS;
+    master.end(requestId);
+    master.enqueue(...steps(`${round}-`, count, { user }));
+    served[user]! += count;
+  }
+  expect(served.ada! / served.local!).toBeCloseTo(1, 1);
+});
+
 test('a series ends before a task that is not known to be short', () => {
   const master = createMaster('fcfs');
   master.enqueue(step('s0'), step('s1', { kind: 'step7' }), step('new', { kind: 'x' }), step('s2'));

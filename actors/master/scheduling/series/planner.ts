@@ -12,6 +12,11 @@ import type { ShortTasks } from './short-tasks.ts';
 /** The expected duration of a series, which is how long a task that arrives meanwhile may wait. */
 const SLICE_MS = 200;
 const SERIES_TASKS_MAX = 64;
+/**
+ * While users compete. A user is also charged for the round trip between two series, so one with
+ * enough waiting tasks for longer series than the others' would get more tasks for the same share.
+ */
+const SHARED_SERIES_TASKS_MAX = 16;
 
 /** A pending request. The others of its group have the same user, queue, size and constraints. */
 interface GroupEntry<Entry> {
@@ -25,6 +30,8 @@ export interface SeriesPlannerDeps<Entry> {
   readonly shortTasks: ShortTasks;
   /** Whether the policy lets the request start before those of other groups. */
   readonly mayGoNext: (entry: Entry) => boolean;
+  /** Whether other users wait in the request's role. */
+  readonly isShared: (entry: Entry) => boolean;
   /** Removes the request from its queue. */
   readonly take: (entry: Entry) => void;
 }
@@ -67,15 +74,17 @@ export class SeriesPlanner<Entry extends GroupEntry<Entry>> {
   /** Returns whether the next task of the group has joined the series. */
   private extend(slice: Slice<Entry>): boolean {
     const { first, placement, passed } = slice;
-    const { reservations, mayGoNext, take } = this.deps;
+    const { reservations, mayGoNext, isShared, take } = this.deps;
     const next = first.group.first;
     if (next?.priority !== first.priority) return false;
     const runMs = this.estimateMs(next.request);
     if (runMs === undefined || runMs > slice.leftMs || !mayGoNext(next)) return false;
     // The agent accepts a bounded number of attempts, and each of its allocations may be a series.
-    const lengthMax = attemptsPerAgentMax / placement.allocation.pool.attempts;
-    if ((placement.prefetched?.length ?? 0) + 2 > Math.min(SERIES_TASKS_MAX, lengthMax))
-      return false;
+    const lengthMax = Math.min(
+      attemptsPerAgentMax / placement.allocation.pool.attempts,
+      isShared(next) ? SHARED_SERIES_TASKS_MAX : SERIES_TASKS_MAX,
+    );
+    if ((placement.prefetched?.length ?? 0) + 2 > lengthMax) return false;
     if (!passed.every((one) => reservations.endsBefore(one, next.request, limits.seriesWaitMs)))
       return false;
     take(next);
