@@ -35,7 +35,7 @@ import {
   toAuthorizedView,
 } from '../queries/authorization.ts';
 import { addExpectedStart } from '../queries/expected-start.ts';
-import { explainTask } from '../queries/explain.ts';
+import { askMaster, explainTask } from '../queries/explain.ts';
 import { listTasks } from '../queries/list.ts';
 import { applyToMatches, retryMatches } from '../search/bulk-actions.ts';
 import { translateFilter } from '../search/query.ts';
@@ -64,17 +64,6 @@ export function createTaskHandlers(
   const { clock, random } = deps.ports;
   const { leases } = lifecycle;
   const actionDeps = { clock, lifecycle, taskStore };
-  /** The master runs in this process and replies synchronously. */
-  const explainImpossible = (
-    submission: Pick<Task, 'request' | 'owner'>,
-    directoryAgents?: readonly AgentId[],
-  ) => {
-    let summary: string | undefined;
-    scheduler.explain({ request: toResourceRequest(submission, directoryAgents) }, (result) => {
-      if (result.ok && result.reply.never === true) summary = result.reply.summary;
-    });
-    return summary;
-  };
   const submit = (submission: Submission) => {
     const { owner, request, directoryAgents } = submission;
     const archived = health.findKeyRecord(request.idempotencyKey, owner);
@@ -89,8 +78,12 @@ export function createTaskHandlers(
         taskStore,
         lifecycle,
         checkVolumes: deps.checkVolumes,
-        explainImpossible: (submission) =>
-          explainImpossible({ request: submission, owner }, directoryAgents),
+        explainImpossible: (checked) => {
+          const found = askMaster(scheduler, {
+            request: toResourceRequest({ request: checked, owner }, directoryAgents),
+          });
+          return found?.never ? found.summary : undefined;
+        },
       },
       submission,
     );
@@ -301,10 +294,8 @@ export function createTaskHandlers(
       handle: (request, { caller, respond, refuse }) =>
         signalTask(scheduler, findControllable(caller, request.taskId), request, respond, refuse),
     },
-    'task.explain': {
-      handle: ({ taskId }, { caller, respond }) =>
-        explainTask({ taskStore, scheduler, clock, caller }, findTask(taskStore, taskId), respond),
-    },
+    'task.explain': ({ taskId }, caller) =>
+      explainTask({ taskStore, scheduler, clock, caller }, findTask(taskStore, taskId)),
     'task.wait': {
       handle: (request, { caller, respond, refuse }) =>
         framework.waits.add(request, caller, respond, refuse),

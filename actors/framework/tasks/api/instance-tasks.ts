@@ -1,10 +1,7 @@
 /** Runs the instances of services as tasks. */
 import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
-import type {
-  CallReplies,
-  ResourcesRequest,
-} from '../../../../protocol/frameworks/framework-api.ts';
+import type { ResourcesRequest } from '../../../../protocol/frameworks/framework-api.ts';
 import { fromMesos } from '../../../../protocol/resources/mesos-resources.ts';
 import type { ResourceRequest } from '../../../../protocol/resources/resources.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
@@ -13,6 +10,7 @@ import { toResourceRequest } from '../lifecycle/translation.ts';
 import type { Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
 import { authorizeSubmission } from '../queries/authorization.ts';
+import { askMaster } from '../queries/explain.ts';
 import { sealRequest } from '../submit/secrets.ts';
 import type { TaskComponents } from './components.ts';
 
@@ -43,22 +41,13 @@ export function createInstanceTasks(
       return { state: chart.state, attempt, reason, message, exitCode, signal };
     },
     kill: (taskId, graceSeconds) => lifecycle.kill(find(taskId)!, graceSeconds),
-    explain: (requestId) => explainNow(scheduler, { requestId, skipQueuePosition: true }).summary,
+    explain: (requestId) => askMaster(scheduler, { requestId, skipQueuePosition: true })?.summary,
     explainQuota(request, owner) {
-      const found = explainNow(scheduler, { request: toResourceRequest({ request, owner }) });
-      return found.waitingFor === 'quota' ? found.summary : undefined;
+      const found = askMaster(scheduler, { request: toResourceRequest({ request, owner }) });
+      return found?.waitingFor === 'quota' ? found.summary : undefined;
     },
     readTail: (taskId, stream, done) => readTail(scheduler, find(taskId), stream, done),
   };
-}
-
-/** The master answers a bundled framework's EXPLAIN synchronously. */
-function explainNow(scheduler: Scheduler, target: Parameters<Scheduler['explain']>[0]) {
-  let explanation: CallReplies['EXPLAIN'] = {};
-  scheduler.explain(target, (result) => {
-    if (result.ok) explanation = result.reply;
-  });
-  return explanation;
 }
 
 /** The first read returns the size of the stream, and a second one its end. */

@@ -47,7 +47,7 @@ export class AttemptController implements LaunchListener {
     this.deps = deps;
     this.gangs = new GangController({
       ...deps,
-      started: (task, _, atMs) => this.recordStart(task, atMs),
+      started: (task, atMs) => this.recordStart(task, atMs),
     });
   }
 

@@ -9,7 +9,7 @@ import type { TaskStatus } from '../../../../protocol/frameworks/framework-event
 import type { Used } from '../../../../protocol/tasks/task-views.ts';
 import type { LaunchHost } from '../../../client/system/launch-host.ts';
 import type { TaskEventType } from '../model/chart.ts';
-import type { Attempt, Gang, Rank, Task } from '../model/task.ts';
+import type { Gang, Rank, Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { killLaunches } from './launches.ts';
 import { isLive, toDetails, toTaskEvent } from './statuses.ts';
@@ -20,7 +20,7 @@ export interface GangControllerDeps {
   readonly lifecycle: TaskLifecycle;
   readonly launches: LaunchHost;
   /** All ranks have started. */
-  readonly started: (task: Task, attempt: Attempt, atMs: number) => void;
+  readonly started: (task: Task, atMs: number) => void;
 }
 
 export class GangController {
@@ -71,31 +71,31 @@ export class GangController {
 
   /** Derives the task's state from the states of its ranks. */
   private updateTaskState(task: Task, gang: Gang, status: TaskStatus): void {
-    const { lifecycle, taskStore, started } = this.deps;
+    const { lifecycle, taskStore } = this.deps;
     const { ranks, firstFailure } = gang;
     const before = task.chart.state;
     const details = toDetails(status);
     if (!ranks.some(isLive)) {
       if (firstFailure === undefined) {
         gang.exitCode = 0;
-        this.recordStart(task, gang, started);
+        this.recordStart(task, gang);
         lifecycle.send(task, 'ATTEMPT_FINISHED', details);
       } else
         lifecycle.send(task, firstFailure.event, { ...firstFailure.details, atMs: details.atMs });
       return;
     }
-    this.recordStart(task, gang, started);
+    this.recordStart(task, gang);
     const event = deriveGangEvent(gang);
     // Most updates of a rank do not change the task's state.
     if (lifecycle.accepts(task, event)) lifecycle.send(task, event, details);
     else taskStore.changed(task, before);
   }
 
-  private recordStart(task: Task, gang: Gang, started: GangControllerDeps['started']): void {
+  private recordStart(task: Task, gang: Gang): void {
     if (gang.startedAtMs !== undefined || !hasStarted(gang)) return;
     const atMs = Math.max(...gang.ranks.map(({ startedAtMs }) => startedAtMs!));
     gang.startedAtMs = atMs;
-    started(task, gang, atMs);
+    this.deps.started(task, atMs);
   }
 }
 

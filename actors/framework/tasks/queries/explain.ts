@@ -1,8 +1,9 @@
+import type { CallReplies } from '../../../../protocol/frameworks/framework-api.ts';
 import { containerConstraints } from '../../../../protocol/tasks/spec/container-request.ts';
 import type { ExplainReply } from '../../../../protocol/tasks/task-views.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { Caller } from '../../../shared/auth/caller.ts';
-import type { Scheduler } from '../../sdk/scheduler.ts';
+import type { ExplainTarget, Scheduler } from '../../sdk/scheduler.ts';
 import { formatMissingDirectory } from '../lifecycle/translation.ts';
 import { toArrayView } from '../model/array-progress.ts';
 import { formatChecks } from '../model/checks.ts';
@@ -21,15 +22,21 @@ export interface ExplainDeps {
 }
 type Explanation = Omit<ExplainReply, 'taskId' | 'state'>;
 
-export function explainTask(
-  deps: ExplainDeps,
-  task: Task,
-  respond: (reply: ExplainReply) => void,
-): void {
-  if (task.array !== undefined && !task.chart.isFinal && task.chart.state !== 'TASK_BLOCKED') {
-    explainArray(deps, task, respond);
-    return;
-  }
+/** Returns undefined if the master refuses. It runs in this process, and replies synchronously. */
+export function askMaster(
+  scheduler: Scheduler,
+  target: ExplainTarget,
+): CallReplies['EXPLAIN'] | undefined {
+  let explanation: CallReplies['EXPLAIN'] | undefined;
+  scheduler.explain(target, (result) => {
+    if (result.ok) explanation = result.reply;
+  });
+  return explanation;
+}
+
+export function explainTask(deps: ExplainDeps, task: Task): ExplainReply {
+  if (task.array !== undefined && !task.chart.isFinal && task.chart.state !== 'TASK_BLOCKED')
+    return explainArray(deps, task);
   const known = explainState(deps, task);
   const { chart } = task;
   const { directoryAgents } = getSubmittedTask(task);
@@ -48,29 +55,22 @@ export function explainTask(
       : task.chart.isActive
         ? { taskId: { value: task.attempt!.attemptId } }
         : undefined;
-  if (target === undefined) respond({ ...common, ...known });
-  else
-    deps.scheduler.explain(target, (result) =>
-      respond({
-        ...common,
-        ...known,
-        ...(result.ok && (mayControl ? result.reply : redactPath(result.reply, path))),
-        ...(directory &&
-          result.ok &&
-          excludesAllAgents(formatMissingDirectory(path), result.reply) && {
-            summary: `no connected agent has the directory ${mayControl ? `${path}, ` : ''}in which it was submitted`,
-          }),
-        ...(result.ok && explainMissingRuntime(task, result.reply)),
+  const reply = target && askMaster(deps.scheduler, target);
+  if (reply === undefined) return { ...common, ...known };
+  return {
+    ...common,
+    ...known,
+    ...(mayControl ? reply : redactPath(reply, path)),
+    ...(directory &&
+      excludesAllAgents(formatMissingDirectory(path), reply) && {
+        summary: `no connected agent has the directory ${mayControl ? `${path}, ` : ''}in which it was submitted`,
       }),
-    );
+    ...explainMissingRuntime(task, reply),
+  };
 }
 
 /** Summarizes the states of the array's elements, and explains why the next one is waiting. */
-function explainArray(
-  deps: ExplainDeps,
-  array: Task,
-  respond: (reply: ExplainReply) => void,
-): void {
+function explainArray(deps: ExplainDeps, array: Task): ExplainReply {
   const { elements, running, finished, unsuccessful, waiting } = toArrayView(array.array!);
   const counts = `${elements} elements: ${finished} finished, ${unsuccessful} failed or killed, ${running} running, ${waiting} waiting`;
   const common = { taskId: array.id, state: array.chart.state };
@@ -80,16 +80,10 @@ function explainArray(
     (element) => element.attempts === 0 && (waiting <= parked.size || !parked.has(element)),
   );
   if (array.array!.held)
-    respond({
-      ...common,
-      summary: `${counts}; ${describeHold(array)}`,
-      waitingFor: 'release',
-    });
-  else if (next === undefined) respond({ ...common, summary: counts, waitingFor: 'end' });
-  else
-    explainTask(deps, next, ({ taskId, state, summary, ...reply }) =>
-      respond({ ...reply, ...common, summary: `${counts}; next element: ${summary}` }),
-    );
+    return { ...common, summary: `${counts}; ${describeHold(array)}`, waitingFor: 'release' };
+  if (next === undefined) return { ...common, summary: counts, waitingFor: 'end' };
+  const { taskId, state, summary, ...reply } = explainTask(deps, next);
+  return { ...reply, ...common, summary: `${counts}; next element: ${summary}` };
 }
 
 /**

@@ -95,19 +95,12 @@ export class RowBuilder {
     return reasons.get(kind) ?? '';
   }
 
-  /** The master runs in this process and replies synchronously. */
+  /** Replaces task ids with names. An explanation mentions only a few tasks. */
   private explain(task: Task): string {
-    let summary = '';
-    explainTask(this.deps, task, (reply) => {
-      summary = reply.summary;
-      // Replace task ids with names. An explanation mentions only a few tasks.
-      for (const { taskId } of reply.dependencies?.filter((one) => summary.includes(one.taskId)) ??
-        [])
-        summary = summary.replace(
-          taskId,
-          this.deps.taskStore.get(taskId as TaskId)?.request.name ?? taskId,
-        );
-    });
-    return summary;
+    const { summary, dependencies = [] } = explainTask(this.deps, task);
+    const getName = (id: string) => this.deps.taskStore.get(id as TaskId)?.request.name ?? id;
+    return dependencies
+      .filter(({ taskId }) => summary.includes(taskId))
+      .reduce((text, { taskId }) => text.replace(taskId, getName(taskId)), summary);
   }
 }
