@@ -40,6 +40,7 @@ import {
   getWorkDirectory,
   getWorkOfRun,
   isSandboxName,
+  listDirectories,
   listSandboxes,
   removeSandbox,
 } from '../sandbox/layout.ts';
@@ -56,7 +57,7 @@ import {
   type StartRecord,
   setGrace,
 } from '../sandbox/runs.ts';
-import { listAbandonedTemporaries, TemporaryDirectories } from '../sandbox/temporary.ts';
+import { TemporaryDirectories } from '../sandbox/temporary.ts';
 import { Trash } from '../sandbox/trash.ts';
 import { prepareLauncher } from '../wrapper/launcher.ts';
 import type { WrapperRequest } from '../wrapper/request.ts';
@@ -98,8 +99,6 @@ export class LinuxProcesses implements Processes {
   private readonly trees = new Map<string, ProcessTree>();
   /** Maps each exec command to the sandbox of the task in which it runs. */
   private readonly execCommands = new Map<ExecProcess, string>();
-  /** By sandbox. */
-  private readonly watchedRuns = new Map<string, string>();
   private allowsCompact = false;
 
   /**
@@ -118,8 +117,6 @@ export class LinuxProcesses implements Processes {
     prepareLauncher();
     this.trash = new Trash(this.root, log);
     this.temporary = new TemporaryDirectories(this.root);
-    for (const path of listAbandonedTemporaries(this.root, this.hostContext.bootId))
-      this.trash.tryToAdd(path);
     this.adopted = new AdoptedProcessPoller(this.hostContext.table, log);
     for (const name of cgroups?.listAndPrune() ?? [])
       this.cleanUpIfFinished(getRunOfCgroup(this.root, name));
@@ -162,9 +159,7 @@ export class LinuxProcesses implements Processes {
       return;
     }
     const tree = this.getProcessTree(started);
-    this.watchedRuns.set(sandbox, started.run);
     const finish = (end: ProcessEnd) => {
-      this.watchedRuns.delete(sandbox);
       tree.close();
       this.trees.delete(getIdentityKey(started.identity));
       for (const [command, host] of this.execCommands) if (host === sandbox) command.destroy();
@@ -253,12 +248,9 @@ export class LinuxProcesses implements Processes {
   readonly listSandboxes = () => listSandboxes(this.root);
 
   readonly measureSandboxes: Processes['measureSandboxes'] = (names, measured) =>
-    measureDirectories(this.root, names, measured, (name) => {
-      const sandbox = `${this.root}/${name}`;
-      const [run, work] = [this.watchedRuns.get(name), getWorkDirectory(sandbox)];
-      if (work === getFullWork(sandbox)) return [sandbox];
-      return run === undefined ? [work] : [work, this.temporary.find(run)];
-    });
+    measureDirectories(this.root, names, measured, (name) =>
+      listDirectories(`${this.root}/${name}`),
+    );
 
   removeSandbox(sandbox: string): void {
     removeSandbox(this.getSandboxPath(sandbox), (directory) => this.trash.tryToAdd(directory));

@@ -95,10 +95,10 @@ test('an interrupted launch is fenced off, and the next one gets a new work dire
 test.each([
   ['a short path', 'a'],
   ['a link', LONG],
-])('a reused TMPDIR with %s is empty and private, is measured, and is removed', async (_, name) => {
+])('a TMPDIR with %s is empty and private, is measured, and is removed', async (_, name) => {
   processes.allowCompactSandboxes();
   const look = 'cd "$TMPDIR" && ls -A && stat -c %a .';
-  for (const [index, damage] of [':', ':', ':', 'touch x', ':', 'chmod 777 .', ':', ':'].entries())
+  for (const [index, damage] of ['touch x', 'chmod 777 .', ':'].entries())
     expect(await run(`${name}.${index}`, `${look}; ${damage}`)).toBe('700');
   const last = `${name}.last`;
   const fill = 'head -c 999999 /dev/urandom >"$TMPDIR/x"; echo "$TMPDIR"';
@@ -110,8 +110,7 @@ test.each([
   expect(sizes.get(last)).toBeGreaterThan(900_000);
   go(last);
   await ended;
-  await run(`${name}.idle`, ':');
-  await expect.poll(() => globSync('.tmp/*', { cwd: root }), POLL).toEqual([]);
+  expect(globSync('.tmp/*', { cwd: root })).toEqual([]);
   expect(existsSync(read(last).trim())).toBe(false);
 });
 
@@ -146,28 +145,20 @@ test('a sandbox that its command has made read-only is removed', async () => {
   expect(processes.listSandboxes()).toEqual([]);
 });
 
-test('a TMPDIR that a command has created anew is not passed on', async () => {
+test('a TMPDIR that a command has created anew is removed', async () => {
   processes.allowCompactSandboxes();
   const replace = 'rm -rf "$TMPDIR"; mkdir "$TMPDIR"; touch "$TMPDIR/secret"';
-  for (const index of [1, 2, 3, 4]) {
+  for (const index of [1, 2]) {
     const seen = await run(`${LONG}.${index}`, `echo "$TMPDIR"; ls -A "$TMPDIR"; ${replace}`);
     const [temporary, ...files] = seen.split('\n');
     expect([files, existsSync(temporary!)]).toEqual([[], false]);
   }
 });
 
-test('an agent removes the temporary directories of dead wrappers, once no command runs', async () => {
+test('a TMPDIR that a crash of the host has left is removed with its sandbox', async () => {
   processes.allowCompactSandboxes();
-  const identity = await start('a.1', AWAIT_GO);
-  // A crash of the host leaves this: the link that said who had inherited it was in /tmp.
-  mkdirSync(`${root}/.tmp/earlier.1/large`, { recursive: true });
-  const restart = () => {
-    processes.close();
-    processes = new LinuxProcesses(root, silentLog);
-    return globSync('*', { cwd: `${root}/.tmp` }).sort();
-  };
-  expect(restart()).toEqual(['a.1', 'earlier.1']);
-  go('a.1');
-  await watch('a.1', identity);
-  expect(restart()).toEqual([]);
+  await run('a.1', 'true');
+  mkdirSync(`${root}/.tmp/a.1/large`, { recursive: true });
+  processes.removeSandbox('a.1');
+  expect(globSync('.tmp/*', { cwd: root })).toEqual([]);
 });

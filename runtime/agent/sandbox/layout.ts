@@ -71,10 +71,16 @@ export function createRun(
   return run;
 }
 
+/** Returns the directories that count as the sandbox's disk usage. */
+export function listDirectories(sandbox: string): string[] {
+  const [work, temporary] = [getShared(sandbox, WORK), getShared(sandbox, TEMPORARY)];
+  if (!existsSync(work)) return [sandbox];
+  return existsSync(temporary) ? [work, temporary] : [work];
+}
+
 export function removeSandbox(sandbox: string, discard: (directory: string) => void): void {
-  discard(sandbox);
   const [work, run] = [getShared(sandbox, WORK), getShared(sandbox, RUNS)];
-  discard(work);
+  for (const directory of [sandbox, work, getTemporaryOfRun(run)]) discard(directory);
   const records = [
     ...COMPACT_RECORDS.map((name) => getRecordPath(run, name)),
     ...['stdout', 'stderr'].map((stream) => getDroppedRecordPath(`${work}/${stream}`)),
@@ -98,21 +104,6 @@ export function listSandboxes(root: string): readonly string[] {
     }))
     .sort((a, b) => a.atMs - b.atMs)
     .map(({ name }) => name);
-}
-
-/** Returns the paths of the temporary directories of compact sandboxes. */
-export function listCompactTemporaries(root: string): string[] {
-  return list(`${root}/${TEMPORARY}`).map((name) => `${root}/${TEMPORARY}/${name}`);
-}
-
-/** Returns the compact runs that have a start record and no exit record. */
-export function listOpenCompactRuns(root: string): string[] {
-  const records = new Set(list(`${root}/${RUNS}`));
-  return [...records]
-    .filter((record) => record.endsWith('@started'))
-    .map((record) => record.split('@')[0]!)
-    .filter((name) => !records.has(`${name}@exit`))
-    .map((name) => `${root}/${RUNS}/${name}`);
 }
 
 export function getRecordPath(run: string, name: string): string {

@@ -4,43 +4,39 @@
  */
 import { MesozooError } from '../../../protocol/core/errors.ts';
 
-const CALLS = [
-  ...['setsid', 'wait4', 'prlimit', 'prctl', 'setgroups', 'setresgid', 'setresuid', 'bpf'],
-  ...['sigprocmask', 'sigpending', 'times', 'openat', 'read', 'write'],
-];
-const REQUESTS = ['SO_PEERCRED', 'TIOCSPTLCK', 'TIOCGPTN', 'TIOCSWINSZ'];
-const GENERIC_REQUESTS = [17, 0x40045431, 0x80045430, 0x5414];
-const POWER_REQUESTS = [21, 0x80045431, 0x40045430, 0x80087467];
-const GENERIC = [
-  157,
-  260,
-  261,
-  167,
-  159,
-  149,
-  147,
-  280,
-  135,
-  136,
-  153,
-  56,
-  63,
-  64,
-  ...GENERIC_REQUESTS,
-];
-const NUMBERS: Partial<Record<NodeJS.Architecture, readonly number[]>> = {
-  x64: [112, 61, 302, 157, 116, 119, 117, 321, 14, 127, 100, 257, 0, 1, ...GENERIC_REQUESTS],
-  arm64: GENERIC,
-  riscv64: GENERIC,
-  loong64: GENERIC,
-  ppc64: [66, 114, 325, 171, 81, 169, 164, 361, 174, 175, 43, 286, 3, 4, ...POWER_REQUESTS],
-  s390x: [66, 114, 334, 172, 206, 210, 208, 351, 175, 176, 43, 288, 3, 4, ...GENERIC_REQUESTS],
+const COLUMNS: Partial<Record<NodeJS.Architecture, number>> = {
+  x64: 0,
+  arm64: 1,
+  riscv64: 1,
+  loong64: 1,
+  ppc64: 2,
+  s390x: 3,
+};
+const NUMBERS = {
+  setsid: [112, 157, 66, 66],
+  wait4: [61, 260, 114, 114],
+  prlimit: [302, 261, 325, 334],
+  prctl: [157, 167, 171, 172],
+  setgroups: [116, 159, 81, 206],
+  setresgid: [119, 149, 169, 210],
+  setresuid: [117, 147, 164, 208],
+  bpf: [321, 280, 361, 351],
+  sigprocmask: [14, 135, 174, 175],
+  sigpending: [127, 136, 175, 176],
+  times: [100, 153, 43, 43],
+  openat: [257, 56, 286, 288],
+  read: [0, 63, 3, 3],
+  write: [1, 64, 4, 4],
+  SO_PEERCRED: [17, 17, 21, 17],
+  TIOCSPTLCK: [0x40045431, 0x40045431, 0x80045431, 0x40045431],
+  TIOCGPTN: [0x80045430, 0x80045430, 0x40045430, 0x80045430],
+  TIOCSWINSZ: [0x5414, 0x5414, 0x80087467, 0x5414],
 };
 
 /** Returns `NAME=NUMBER` strings. Throws LAUNCH_FAILED. */
 export function getKernelNumbers(): string[] {
-  const numbers = NUMBERS[process.arch];
-  if (numbers === undefined)
+  const column = COLUMNS[process.arch];
+  if (column === undefined)
     throw new MesozooError('LAUNCH_FAILED', `agents need a 64-bit host, not ${process.arch}`);
-  return [...CALLS, ...REQUESTS].map((name, at) => `${name}=${numbers[at]}`);
+  return Object.entries(NUMBERS).map(([name, row]) => `${name}=${row[column]}`);
 }

@@ -31,11 +31,11 @@ my ($ENOENT, $TIOCSCTTY, $PR_SET_CHILD_SUBREAPER, $WNOHANG, $SIG_SETMASK) = (2, 
 my ($AT_FDCWD, $O_RDONLY, $O_WRONLY, $O_CLOEXEC) = (-100, 0, 1, 0x80000);
 my @IGNORED = qw(HUP INT TERM QUIT USR1 USR2);
 my ($IGNORED_SET, $EMPTY_SET) = (pack('Q', 0x4A07), pack('Q', 0));
-# A brief command that follows another within this time may leave its cgroups and TMPDIR to the next. A tick is 10 ms.
+# A brief command that follows another within this time may leave its cgroups to the next. A tick is 10 ms.
 my ($IDLE_SECONDS, $BRIEF_TICKS) = (0.5, 50);
 # A process that survives SIGKILL this long is blocked on a device or has changed its user.
 my $KILL_SECONDS = 5;
-my ($is_busy, $microseconds, $kib_max, $temporary_for, @temporary);
+my ($is_busy, $microseconds, $kib_max, @temporary);
 
 $SIG{$_} = 'IGNORE' for @IGNORED;
 open our $agent, '+<&=', 3 or die "descriptor 3: $!\n";
@@ -60,9 +60,8 @@ while (my $request = read_request()) {
   reply("ended $end");
   last if $end !~ / clean/;
   $is_busy = select(my $descriptor_3 = "\x08", undef, undef, $IDLE_SECONDS) > 0;
-  remove_temporary(), remove_cgroups() unless $is_busy;
+  remove_cgroups() unless $is_busy;
 }
-remove_temporary();
 remove_cgroups() and remove_parents();
 
 # Returns nothing if the agent disconnects, even in mid-message. Never reads ahead: the next message may be for
@@ -106,7 +105,7 @@ sub run {
   syscall $NUMBER{sigpending}, my $pending = $EMPTY_SET, 8;
   my $is_calm = !$status && $pending eq $EMPTY_SET && $now - $started_at < $BRIEF_TICKS;
   my @host_state = $is_calm ? () : read_host_state();
-  remove_temporary() unless $may_reuse and is_temporary_unused($request);
+  remove_temporary();
   my $end = join ' ', $status, $microseconds, $kib_max, $is_clean ? 'clean' : (), @exceeded, @host_state;
   symlink $end, "$request->{records}exit";
   return $end;
@@ -141,31 +140,18 @@ sub open_outputs {
   chown(@owner[0, 1], \*STDOUT, \*STDERR, $work) == 3 or die "$work could not be given to its user: $!\n";
 }
 
-# Reusing the previous command's directory takes one rename, instead of creating and removing two files.
 sub create_temporary {
   my ($directory, $link, $owner) = @{ $_[0] }{qw(tmp tmp_link owner)};
-  my $purpose = join ' ', $owner, length $link, substr $directory, 0, rindex $directory, '/';
-  return $temporary[-1] = $link || $directory
-    if @temporary and $purpose eq $temporary_for and rename $temporary[-1], $link || $directory;
-  remove_temporary();
   return unless length $directory;
   mkdir $directory, 0700 or die "$directory: $!\n";
-  ($temporary_for, @temporary) = ($purpose, $directory);
+  @temporary = $directory;
   chown +(split ' ', $owner)[0, 1], $directory if $owner;
   return unless length $link;
   symlink $directory, $link or die "$link: $!\n";
   push @temporary, $link;
 }
 
-# The command may have removed its name in /tmp, which it or any other account can then create anew.
-sub is_temporary_unused {
-  my ($directory, $link, $list) = @temporary;
-  return if $link and (readlink($link) ne $directory or (lstat $link)[4] != $>);
-  my ($mode, $uid) = (lstat $directory)[2, 4];
-  return if $mode != 040700 or $uid != ((split ' ', $_[0]{owner})[0] // $>);
-  return opendir($list, $directory) && (() = readdir $list) == 2;
-}
-
+# The command may have replaced its link with a directory.
 sub remove_temporary {
   my ($directory, @link) = splice @temporary or return;
   my @replaced = grep { not unlink and lstat and -O _ } @link;
