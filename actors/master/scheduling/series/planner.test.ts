@@ -149,3 +149,12 @@ test('a new name counts as short once the first tasks of eight names were short'
     undefined,
   ]);
 });
+
+test('after eight short tasks of mixed names, those names count as short', () => {
+  const shortTasks = new ShortTasks();
+  const estimateMs = (kind: string) => shortTasks.estimateMs({ user: 'ada', kind });
+  for (const kind of 'abcabca') shortTasks.record({ user: 'ada', kind }, 3);
+  expect(estimateMs('a')).toBeUndefined();
+  shortTasks.record({ user: 'ada', kind: 'd' }, 3);
+  expect([...'ade'].map(estimateMs)).toEqual([5, 5, undefined]);
+});

@@ -23,18 +23,26 @@ export class ShortTasks {
   private readonly bySweep = new Map<string, RunTimes>();
   /** The first task of each of a user's sweeps, which tells what to expect of a new name. */
   private readonly firstByUser = new Map<string, RunTimes>();
+  /**
+   * All tasks of a user, which confirm the first ones of a sweep. Otherwise a user who mixes names
+   * would get series later than another, by luck, and fall behind.
+   */
+  private readonly byUser = new Map<string, RunTimes>();
 
   record(task: TaskProfile, runMs: number): void {
     const sweep = getSweep(task);
     if (!this.bySweep.has(sweep)) addSample(this.firstByUser, task.user, runMs);
     addSample(this.bySweep, sweep, runMs);
+    addSample(this.byUser, task.user, runMs);
   }
 
   /** Returns the time that the task would take in a series, or undefined unless it is short. */
   estimateMs(task: TaskProfile): number | undefined {
     const own = this.bySweep.get(getSweep(task));
-    const evidence = own && own.samples >= SAMPLES ? own : this.firstByUser.get(task.user);
-    if (evidence === undefined || evidence.samples < SAMPLES) return undefined;
+    const evidence = [own, this.firstByUser.get(task.user), own && this.byUser.get(task.user)].find(
+      (known) => known !== undefined && known.samples >= SAMPLES,
+    );
+    if (evidence === undefined) return undefined;
     const ms = Math.max(evidence.meanMs, own?.meanMs ?? 0) + START_MS;
     return ms <= SHORT_MS_MAX ? ms : undefined;
   }
