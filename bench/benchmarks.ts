@@ -91,6 +91,11 @@ export const benchmarks: readonly Benchmark[] = [
   { name: 'mesos', file: 'mesos/main.ts', measures: "the cost of Mesos' HTTP API" },
   { name: 'mpi', file: 'mpi/main.ts', measures: 'an MPI job, beside Slurm' },
   { name: 'spark', file: 'spark/main.ts', measures: 'a Spark job, beside Spark standalone' },
+  {
+    name: 'kubernetes',
+    file: 'kubernetes/main.ts',
+    measures: "the API server's writes through the adapter, beside etcd",
+  },
   { name: 'idle', file: 'idle/main.ts', measures: 'cpu time and memory of an idle cluster' },
   { name: 'busy', file: 'busy/main.ts', measures: 'a cluster on an overloaded host' },
   { name: 'web-ui', file: 'web-ui/main.ts', measures: 'the task list with 100,000 tasks' },

@@ -16,6 +16,7 @@ import {
   findPython,
   findPython310,
 } from '../support/python.ts';
+import { ensureAdapter, ensureSwarmClient } from '../workloads/kubernetes/programs.ts';
 import { ensureSpark } from '../workloads/spark/distribution.ts';
 import { findPostgresDirectory, UNPACKED_ROOT } from './debian.ts';
 import { hasStaticBusybox, prepareImages } from './docker.ts';
@@ -198,9 +199,27 @@ const table = {
     download: ['Traefik from conda-forge', () => ensureCondaProgram('traefik')],
   },
   etcd: {
-    suites: ['tests/services/etcd/'],
+    suites: ['tests/services/etcd/', 'tests/workloads/kubernetes/kubernetes.'],
     packages: { iproute2: 'ip' },
     unpacked: { 'etcd-server': 'etcd', 'etcd-client': 'etcdctl' },
+  },
+  'Kubernetes adapter': {
+    suites: ['tests/workloads/kubernetes/'],
+    download: ["the Kubernetes adapter's packages from npm", ensureAdapter],
+  },
+  libfaketime: {
+    suites: ['tests/workloads/kubernetes/adapter.'],
+    packages: { libfaketime: '/usr/lib/*/faketime/libfaketimeMT.so.1' },
+  },
+  Kubernetes: {
+    suites: ['tests/workloads/kubernetes/kubernetes.', 'tests/workloads/kubernetes/guide.'],
+    explainMissing: () => explainMissingProgram('kubectl'),
+    download: ['Kubernetes from conda-forge', () => ensureCondaProgram('kubectl')],
+  },
+  libkv: {
+    suites: ['tests/workloads/kubernetes/kubernetes.w'],
+    explainMissing: explainMissingGo,
+    download: ["a client of Swarm's libkv, built with Go", ensureSwarmClient],
   },
   "example stack's packages": {
     suites: ['tests/services/stack/stack.', 'tests/services/stack/images.', 'tests/guest/stack.'],

@@ -6,11 +6,12 @@ import { promisify } from 'node:util';
 import { which } from '../../supervisor/core/programs.ts';
 
 const CACHE = join(import.meta.dirname, '../../node_modules/.cache/conda');
-const versions = { nomad: '1.11.3', traefik: '3.7.1', mpirun: '5.0.11' };
+const versions = { nomad: '1.11.3', traefik: '3.7.1', mpirun: '5.0.11', kubectl: '1.34.3' };
 type Program = keyof typeof versions;
 /** The packages of a program, if they are not named after it. */
 const packages: Partial<Record<Program, string[]>> = {
   mpirun: ['openmpi'],
+  kubectl: ['kubernetes-client', 'kubernetes-server'],
 };
 
 const getPrefix = (name: Program) => join(CACHE, `${name}-${versions[name]}`);

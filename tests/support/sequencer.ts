@@ -12,6 +12,7 @@ const LONG_FILES = [
   'tests/hosts/hosts.',
   'tests/operations/upgrade/drill.',
   'tests/executors/conformance.',
+  'tests/workloads/kubernetes/kubernetes.',
   'tests/cluster/web-ui.',
   'web/page.',
   'tests/workloads/spark/shuffle.',
