@@ -240,7 +240,8 @@ export class SubmissionListener {
     else if (message.type === 'missed') this.onForwarded(message);
     else {
       const empty = { subject: this.peerSubject, payload: new Uint8Array(), isTruncated: false };
-      this.add({ ...empty, digest: message.id, isMarker: true, isLeaders: message.isLeaders });
+      const { id: digest, isLeaders, isProbe } = message;
+      this.add({ ...empty, digest, isMarker: true, isLeaders, isProbe });
     }
   }
 
@@ -335,9 +336,9 @@ export class SubmissionListener {
     if (this.hasReceipts && !wasFollowing) this.publishMarker();
   }
 
-  private publishMarker(): void {
+  private publishMarker({ isProbe } = { isProbe: false }): void {
     const id = Buffer.from(this.ports.random.bytes(DIGEST_DIGITS / 2)).toString('hex');
-    this.send({ type: 'marker', id, isLeaders: this.lifecycle.matches('leading') });
+    this.send({ type: 'marker', id, isLeaders: this.lifecycle.matches('leading'), isProbe });
     this.markedAtMs = this.ports.clock.monotonicMs();
     this.isStarting = false;
   }
@@ -373,7 +374,8 @@ export class SubmissionListener {
     this.loggedCount = this.droppedCount;
     if (this.follower.isMarkerOverdue) this.suspectGap();
     if (this.lifecycle.matches('standby.following')) this.forwardMissed();
-    if (this.lifecycle.matches('standby') && this.needsProbe()) this.publishMarker();
+    if (this.lifecycle.matches('standby') && this.needsProbe())
+      this.publishMarker({ isProbe: true });
   }
 
   /** A leader that stays connected cannot notice that a route has dropped a request. */

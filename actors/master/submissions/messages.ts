@@ -12,7 +12,7 @@ import {
 
 const messages = {
   /** Retained and handled like a request, in its place among the requests. */
-  marker: { id: anyText, isLeaders: flag },
+  marker: { id: anyText, isLeaders: flag, isProbe: flag },
   /**
    * The leader has committed these receipts, of which the first has the index `from`, and has sent
    * the answers to them and to all earlier ones.

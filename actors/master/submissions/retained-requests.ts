@@ -16,6 +16,8 @@ export interface Retained extends Delivery {
   readonly isMarker: boolean;
   /** The marker of a leader that knows that it has not heard all requests. */
   readonly isLeaders?: boolean;
+  /** The marker only asks whether the leader has missed a request. */
+  readonly isProbe?: boolean;
   /** For lack of memory only the first byte of the payload was kept, so it can only be refused. */
   readonly isTruncated: boolean;
   /** Increases with each arrival. */

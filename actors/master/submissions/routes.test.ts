@@ -96,3 +96,27 @@ test('a request that reaches the standby late, after its receipt, is not repeate
   cluster.run(5_000);
   expect(count('late')).toBe(2);
 });
+
+test.each([2, 3])('with %i masters, requests that wait for an agent delay no others', (size) => {
+  const { cluster, masters, sender, publish, count, listErrors } = start(size);
+  cluster.agent('a1', masters[0]);
+  cluster.run(5_000);
+  let isRouteBroken = false;
+  cluster.world.intercept = ({ subject, to }) =>
+    to === 'a1' || (isRouteBroken && subject === 'mz.task.submit' && to === 'm1')
+      ? 'lose'
+      : 'deliver';
+  for (let round = 1; round <= 10; round++) {
+    const directory = { cwd: `/home/ada/${round}`, cwdMarker: `.mesozoo-${'0'.repeat(32)}` };
+    sender.publish('mz.task.submit', task('slow', directory));
+    isRouteBroken = round === 2;
+    if (isRouteBroken) publish('missed', 1, 10);
+    isRouteBroken = false;
+    publish('quick', 1, 1_000);
+    expect(count('quick')).toBe(round);
+  }
+  expect(count('missed')).toBe(1);
+  expect(listErrors().length).toBeLessThan(10);
+  cluster.run(10_000);
+  expect([count('quick'), count('missed'), listErrors().length]).toEqual([10, 1, 10]);
+});

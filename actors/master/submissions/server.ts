@@ -43,6 +43,9 @@ export class SubmissionServer implements SubmissionSink {
   private readonly deps: SubmissionServerDeps;
   /** Passed to the dispatcher, and not committed yet. */
   private readonly started = new Set<Retained>();
+  /** The started requests without an outcome: they are held, or their handlers wait for an agent. */
+  private readonly undecided = new Set<Retained>();
+  private isMarkerStarted = false;
   private handled: Handled[] = [];
   /** Requests that were committed, but whose answers may not have reached NATS. */
   private unanswered: readonly Answered[] | undefined;
@@ -98,9 +101,7 @@ export class SubmissionServer implements SubmissionSink {
     const { requests } = this.deps.listener;
     this.sendOverdueAnswers();
     for (const request of this.waiting) {
-      // A marker is committed alone, so that it divides the receipts as it divided the requests.
-      const [other] = this.started;
-      const mustWait = other !== undefined && (request.isMarker || other.isMarker);
+      const mustWait = this.mustWait(request);
       if (mustWait && !requests.isFull) return;
       this.waiting.delete(request);
       // Rather than drop requests, leave the marker out. Its sender repeats it.
@@ -154,17 +155,32 @@ export class SubmissionServer implements SubmissionSink {
     return [[{ op: 'create', path: treePaths.receipts, data: '', acl: systemAcl(options.digest) }]];
   }
 
+  /**
+   * A marker is committed alone, so that it divides the receipts as it divided the requests. But a
+   * probe passes requests whose handlers wait: those cause it, and would delay all later ones by
+   * seconds. The standbys then forward them, which the leader ignores because it has them.
+   */
+  private mustWait({ isMarker, isProbe }: Retained): boolean {
+    const passedCount = isProbe && this.deps.dispatcher.held.isEmpty ? this.undecided.size : 0;
+    return this.isMarkerStarted || (isMarker && this.started.size > passedCount);
+  }
+
   private start(request: Retained): void {
     this.started.add(request);
+    this.isMarkerStarted ||= request.isMarker;
     if (request.isMarker) this.handled.push({ request, receipt: [request.digest] });
     else if (request.isTruncated)
       this.record(request, { error: describeOverflow('this request was dropped') });
-    else this.deps.dispatcher.submit(request, (outcome) => this.record(request, outcome));
+    else {
+      this.undecided.add(request);
+      this.deps.dispatcher.submit(request, (outcome) => this.record(request, outcome));
+    }
   }
 
   private record(request: Retained, outcome: SubmitOutcome): void {
     const { kernel, dispatcher } = this.deps;
     const { digest } = request;
+    this.undecided.delete(request);
     if ('error' in outcome) {
       const seed = kernel.random.next();
       const receipt: Receipt = this.writer ? [digest, this.seal(outcome.error, seed)] : [digest];
@@ -224,6 +240,7 @@ export class SubmissionServer implements SubmissionSink {
   private release(handled: readonly Handled[]): void {
     for (const { request } of handled) {
       this.started.delete(request);
+      if (request.isMarker) this.isMarkerStarted = false;
       this.deps.listener.requests.remove(request);
     }
   }

@@ -99,7 +99,7 @@ export class NatsDispatcher {
   private draining = 0;
   private isLeaving = false;
   private isEnded = false;
-  private readonly held: HeldRequests;
+  readonly held: HeldRequests;
 
   constructor(deps: NatsDispatcherDeps) {
     this.deps = deps;
