@@ -30,7 +30,9 @@ else if (!runsOnRequiredNode()) runNode(['--', command, ...argv]);
 else await import(pathToFileURL(command).href);
 
 function runFile(file, args) {
-  const hooks = isPackage
+  // Without the hooks, only the files of a clone can import `mesozoo/…`.
+  const needsHooks = isPackage || relative(root, file ?? '').startsWith('..');
+  const hooks = needsHooks
     ? ['--import', pathToFileURL(join(root, 'cli/launcher/register.mjs')).href]
     : [];
   if (file !== undefined && existsSync(resolve(file)))
