@@ -16,6 +16,7 @@ import {
   findPython,
   findPython310,
 } from '../support/python.ts';
+import { ensureHadoopJars } from '../workloads/hadoop/jars.ts';
 import { ensureAdapter, ensureSwarmClient } from '../workloads/kubernetes/programs.ts';
 import { ensureSpark } from '../workloads/spark/distribution.ts';
 import { findPostgresDirectory, UNPACKED_ROOT } from './debian.ts';
@@ -51,7 +52,7 @@ const COMPOSE_SUITES = [
 ];
 /** These run hosts in network namespaces. */
 const HOST_SUITES = [
-  ...['tests/hosts/', 'tests/soak/', 'tests/workloads/tools/'],
+  ...['tests/hosts/', 'tests/soak/', 'tests/workloads/tools/', 'tests/workloads/hadoop/'],
   ...['tests/workloads/mpi/two-hosts.', 'tests/workloads/spark/two-hosts.'],
 ];
 const JAVA_CLIENT_SUITES = [
@@ -183,11 +184,13 @@ const table = {
     unpacked: { 'krb5-kdc': 'krb5kdc', 'krb5-admin-server': 'kadmin.local' },
   },
   Maven: {
-    suites: [
-      ...['tests/operations/migration/kafka.', 'tests/operations/migration/zookeeper.'],
-      'tests/workloads/tools/hdfs.',
-    ],
+    suites: ['tests/operations/migration/kafka.', 'tests/operations/migration/zookeeper.'],
     packages: { ...jdk, maven: 'mvn' },
+  },
+  Hadoop: {
+    suites: ['tests/workloads/hadoop/', 'tests/workloads/tools/hdfs.'],
+    packages: { ...jdk, maven: 'mvn' },
+    download: ['Hadoop from Maven Central', ensureHadoopJars],
   },
   Prometheus: {
     suites: ['tests/services/discovery/', 'tests/operations/alerts.'],
