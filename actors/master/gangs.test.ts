@@ -79,15 +79,21 @@ describe('a gang', () => {
     });
   });
 
-  test.each([{ mpi: true }, { mpi: false }, { endsWithFirst: true }])(
-    'with %o lets MPI_Init run, and starts srun only for MPI',
-    (fields) => {
+  test.each([
+    [{ mpi: true }, {}, false],
+    [{ mpi: false }, {}, false],
+    [{ endsWithFirst: true }, { keepsReport: true }, false],
+    [{ endsWithFirst: true }, {}, true],
+  ] as [{ mpi?: boolean; endsWithFirst?: boolean }, object, boolean][])(
+    'with %o and %o makes MPI_Init fail: %s, and starts srun only for MPI',
+    (fields, others, isGuarded) => {
       const { agent, attemptId } = withAgents().start({
         ...threeRanks,
+        ...others,
         gang: { ranks: 3, ...fields },
       }).ranks[1]!;
       const command = JSON.stringify(agent.attempts.get(attemptId)!.message.info.command);
-      expect(command).not.toContain('PMI_PORT');
+      expect(command.includes('PMI_PORT')).toBe(isGuarded);
       expect(command.includes('--run-gang')).toBe(fields.mpi === true);
     },
   );

@@ -261,7 +261,7 @@ export const submitRequest = z
       .extend({ endsWithFirst: z.boolean().optional(), mpi: z.boolean().optional() })
       .optional()
       .describe(
-        'Gang scheduling: `ranks` processes, each with these resources, start together, at most `perAgent` per agent. With `endsWithFirst`, the others are killed when rank 0 finishes. With `mpi: true` the ranks form one MPI world, whose output rank 0 has; with `false` each runs alone. With neither field, `MPI_Init` fails',
+        'Gang scheduling: `ranks` processes, each with these resources, start together, at most `perAgent` per agent. With `endsWithFirst`, the others are killed when rank 0 finishes. With `mpi: true` the ranks form one MPI world, whose output rank 0 has; with `false` each runs alone. Without `mpi`, `MPI_Init` fails',
       ),
     notify: notifyUrl
       .optional()

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
 import { FakeCluster, FakeTask, taskView } from '../../testing/fake-cluster.ts';
 import { untilTrue } from '../../testing/until.ts';
 
@@ -59,6 +60,32 @@ describe('submit', () => {
     const cluster = new FakeCluster();
     submitted(cluster).step(state, more);
     expect(await cluster.run('submit', '--', 'x')).toEqual({ exitCode, stdout: '', stderr });
+  });
+
+  test.each([
+    ['--mpi', '1.1', { mpi: true }],
+    ['--mpi', '1.0', { endsWithFirst: true }],
+    ['--mpi', undefined, { endsWithFirst: true }],
+    ['--no-mpi', '1.0', { mpi: false }],
+    ['--no-mpi', undefined, {}],
+  ])(
+    '%s at the cluster version %s sends a gang with %o',
+    async (option, clusterVersion, fields) => {
+      const cluster = new FakeCluster();
+      submitted(cluster);
+      cluster.replies['cluster.state'] = () => ({ clusterVersion });
+      await cluster.run('submit', '-d', '--nodes', '2', option, '--', 'x', 'y');
+      const { gang, argv } = cluster.requests.at(-1)!.request as SubmitInput;
+      expect(gang).toEqual({ ranks: 2, perAgent: 1, ...fields });
+      expect(argv!.includes('srun')).toBe('endsWithFirst' in fields);
+    },
+  );
+
+  test("names --mpi if a gang ends with the exit code of Open MPI 5's MPI_Init", async () => {
+    const cluster = new FakeCluster();
+    submitted(cluster).step('TASK_FAILED', { exitCode: 14 });
+    expect((await cluster.run('submit', '--nodes', '2', '--', 'x')).stderr).toContain('--mpi');
+    expect((await cluster.run('submit', '--', 'x')).stderr).not.toContain('--mpi');
   });
 
   test('--detach prints the task number, and with --json also the id', async () => {

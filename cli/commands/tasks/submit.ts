@@ -4,6 +4,11 @@
 
 import { type Command, Option } from 'commander';
 import { MesozooError } from '../../../protocol/core/errors.ts';
+import {
+  MPI_ADVICE,
+  needsMpiGuard,
+  OPEN_MPI_GUARD_EXIT_CODE,
+} from '../../../protocol/tasks/spec/mpi.ts';
 import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
 import type { PlanReply } from '../../../protocol/tasks/task-views.ts';
 import { deriveTaskName } from '../../../protocol/tasks/text/parse-values.ts';
@@ -21,6 +26,7 @@ import type { Context } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { toSupportedGang } from '../../slurm/request/mpi-gang-v1-0.ts';
 import {
   type ArrayOptions,
   extractArray,
@@ -261,14 +267,15 @@ async function submitAndFollow(
 ): Promise<number> {
   const { connection } = context;
   const submitEnvironment = createSubmitEnvironment(context, options);
-  const request = withInput(context, submitEnvironment.apply(baseRequest), options);
+  const described = submitEnvironment.apply(baseRequest);
+  const request = withInput(context, await toSupportedGang(connection, described), options);
   await warnOfUnenforcedLimits(context, [request]);
   if (options.dryRun === true)
     return runDryRun(context, request).finally(submitEnvironment.cleanUp);
   const submitted = await submitTask(connection, request).finally(submitEnvironment.cleanUp);
   const number = formatTaskNumber(submitted);
   // In an MPI gang, rank 0 has the output of all.
-  const ranks = request.gang?.mpi ? 1 : (request.gang?.ranks ?? 1);
+  const ranks = described.gang?.mpi ? 1 : (request.gang?.ranks ?? 1);
   if (options.detach === true) {
     if (context.json) context.printJson(submitted);
     else context.print(`${number}\n`);
@@ -293,6 +300,8 @@ async function submitAndFollow(
   if (context.json) context.printJson(task);
   else if (task.state !== 'TASK_FINISHED') reportTaskEnd(context, task);
   else if (task.message !== undefined) reportTaskEnd(context, task, task.message);
+  if (task.exitCode === OPEN_MPI_GUARD_EXIT_CODE && needsMpiGuard(described))
+    context.report(`mesozoo: if MPI_Init has failed, ${MPI_ADVICE}`);
   return taskToExitCode(task);
 }
 

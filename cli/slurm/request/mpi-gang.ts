@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { GANG_SECRET_VARIABLE } from '../../../protocol/tasks/spec/mpi.ts';
 import { failUsage } from '../command.ts';
 import { Options } from '../getopt.ts';
-import { buildLaunchFields } from '../prologue.ts';
+import { buildLaunchFields, type JobStart } from '../prologue.ts';
 import { readOwnLimits } from '../resource-limits.ts';
 
 /** Replaces this process with the job's prologue. Throws the system's error. */
@@ -16,18 +16,12 @@ export function runGang(
   words: readonly string[],
 ): never {
   if (secret === undefined) return failUsage('--run-gang is internal; use mesozoo submit --mpi');
-  const ranks = Number(env.MESOZOO_RANKS);
-  const { argv, files } = buildLaunchFields({
-    kind: 'step',
+  const { argv, files } = buildStepLaunch(Number(env.MESOZOO_RANKS), {
     name: env.MESOZOO_TASK_ID!,
-    options: new Options([]),
-    // The step has nothing to divide: its one task on a node gets all that the rank has.
-    allocation: { nodes: ranks, tasks: ranks, resources: { cpus: 1, gpus: 0 }, constraints: [] },
     cluster: env.MESOZOO_CLUSTER,
     submitDirectory: env.PWD ?? '',
-    words: ['srun', '--mpi=pmi2', '--input=0', '--', ...words],
+    words,
     limits: readOwnLimits(env),
-    needsBash: false,
     secret,
   });
   for (const { path, data } of files!) {
@@ -35,7 +29,26 @@ export function runGang(
     mkdirSync(dirname(target), { recursive: true, mode: 0o700 });
     writeFileSync(target, data!, { mode: 0o600 });
   }
-  // The variables of a surrounding job would be options to srun.
-  const variables = Object.entries(env).filter(([name]) => !/^(SLURM|SRUN)_/.test(name));
-  return process.execve!(argv![0]!, argv, Object.fromEntries(variables));
+  return process.execve!(argv![0]!, argv, omitSlurmVariables(env));
+}
+
+/** Returns the fields of a job whose one step runs `words` once on each of `ranks` nodes. */
+export function buildStepLaunch(
+  ranks: number,
+  job: Pick<JobStart, 'name' | 'cluster' | 'submitDirectory' | 'words' | 'limits' | 'secret'>,
+): ReturnType<typeof buildLaunchFields> {
+  return buildLaunchFields({
+    ...job,
+    kind: 'step',
+    options: new Options([]),
+    // The step has nothing to divide: its one task on a node gets all that the rank has.
+    allocation: { nodes: ranks, tasks: ranks, resources: { cpus: 1, gpus: 0 }, constraints: [] },
+    words: ['srun', '--mpi=pmi2', '--input=0', '--', ...job.words],
+    needsBash: false,
+  });
+}
+
+/** The variables of a surrounding job would be options to srun. */
+export function omitSlurmVariables<Value>(env: Record<string, Value>): Record<string, Value> {
+  return Object.fromEntries(Object.entries(env).filter(([name]) => !/^(SLURM|SRUN)_/.test(name)));
 }

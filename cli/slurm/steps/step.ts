@@ -161,7 +161,7 @@ function planTasks(step: Step, id: number): PlannedTask[] {
   // A single task is a complete world without a server.
   const hasPmi = options.has('mpi') ? options.get('mpi') !== 'none' : layout.tasks > 1;
   const pmiName = deriveToken(job, `step ${id}`).slice(0, 16);
-  // A secret, unlike the name above, which appears in /dev/shm: libpmix has no other authentication.
+  // Unlike the name above, which appears in /dev/shm, this is secret: it protects the PMIx ports.
   const namespace = deriveToken(job, `namespace ${id}`).slice(0, 32);
   const tasks: PlannedTask[] = [];
   for (const [at, { node, gpus }] of placements.entries()) {

@@ -6,6 +6,7 @@ import { limits } from '../../../protocol/core/limits.ts';
 import { parseIndices } from '../../../protocol/tasks/arrays/index-ranges.ts';
 import type { PlanReply } from '../../../protocol/tasks/task-views.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { toSupportedGang } from '../../slurm/request/mpi-gang-v1-0.ts';
 import type { SubmitEnvironment } from '../options/submit-environment.ts';
 import type { Job, JobDependency, JobTask } from './job.ts';
 
@@ -25,13 +26,11 @@ export async function prepareJob(
   const keys = new Set<string>();
   for (const parsed of tasks)
     try {
-      const task = {
-        ...parsed,
-        request: submitEnvironment.apply(
-          { ...(notify !== undefined && { notify }), ...parsed.request },
-          parsed.secrets,
-        ),
-      };
+      const request = submitEnvironment.apply(
+        { ...(notify !== undefined && { notify }), ...parsed.request },
+        parsed.secrets,
+      );
+      const task = { ...parsed, request: await toSupportedGang(connection, request) };
       const { idempotencyKey: key, beginAtMs = 0, deadlineAtMs, gang } = task.request;
       if (key !== undefined && keys.has(key))
         throw badArgument('another task has the same idempotencyKey');

@@ -17,6 +17,7 @@ import {
 import {
   buildMpiArgv,
   MPI_GUARD_VARIABLES,
+  needsMpiGuard,
   STEP_PORTS,
 } from '../../../../protocol/tasks/spec/mpi.ts';
 import { UNLIMITED } from '../../../../protocol/tasks/spec/task-limits.ts';
@@ -78,11 +79,6 @@ export function toTaskInfo(task: Task, rank: number, inputs: boolean): TaskInfo 
     },
   }) as TaskInfo;
   return attempt.series === undefined ? info : { ...info, series: attempt.series };
-}
-
-/** With `endsWithFirst`, as in a Slurm job, rank 0 starts the work, and the others only assist it. */
-function needsMpiGuard({ gang }: TaskRequest): boolean {
-  return gang !== undefined && gang.ranks > 1 && gang.mpi === undefined && !gang.endsWithFirst;
 }
 
 type AgentNames = Pick<Attempt, 'hostname' | 'nodeName'>;
