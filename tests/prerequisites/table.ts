@@ -18,6 +18,7 @@ import {
 } from '../support/python.ts';
 import { ensureHadoopJars } from '../workloads/hadoop/jars.ts';
 import { ensureAdapter, ensureSwarmClient } from '../workloads/kubernetes/programs.ts';
+import { ensureExamplesPython } from '../workloads/spark/differential/examples.ts';
 import { ensureSpark } from '../workloads/spark/distribution.ts';
 import { findPostgresDirectory, UNPACKED_ROOT } from './debian.ts';
 import { hasStaticBusybox, prepareImages } from './docker.ts';
@@ -247,6 +248,11 @@ const table = {
     suites: ['tests/workloads/spark/', 'tests/workloads/tools/hdfs.'],
     packages: { ...jdk, ...virtualenv },
     download: ['Spark from PyPI', ensureSpark],
+  },
+  "Spark's examples": {
+    suites: ['tests/workloads/spark/differential/examples.'],
+    packages: virtualenv,
+    download: ['NumPy, pandas and PyArrow from PyPI', ensureExamplesPython],
   },
   "Slurm's clients": {
     suites: ['tests/cluster/slurm/tools.', 'tests/workloads/tools/slurm-tools.'],
