@@ -94,10 +94,13 @@ export async function openLog({ commit, toCreate, toDelete, list, read, verifyOw
   }
 
   async function load(head: number): Promise<Store> {
-    const listed: string[] = [];
-    for (let page = await list('/log'); page.length > 0; page = await list('/log', page.at(-1)))
-      listed.push(...page);
-    const names = listed.filter((name) => Number(name) <= head);
+    const names: string[] = [];
+    // The listing ends at the head, because another adapter may append faster than this one lists.
+    for (let after = toName(0), end = toName(head); after < end; ) {
+      const page = await list('/log', after);
+      names.push(...page.filter((name) => Number(name) <= head));
+      after = page.at(-1) ?? end;
+    }
     // Newest first, against the collector: a put whose deletion is already gone must be gone too.
     const entries = (await readEntries(names.toReversed())).reverse();
     const loaded = new Store();

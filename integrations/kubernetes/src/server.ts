@@ -1,6 +1,7 @@
 /** The gRPC server, on a Unix socket. */
+import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { lstatSync, mkdirSync, rmSync } from 'node:fs';
+import { lstatSync, mkdirSync, openSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -39,16 +40,16 @@ export async function listen(sequencer: Sequencer, socket: string): Promise<() =
   };
 }
 
-/** Removes the socket of an adapter that was killed. */
+/** Removes the socket of a killed adapter. A lock, held until exit, stops a simultaneous start. */
 async function prepareSocket(path: string): Promise<void> {
   if (Buffer.byteLength(path) > SOCKET_PATH_BYTES_MAX)
     throw new FatalError(`${path} is too long: a socket's limit is ${SOCKET_PATH_BYTES_MAX} bytes`);
   mkdirSync(dirname(path), { recursive: true });
-  const existing = lstatSync(path, { throwIfNoEntry: false });
-  if (existing === undefined) return;
-  if (!existing.isSocket()) throw new FatalError(`${path} is not a socket: choose another path`);
+  if (lstatSync(path, { throwIfNoEntry: false })?.isSocket() === false)
+    throw new FatalError(`${path} is not a socket: choose another path`);
+  const lock = spawnSync('flock', ['--nonblock', '0'], { stdio: [openSync(`${path}.lock`, 'a')] });
   const outcome = await once(connect(path), 'connect').catch((error) => error.code);
-  if (outcome !== 'ECONNREFUSED')
+  if (lock.status !== 0 || !['ENOENT', 'ECONNREFUSED'].includes(outcome))
     throw new FatalError(`${path} is in use: stop its process, or choose another path`);
-  rmSync(path);
+  rmSync(path, { force: true });
 }

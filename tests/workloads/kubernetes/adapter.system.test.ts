@@ -2,14 +2,24 @@
 import { execFile } from 'node:child_process';
 import { createHash, createHmac } from 'node:crypto';
 import { once } from 'node:events';
-import { chmodSync, existsSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  globSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { connect } from 'nats';
 import { expect, onTestFinished, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { pause, requestJson } from '../../cluster/harness.ts';
 import { ZooKeeperClient } from '../../cluster/zookeeper-client.ts';
+import { Relay } from '../../support/relay.ts';
 import { getChildren, getData } from '../../zookeeper/wire/requests.ts';
 import { ALL_KEYS } from './etcd-client.ts';
 import { useCluster } from './fixture.ts';
@@ -64,6 +74,10 @@ test('the socket is private, is refused while in use, and is taken over after ki
   expect(statSync(adapter.socket).mode & 0o077).toBe(0);
   await expectRefusal(options, `${adapter.socket} is in use`);
   await adapter.put('/kept', 'yes');
+  // Of two adapters that start together, the second can find no socket yet.
+  renameSync(adapter.socket, `${adapter.socket}.moved`);
+  await expectRefusal(options, `${adapter.socket} is in use`);
+  renameSync(`${adapter.socket}.moved`, adapter.socket);
   await adapter.restart();
   await expect.poll(async () => `${(await adapter.get('/kept'))?.value}`).toBe('yes');
   const watch = adapter.openWatch(ALL_KEYS);
@@ -241,6 +255,36 @@ test('an adapter that falls behind a compaction goes on, and no garbage remains'
   expect((await frozen.get('/large'))?.value.equals(large('c'))).toBe(true);
   expect(await frozen.get('/deleted')).toBeUndefined();
   expect(await frozen.put('/next', '')).toMatchObject({ succeeded: true, header: { revision: 7 } });
+});
+
+test('an adapter starts although another writes faster than it can list the log', async () => {
+  const writer = await openAdapter('distant', 'a');
+  let revision = 0;
+  const write = async () => {
+    revision = (await writer.put('/key', '', revision)).header.revision;
+  };
+  while (revision < 4) await write();
+  await writer.call('KV.Compact', { revision });
+  const znodes = await connectAsAdapter();
+  await expect.poll(() => znodes.list('/distant/log')).not.toContain(toName(1));
+
+  const relay = await Relay.start(Number(new URL(getCluster().natsUrl).port));
+  onTestFinished(() => relay.close());
+  // The adapter checks its root's ACL after it has connected, and before it reads the log.
+  let isConnected = false;
+  const client = await getCluster().client();
+  client.subscribe('mz.znode.acl.get', { max: 1, callback: () => (isConnected = true) });
+  await client.flush();
+  const distant = spawnAdapter({ ...describeAdapter('distant', 'b'), natsUrl: relay.natsUrl });
+  await expect.poll(() => isConnected, { interval: 1, timeout: 60_000 }).toBe(true);
+  // Between two requests of the distant adapter, there are always writes.
+  await distant.waitUntil(async (output) => {
+    relay.heal();
+    await setImmediate();
+    relay.pauseTraffic();
+    for (let count = 0; count < 3; count++) await write();
+    return output.includes('Serving');
+  });
 });
 
 test('a watch reports its progress, and has the deletion at a compacted revision', async () => {
