@@ -82,9 +82,14 @@ export function writeInputs(sparkHome: string, directory: string): void {
   }
 }
 
-/** Removes the ids and addresses of objects, and the digits that depend on the order of a sum. */
-export function normalizeOutput(output: string): string {
-  return output
+/**
+ * Returns the lines without the ids and addresses of objects, and without the digits that depend on
+ * the order of a sum. They are sorted, because the rows of a shuffle have no defined order.
+ */
+export function normalizeOutput(name: string, output: string): string[] {
+  const lines = output
     .replace(/_[0-9a-f]{12}\b|0x[0-9a-f]{8,}/g, '')
-    .replace(/\d+\.\d{7,}/g, (digits) => Number(digits).toPrecision(6));
+    .replace(/\d+\.\d{7,}/g, (digits) => Number(digits).toPrecision(6))
+    .split('\n');
+  return name === 'sort.py' ? lines : lines.sort();
 }

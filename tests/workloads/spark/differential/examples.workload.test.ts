@@ -56,7 +56,7 @@ describe.each([SPARK_3, SPARK_4])('Spark %s', (version) => {
     const { parallelism, outcomes } = await application.waitForReport<Report>();
     const results = examples.map(({ name, isVarying }, index) => {
       const { error, output } = outcomes[index]!;
-      return { name, error, output: isVarying ? output !== '' : normalizeOutput(output) };
+      return { name, error, output: isVarying ? output !== '' : normalizeOutput(name, output) };
     });
     return { exitCode, parallelism, results, remains: await application.waitForCleanup() };
   }
