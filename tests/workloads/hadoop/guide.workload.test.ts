@@ -1,0 +1,33 @@
+/**
+ * Runs docs/guides/hadoop.md with HADOOP_HOME, as an ordinary account, on a default cluster of two
+ * cpus. The tests build on each other.
+ */
+import { expect, test } from 'vitest';
+import { createHadoopHosts, poll } from './hosts.ts';
+
+const { hosts, directory, run, runSection, listNodeManagers, expectNothingLeft } =
+  createHadoopHosts({ hostCount: 1, upOptions: '', isUnprivileged: true });
+const HADOOP_HOME = '/usr/local/hadoop';
+
+test('Start it', () => runSection('Start it'));
+
+test('Use your own Hadoop', async () => {
+  // No registry has the distribution. Nothing is left in jars/, so only this copy can work.
+  const share = `${HADOOP_HOME}/share/hadoop`;
+  await hosts[0]!.runOk(`set -e; mkdir -p ${share}; cd ${share}; mkdir -p common/lib hdfs mapreduce yarn
+    for part in common hdfs mapreduce yarn; do mv ${directory}/jars/hadoop-$part-* $part; done
+    mv ${directory}/jars/* common/lib`);
+  await runSection('Use your own Hadoop', { HADOOP_HOME });
+});
+
+test('removing the services ends the NodeManagers', async () => {
+  await run(
+    `./hadoop jar $HADOOP_HOME/share/hadoop/mapreduce/*-examples-*.jar pi -D 'mapreduce.map.java.opts=$(touch ${directory}/held; sleep 1000)' 1 1 > pi.out 2>&1 & echo $! > client.pid`,
+    { HADOOP_HOME },
+  );
+  await poll(() => run('ls')).toContain('held');
+  await run('kill $(cat client.pid)');
+  expect((await listNodeManagers()).map(({ state }) => state)).toContain('TASK_RUNNING');
+  await runSection('Remove it');
+  await expectNothingLeft();
+});
