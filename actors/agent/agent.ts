@@ -117,6 +117,7 @@ export class AgentActor implements Actor {
       uptime: options.uptime,
       lastSeen: options.uptimeRecord?.previous,
       total: options.total,
+      ip: options.ip,
       clock,
       log: this.log,
       journal: this.journal,

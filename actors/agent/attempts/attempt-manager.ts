@@ -60,6 +60,7 @@ const LAUNCHING_MAX = 8;
 
 export interface AttemptManagerDeps {
   readonly total: Resources;
+  readonly ip?: string | undefined;
   readonly clock: Clock;
   readonly uptime?: (() => Uptime) | undefined;
   readonly lastSeen?: Uptime | undefined;

@@ -10,9 +10,9 @@ const http = { type: 'HTTP', http: { port: 8080 } };
 const command = { type: 'COMMAND', command: { value: 'test -f ok' } };
 const quick = { delay_seconds: 0, interval_seconds: 1, grace_period_seconds: 0 };
 
-function started(info: object, statusCode = 200) {
+function started(info: object, statusCode = 200, ip = '127.0.0.1') {
   const uptime = () => ({ bootId: 'boot', ms: world.clock.monotonicMs() });
-  const world: AgentWorld = AgentWorld.registered({ uptime });
+  const world: AgentWorld = AgentWorld.registered({ uptime, ip });
   const { processes } = world;
   const answer = (code: number) => {
     processes.onProbe = () => ({ statusCode: code });
@@ -194,6 +194,18 @@ it('a readiness check with thresholds ignores single failures, and tells a timeo
   processes.onProbe = () => ({ refused: 'ECONNREFUSED' });
   run(2000);
   expect(last().message).toContain('ECONNREFUSED');
+});
+
+it("a check reaches a server that listens only on the agent's address", () => {
+  const health_check = { ...http, ...quick, consecutive_failures: 1 };
+  const { processes, run, last } = started({ health_check }, 200, '192.0.2.1');
+  processes.onProbe = ({ host }) =>
+    host === '192.0.2.1' ? { statusCode: 200 } : { refused: 'ECONNREFUSED' };
+  run(5000);
+  expect(last()).toMatchObject({ state: 'TASK_RUNNING', checks: { failures: 0 } });
+  processes.onProbe = () => ({ refused: 'ECONNREFUSED' });
+  run(2000);
+  expect(last().reason).toBe(HEALTH_REASON);
 });
 
 it('a task whose health check has timed out for the last time is no longer reported as busy', () => {

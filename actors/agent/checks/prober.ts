@@ -7,6 +7,7 @@ import {
 } from '../../../protocol/tasks/check-results.ts';
 import type { HealthCheckInfo } from '../../../protocol/tasks/spec/health.ts';
 import type { Clock, Logger, Timer } from '../../ports/actor.ts';
+import type { ProbeResult, ProbeTarget } from '../../ports/exec.ts';
 import type { LaunchFailure, Processes } from '../../ports/processes.ts';
 import type { Attempt } from '../model/attempt.ts';
 import type { AttemptControl } from '../model/attempt-control.ts';
@@ -33,6 +34,8 @@ export interface CheckResult {
 export interface ProberDeps {
   readonly clock: Clock;
   readonly log: Logger;
+  /** The address at which other hosts reach the agent's tasks. */
+  readonly ip?: string | undefined;
   readonly processes: Pick<Processes, 'probe'>;
   readonly runner: Pick<AttemptControl, 'execInTask' | 'resolveAddress' | 'getUsage'>;
 }
@@ -134,18 +137,21 @@ export class Prober {
   }
 
   private connect(done: Done): { cancel(): void } {
-    const { runner, processes, clock } = this.deps;
+    const { runner, clock, ip } = this.deps;
     const { type } = this.check;
     const http = type === 'HTTP' ? this.check.http : undefined;
     const { port, protocol } = http ?? this.check.tcp!;
     const loopback = protocol === 'IPv6' ? '::1' : '127.0.0.1';
-    const address = runner.resolveAddress(this.attempt, { host: loopback, port });
+    const own = { host: loopback, port };
+    const address = runner.resolveAddress(this.attempt, own);
     if (address === undefined)
       return clock.after(0, () => done({ failure: 'its address is not known' }));
     const get = http && {
       http: { path: http.path ?? '/', isSecure: http.scheme === 'https', headers: http.headers },
     };
-    return processes.probe({ ...address, ...get }, (result) => {
+    // A server that listens only on the agent's address refuses connections on loopback.
+    const fallbackHost = address === own && ip !== '127.0.0.1' ? ip : undefined;
+    return this.probe({ ...address, ...get }, fallbackHost, (result) => {
       if ('failure' in result) done(result);
       else if ('refused' in result)
         done({
@@ -160,6 +166,20 @@ export class Prober {
       else
         done({ status: { type, tcp: { succeeded: true } }, description: `port ${port} is open` });
     });
+  }
+
+  private probe(
+    target: ProbeTarget,
+    fallbackHost: string | undefined,
+    done: (result: ProbeResult) => void,
+  ): { cancel(): void } {
+    const { processes } = this.deps;
+    let running = processes.probe(target, (result) => {
+      if (fallbackHost !== undefined && 'refused' in result && result.refused === 'ECONNREFUSED')
+        running = processes.probe({ ...target, host: fallbackHost }, done);
+      else done(result);
+    });
+    return { cancel: () => running.cancel() };
   }
 }
 

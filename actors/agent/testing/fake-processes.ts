@@ -75,7 +75,7 @@ export class FakeProcesses implements Processes {
   readonly sizes: string[] = [];
   readonly execs: FakeExec[] = [];
   readonly probes: ProbeTarget[] = [];
-  onProbe: () => ProbeResult | undefined = () => ({});
+  onProbe: (target: ProbeTarget) => ProbeResult | undefined = () => ({});
   usages = new Map<string, ProcessUsage>();
   /** The effect of a signal. By default it kills the process. */
   onSignal: (process: FakeProcess, signal: TaskSignal) => void = (process, signal) =>
@@ -119,7 +119,7 @@ export class FakeProcesses implements Processes {
   probe(target: ProbeTarget, done: (result: ProbeResult) => void) {
     this.probes.push(target);
     return this.clock.after(1, () => {
-      const result = this.onProbe();
+      const result = this.onProbe(target);
       if (result !== undefined) done(result);
     });
   }
