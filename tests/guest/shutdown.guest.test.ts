@@ -95,8 +95,8 @@ test('a reboot requeues tasks after systemctl stop, and of a cluster in the fore
   });
   // These two end while no agent runs, but before the shutdown.
   await guest.run('root', 'systemctl stop mesozoo; touch end; kill $(cat pid)');
-  await guest.waitUntil('root', "find .mesozoo -name exit -lname '1?3 *' | grep .");
-  await guest.waitUntil('root', "find .mesozoo -name exit -lname '7 *' | grep .");
+  await guest.waitUntil('root', "find .mesozoo -name '*exit' -lname '1?3 *' | grep .");
+  await guest.waitUntil('root', "find .mesozoo -name '*exit' -lname '7 *' | grep .");
 
   await guest.run('anna', 'mesozoo down');
   const foreground = guest.tryRun('anna', upCommands.anna);
