@@ -15,7 +15,7 @@ variables:
   NODE_MEM: 2048 # MiB for the containers of one NodeManager. No container can be larger.
   IDLE_SECONDS: 30 # How long an idle NodeManager stays if no running application has used it,
   USED_IDLE_SECONDS: 3600 # and if one has.
-  WAIT_SECONDS: 300 # How long an application may wait for a NodeManager without a start time.
+  WAIT_SECONDS: 300 # How long an application may wait for a NodeManager, unless other work delays it.
   DATANODES: per-agent
   DATANODE_DISK: 4096 # MiB
 
@@ -32,11 +32,7 @@ x-server: &server
   <<: *common
   env: *env
   resources: { cpus: 0.1, mem: 448 }
-  # A server listens only on its agent's address, and a tcp check would try 127.0.0.1.
-  readinessCheck:
-    argv: [bash, -c, ': < /dev/tcp/${{ address }}/${{ port.0 }}']
-    startIntervalSeconds: 0.5
-    intervalSeconds: 5
+  readinessCheck: { tcp: {}, startIntervalSeconds: 0.5, intervalSeconds: 5 }
   # Hadoop's clients never close their connections, so there is no use in waiting for that.
   shutdown: { timeoutSeconds: 1 }
 

@@ -138,7 +138,7 @@ test.each([
     300,
     'a container of 512 MiB needs a NodeManager, which has not started in 300 s: why',
   ],
-  ['scheduled', 86_400, undefined],
+  ['temporary', 86_400, undefined],
 ] as const)('an obstacle that is %s, after %i s: %s', (kind, seconds, reason) => {
   const waiting = { applications: [accepted('a')], nodeManagers: [task('queued')] };
   const { kills } = decideAfter(seconds, { ...waiting, obstacle: { kind, description: 'why' } });

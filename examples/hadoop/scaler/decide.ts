@@ -14,8 +14,8 @@ export interface NodeManager {
 /** Why the oldest queued NodeManager waits. */
 export interface Obstacle {
   readonly description: string;
-  /** `scheduled`: it has an expected start. `permanent`: the end of other tasks would not help. */
-  readonly kind: 'scheduled' | 'unknown' | 'permanent';
+  /** `temporary`: it waits for other tasks. `permanent`: their end would not help. */
+  readonly kind: 'temporary' | 'unknown' | 'permanent';
 }
 
 /** Both lists are in the order of submission. */
@@ -116,7 +116,7 @@ function decideKills(
   { nodeMiB, waitSeconds }: Settings,
   hasLasted: HasLasted,
 ): Decision['kills'] {
-  if (obstacle?.kind === 'scheduled') return [];
+  if (obstacle?.kind === 'temporary') return [];
   const freeMiB = nodeManagers
     .filter(({ state }) => state === 'registered')
     .map(({ usedMiB }) => nodeMiB - usedMiB);

@@ -100,14 +100,16 @@ export class NodeTaskClient {
     if (waitingFor === 'constraints' && failures[0] !== undefined)
       return { kind: 'permanent', description: await this.describeFailure(failures[0]) };
     const description = remedy === undefined ? summary : `${summary} (remedy: ${remedy})`;
-    if (expectedStartMs !== undefined) return { kind: 'scheduled', description };
-    // The reply has no field for these cases. If its words change, WAIT_SECONDS still applies.
-    const isPermanent =
-      /more than any agent has|waiting does not help/.test(description) ||
-      (waitingFor === 'quota' &&
-        summary.startsWith(`role ${request.queue} has`) &&
-        !(await this.hasOtherTasks(request.queue)));
-    return { kind: isPermanent ? 'permanent' : 'unknown', description };
+    // The reply has no field for these cases.
+    if (/more than any agent has|waiting does not help/.test(description))
+      return { kind: 'permanent', description };
+    const isOwnQuota = waitingFor === 'quota' && summary.startsWith(`role ${request.queue} has`);
+    // A job waits for its turn as long as any other task would.
+    const isDelayed =
+      expectedStartMs !== undefined ||
+      (waitingFor !== 'constraints' &&
+        (await this.hasOtherTasks(isOwnQuota ? request.queue : undefined)));
+    return { kind: isDelayed ? 'temporary' : isOwnQuota ? 'permanent' : 'unknown', description };
   }
 
   private buildRequest({ holder, nodeMiB, failures }: NodeTasks): SubmitInput {
@@ -128,8 +130,8 @@ export class NodeTaskClient {
     };
   }
 
-  /** Whether the role has tasks whose end would free a part of its quota. */
-  private async hasOtherTasks(queue: string): Promise<boolean> {
+  /** Whether the role, or else the cluster, has tasks whose end would free resources. */
+  private async hasOtherTasks(queue: string | undefined): Promise<boolean> {
     for await (const { name, request } of this.client.list({ queue, states: ['TASK_RUNNING'] }))
       if (name !== TASK_NAME && request.env.MESOZOO_SERVICE === undefined) return true;
     return false;
