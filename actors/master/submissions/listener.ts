@@ -139,6 +139,8 @@ export class SubmissionListener {
 
   onReceiptsEnabled(): void {
     this.follower.startAt(0);
+    // No receipt precedes this position, so there is no gap.
+    this.follower.endGap();
     this.listen();
   }
 

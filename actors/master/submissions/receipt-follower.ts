@@ -94,8 +94,11 @@ export class ReceiptFollower {
   /** Notes the leader's own receipts. Returns the index of the first. */
   addOwn(handled: readonly Omit<Answered, 'index'>[]): number {
     const from = this.position!;
-    for (const { request, receipt } of handled)
+    for (const { request, receipt } of handled) {
       this.awaitConfirmation({ request, receipt, index: this.position!++ });
+      // This master still led after it had reconnected, so no successor's receipts lie in that gap.
+      if (request.isLeaders) this.wasDisconnected = false;
+    }
     return from;
   }
 
