@@ -72,6 +72,8 @@ export async function startReference(spark: Environment): Promise<Manager> {
   const settings = [
     'master.rest.enabled=false',
     'standalone.submit.waitAppCompletion=true',
+    // A worker of Spark 3.5 starts a driver without the module options that Java 17 needs.
+    'driver.extraJavaOptions=--add-opens=java.base/sun.nio.ch=ALL-UNNAMED',
     // The default of YARN and Kubernetes. With its own, 0, the parallelism depends on a race.
     'scheduler.minRegisteredResourcesRatio=0.8',
   ].flatMap((setting) => ['-c', `spark.${setting}`]);
