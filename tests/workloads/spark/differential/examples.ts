@@ -10,7 +10,8 @@ export const settingsByGroup = {
   sql: ['spark.sql.catalogImplementation=hive'],
   streaming: [],
   ml: [],
-  mllib: [],
+  // The lineage of the ALS examples overflows an executor's default stack, on both managers.
+  mllib: ['spark.executor.extraJavaOptions=-Xss16m'],
 } satisfies Record<string, string[]>;
 export type Group = keyof typeof settingsByGroup;
 
@@ -35,7 +36,7 @@ const argumentsByExample: Readonly<Record<string, string>> = {
   'pagerank.py': 'data/mllib/pagerank_data.txt 2',
   'sort.py': 'numbers.txt',
   'wordcount.py': 'words.txt',
-  'mllib/gaussian_mixture_model.py': 'data/mllib/gmm_data.txt 2 --seed 1 --maxIterations 3',
+  'mllib/gaussian_mixture_model.py': 'data/mllib/kmeans_data.txt 2 --seed 1 --maxIterations 3',
   'mllib/kmeans.py': 'data/mllib/kmeans_data.txt 2',
   'mllib/logistic_regression.py': 'points.txt 2',
   'mllib/streaming_linear_regression_example.py': 'watched watched',
