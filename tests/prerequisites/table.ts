@@ -146,6 +146,7 @@ const table = {
       faketime: 'faketime',
     },
   },
+  'ext4 tools': { suites: ['tests/soak/'], packages: { e2fsprogs: 'mkfs.ext4' } },
   'test kernel': {
     suites: ['tests/limits/rootless-and-cgroup-v2.', 'tests/guest/'],
     packages: { 'user-mode-linux': 'linux.uml', 'busybox-static': hasStaticBusybox },
@@ -237,12 +238,17 @@ const table = {
     download: ["a client of Swarm's libkv, built with Go", ensureSwarmClient],
   },
   "example stack's packages": {
-    suites: ['tests/services/stack/stack.', 'tests/services/stack/images.', 'tests/guest/stack.'],
+    suites: [
+      'tests/services/stack/stack.',
+      'tests/services/stack/images.',
+      'tests/guest/stack.',
+      'tests/soak/',
+    ],
     packages: { 'python3-venv': '/usr/lib/python3*/ensurepip' },
     download: ['Celery, Flask and gunicorn from PyPI', ensureStackPackages],
   },
   'example stack': {
-    suites: ['tests/services/stack/'],
+    suites: ['tests/services/stack/', 'tests/soak/'],
     packages: {
       'python3-psycopg2': pythonModule('psycopg2'),
       'redis-tools': 'redis-cli',

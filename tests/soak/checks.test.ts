@@ -5,6 +5,7 @@ import {
   checkErrors,
   checkFinalStates,
   checkLocks,
+  checkOrders,
   checkProgress,
   checkRestarts,
   checkTasks,
@@ -25,6 +26,7 @@ const history: History = {
   run: [run, { ...run, attemptId: 't.2' }],
   lock: [{ ...lease, token: 6, fromMs: 4, toMs: 5 }, lease],
   response: [at],
+  order: [{ ...at, id: 'o' }],
   error: [
     { ...error, atMs: 1 },
     { ...error, workload: 'write' },
@@ -75,9 +77,38 @@ test.each<[string, Partial<History & ClusterState>]>([
     },
   ],
   ['no task starts', { run: [{ ...run, atMs: 1 }] }],
-  ['a response failed', { error: [error] }],
+  ['"response" failed', { error: [error] }],
 ])('finds "%s"', (violation, changes) => {
   expect(check(changes)).toEqual([expect.stringContaining(violation)]);
+});
+
+test('finds an order that is lost, not shipped in time, or shipped twice', () => {
+  expect([...checkOrders(history, { o: 1, unacknowledged: 0 }, 20, 20)]).toEqual([]);
+  expect([...checkOrders(history, {}, 10, 10), ...checkOrders(history, { o: 0 }, 20, 10)]).toEqual(
+    [],
+  );
+  expect([...checkOrders(history, {}, 20, 10)]).toEqual(['the acknowledged order o is lost']);
+  expect([...checkOrders(history, { o: 0 }, 20, 20)]).toEqual(['the order o was not shipped']);
+  expect([...checkOrders(history, { o: 2 }, 20, 10)]).toEqual([
+    'the order o was shipped more than once',
+  ]);
+});
+
+test('a disruption excuses only the few jobs that were in progress, and no lost order', () => {
+  const disruption = [{ step: 'partition', fromMs: 10_000, atMs: 20_000 }];
+  const countViolations = (timesMs: number[], count: number | undefined) => {
+    const order = timesMs.map((atMs) => ({ host: 'a', id: `o${atMs}`, atMs }));
+    const shipments =
+      count === undefined ? {} : Object.fromEntries(order.map(({ id }) => [id, count]));
+    return [...checkOrders({ ...history, order, disruption }, shipments, 30_000, 30_000)].length;
+  };
+  const during = [9000, 11_000, 12_000, 13_000, 20_000];
+  for (const count of [0, 2]) {
+    expect(countViolations(during, count)).toBe(0);
+    expect(countViolations([...during, 14_000], count)).toBe(6);
+    expect(countViolations([1000, 21_000], count)).toBe(2);
+  }
+  expect(countViolations(during, undefined)).toBe(5);
 });
 
 test('finds a task that changes after its end', () => {

@@ -10,6 +10,14 @@ export interface ClusterState {
   tasks: Record<string, { state: TaskState; attempts: number; reason?: string; message?: string }>;
 }
 
+/** How often the example stack has shipped each stored order. */
+export type Shipments = Readonly<Record<string, number>>;
+
+/** The job of an order that was acknowledged this long before a fault may still be in progress. */
+const JOB_DURATION_MAX_MS = 5000;
+/** The worker runs four jobs at once, and Redis may have handed it one more. */
+const JOBS_IN_PROGRESS_MAX = 5;
+
 /** `state` must have everything that was acknowledged before `beforeMs`. */
 export function* checkAcknowledged(history: History, state: ClusterState, beforeMs: number) {
   const isEarlier = ({ atMs }: { atMs: number }) => atMs < beforeMs;
@@ -40,6 +48,40 @@ export function* checkTasks(history: History, state: ClusterState, dueMs: number
       if (attempts === 0) yield `${taskId} has finished without having run`;
     } else if (mayRetry) yield `${taskId} ended as ${task.state} despite its retries`;
   }
+}
+
+/**
+ * Returns the acknowledged orders that were shipped more than once, or not at all although they were
+ * acknowledged before `dueMs`. Each has the disruption during which it was in progress, if any.
+ */
+export function listIrregularOrders(history: History, shipments: Shipments, dueMs: number) {
+  return history.order.flatMap(({ id, atMs }) => {
+    const count = shipments[id];
+    if (count === undefined || count === 1 || (count === 0 && atMs >= dueMs)) return [];
+    const disruption = history.disruption.find(
+      (each) => each.fromMs - JOB_DURATION_MAX_MS <= atMs && atMs <= each.atMs,
+    );
+    return { id, shipments: count, disruption };
+  });
+}
+
+/**
+ * Every order that was acknowledged before `beforeMs` must be stored, whatever the fault. Celery and
+ * Redis can lose or repeat the jobs that are in progress during a disruption, and no others.
+ */
+export function* checkOrders(
+  history: History,
+  shipments: Shipments,
+  beforeMs: number,
+  dueMs: number,
+) {
+  for (const { id, atMs } of history.order)
+    if (atMs < beforeMs && !(id in shipments)) yield `the acknowledged order ${id} is lost`;
+  const irregular = listIrregularOrders(history, shipments, dueMs);
+  for (const [disruption, orders] of Map.groupBy(irregular, (each) => each.disruption))
+    if (disruption === undefined || orders.length > JOBS_IN_PROGRESS_MAX)
+      for (const { id, shipments } of orders)
+        yield `the order ${id} was ${shipments === 0 ? 'not shipped' : 'shipped more than once'}`;
 }
 
 export function* checkFinalStates(earlier: ClusterState['tasks'], later: ClusterState['tasks']) {
@@ -83,10 +125,15 @@ export function* checkProgress(history: History, hosts: readonly string[], since
   if ((history.run.at(-1)?.atMs ?? 0) < sinceMs) yield 'no task starts';
 }
 
-export function* checkErrors(history: History, unaffected: readonly Workload[], sinceMs: number) {
+export function* checkErrors(
+  history: History,
+  unaffected: readonly Workload[],
+  sinceMs: number,
+  untilMs = Infinity,
+) {
   for (const { host, workload, message, atMs } of history.error)
-    if (atMs >= sinceMs && unaffected.includes(workload))
-      yield `a ${workload} failed on ${host} at ${new Date(atMs).toISOString()}: ${message}`;
+    if (atMs >= sinceMs && atMs < untilMs && unaffected.includes(workload))
+      yield `the workload "${workload}" failed on ${host} at ${new Date(atMs).toISOString()}: ${message}`;
 }
 
 /** The maps have the pid of each `HOST/PROCESS`. `expected` lists those that may restart. */

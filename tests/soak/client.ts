@@ -11,10 +11,13 @@ import { promisify } from 'node:util';
 import zookeeper from 'node-zookeeper-client';
 import { createRecipes, openSession } from '../../runtime/framework.ts';
 import { connectCluster } from '../../runtime/nats/client-connection.ts';
+import { placeOrder } from '../services/stack/example.ts';
 import { Journal, type Workload } from './journal.ts';
 
 const SESSION_TIMEOUT_MS = 10_000;
 const REQUEST_TIMEOUT_MS = 30_000;
+const SHOP_URL = 'http://127.0.0.1:8710';
+const JOB_SECONDS = 0.5;
 
 const [directory, zookeeperPort] = process.argv.slice(2) as [string, string];
 const host = hostname();
@@ -122,6 +125,14 @@ async function callService(count: number): Promise<void> {
   journal.append('response', { host });
 }
 
+async function order(count: number): Promise<void> {
+  const id = `${host}-${count}`;
+  const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+  const failure = await placeOrder(SHOP_URL, id, JOB_SECONDS, signal);
+  if (failure !== undefined) throw new Error(failure.split('\n')[0]);
+  journal.append('order', { host, id });
+}
+
 async function repeat(workload: Workload, pauseMs: number, run: (count: number) => Promise<void>) {
   for (let count = 1; !existsSync(join(directory, 'stop')); count++) {
     await run(count).catch((error) =>
@@ -136,5 +147,6 @@ await Promise.all([
   repeat('task', 2000, submit),
   repeat('lock', 100, holdLock),
   repeat('response', 500, callService),
+  repeat('order', 2000, order),
 ]);
 process.exit();

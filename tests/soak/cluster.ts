@@ -1,5 +1,6 @@
 /** Three hosts, each with a coord, a master, an agent and a small disk, and a spare host for restores. */
 import {
+  copyFileSync,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -9,10 +10,14 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import type { ServiceSummary } from '../../protocol/services/service-views.ts';
 import { buildArchives, getArchivesDirectory } from '../../supervisor/install/archives.ts';
+import { ensureNatsServer } from '../../supervisor/nats/nats-server.ts';
 import { type Host, Network } from '../hosts/network.ts';
+import { SERVICES } from '../services/stack/example.ts';
 import type { ClusterState } from './checks.ts';
 import { Journal, PROBED_HOST } from './journal.ts';
+import { Stack } from './stack.ts';
 
 export const DISK = '/var/lib';
 export const DATA = `${DISK}/mesozoo`;
@@ -88,6 +93,7 @@ export async function sendSignal(host: Host, signal: string, names: readonly Pro
 export class SoakCluster {
   readonly network = new Network(0);
   readonly hosts: Host[] = [];
+  readonly stack = new Stack(this.network);
   readonly directory: string;
   readonly journal: Journal;
   spare!: Host;
@@ -110,13 +116,16 @@ export class SoakCluster {
     const [first, ...others] = this.hosts as [Host, ...Host[]];
     await this.up(first);
     for (const host of others) {
-      const { token } = JSON.parse(await first.runOk('mesozoo invite --coord --master --json'));
+      const { token } = JSON.parse(
+        await first.runOk('mesozoo host invite --coord --master --json'),
+      );
       await host.runOk(`mesozoo join ${token} --data ${DATA}`);
     }
     writeFileSync(first.path('/home/echo.json'), JSON.stringify(SERVICE));
     await first.runOk(
       'mesozoo service apply echo.json && mesozoo zk create /writes && mesozoo zk create /padding',
     );
+    await this.stack.deploy(first);
     for (const host of this.hosts)
       await host.runOk(
         `exec >${this.directory}/client-${host.name}.log 2>&1
@@ -141,6 +150,19 @@ export class SoakCluster {
     );
   }
 
+  /** Returns nothing if the cluster and all services are healthy, and every host has a master. */
+  async listHealthProblems(): Promise<string[]> {
+    const { code, out, all } = await this.hosts[0]!.run('mesozoo status --json');
+    if (code !== 0) return [`mesozoo status exits with ${code}: ${all.replace(out, '')}`];
+    const status: { masters: unknown[]; services?: ServiceSummary[] } = JSON.parse(out);
+    if (status.masters.length !== this.hosts.length)
+      return [`${status.masters.length} masters run`];
+    return [SERVICE.name, ...SERVICES].flatMap((name) => {
+      const state = status.services?.find((each) => each.name === name)?.state ?? 'not listed';
+      return state === 'healthy' ? [] : `the service ${name} is ${state}`;
+    });
+  }
+
   async readState(host: Host): Promise<ClusterState> {
     const port = 2180 + this.getCoordNumber(host);
     return JSON.parse(await host.runOk(`node ${import.meta.dirname}/read-state.ts ${port}`));
@@ -162,6 +184,11 @@ export class SoakCluster {
     for (const host of this.network.hosts)
       if (existsSync(host.mountedPath(DATA)))
         await host.run(`tar -czf ${this.directory}/logs-${name}-${host.name}.tgz -C ${DATA} logs`);
+    for (const service of SERVICES)
+      await this.hosts[0]?.run(
+        `for command in status 'logs --tail 300' 'logs --previous'; do mesozoo service $command ${service}
+        done >${this.directory}/logs-${name}-${service}.txt 2>&1`,
+      );
   }
 
   /** Returns what survived the last full garbage collection, if that is known. */
@@ -186,6 +213,11 @@ export class SoakCluster {
     mkdirSync(probes.SOAK_LIVE_DIRECTORY, { recursive: true });
     const host = await this.network.add(name, { ...ENV, ...(name === PROBED_HOST && probes) });
     symlinkSync(process.execPath, host.path('/usr/local/bin/node'));
+    // A host has no route to a package mirror. It may also not see the real host's /usr/local.
+    copyFileSync(
+      (await ensureNatsServer(console.log)).path,
+      host.path('/usr/local/bin/nats-server'),
+    );
     await host.runOk(`set -e
       truncate -s 2G disk; mkfs.ext4 -q -m 0 -i 4096 disk; mount -o loop disk ${DISK}
       mkdir -p ${INSTALLATION}; tar -xzf ${this.archive} --strip-components 1 -C ${INSTALLATION}

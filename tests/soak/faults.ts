@@ -40,12 +40,17 @@ export interface Fault {
   readonly restarts?: readonly ProcessName[];
   /** All hosts are victims. */
   readonly isClusterWide?: boolean;
-  /** The workloads that must see no error. */
+  /** It may restart the database and the queue, as may a fault that has `listTaskEnds`. */
+  readonly restartsStores?: boolean;
+  /** The workloads that must see no error. With `order`, each job must also run exactly once. */
   readonly unaffected?: readonly Workload[];
   /** The states other than TASK_FINISHED in which it may end a task that forbids retries. */
   readonly listTaskEnds?: (durationMs: number) => readonly TaskState[];
   run(context: Context): Promise<{ detail?: string; violations?: Iterable<string> }>;
 }
+
+/** Instances and proxies keep serving without masters, coords, agents and NATS. */
+const SERVED: readonly Workload[] = ['response', 'order'];
 
 /** A new leading master removes an agent after 20 s, which includes the time to reconnect. */
 const listEndsOfAbsence = (durationMs: number): TaskState[] =>
@@ -75,6 +80,7 @@ function suspend(name: string, names: readonly ProcessName[], leader?: Fault['le
     name: `pause-${name}`,
     leader,
     ...(names.includes('agent') && { listTaskEnds: listEndsOfAbsence }),
+    ...(!names.includes('proxy') && { unaffected: SERVED }),
     async run({ host, durationMs }) {
       await sendSignal(host, 'STOP', names);
       return wait(durationMs).finally(() => sendSignal(host, 'CONT', names));
@@ -120,6 +126,7 @@ function flipBit(kind: 'log' | 'snapshot'): Fault {
   return {
     name: `flip-${kind}`,
     restarts: ['coord'],
+    unaffected: SERVED,
     async run({ cluster, host, random }) {
       const coord = `coord-${cluster.getCoordNumber(host)}`;
       const directory = host.mountedPath(`${DATA}/${coord}/state`);
@@ -186,7 +193,7 @@ function upgrade(ending: 'finalize' | 'rollback'): Fault {
     name: `upgrade-${ending}`,
     restarts: ['coord', 'master', 'agent'],
     isClusterWide: true,
-    unaffected: ['response', 'task'],
+    unaffected: [...SERVED, 'task'],
     async run({ cluster, host }) {
       const steps = cluster.journal.read().step.length;
       const target = releaseVersion.replace(/(\d+)(-dev)?$/, (_, patch) =>
@@ -233,10 +240,10 @@ async function rotateSecrets({ cluster, host }: Context) {
 }
 
 export const faults: readonly Fault[] = [
-  kill('coord', ['coord'], { leader: 'coord', unaffected: ['response'] }),
-  kill('master', ['master'], { leader: 'master', unaffected: ['response', 'write'] }),
+  kill('coord', ['coord'], { leader: 'coord', unaffected: SERVED }),
+  kill('master', ['master'], { leader: 'master', unaffected: [...SERVED, 'write'] }),
   kill('agent', ['agent'], { unaffected: workloads }),
-  kill('nats', ['nats', 'outer-nats']),
+  kill('nats', ['nats', 'outer-nats'], { unaffected: SERVED }),
   kill('proxy', ['proxy']),
   kill('host', processNames),
   kill('cluster', processNames, { isClusterWide: true }),
@@ -259,7 +266,7 @@ export const faults: readonly Fault[] = [
   {
     name: 'rotate',
     isClusterWide: true,
-    unaffected: ['response', 'task'],
+    unaffected: [...SERVED, 'task'],
     run: rotateSecrets,
   },
   { name: 'backup-restore', unaffected: workloads, run: backUpAndRestore },
@@ -267,6 +274,19 @@ export const faults: readonly Fault[] = [
     name: 'rollout',
     unaffected: workloads,
     run: ({ host }) => host.runOk('mesozoo service restart echo', TIMEOUT_MS).then(() => ({})),
+  },
+  {
+    name: 'stack-update',
+    unaffected: workloads,
+    run: async ({ cluster, host }) => ({
+      detail: `release ${await cluster.stack.applyNextRelease(host)}`,
+    }),
+  },
+  {
+    name: 'stack-restart-db',
+    restartsStores: true,
+    unaffected: workloads,
+    run: ({ host }) => host.runOk('mesozoo service restart db', TIMEOUT_MS).then(() => ({})),
   },
 ];
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 
 /** The host that keeps its processes longest. Only there are garbage collections forced. */
 export const PROBED_HOST = 'a';
-export const workloads = ['write', 'task', 'lock', 'response'] as const;
+export const workloads = ['write', 'task', 'lock', 'response', 'order'] as const;
 export type Workload = (typeof workloads)[number];
 
 export interface Entries {
@@ -20,6 +20,12 @@ export interface Entries {
   lock: { host: string; token: number; fromMs: number; toMs: number };
   /** A correct response of the service. */
   response: { host: string };
+  /** An order that the example stack has acknowledged. */
+  order: { host: string; id: string };
+  /** The period from the start of a fault that may fail orders until the recovery from it. */
+  disruption: { step: string; fromMs: number };
+  /** An order that was not shipped exactly once by the end of the run. */
+  irregular: { id: string; shipments: number; step: string };
   /** A request that failed or timed out. */
   error: { host: string; workload: Workload; message: string };
   /** Written by a task's own process. */
@@ -42,7 +48,20 @@ export type Entry<Kind extends keyof Entries> = Entries[Kind] & { atMs: number }
 export type History = { [Kind in keyof Entries]: Entry<Kind>[] };
 
 export function createHistory(): History {
-  const kinds = [...workloads, 'start', 'error', 'run', 'unsuccessful', 'process', 'disk', 'step'];
+  const kinds = [
+    ...workloads,
+    ...[
+      'start',
+      'disruption',
+      'irregular',
+      'error',
+      'run',
+      'unsuccessful',
+      'process',
+      'disk',
+      'step',
+    ],
+  ];
   return Object.fromEntries(kinds.map((kind) => [kind, []])) as unknown as History;
 }
 

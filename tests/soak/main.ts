@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import { registerInterruptCleanup } from '../cluster/interrupt-cleanup.ts';
 import { requirePrerequisites } from '../prerequisites/install.ts';
+import { listPrerequisites } from '../prerequisites/table.ts';
 import { SoakCluster } from './cluster.ts';
 import { faults } from './faults.ts';
 import { Journal } from './journal.ts';
@@ -43,7 +44,7 @@ if (!(options.minutes >= 0)) command.error('--minutes must be a number, at least
 if (existsSync(directory)) command.error(`--out: ${directory} exists; name a new directory`);
 // The path becomes part of shell commands.
 if (/[^\w./-]/.test(directory)) command.error('--out may contain only letters, digits and _./-');
-await requirePrerequisites('root', 'network tools');
+await requirePrerequisites(...listPrerequisites('tests/soak/main.ts'));
 
 mkdirSync(directory, { recursive: true });
 console.log(`seed ${options.seed}, results in ${directory}`);

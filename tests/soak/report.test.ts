@@ -22,6 +22,8 @@ test('the report of a run in progress shows a failed step, a leak and a restart'
     });
   for (const taskId of ['t', 'u'])
     journal.append('unsuccessful', { taskId, state: 'TASK_LOST', reason: 'R', step: 'kill' });
+  journal.append('order', { host: 'a', id: 'o' });
+  journal.append('irregular', { id: 'o', shipments: 0, step: 'partition' });
   journal.append('step', {
     name: 'kill',
     detail: 'a',
@@ -37,5 +39,6 @@ test('the report of a run in progress shows a failed step, a leak and a restart'
   expect(report).toMatch(/unfinished\. 1 of 1 steps failed.*creates \| 1 \|.*z is lost/s);
   expect(report).toContain('| 10, 20, 30, 40 | ?, 5, 5, 5 | 9, 9, 9, 9 |');
   expect(report).toContain('| kill | TASK_LOST | R | 2 |');
+  expect(report).toMatch(/example stack \| 1 \| 0 \|.*\| partition \| 1 \| 0 \|/s);
   expect(plot(journal.read())).toMatch(/"M\d+,70h0M\d+,56 \d+,42 \d+,28 \d+,14h0"/);
 });

@@ -11,6 +11,7 @@ const LABELS = {
   task: 'Task submissions',
   lock: 'Lock grants',
   response: 'Service requests',
+  order: 'Orders of the example stack',
 };
 
 const formatSeconds = (ms: number) => `${Math.round(ms / 1000)} s`;
@@ -90,6 +91,16 @@ export function formatReport(history: History): string {
         ),
       ]
         .map(([cells, { length }]) => [cells, length])
+        .sort(),
+    ),
+    formatTable(
+      ['Step', 'Orders never shipped', 'Orders shipped more than once'],
+      [...Map.groupBy(history.irregular, ({ step }) => step)]
+        .map(([step, orders]) => [
+          step,
+          orders.filter(({ shipments }) => shipments === 0).length,
+          orders.filter(({ shipments }) => shipments > 1).length,
+        ])
         .sort(),
     ),
     formatTable(

@@ -12,16 +12,20 @@ import {
   checkErrors,
   checkFinalStates,
   checkLocks,
+  checkOrders,
   checkProgress,
   checkRestarts,
   checkTasks,
   checkUnsuccessful,
+  listIrregularOrders,
   listUnsuccessful,
+  type Shipments,
 } from './checks.ts';
 import { listProcesses, type SoakCluster, TIMEOUT_MS, waitFor } from './cluster.ts';
 import { type Fault, quiet } from './faults.ts';
-import type { Entries } from './journal.ts';
+import { type Entries, workloads } from './journal.ts';
 import { formatStep, writeReport } from './report.ts';
+import { listStorePids, STORES } from './stack.ts';
 
 const SAMPLE_INTERVAL_MS = 20_000;
 /** On both sides of the timeouts of sessions (10 s) and agents (10 s, then 30 s). */
@@ -40,7 +44,10 @@ export class Runner {
   private readonly random: SeededRandom;
   private readonly violations = new Set<string>();
   private tasks: ClusterState['tasks'] = {};
+  private shipments: Shipments = {};
   private stepCount = 0;
+  /** When the cluster last recovered. No request may fail from then until the next fault. */
+  private recoveredMs = 0;
 
   constructor(cluster: SoakCluster, options: SoakOptions) {
     this.cluster = cluster;
@@ -97,7 +104,7 @@ export class Runner {
     const random = this.random.fork(++this.stepCount);
     const { spared, durationMs = random.pick(DURATIONS_MS) } = options;
     const { name, restarts = [], unaffected = [] } = fault;
-    const pids = this.readPids();
+    const pids = await this.readPids();
     await pause(Math.min(REST_MAX_MS, this.options.minutes * 200));
     const leader = fault.leader && (await cluster.findLeader(fault.leader));
     const candidates = random.shuffle(
@@ -109,13 +116,21 @@ export class Runner {
     const recordFailure = (error: Error) => void problems.push(error.message);
 
     const fromMs = Date.now();
+    problems.push(...checkErrors(cluster.journal.read(), workloads, this.recoveredMs, fromMs));
     const outcome = await fault.run({ cluster, random, host, durationMs }).catch(recordFailure);
     const healedMs = Date.now();
     await this.waitForRecovery().catch(recordFailure);
     const recoveryMs = Date.now() - healedMs;
+    if (!unaffected.includes('order')) cluster.journal.append('disruption', { step: name, fromMs });
 
     const violations = await this.check(name, host, fromMs - TIMEOUT_MS).catch(recordFailure);
     const expected = victims.flatMap((victim) => restarts.map((each) => `${victim}/${each}`));
+    const taskEnds = fault.listTaskEnds?.(durationMs) ?? [];
+    // The victim of a partition is not always the host that loses its tasks.
+    if (fault.restartsStores || taskEnds.length > 0)
+      expected.push(
+        ...cluster.hosts.flatMap((each) => STORES.map((store) => `${each.name}/${store}`)),
+      );
     const detail = [...(fault === quiet ? [] : victims), outcome?.detail]
       .filter(Boolean)
       .join(', ');
@@ -128,18 +143,14 @@ export class Runner {
         ...problems,
         ...(outcome?.violations ?? []),
         ...(violations ?? []),
-        ...checkErrors(cluster.journal.read(), unaffected, fromMs),
-        ...checkUnsuccessful(
-          cluster.journal.read(),
-          fault.listTaskEnds?.(durationMs) ?? [],
-          fromMs,
-        ),
-        ...checkRestarts(pids, this.readPids(), expected),
+        ...checkErrors(cluster.journal.read(), unaffected, fromMs, this.recoveredMs),
+        ...checkUnsuccessful(cluster.journal.read(), taskEnds, fromMs),
+        ...checkRestarts(pids, await this.readPids(), expected),
       ],
     });
   }
 
-  /** Stops the workloads, waits for their tasks, and checks every host's replica. */
+  /** Stops the workloads, waits for their tasks and jobs, and checks every host's replica. */
   private async runFinalCheck(): Promise<void> {
     const { cluster } = this;
     const fromMs = Date.now();
@@ -147,14 +158,28 @@ export class Runner {
     const toProblems = (error: Error) => [error.message];
     let problems = await waitFor(async () => {
       const { tasks } = await cluster.readState(cluster.hosts[0]!);
-      return cluster.journal
-        .read()
-        .task.filter(({ taskId }) => tasks[taskId] && !isFinal(tasks[taskId].state))
-        .map(({ taskId }) => `${taskId} has not ended`);
+      const shipments = await cluster.stack.readShipments(cluster.hosts[0]!);
+      const history = cluster.journal.read();
+      const unshipped = listIrregularOrders(history, shipments, Infinity).filter(
+        (each) => each.shipments === 0 && each.disruption === undefined,
+      );
+      return [
+        ...history.task
+          .filter(({ taskId }) => tasks[taskId] && !isFinal(tasks[taskId].state))
+          .map(({ taskId }) => `${taskId} has not ended`),
+        ...unshipped.map(({ id }) => `the order ${id} is not shipped`),
+      ];
     }).then((): string[] => [], toProblems);
     for (const host of cluster.hosts)
       problems = problems.concat(await this.check('final-check', host, fromMs).catch(toProblems));
     problems.push(...checkUnsuccessful(cluster.journal.read(), [], fromMs));
+    problems.push(...checkErrors(cluster.journal.read(), workloads, this.recoveredMs));
+    for (const { disruption, ...order } of listIrregularOrders(
+      cluster.journal.read(),
+      this.shipments,
+      fromMs,
+    ))
+      cluster.journal.append('irregular', { ...order, step: disruption?.step ?? 'none' });
     const byState = Map.groupBy(
       cluster.journal.read().task,
       ({ taskId }) => this.tasks[taskId]?.state,
@@ -163,9 +188,9 @@ export class Runner {
     await this.record({ name: 'final-check', detail, fromMs, recoveryMs: 0, problems });
   }
 
-  /** Waits until the cluster is healthy, and every workload succeeds on every host. */
+  /** Waits until the cluster is healthy, every workload succeeds on every host, and orders are shipped. */
   private async waitForRecovery(): Promise<void> {
-    const { hosts, journal } = this.cluster;
+    const { hosts, journal, stack } = this.cluster;
     const waitForProgress = (sinceMs = Date.now()) =>
       waitFor(() =>
         checkProgress(
@@ -174,21 +199,28 @@ export class Runner {
           sinceMs,
         ),
       );
-    await waitForProgress();
-    await waitFor(async () => {
-      const { code, all } = await hosts[0]!.run(
-        'mesozoo status && mesozoo service status echo --json',
-      );
-      const isWhole = all.match(/ standby /g)?.length === 2 && /"state": "healthy"/.test(all);
-      return code === 0 && isWhole ? [] : [all];
-    });
-    await waitForProgress();
+    try {
+      await waitForProgress();
+      await waitFor(() => this.cluster.listHealthProblems());
+      const healthyMs = Date.now();
+      await waitForProgress();
+      await waitFor(async () => {
+        const shipments = await stack.readShipments(hosts[0]!).catch((): Shipments => ({}));
+        const isShipping = journal
+          .read()
+          .order.some(({ id, atMs }) => atMs >= healthyMs && shipments[id]);
+        return isShipping ? [] : ['no new order is shipped'];
+      });
+    } finally {
+      this.recoveredMs = Date.now();
+    }
   }
 
   /** Returns the violations that no earlier call has returned. */
   private async check(step: string, host: Host, dueMs: number): Promise<string[]> {
     const beforeMs = Date.now();
     const state = await this.cluster.readState(host);
+    this.shipments = await this.cluster.stack.readShipments(host);
     const history = this.cluster.journal.read();
     for (const task of listUnsuccessful(history, state))
       this.cluster.journal.append('unsuccessful', { ...task, step });
@@ -197,15 +229,20 @@ export class Runner {
       ...checkTasks(history, state, dueMs),
       ...checkFinalStates(this.tasks, state.tasks),
       ...checkLocks(history),
+      ...checkOrders(history, this.shipments, beforeMs, dueMs),
     ].filter((each) => !this.violations.has(each));
     for (const each of found) this.violations.add(each);
     this.tasks = state.tasks;
     return found;
   }
 
-  private readPids(): Map<string, number> {
+  private async readPids(): Promise<Map<string, number>> {
     const processes = this.cluster.hosts.flatMap(listProcesses);
-    return new Map(processes.map(({ host, name, pid }) => [`${host}/${name}`, pid]));
+    const stores = await Promise.all(this.cluster.hosts.map(listStorePids));
+    return new Map([
+      ...processes.map(({ host, name, pid }) => [`${host}/${name}`, pid] as const),
+      ...stores.flat(),
+    ]);
   }
 
   private async record(step: Entries['step']): Promise<void> {

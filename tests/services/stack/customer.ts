@@ -1,6 +1,7 @@
 /** A client of examples/stack/ that keeps placing orders, and checks later that none is lost. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, onTestFinished } from 'vitest';
+import { placeOrder } from './example.ts';
 
 export const PATIENT = { timeout: 300_000, interval: 500 };
 const ORDER_INTERVAL_MS = 400;
@@ -27,12 +28,10 @@ export class Customer {
   /** Places an order whose job takes `seconds`. Resolves with whether it was acknowledged. */
   async order(seconds: number): Promise<boolean> {
     const id = `order-${this.count++}`;
-    const outcome = await fetch(`${this.url}/orders/${id}?seconds=${seconds}`, { method: 'PUT' })
-      .then(async (reply) => `${reply.status} ${await reply.text()}`.trim())
-      .catch((error: Error) => `${error.cause}`);
-    if (outcome === '201') this.acknowledged.push(id);
-    else this.failures.push(`${id}: ${outcome}`);
-    return outcome === '201';
+    const failure = await placeOrder(this.url, id, seconds);
+    if (failure === undefined) this.acknowledged.push(id);
+    else this.failures.push(`${id}: ${failure}`);
+    return failure === undefined;
   }
 
   /** Waits until a new order succeeds, and all that were acknowledged so far are stored and shipped. */

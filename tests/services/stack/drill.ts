@@ -4,7 +4,7 @@
  */
 import { chmodSync, cpSync, writeFileSync } from 'node:fs';
 import { userInfo } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { expect } from 'vitest';
 import type { ClusterState } from '../../../protocol/cluster/cluster-api.ts';
 import type { ServiceStatus } from '../../../protocol/services/service-views.ts';
@@ -12,9 +12,8 @@ import { DataDirectory } from '../../../supervisor/config/data-directory.ts';
 import { openShell } from '../../operations/shell.ts';
 import { reservePort } from '../../support/nats-server.ts';
 import { Customer, PATIENT } from './customer.ts';
+import { EXAMPLE, SERVICES } from './example.ts';
 
-export const EXAMPLE = resolve(import.meta.dirname, '../../../examples/stack');
-const SERVICES = ['db', 'queue', 'web', 'worker'];
 const PASSWORD = 'b7c1-not-in-any-znode';
 const UP = 'mesozoo up --detach --no-example --no-link --agents 3';
 /** Far longer than the 3 s of grace that a batch task gets. */

@@ -6,7 +6,8 @@ import { promisify } from 'node:util';
 import { afterAll, onTestFinished, test } from 'vitest';
 import { openDocker } from '../../prerequisites/docker.ts';
 import { ensureStackPackages } from '../../support/python.ts';
-import { EXAMPLE, runDrill } from './drill.ts';
+import { runDrill } from './drill.ts';
+import { EXAMPLE } from './example.ts';
 
 const IMAGE = 'mesozoo-test/shop';
 
