@@ -132,6 +132,20 @@ test.each([1, 2, 3])('an idle cluster sends few messages and fires few timers, s
   expect(timers / 60).toBeLessThan(10);
 });
 
+test('the quorum is quiescent between rare writes', () => {
+  const countMessages = (intervalMs: number) => {
+    const { cluster } = startSleeper(1, 2400);
+    const client = cluster.client();
+    const messages = vi.spyOn(cluster.world.server, 'arrived');
+    for (let write = 0; write < 20; write++) {
+      client.request(subjects.znode('create'), { path: `/${write}` });
+      cluster.run(intervalMs);
+    }
+    return messages.mock.calls.length;
+  };
+  expect(countMessages(900)).toBeLessThan(1.5 * countMessages(300));
+});
+
 describe('during quiescence', () => {
   test('the leader does not rescan the system znodes', () => {
     const { cluster } = startSleeper(1);

@@ -12,7 +12,10 @@ export interface CoordTiming {
   readonly resendMs: number;
   /** Interval of deadline checks, session reports and other work that is not urgent. */
   readonly housekeepingMs: number;
-  /** The quorum quiesces after this long without requests (timing/quiescence.ts). */
+  /**
+   * The quorum quiesces after this long without requests (timing/quiescence.ts). It is short, so
+   * that a cluster with a request or two per second is quiescent between them.
+   */
   readonly quiesceAfterMs: number;
   /**
    * The longest heartbeat interval during quiescence; slightly longer than a master's ping
@@ -67,7 +70,7 @@ export const defaultTiming: CoordTiming = {
   electionTimeoutMs: 400,
   resendMs: 200,
   housekeepingMs: 200,
-  quiesceAfterMs: 1000,
+  quiesceAfterMs: 100,
   quiescentIntervalMs: SLOW_COALESCING_PERIOD_MS + 20,
   shortQuiescentIntervalMs: COALESCING_PERIOD_MS + 20,
   reportLingerMs: 10,

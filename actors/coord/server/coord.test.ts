@@ -116,7 +116,9 @@ describe('empty containers and expired TTL nodes', () => {
 
 describe('a leader whose process has died', () => {
   const succeededAfterMs = (death: 'process' | 'host', seed: number) => {
-    const cluster = new Cluster({ seed, timing: { electionTimeoutMs: 4000 } }).ready();
+    // simulation/idle.slow.test.ts has the case of a quiescent quorum.
+    const timing = { electionTimeoutMs: 4000, quiesceAfterMs: 60_000 };
+    const cluster = new Cluster({ seed, timing }).ready();
     const leader = cluster.leader()!;
     const diedMs = cluster.world.nowMs;
     leader.process.crash(death);
