@@ -31,6 +31,10 @@ const resources = refine(
   record({ cpus: amount, mem: amount, disk: amount, gpus: amount, ports: list(portRange) }),
   isAmounts,
 );
+/** A task requests far less. Near 2^53 thousandths, releasing an amount would corrupt its pool's totals. */
+const attemptResources = refine(resources, ({ ports, ...amounts }) =>
+  Object.values(amounts).every((value) => value <= 1e12),
+);
 const id = record({ value: anyText });
 const constraint = record({
   attribute: anyText,
@@ -88,8 +92,10 @@ export const storedTaskState = record({
     record({
       attemptId: anyText,
       agentId: anyText,
-      resources,
-      ranks: optional(list(record({ attemptId: anyText, agentId: anyText, resources }))),
+      resources: attemptResources,
+      ranks: optional(
+        list(record({ attemptId: anyText, agentId: anyText, resources: attemptResources })),
+      ),
       stagedAtMs: anyNumber,
       endedAtMs: optional(anyNumber),
     }),
@@ -105,6 +111,7 @@ export const storedLaunch = record({
   stagedAtMs: anyNumber,
   role: anyText,
   user: anyText,
+  kind: optional(anyText),
   resources,
   updateNumber: integer(),
   statuses: integer(),

@@ -22,6 +22,7 @@ import { fromImage, toImage, znodeStates } from '../../actors/coord/znodes/state
 import type { NodeRecord } from '../../actors/coord/znodes/store/tree.ts';
 import type { SessionId, Zxid } from '../../protocol/core/ids.ts';
 import { CONFIG_PATH } from '../../protocol/znodes/paths.ts';
+import { isLong } from '../../tests/long-form.ts';
 import { readCompleteState } from '../backup/coord-files.ts';
 import { writeQuorum } from '../backup/new-quorum.ts';
 import { DataDirectory } from '../config/data-directory.ts';
@@ -283,7 +284,7 @@ function fuzz(
         expect(error.code, error.stack).toBe('BAD_ZOOKEEPER_DATA'),
       );
     }),
-    { numRuns: process.env.MESOZOO_TEST_LONG ? 1000 : 40 },
+    { numRuns: isLong ? 1000 : 40 },
   );
 }
 
@@ -292,11 +293,15 @@ test.each([
   ['plain-3.10', 'log.57', 3000],
   ['fuzzy-gz-3.9', 'snapshot.fbb.gz', 5800],
   ['torn-snappy-3.8', 'snapshot.9b.snappy', 2600],
-] as const)('%s: a changed byte in %s never changes the result', async (sample, name, end) => {
-  unpack(sample);
-  const digest = fromImage(await read()).digest();
-  await fuzz(name, end, (image) => expect(fromImage(image).digest()).toBe(digest));
-});
+] as const)(
+  '%s: a changed byte in %s never changes the result',
+  async (sample, name, end) => {
+    unpack(sample);
+    const digest = fromImage(await read()).digest();
+    await fuzz(name, end, (image) => expect(fromImage(image).digest()).toBe(digest));
+  },
+  300_000,
+);
 
 function expectLoadable(image: StateImage): void {
   const snapshot = fromImage(image).snapshot(2 ** 16);

@@ -66,6 +66,9 @@ test.each([
   [`${taskPath('running')}/state`, '"attempt":', '"was":', 'it has no attempt of its own'],
   [launchPath, '"agentId":"a1"', '"agentId":"a2"', 'the launch names two agents'],
   [launchPath, /"value":"\w+","kill/, '"value":"killing","kill', 'killRequested is false'],
+  [`${taskPath('gang')}/state`, '"ranks":[', '"was":[', 'more launches than ranks'],
+  [`${taskPath('running')}/state`, '"cpus":1', '"cpus":1e15', 'attempt.resources'],
+  [getPath('service-versions/.'), '"name":"web"', '"name":"other"', 'it names two services'],
   [getPath('roles/small'), '{', '[', 'JSON'],
 ])('%s is reported and kept, after %s became %s', (path, from, to, cause) => {
   const damaged = damage(path, from, to);

@@ -26,18 +26,20 @@ export const configRecord = z.object({
   sequence: z.int(),
 });
 
-export const versionRecord = z.object({
-  number: z.int(),
-  request: z.looseObject({ constraints: objects }).refine(storedRequest),
-  settings: z.object({
-    name: z.string(),
-    config: objects,
-    update: z.object({ deadlineSeconds: z.number() }),
-    shutdown: anyObject,
-  }),
-  digests: anyObject,
-  pins: objects,
-});
+export const versionRecord = z
+  .object({
+    number: z.int(),
+    request: z.looseObject({ constraints: objects }).refine(storedRequest),
+    settings: z.object({
+      name: z.string(),
+      config: objects,
+      update: z.object({ deadlineSeconds: z.number() }),
+      shutdown: anyObject,
+    }),
+    digests: anyObject,
+    pins: objects,
+  })
+  .refine(({ request, settings }) => request.name === settings.name, 'it names two services');
 
 export const serviceRecord = z.object({
   name: z.string(),

@@ -37,6 +37,8 @@ export function requireConsistent(task: Task, stored: TaskStateNode | undefined)
   if (chart.isActive && array === undefined) {
     check(attempt?.attemptId.startsWith(`${id}.`) === true, 'it has no attempt of its own');
     check(attempt!.ranks?.length !== 0, 'its gang has no ranks');
+    const rankCount = attempt!.ranks?.length ?? 1;
+    check((stored?.launches?.length ?? 0) <= rankCount, 'it has more launches than ranks');
   }
   for (const { like } of request.constraints) if (like !== undefined) compileMatcher(like);
   return task;
