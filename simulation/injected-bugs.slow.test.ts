@@ -35,7 +35,7 @@ const rows: readonly Row[] = [
     bug: 'majority-counted-wrong',
     profile: 'partitions',
     seeds: 40,
-    knownSeed: 3,
+    knownSeed: 5,
     checker: 'one-value-per-slot',
   },
   {
@@ -49,7 +49,7 @@ const rows: readonly Row[] = [
     bug: 'commit-index-under-another-ballot',
     profile: 'duel',
     seeds: 60,
-    knownSeed: 1,
+    knownSeed: 6,
     checker: 'one-value-per-slot',
   },
   {
@@ -71,7 +71,7 @@ const rows: readonly Row[] = [
     bug: 'wiped-disk-votes',
     profile: 'wipes',
     seeds: 100,
-    knownSeed: 13,
+    knownSeed: 14,
     checker: 'one-value-per-slot',
   },
   {
@@ -85,7 +85,7 @@ const rows: readonly Row[] = [
     bug: 'stale-epoch-accepted',
     profile: 'late',
     seeds: 100,
-    knownSeed: 1,
+    knownSeed: 13,
     checker: 'epoch-fencing',
   },
   {
@@ -163,7 +163,7 @@ const rows: readonly Row[] = [
     bug: 'capacity-not-notified',
     profile: 'day',
     seeds: 12,
-    knownSeed: 4,
+    knownSeed: 3,
     checker: 'work-conserving',
   },
   {
@@ -191,21 +191,21 @@ const rows: readonly Row[] = [
     bug: 'last-receipts-not-read',
     profile: 'publishes',
     seeds: 20,
-    knownSeed: 1,
+    knownSeed: 5,
     checker: 'publish-not-repeated',
   },
   {
     bug: 'standby-not-aligned',
     profile: 'publishes',
     seeds: 20,
-    knownSeed: 1,
+    knownSeed: 3,
     checker: 'publish-not-lost',
   },
   {
     bug: 'missed-requests-not-forwarded',
     profile: 'publishes',
     seeds: 20,
-    knownSeed: 10,
+    knownSeed: 1,
     checker: 'publish-not-lost',
   },
   {
@@ -324,7 +324,7 @@ const rows: readonly Row[] = [
     bug: 'eviction-omitted',
     profile: 'lending',
     seeds: 80,
-    knownSeed: 3,
+    knownSeed: 24,
     checker: 'instance-not-delayed',
   },
   {
@@ -345,7 +345,7 @@ const rows: readonly Row[] = [
     bug: 'lent-memory-ignored',
     profile: 'lending',
     seeds: 20,
-    knownSeed: 1,
+    knownSeed: 4,
     checker: 'no-overcommit',
   },
   {
