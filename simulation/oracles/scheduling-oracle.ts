@@ -53,11 +53,21 @@ export class SchedulingOracle {
   }
 
   slot(applied: AppliedSlot): void {
-    for (const operation of appliedOperations(applied)) {
+    const steps = [...appliedOperations(applied)].map((operation) => ({
+      operation,
+      changes: [...this.launchChanges.find(operation)],
+    }));
+    // A commit has one write for each task, in the order of their first changes. A launch can thus
+    // precede the end of the attempt that has made room for it.
+    const ended = new Set<string>();
+    for (const { attemptId, node } of steps.flatMap(({ changes }) => changes))
+      if ((node === undefined || hasEnded(node)) && this.launches.delete(attemptId))
+        ended.add(attemptId);
+    for (const { operation, changes } of steps) {
       if (operation.kind === 'create' || operation.kind === 'set')
         this.onWrite(operation.path, operation.data);
       else if (operation.kind === 'delete') this.onDelete(operation);
-      for (const change of this.launchChanges.find(operation)) this.onLaunchChange(change);
+      for (const change of changes) if (!ended.has(change.attemptId)) this.onLaunchChange(change);
     }
   }
 
