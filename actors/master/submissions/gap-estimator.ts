@@ -23,6 +23,12 @@ interface Estimate {
   readonly votes: Map<number, number>;
   /** The monotonic time of the latest request or receipt. */
   seenAtMs: number;
+  /**
+   * Copies were left at the marker of a leader that had not been listening, so a surplus is no
+   * error of the estimate. `RetainedRequests` forgets this when a receipt overtakes its request and
+   * cancels the last copy.
+   */
+  wasMissed: boolean;
 }
 
 export class GapEstimator {
@@ -44,7 +50,10 @@ export class GapEstimator {
 
   begin(): void {
     this.alignedAtMs = undefined;
-    for (const { votes } of this.estimates.values()) votes.clear();
+    for (const estimate of this.estimates.values()) {
+      estimate.votes.clear();
+      estimate.wasMissed = false;
+    }
   }
 
   /** Call when the receipts of the gap have been read. */
@@ -77,7 +86,7 @@ export class GapEstimator {
       estimates.size < limits.retainedRequests
     ) {
       const votes = new Map(alignedAtMs === undefined ? [] : [[0, 1]]);
-      estimates.set(digest, { receipts: 1, skipped: 0, votes, seenAtMs: nowMs });
+      estimates.set(digest, { receipts: 1, skipped: 0, votes, seenAtMs: nowMs, wasMissed: false });
     }
   }
 
@@ -106,9 +115,14 @@ export class GapEstimator {
     }
   }
 
-  /** Ends the estimates of requests that paused before the marker. The leader has handled those. */
+  /**
+   * Call for the receipt of each marker. Ends the estimates of requests that paused before it: the
+   * leader has handled those, unless it has missed them.
+   */
   settleBefore(marker: Retained): void {
     for (const [digest, estimate] of this.estimates) {
+      if (marker.isLeaders && this.requests.countBefore(digest, marker.order) > 0)
+        estimate.wasMissed = true;
       if (marker.heardAtMs - estimate.seenAtMs < SKEW_MS) continue;
       const surplus = this.hasLeaderMissed(digest, marker) ? 0 : this.requests.count(digest);
       this.unskip(digest, estimate, Math.min(surplus, estimate.skipped));
@@ -133,7 +147,8 @@ export class GapEstimator {
   }
 
   private hasLeaderMissed(digest: string, marker: Retained): boolean {
-    return marker.isLeaders === true || this.requests.isCertainlyMissed(digest);
+    if (marker.isLeaders || this.requests.isCertainlyMissed(digest)) return true;
+    return this.estimates.get(digest)!.wasMissed;
   }
 
   /** Forgets up to `count` receipts that have found no request. */

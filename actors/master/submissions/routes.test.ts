@@ -50,6 +50,25 @@ describe.each(['m1', 'late'])('equal requests pass a marker on their way to %s',
   });
 });
 
+test('a standby that started in a burst does not take what the leader missed for its own error', () => {
+  const { cluster, masters, publish, count, setRoute } = startWithRoutes();
+  masters[1].kill();
+  cluster.expireSessions(masters[1]);
+  publish('same', 20, 1);
+  cluster.master('late');
+  publish('same', 200, 1);
+  publish('same', 10, 100);
+  masters[0].transport.setConnected(false);
+  publish('same', 1, 50);
+  masters[0].transport.setConnected(true);
+  cluster.run(50);
+  // Each receipt overtakes its request, so for a moment the standby has no copy left.
+  setRoute('late', { delayMs: 50 });
+  publish('same', 30, 100);
+  cluster.run(8_000);
+  expect(count('same')).toBe(261);
+});
+
 test.each([2, 3])('with %i masters, a connected leader gets what only it has missed', (masters) => {
   const { cluster, sender, publish, count, setRoute } = startWithRoutes(masters);
   publish('same', 2, 10);
