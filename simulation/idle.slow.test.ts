@@ -5,6 +5,7 @@
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { leaseRemainingMs } from '../actors/client/session/lease.ts';
 import { SessionClient } from '../actors/client/session/session-client.ts';
+import { CoordLog } from '../actors/coord/log/log.ts';
 import { CLUSTER, Cluster, type Member, subjects } from '../actors/coord/testing/cluster.ts';
 import type { HostedPorts } from '../actors/core/host.ts';
 import type { Actor } from '../actors/ports/actor.ts';
@@ -152,6 +153,16 @@ describe('during quiescence', () => {
     const looks = vi.spyOn(cluster.leader()!.process.actor!.tree(), 'exists');
     cluster.run(10_000);
     expect(looks.mock.calls.length).toBeLessThan(taskBuckets.length);
+  });
+
+  test.each(SEEDS.slice(0, 4))('every coord stores its commit index, seed %i', (seed) => {
+    const { cluster } = startSleeper(seed, 2400);
+    const appended = vi.spyOn(CoordLog.prototype, 'append');
+    cluster.client().request(subjects.znode('create'), { path: '/a' });
+    cluster.run(2500);
+    const slot = cluster.leader()!.process.actor!.tree().slot;
+    const records = appended.mock.calls.flatMap(([batch]) => batch);
+    expect(records.filter((one) => one.kind === 'decided' && one.slot === slot)).toHaveLength(3);
   });
 
   test.each(SEEDS)('the first write after the leader is killed is quick, seed %i', (seed) => {

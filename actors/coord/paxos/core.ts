@@ -46,8 +46,11 @@ import {
 import { armElection, stepDown } from './roles/role.ts';
 
 const KEPT_SLOTS_MAX = 4096;
-/** How long the commit index waits for other records before it is written alone. */
-const DECIDED_RECORD_MS = 1000;
+/**
+ * How long the commit index waits for other records before it is written alone. A backup waits for
+ * it, and during quiescence the core's time advances by only one heartbeat interval per second.
+ */
+const DECIDED_RECORD_MS = 100;
 
 export function createPaxos(options: PaxosOptions): Paxos {
   return new PaxosCore(options);
