@@ -10,6 +10,11 @@ export interface CoordTiming {
   readonly electionTimeoutMs: number;
   /** Unanswered accepts, prepares, forwards and read index requests are resent after this long. */
   readonly resendMs: number;
+  /**
+   * How long the commit index waits for other records before it is written alone. A backup waits
+   * for it. It must not exceed `quiesceAfterMs`, after which the Paxos core's time almost stops.
+   */
+  readonly commitIndexLingerMs: number;
   /** Interval of deadline checks, session reports and other work that is not urgent. */
   readonly housekeepingMs: number;
   /**
@@ -69,6 +74,7 @@ export const defaultTiming: CoordTiming = {
   heartbeatMs: 50,
   electionTimeoutMs: 400,
   resendMs: 200,
+  commitIndexLingerMs: 100,
   housekeepingMs: 200,
   quiesceAfterMs: 100,
   quiescentIntervalMs: SLOW_COALESCING_PERIOD_MS + 20,

@@ -46,11 +46,6 @@ import {
 import { armElection, stepDown } from './roles/role.ts';
 
 const KEPT_SLOTS_MAX = 4096;
-/**
- * How long the commit index waits for other records before it is written alone. A backup waits for
- * it, and during quiescence the core's time advances by only one heartbeat interval per second.
- */
-const DECIDED_RECORD_MS = 100;
 
 export function createPaxos(options: PaxosOptions): Paxos {
   return new PaxosCore(options);
@@ -163,7 +158,7 @@ export class PaxosCore implements Paxos {
       fetchMissing(context);
       requestAdmission(context);
     }
-    if (state.nowMs - this.decidedRecordMs >= DECIDED_RECORD_MS) {
+    if (state.nowMs - this.decidedRecordMs >= context.options.timing.commitIndexLingerMs) {
       this.decidedRecordMs = state.nowMs;
       recordCommitIndex(context);
     }

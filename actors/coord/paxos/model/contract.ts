@@ -84,6 +84,8 @@ export interface PaxosTiming {
   readonly electionTimeoutMs: number;
   /** Unanswered accepts and prepares are resent after this long. */
   readonly resendMs: number;
+  /** How long the commit index waits for other records before it is written alone. */
+  readonly commitIndexLingerMs: number;
 }
 
 /**

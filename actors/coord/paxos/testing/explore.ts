@@ -74,7 +74,7 @@ interface Outcome {
   readonly violation?: string;
 }
 
-const TIMING = { heartbeatMs: 1, electionTimeoutMs: 10, resendMs: 5 };
+const TIMING = { heartbeatMs: 1, electionTimeoutMs: 10, resendMs: 5, commitIndexLingerMs: 1000 };
 /**
  * The state ids of all members are packed into one safe integer, so more members leave fewer ids
  * for each.

@@ -26,7 +26,12 @@ export interface TestMemberOptions {
   readonly injectedBugs?: InjectedBugs;
 }
 
-const testTiming = { heartbeatMs: 50, electionTimeoutMs: 300, resendMs: 100 };
+const testTiming = {
+  heartbeatMs: 50,
+  electionTimeoutMs: 300,
+  resendMs: 100,
+  commitIndexLingerMs: 1000,
+};
 
 interface Disk {
   readonly id: DiskId;
