@@ -85,7 +85,7 @@ const rows: readonly Row[] = [
     bug: 'stale-epoch-accepted',
     profile: 'late',
     seeds: 100,
-    knownSeed: 13,
+    knownSeed: 15,
     checker: 'epoch-fencing',
   },
   {
@@ -198,14 +198,14 @@ const rows: readonly Row[] = [
     bug: 'standby-not-aligned',
     profile: 'publishes',
     seeds: 20,
-    knownSeed: 3,
+    knownSeed: 4,
     checker: 'publish-not-lost',
   },
   {
     bug: 'missed-requests-not-forwarded',
     profile: 'publishes',
     seeds: 20,
-    knownSeed: 1,
+    knownSeed: 2,
     checker: 'publish-not-lost',
   },
   {
@@ -317,7 +317,7 @@ const rows: readonly Row[] = [
     bug: 'eviction-omitted',
     profile: 'lending',
     seeds: 20,
-    knownSeed: 2,
+    knownSeed: 1,
     checker: 'guarantee-not-delayed',
   },
   {
@@ -365,8 +365,8 @@ const rows: readonly Row[] = [
   {
     bug: 'loans-exceed-maximum',
     profile: 'lending',
-    seeds: 20,
-    knownSeed: 1,
+    seeds: 100,
+    knownSeed: 30,
     checker: 'role-within-quota',
   },
   {
