@@ -31,7 +31,10 @@ const resources = refine(
   record({ cpus: amount, mem: amount, disk: amount, gpus: amount, ports: list(portRange) }),
   isAmounts,
 );
-/** A task requests far less. Near 2^53 thousandths, releasing an amount would corrupt its pool's totals. */
+/**
+ * The bound is far above what a task may request. A pool adds amounts in floating point, so
+ * releasing a much larger one would leave its totals wrong.
+ */
 const attemptResources = refine(resources, ({ ports, ...amounts }) =>
   Object.values(amounts).every((value) => value <= 1e12),
 );

@@ -82,6 +82,7 @@ test.each([
 
 test.each([
   ['running', '"phase":"running"', '"phase":"finished"'],
+  ['running', '"kind":"', '"kind":7,"was":"'],
   ['running', '"updateNumber":', '"updateNumber":-'],
   ['gang', /"ports":\[\[\d+,\d+/g, '"ports":[[31000,31009'],
 ])('the task %s runs again if its launch is invalid, after %s became %s', (name, from, to) => {

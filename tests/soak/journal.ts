@@ -50,17 +50,15 @@ export type History = { [Kind in keyof Entries]: Entry<Kind>[] };
 export function createHistory(): History {
   const kinds = [
     ...workloads,
-    ...[
-      'start',
-      'disruption',
-      'irregular',
-      'error',
-      'run',
-      'unsuccessful',
-      'process',
-      'disk',
-      'step',
-    ],
+    'start',
+    'disruption',
+    'irregular',
+    'error',
+    'run',
+    'unsuccessful',
+    'process',
+    'disk',
+    'step',
   ];
   return Object.fromEntries(kinds.map((kind) => [kind, []])) as unknown as History;
 }
