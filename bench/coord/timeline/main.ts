@@ -6,6 +6,8 @@ import { writeFileSync } from 'node:fs';
 import { readOptions } from '../../options.ts';
 import { startOurs } from '../contenders/ours.ts';
 import { startZookeeper } from '../contenders/zookeeper.ts';
+import { loads } from '../load/loads.ts';
+import { createZnodes } from '../load/requests.ts';
 import { chart, type Line } from './chart.ts';
 import { injectAll, TIMELINE_SECONDS } from './faults.ts';
 import { STEP_MS, Throughput } from './throughput.ts';
@@ -20,6 +22,8 @@ const lines: Line[] = [];
 for (const start of values.against === undefined ? [startOurs] : [startZookeeper, startOurs]) {
   const contender = await start();
   try {
+    // Before the faults begin, because creating them does not survive the loss of a server.
+    await createZnodes(contender.servers, loads.set);
     const throughput = new Throughput(contender.servers, TIMELINE_SECONDS);
     const report = (fault: string) => console.error(`${contender.name}: ${fault}`);
     await Promise.all([throughput.run(), injectAll(contender, report)]);

@@ -2,7 +2,7 @@
 import { pause } from '../../../tests/cluster/harness.ts';
 import { type LoadConnection, openConnection, type Server } from '../load/connection.ts';
 import { loads } from '../load/loads.ts';
-import { createZnodes, generateRequests } from '../load/requests.ts';
+import { generateRequests } from '../load/requests.ts';
 
 export const STEP_MS = 200;
 const CONNECTIONS = 12;
@@ -26,9 +26,8 @@ export class Throughput {
     this.steps = new Array<number>((seconds * 1000) / STEP_MS).fill(0);
   }
 
-  /** Resolves when the measurement period ends. */
+  /** Resolves when the measurement period ends. The znodes of `loads.set` must exist. */
   async run(): Promise<void> {
-    await createZnodes(this.servers, loads.set);
     this.startMs = performance.now();
     const clients = Array.from({ length: CONNECTIONS }, (_, index) => this.client(index));
     await pause(this.steps.length * STEP_MS);
