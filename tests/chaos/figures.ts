@@ -1,5 +1,5 @@
 /**
- * `npm run chaos -- --figures`: measures the documented start and failover times, and compares
+ * `npm run chaos -- --figures`: measures the start and failover times, and compares
  * their medians with the targets.
  */
 import { median } from '../../bench/load/histogram.ts';
