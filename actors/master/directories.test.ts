@@ -133,6 +133,24 @@ test('an agent that does not answer does not block the submission', () => {
   expect(cluster.get(id).attempt?.agentId).toBe('a1');
 });
 
+test('a gang waits for an agent that answers late, and is refused if that lacks the directory', () => {
+  agent('a1', '1:2:3');
+  const slow = agent('a2', '1:2:3');
+  cluster.run(4_000);
+  const gang = { ...request, gang: { ranks: 2 } };
+  slow.silent = true;
+  expect(cluster.ask('task.plan', gang)).not.toHaveProperty('never');
+  const id = cluster.submit(gang);
+  slow.silent = false;
+  cluster.run(6_000);
+  expect(cluster.get(id).state).toBe('TASK_STAGING');
+
+  slow.directories.clear();
+  const unshared = { ...gang, cwdMarker: '1:2:3' };
+  expect(cluster.ask('task.plan', unshared)).toMatchObject({ never: true });
+  expect(cluster.refusal('task.submit', unshared).code).toBe('GANG_TOO_LARGE');
+});
+
 test('a pending task goes to an agent that registers later, also after a failover', () => {
   const first = agent('a1', '1:2:3');
   cluster.run(100);

@@ -51,8 +51,8 @@ export interface Directory {
 }
 
 /**
- * `queried` is the number of agents queried, or 0 if only a silent or restarting agent can have the
- * directory. `error` says why one of them could not probe.
+ * `queried` is the number of agents queried, or 0 if the result is incomplete: a silent or restarting
+ * agent may have the directory. `error` says why one of them could not probe.
  */
 export type DirectoryFound = (agents: readonly AgentId[], queried: number, error?: string) => void;
 

@@ -179,11 +179,9 @@ export class DirectoryProber implements DirectorySearch {
         const atMs = this.deps.clock.monotonicMs();
         if (agents.length > 0 && pending.size === 0)
           this.cache.set(getCacheKey(directory), { agents, queried: queried.size, atMs });
-        const isUndecided =
-          agents.length === 0 &&
-          error === undefined &&
-          (pending.size > 0 || atMs < this.restartUntilMs);
-        found(agents, isUndecided ? 0 : queried.size, error);
+        const mayLackAgent = pending.size > 0 || atMs < this.restartUntilMs;
+        const isIncomplete = mayLackAgent && (agents.length > 0 || error === undefined);
+        found(agents, isIncomplete ? 0 : queried.size, error);
       },
     });
   }

@@ -6,7 +6,7 @@ import { limits } from '../../../../protocol/core/limits.ts';
 import type { Subjects } from '../../../../protocol/nats/subjects.ts';
 import { type TaskReplies, taskRequests } from '../../../../protocol/tasks/task-api.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { TaskEvent } from '../../../../protocol/tasks/task-views.ts';
+import type { PlanReply, TaskEvent } from '../../../../protocol/tasks/task-views.ts';
 import type { Caller } from '../../../shared/auth/caller.ts';
 import type {
   BundledEndpoint,
@@ -64,8 +64,10 @@ export function createTaskHandlers(
   const { clock, random } = deps.ports;
   const { leases } = lifecycle;
   const actionDeps = { clock, lifecycle, taskStore };
-  const submit = (submission: Submission) => {
-    const { owner, request, directoryAgents } = submission;
+  /** A gang is refused for its directory only if every agent has just answered the probe. */
+  const submit = (submission: Submission, isProbeComplete = false) => {
+    const { owner, request } = submission;
+    const directoryAgents = isProbeComplete ? submission.directoryAgents : undefined;
     const archived = health.findKeyRecord(request.idempotencyKey, owner);
     if (archived !== undefined) {
       validateRepeat(archived, submission);
@@ -155,7 +157,7 @@ export function createTaskHandlers(
           const onSealed = (sealed: SealedRequest) =>
             leases.refresh(
               [sealed],
-              () => respond(submit({ ...sealed, owner, directoryAgents })),
+              () => respond(submit({ ...sealed, owner, directoryAgents }, probed !== 0)),
               refuse,
             );
           sealRequest(deps, { request, owner }, onSealed, refuse);
@@ -306,8 +308,12 @@ export function createTaskHandlers(
         const submission = { request: body as TaskRequest, owner };
         authorizeSubmission(deps, taskStore, submission);
         if (body.volumes !== undefined) deps.checkVolumes(body.volumes, owner);
-        const plan = (directoryAgents?: readonly AgentId[]) =>
-          planTask({ taskStore, scheduler, clock }, submission, respond, directoryAgents);
+        const plan = (directoryAgents?: readonly AgentId[], probed?: number) => {
+          // An agent that has not answered the probe may still make the task possible.
+          const onPlanned = ({ never, ...reply }: PlanReply) =>
+            respond({ ...reply, ...(never && probed !== 0 && { never }) });
+          planTask({ taskStore, scheduler, clock }, submission, onPlanned, directoryAgents);
+        };
         const findAgents = () => {
           leases.requireLive(submission);
           directories.findAgents(submission, plan, refuse);

@@ -31,9 +31,15 @@ const PROBE_INTERVAL_MS = 5_000;
 /** The number of directories probed per interval, those of the longest-waiting tasks first. */
 const DIRECTORIES_PER_PROBE = 16;
 
+interface CachedProbe {
+  readonly agents: readonly AgentId[];
+  readonly probes: number;
+  usedMs: number;
+}
+
 export class TaskDirectories {
   private readonly deps: DirectoriesDeps;
-  private readonly known = new Map<string, { agents: readonly AgentId[]; usedMs: number }>();
+  private readonly known = new Map<string, CachedProbe>();
   private readonly probes = new Map<string, DirectoryFound[]>();
   private probedAtMs = 0;
 
@@ -42,9 +48,8 @@ export class TaskDirectories {
   }
 
   /**
-   * Calls `found` with the agents that have the task's directory and the number of agents probed,
-   * or without arguments if any agent will do. If `found` runs asynchronously, an error that it
-   * throws is passed to `refuse`.
+   * Calls `found` with the arguments of `DirectoryFound`, or without arguments if any agent will do.
+   * If `found` runs asynchronously, an error that it throws is passed to `refuse`.
    */
   findAgents(
     { request: { cwd, cwdMarker }, owner }: Pick<Task, 'request' | 'owner'>,
@@ -60,7 +65,7 @@ export class TaskDirectories {
     const before = this.known.get(key);
     if (before !== undefined) {
       before.usedMs = nowMs;
-      found(before.agents);
+      found(before.agents, before.probes);
       return;
     }
     const notify: DirectoryFound = (...answer) => {
@@ -81,7 +86,7 @@ export class TaskDirectories {
     const directory = { path: cwd, account: this.deps.getAccount(owner) };
     this.deps.search.find(directory, cwdMarker, (agents, probes, probeError) => {
       this.probes.delete(key);
-      if (agents.length > 0) this.known.set(key, { agents, usedMs: nowMs });
+      if (agents.length > 0) this.known.set(key, { agents, probes, usedMs: nowMs });
       for (const each of all) each(agents, probes, probeError);
     });
   }
