@@ -53,5 +53,5 @@ mesozoo() {
     for (const { command, pattern } of steps)
       expect(`${await run(command)}\n`, command).toMatch(pattern);
   };
-  return { directory, portOffset, natsUrl, env, run, fail, runGuide };
+  return { directory, portOffset, natsUrl, env, attempt, run, fail, runGuide };
 }

@@ -10,9 +10,24 @@ import type { openShell } from '../shell.ts';
 export type Shell = Awaited<ReturnType<typeof openShell>>;
 
 const NODE_EXISTS = -110;
+const LOGIN_RETRIES = 4;
+
+/**
+ * A command waits four seconds for the login of a supervisor that replaces itself. A host that runs
+ * other tests can take longer. The command has sent nothing then, so it is repeated.
+ */
+export async function runWithLoginRetries({ attempt, run }: Shell, command: string): Promise<void> {
+  for (let retries = 0; retries < LOGIN_RETRIES; retries++) {
+    const { isSuccess, output } = await attempt(command);
+    if (isSuccess) return;
+    expect(output, command).toContain('rejected a connection without credentials');
+  }
+  await run(command);
+}
 
 /** Resolves with the function that stops the load and checks it. */
-export async function startLoad({ run, directory, portOffset }: Shell, clientPorts: number[]) {
+export async function startLoad(shell: Shell, clientPorts: number[]) {
+  const { run, directory, portOffset } = shell;
   const listen = 5254 + portOffset;
   const service = {
     name: 'web',
@@ -55,7 +70,10 @@ export async function startLoad({ run, directory, portOffset }: Shell, clientPor
       expect([0, NODE_EXISTS]).toContain((await send(create(`/load/${name}`))).error),
     ),
     repeat(500, (name) =>
-      run(`mesozoo submit --cpus 0.1 -- 'echo ${name} >> ${directory}/runs; sleep 1'`),
+      runWithLoginRetries(
+        shell,
+        `mesozoo submit --cpus 0.1 -- 'echo ${name} >> ${directory}/runs; sleep 1'`,
+      ),
     ),
     repeat(30, async () => expect(await getPid()).toBe(pid)),
   ]);

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import type { Shell } from './load.ts';
+import { runWithLoginRetries, type Shell } from './load.ts';
 
 const ELEMENTS = 200;
 const PATIENT = { timeout: 180_000, interval: 100 };
@@ -12,7 +12,8 @@ const PATIENT = { timeout: 180_000, interval: 100 };
  * prefetched blocks, so one series certainly lasts, while further ones pass through the other slot.
  * Resolves with a function that ends all this, and checks that each task has run exactly once.
  */
-export async function startSeries({ run, directory }: Shell, batch: string) {
+export async function startSeries(shell: Shell, batch: string) {
+  const { run, directory } = shell;
   const name = `series-${batch}`;
   const block = `mkdir ${name}.blocked 2>/dev/null && until [ -e ${name}.gate ]; do sleep 1; done`;
   const listStarts = () =>
@@ -29,7 +30,8 @@ export async function startSeries({ run, directory }: Shell, batch: string) {
     while (isRunning) {
       const indices = `${submitted}-${submitted + ELEMENTS - 1}`;
       submitted += ELEMENTS;
-      await run(
+      await runWithLoginRetries(
+        shell,
         `mesozoo submit -d --cpus 0.01 --mem 32 --resource series=1 --name ${name}-${submitted} --array ${indices} -- ` +
           `'echo $MESOZOO_INDEX >> ${name}.starts; case $MESOZOO_ATTEMPT_ID in *p) ${block} ;; esac; true'`,
       );
