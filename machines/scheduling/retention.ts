@@ -36,8 +36,9 @@ export const retentionMachine = setup({
       states: {
         reading: { entry: 'readReceipts', on: { RECEIPTS_READ: 'aligning' } },
         aligning: { entry: 'publishMarker', on: { MARKER_HANDLED: 'following' } },
+        following: { on: { COUNTS_DOUBTED: 'recounting' } },
         /** A request may have passed the marker, so equal requests are counted at further ones. */
-        following: { on: { COUNTS_DOUBTED: 'aligning' } },
+        recounting: { entry: 'publishMarker', on: { MARKER_HANDLED: 'following' } },
       },
     },
     leading: { on: { DEPOSED: 'standby', RECEIPTS_MISSING: 'off' } },

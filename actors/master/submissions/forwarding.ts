@@ -4,24 +4,27 @@
  */
 import { limits } from '../../../protocol/core/limits.ts';
 import type { Clock } from '../../ports/actor.ts';
-import type { GapEstimator } from './gap-estimator.ts';
 import type { Messages } from './messages.ts';
-import { countBytes, type RetainedRequests, SKEW_MS } from './retained-requests.ts';
+import type { ReceiptFollower } from './receipt-follower.ts';
+import { countBytes, type RetainedRequests } from './retained-requests.ts';
 
 /** What one tick forwards to the leader. */
 export const FORWARDED = { requests: 2_000, bytes: 4 * 1024 * 1024 };
 
-/** Returns the messages that forward what has been missed for a while. */
+/** Returns the messages that forward the given number of copies of each request. */
 export function* listForwards(
+  counts: Iterable<[digest: string, count: number]>,
   requests: RetainedRequests,
-  context: { readonly position: number; readonly nowMs: number; readonly maxPayloadBytes: number },
-  gap: GapEstimator,
+  follower: ReceiptFollower,
+  maxPayloadBytes: number,
 ): Generator<Messages['missed']> {
-  const { position, nowMs, maxPayloadBytes } = context;
+  const position = follower.position!;
   const room = { ...FORWARDED };
-  for (const [request, { count, isCertain }] of requests.listMissed(nowMs - SKEW_MS)) {
-    const { digest, subject, reply, payload, messageId, isTruncated } = request;
-    if (!isCertain && gap.mayHaveSurplus(digest)) continue;
+  for (const [digest, count] of counts) {
+    const request = requests.findOldest(digest)!;
+    const { subject, reply, payload, messageId, isTruncated } = request;
+    const isCertain = follower.missed.isCertain(digest);
+    if (!isCertain && follower.gap.mayHaveSurplus(digest)) continue;
     // Such a request is far above the size limit, and would not fit with the other fields.
     const content =
       countBytes(request) > maxPayloadBytes / 2

@@ -9,6 +9,7 @@
  */
 import { limits } from '../../../protocol/core/limits.ts';
 import type { Clock } from '../../ports/actor.ts';
+import type { MissedEstimator } from './missed-estimator.ts';
 import { type Retained, type RetainedRequests, SKEW_MS } from './retained-requests.ts';
 
 /** The markers that vote, in addition to the first. */
@@ -23,18 +24,15 @@ interface Estimate {
   readonly votes: Map<number, number>;
   /** The monotonic time of the latest request or receipt. */
   seenAtMs: number;
-  /**
-   * Copies were left at the marker of a leader that had not been listening, so a surplus is no
-   * error of the estimate. `RetainedRequests` forgets this when a receipt overtakes its request and
-   * cancels the last copy.
-   */
-  wasMissed: boolean;
+  /** The first receipt followed the first marker's, so its request is probably only delayed. */
+  readonly followsMarker: boolean;
 }
 
 export class GapEstimator {
   /** The number of markers that should still vote. */
   recountsLeft = 0;
   private readonly requests: RetainedRequests;
+  private readonly missed: MissedEstimator;
   private readonly clock: Clock;
   /** By digest, until its requests have paused. */
   private readonly estimates = new Map<string, Estimate>();
@@ -43,17 +41,25 @@ export class GapEstimator {
   /** Whether NATS has certainly discarded the requests of the gap. Otherwise they may be delayed. */
   private wasDisconnected = false;
 
-  constructor(requests: RetainedRequests, clock: Clock) {
+  constructor(requests: RetainedRequests, missed: MissedEstimator, clock: Clock) {
     this.requests = requests;
+    this.missed = missed;
     this.clock = clock;
   }
 
   begin(): void {
     this.alignedAtMs = undefined;
-    for (const estimate of this.estimates.values()) {
-      estimate.votes.clear();
-      estimate.wasMissed = false;
-    }
+    for (const { votes } of this.estimates.values()) votes.clear();
+  }
+
+  /** Asks for another series of markers. */
+  recount(): void {
+    this.recountsLeft = RECOUNTS;
+  }
+
+  /** Call when this process has been paused. The requests may have gone on meanwhile. */
+  onResumed(): void {
+    for (const estimate of this.estimates.values()) estimate.seenAtMs = this.clock.monotonicMs();
   }
 
   /** Call when the receipts of the gap have been read. */
@@ -80,13 +86,14 @@ export class GapEstimator {
     if (known !== undefined) {
       known.receipts += 1;
       known.seenAtMs = nowMs;
-      if (known.receipts === 2 || alignedAtMs === undefined) this.recountsLeft = RECOUNTS;
+      if (known.receipts === 2 || alignedAtMs === undefined) this.recount();
     } else if (
       nowMs - (alignedAtMs ?? nowMs) < SKEW_MS &&
       estimates.size < limits.retainedRequests
     ) {
-      const votes = new Map(alignedAtMs === undefined ? [] : [[0, 1]]);
-      estimates.set(digest, { receipts: 1, skipped: 0, votes, seenAtMs: nowMs, wasMissed: false });
+      const followsMarker = alignedAtMs !== undefined;
+      const votes = new Map(followsMarker ? [[0, 1]] : []);
+      estimates.set(digest, { receipts: 1, skipped: 0, votes, seenAtMs: nowMs, followsMarker });
     }
   }
 
@@ -103,7 +110,7 @@ export class GapEstimator {
     for (const [digest, estimate] of this.estimates) {
       const { votes, skipped } = estimate;
       const surplus = requests.countBefore(digest, marker?.order ?? 0);
-      if (surplus > 0 && this.hasLeaderMissed(digest, marker!)) continue;
+      if (surplus > 0 && (marker!.isLeaders || this.missed.has(digest))) continue;
       const value = Math.max(0, skipped + requests.countUnheard(digest) - surplus);
       votes.set(value, (votes.get(value) ?? 0) + 1);
       // The only request of its kind may just be late, and must never be repeated.
@@ -121,10 +128,8 @@ export class GapEstimator {
    */
   settleBefore(marker: Retained): void {
     for (const [digest, estimate] of this.estimates) {
-      if (marker.isLeaders && this.requests.countBefore(digest, marker.order) > 0)
-        estimate.wasMissed = true;
       if (marker.heardAtMs - estimate.seenAtMs < SKEW_MS) continue;
-      const surplus = this.hasLeaderMissed(digest, marker) ? 0 : this.requests.count(digest);
+      const surplus = this.missed.has(digest) ? 0 : this.requests.count(digest);
       this.unskip(digest, estimate, Math.min(surplus, estimate.skipped));
       this.finish(digest, estimate);
     }
@@ -141,14 +146,13 @@ export class GapEstimator {
     for (const digest of this.estimates.keys()) this.settle(digest);
   }
 
-  private finish(digest: string, { receipts }: Estimate): void {
-    if (receipts > 1 || this.wasDisconnected) this.skip(digest);
-    this.estimates.delete(digest);
-  }
-
-  private hasLeaderMissed(digest: string, marker: Retained): boolean {
-    if (marker.isLeaders || this.requests.isCertainlyMissed(digest)) return true;
-    return this.estimates.get(digest)!.wasMissed;
+  private finish(digest: string, estimate: Estimate): void {
+    const { receipts, followsMarker, seenAtMs } = estimate;
+    if (receipts > 1 || (this.wasDisconnected && !followsMarker)) this.skip(digest);
+    // A route can delay the only request of its kind for much longer than a pause.
+    const mayArrive = receipts === 1 && estimate.skipped + this.requests.countUnheard(digest) > 0;
+    if (!mayArrive || this.clock.monotonicMs() - seenAtMs > limits.retainedMs)
+      this.estimates.delete(digest);
   }
 
   /** Forgets up to `count` receipts that have found no request. */

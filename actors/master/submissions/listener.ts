@@ -40,6 +40,8 @@ export interface SubmissionSink {
 /** 64 bits: the key is secret, and a digest is compared with those of two minutes. */
 const DIGEST_DIGITS = 16;
 const TICK_MS = 1_000;
+/** A tick that is this late means that the process was paused. */
+const LATE_TICK_MS = 50;
 /** The pause between the markers that check the counts after a gap. */
 const RECOUNT_MS = 20;
 /** The pause between the markers that ask whether the leader has missed a request. */
@@ -70,6 +72,7 @@ export class SubmissionListener {
   private timer: Timer | undefined;
   private recountTimer: Timer | undefined;
   private markedAtMs = 0;
+  private tickDueAtMs = 0;
 
   constructor(ports: Ports, options: MasterOptions, client: CoordClient) {
     const { clock, transport, inspection } = ports;
@@ -181,8 +184,12 @@ export class SubmissionListener {
   private listen(): void {
     const { cluster } = this.options;
     const subscribe = (subject: string, handler: (delivery: Delivery) => void) => {
-      if (!this.subscriptions.has(subject))
-        this.subscriptions.set(subject, this.ports.transport.subscribe(subject, handler));
+      if (this.subscriptions.has(subject)) return;
+      const subscription = this.ports.transport.subscribe(subject, (delivery) => {
+        this.detectPause();
+        handler(delivery);
+      });
+      this.subscriptions.set(subject, subscription);
     };
     // NATS may still have the permissions of release 1.0 while there are no receipts.
     if (this.hasReceipts) subscribe(this.peerSubject, ({ payload }) => this.receive(payload));
@@ -259,6 +266,8 @@ export class SubmissionListener {
     if (!isApplied && !this.lifecycle.matches('standby.reading')) this.suspectGap();
     if (this.requests.all.size === 0) this.dropped.clear();
     this.scheduleTick();
+    if (this.lifecycle.matches('standby.following'))
+      this.forward(this.follower.missed.takeCounts());
     if (this.follower.gap.recountsLeft > 0)
       this.recountTimer ??= this.ports.clock.after(RECOUNT_MS, () => {
         this.recountTimer = undefined;
@@ -269,6 +278,7 @@ export class SubmissionListener {
   /** Takes a request that only a standby has heard, unless its count may be out of date. */
   private onForwarded(missed: Messages['missed']): void {
     const { digest, position, count, isCertain, isTruncated } = missed;
+    this.follower.missed.onForwarded(digest);
     if (this.sink?.mayServe !== true || this.requests.has(digest)) return;
     if (this.sink.hasHandledSince(digest, position)) return;
     for (
@@ -333,13 +343,14 @@ export class SubmissionListener {
   }
 
   private takeOver(sink: SubmissionSink, stored: StoredReceipts | undefined): void {
-    const wasFollowing = this.lifecycle.matches('standby.following');
+    const wasAligned =
+      this.lifecycle.matches('standby.following') || this.lifecycle.matches('standby.recounting');
     this.follower.endFollowing();
     this.lifecycle.send({ type: 'ELECTED' });
     sink.takeOver(stored);
     sink.answerAgain(this.follower.unconfirmed);
     // Another standby may have listened for longer.
-    if (this.hasReceipts && !wasFollowing) this.publishMarker();
+    if (this.hasReceipts && !wasAligned) this.publishMarker();
   }
 
   private publishMarker({ isProbe } = { isProbe: false }): void {
@@ -354,12 +365,21 @@ export class SubmissionListener {
   }
 
   private scheduleTick(): void {
-    if (this.timer !== undefined || this.requests.isEmpty) return;
+    if (this.timer !== undefined || (this.requests.isEmpty && this.follower.missed.isEmpty)) return;
+    this.tickDueAtMs = this.ports.clock.monotonicMs() + TICK_MS;
     this.timer = this.ports.clock.after(TICK_MS, () => {
+      this.detectPause();
       this.timer = undefined;
       this.tick();
       this.scheduleTick();
     });
+  }
+
+  private detectPause(): void {
+    const nowMs = this.ports.clock.monotonicMs();
+    if (this.timer === undefined || nowMs - this.tickDueAtMs < LATE_TICK_MS) return;
+    this.tickDueAtMs = nowMs;
+    this.follower.gap.onResumed();
   }
 
   private tick(): void {
@@ -379,7 +399,8 @@ export class SubmissionListener {
       });
     this.loggedCount = this.droppedCount;
     if (this.follower.isMarkerOverdue) this.suspectGap();
-    if (this.lifecycle.matches('standby.following')) this.forwardMissed();
+    if (this.lifecycle.matches('standby.following'))
+      this.forward(this.requests.listMissed(clock.monotonicMs() - SKEW_MS));
     if (this.lifecycle.matches('standby') && this.needsProbe())
       this.publishMarker({ isProbe: true });
   }
@@ -391,12 +412,10 @@ export class SubmissionListener {
     return nowMs - (oldest?.heardAtMs ?? nowMs) >= SKEW_MS && nowMs - this.markedAtMs >= PROBE_MS;
   }
 
-  private forwardMissed(): void {
-    const { clock, transport } = this.ports;
-    const { position, gap } = this.follower;
+  private forward(counts: Iterable<[digest: string, count: number]>): void {
+    const { maxPayloadBytes } = this.ports.transport;
     if (this.options.injectedBugs?.has('missed-requests-not-forwarded')) return;
-    const { maxPayloadBytes } = transport;
-    const context = { position: position!, nowMs: clock.monotonicMs(), maxPayloadBytes };
-    for (const message of listForwards(this.requests, context, gap)) this.send(message);
+    for (const message of listForwards(counts, this.requests, this.follower, maxPayloadBytes))
+      this.send(message);
   }
 }

@@ -9,6 +9,7 @@
 import { limits } from '../../../protocol/core/limits.ts';
 import type { Clock } from '../../ports/actor.ts';
 import { GapEstimator } from './gap-estimator.ts';
+import { MissedEstimator } from './missed-estimator.ts';
 import type { Receipt } from './receipts.ts';
 import type { Answered, Retained, RetainedRequests } from './retained-requests.ts';
 
@@ -30,6 +31,7 @@ export class ReceiptFollower {
   /** Handled requests whose answers no announcement has confirmed, oldest first. */
   unconfirmed: Answered[] = [];
   readonly gap: GapEstimator;
+  readonly missed: MissedEstimator;
   private readonly requests: RetainedRequests;
   private readonly clock: Clock;
   private readonly onAligned: () => void;
@@ -42,7 +44,8 @@ export class ReceiptFollower {
   private wasDisconnected = false;
 
   constructor(requests: RetainedRequests, clock: Clock, onAligned: () => void) {
-    this.gap = new GapEstimator(requests, clock);
+    this.missed = new MissedEstimator(requests, clock);
+    this.gap = new GapEstimator(requests, this.missed, clock);
     this.requests = requests;
     this.clock = clock;
     this.onAligned = onAligned;
@@ -60,6 +63,7 @@ export class ReceiptFollower {
     this.unconfirmed = [];
     this.alignment = undefined;
     this.gap.begin();
+    this.missed.clear();
     this.wasDisconnected = true;
   }
 
@@ -72,6 +76,7 @@ export class ReceiptFollower {
     const isAligned = this.alignment === undefined;
     if (isAligned) this.gap.settle(digest);
     this.gap.onRequest(digest);
+    this.missed.onRequest(digest);
     return isAligned && this.requests.takeUnheard(digest) > 0;
   }
 
@@ -111,6 +116,7 @@ export class ReceiptFollower {
   expire(beforeMs: number): void {
     this.requests.expireUnheard(beforeMs);
     if (this.alignment === undefined) this.gap.settleAll();
+    if (this.missed.review()) this.gap.recount();
     this.unconfirmed = this.unconfirmed.filter(({ request }) => request.heardAtMs >= beforeMs);
   }
 
@@ -133,6 +139,7 @@ export class ReceiptFollower {
   /** Call when this master has read the last receipts of its predecessor. */
   endFollowing(): void {
     this.endAlignment();
+    this.missed.clear();
     if (this.wasDisconnected) this.endGap();
   }
 
@@ -143,6 +150,7 @@ export class ReceiptFollower {
     if (alignment === undefined) return;
     for (const [receipt, index] of alignment.deferred) this.subtract(receipt, index, marker?.order);
     this.gap.vote(marker);
+    if (marker !== undefined) this.missed.vote(marker);
     this.requests.applyUnheard();
   }
 
@@ -172,6 +180,7 @@ export class ReceiptFollower {
     const [digest] = receipt;
     const request = this.requests.subtract(digest, nowMs, before);
     if (request?.isMarker) {
+      if (request.isLeaders) this.missed.addBefore(request);
       this.gap.settleBefore(request);
       this.requests.markMissed(request, nowMs);
     } else if (request !== undefined) this.awaitConfirmation({ request, receipt, index });

@@ -39,11 +39,6 @@ interface Tally {
   readonly atMs: number;
 }
 
-interface Missed extends Tally {
-  /** The leader was not listening. Otherwise the requests may only be delayed. */
-  isCertain: boolean;
-}
-
 /** The room beyond `limits.retainedBytes` for the subjects and ids of truncated requests. */
 const TRUNCATED_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -54,7 +49,7 @@ export class RetainedRequests {
   /** By digest. */
   private readonly copies = new Map<string, Set<Retained>>();
   /** By digest: requests that preceded a marker that the leader has passed without them. */
-  private readonly missed = new Map<string, Missed>();
+  private readonly missed = new Map<string, Tally>();
   /** By digest: receipts of requests that were not heard. A delayed request may still arrive. */
   private readonly unheard = new Map<string, Tally>();
   private bytes = 0;
@@ -174,24 +169,13 @@ export class RetainedRequests {
         this.remove(request);
         continue;
       }
-      const missed = this.missed.get(digest) ?? {
-        count: this.count(digest),
-        atMs,
-        isCertain: false,
-      };
-      missed.isCertain ||= marker.isLeaders === true;
-      this.missed.set(digest, missed);
+      if (!this.missed.has(digest)) this.missed.set(digest, { count: this.count(digest), atMs });
     }
   }
 
-  isCertainlyMissed(digest: string): boolean {
-    return this.missed.get(digest)?.isCertain === true;
-  }
-
-  /** Yields a copy of each request that has been missed since before `beforeMs`. */
-  *listMissed(beforeMs: number): Generator<[request: Retained, missed: Readonly<Missed>]> {
-    for (const [digest, missed] of this.missed)
-      if (missed.atMs < beforeMs) yield [this.findOldest(digest)!, missed];
+  /** Yields the digests that have been missed since before `beforeMs`, and how many copies. */
+  *listMissed(beforeMs: number): Generator<[digest: string, count: number]> {
+    for (const [digest, { count, atMs }] of this.missed) if (atMs < beforeMs) yield [digest, count];
   }
 }
 

@@ -1,6 +1,7 @@
 /** NATS delivers a request to the masters at different times, or to only one of them. */
 import { describe, expect, test } from 'vitest';
 import type { Fate } from '../../../simulation/network/server.ts';
+import { type Message, readMessage } from './messages.ts';
 import { start, task } from './testing/masters.ts';
 
 /** `setRoute` decides what happens to the requests on their way to one master. */
@@ -67,6 +68,72 @@ test('a standby that started in a burst does not take what the leader missed for
   publish('same', 30, 100);
   cluster.run(8_000);
   expect(count('same')).toBe(261);
+});
+
+test('a reconnected leader gets all that it has missed, while equal requests go on', () => {
+  const { cluster, masters, publish, count, setRoute } = startWithRoutes();
+  cluster.run(2_000);
+  masters[0].transport.setConnected(false);
+  publish('same', 3, 10);
+  masters[0].transport.setConnected(true);
+  for (let round = 0; round < 20; round++) {
+    // These receipts overtake their requests, so for a moment the standby has no copy left.
+    setRoute('m2', { delayMs: 15 });
+    publish('same', 3);
+    cluster.run(300);
+  }
+  expect(count('same')).toBe(63);
+  cluster.run(8_000);
+  expect(count('same')).toBe(63);
+});
+
+describe('a new standby does not repeat a request whose receipt came first', () => {
+  function join() {
+    const started = startWithRoutes();
+    started.masters[1].kill();
+    started.cluster.expireSessions(started.masters[1]);
+    return { ...started, late: started.cluster.master('late') };
+  }
+
+  test('if its process is paused between the two', () => {
+    const { cluster, publish, count, setRoute } = join();
+    publish('same', 20, 100);
+    setRoute('late', { delayMs: 50 });
+    publish('same', 1, 25);
+    cluster.world.clock.skip(1_500);
+    cluster.run(8_000);
+    expect(count('same')).toBe(21);
+  });
+
+  test('if the request is seconds late, and the leader fails just after it', () => {
+    const { cluster, masters, publish, count, replace, setRoute, late } = join();
+    cluster.run(300);
+    setRoute('late', { delayMs: 5_000 });
+    publish('single', 1, 5_100);
+    replace(masters[0], late);
+    expect(count('single')).toBe(1);
+  });
+
+  test('if the request is seconds late, and was handled before the first marker', () => {
+    const { cluster, publish, count, setRoute } = startWithRoutes(1);
+    cluster.master('late');
+    cluster.world.runUntil(() => cluster.world.listSubjects('late').includes('mz.task.submit'));
+    setRoute('late', { delayMs: 5_000 });
+    publish('single', 1, 15_000);
+    expect(count('single')).toBe(1);
+  });
+});
+
+test('a standby that is elected during a recount does not claim to have missed requests', () => {
+  const { cluster, masters, sender, publish, replace } = start();
+  const markers: Message[] = [];
+  sender.subscribe('mz.submissions.all', ({ payload }) => markers.push(readMessage(payload)));
+  publish('same', 4, 10);
+  masters[0].kill();
+  cluster.run(100);
+  replace(masters[0], masters[1]);
+  expect(markers).toContainEqual(expect.objectContaining({ type: 'marker', isLeaders: false }));
+  expect(markers).not.toContainEqual(expect.objectContaining({ isLeaders: true }));
 });
 
 test.each([2, 3])('with %i masters, a connected leader gets what only it has missed', (masters) => {
