@@ -139,7 +139,9 @@ test('a gang waits for an agent that answers late, and is refused if that lacks 
   cluster.run(4_000);
   const gang = { ...request, gang: { ranks: 2 } };
   slow.silent = true;
-  expect(cluster.ask('task.plan', gang)).not.toHaveProperty('never');
+  const plan = cluster.ask('task.plan', gang);
+  expect(plan).not.toHaveProperty('never');
+  expect(plan.summary).toMatch(/^it would wait for an agent that has not yet confirmed/);
   const id = cluster.submit(gang);
   slow.silent = false;
   cluster.run(6_000);
@@ -149,6 +151,20 @@ test('a gang waits for an agent that answers late, and is refused if that lacks 
   const unshared = { ...gang, cwdMarker: '1:2:3' };
   expect(cluster.ask('task.plan', unshared)).toMatchObject({ never: true });
   expect(cluster.refusal('task.submit', unshared).code).toBe('GANG_TOO_LARGE');
+});
+
+test('a gang is retried although an agent had not answered the probe of its first submission', () => {
+  agent('a1', '1:2:3');
+  const slow = agent('a2', '1:2:3');
+  cluster.run(4_000);
+  slow.silent = true;
+  const taskId = cluster.submit({ ...request, gang: { ranks: 2 } });
+  cluster.ask('task.kill', { taskId });
+  const retried = cluster.ask('task.retry', { taskId });
+  expect(retried).not.toHaveProperty('error');
+  slow.silent = false;
+  cluster.run(6_000);
+  expect(cluster.get(retried.taskId as string).state).toBe('TASK_STAGING');
 });
 
 test('a pending task goes to an agent that registers later, also after a failover', () => {

@@ -310,8 +310,11 @@ export function createTaskHandlers(
         if (body.volumes !== undefined) deps.checkVolumes(body.volumes, owner);
         const plan = (directoryAgents?: readonly AgentId[], probed?: number) => {
           // An agent that has not answered the probe may still make the task possible.
-          const onPlanned = ({ never, ...reply }: PlanReply) =>
-            respond({ ...reply, ...(never && probed !== 0 && { never }) });
+          const onPlanned = (reply: PlanReply) => {
+            if (!reply.never || probed !== 0) return respond(reply);
+            const summary = `it would wait for an agent that has not yet confirmed its directory; without that agent, ${reply.summary}`;
+            respond({ ...reply, never: undefined, summary });
+          };
           planTask({ taskStore, scheduler, clock }, submission, onPlanned, directoryAgents);
         };
         const findAgents = () => {
