@@ -104,13 +104,16 @@ export class GapEstimator {
    */
   vote(marker: Retained | undefined): void {
     const { requests } = this;
-    if (marker === undefined && this.alignedAtMs !== undefined) return;
-    if (this.alignedAtMs !== undefined) this.recountsLeft -= 1;
+    const isRecount = this.alignedAtMs !== undefined;
+    if (marker === undefined && isRecount) return;
+    if (isRecount) this.recountsLeft -= 1;
     this.alignedAtMs ??= this.clock.monotonicMs();
     for (const [digest, estimate] of this.estimates) {
       const { votes, skipped } = estimate;
       const surplus = requests.countBefore(digest, marker?.order ?? 0);
-      if (surplus > 0 && (marker!.isLeaders || this.missed.has(digest))) continue;
+      // Copies that the leader has missed hide a surplus, so recounts would vote in one direction only.
+      const isMissed = marker?.isLeaders || this.missed.isCertain(digest);
+      if (isMissed && (surplus > 0 || isRecount)) continue;
       const value = Math.max(0, skipped + requests.countUnheard(digest) - surplus);
       votes.set(value, (votes.get(value) ?? 0) + 1);
       // The only request of its kind may just be late, and must never be repeated.

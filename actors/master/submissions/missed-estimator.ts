@@ -51,6 +51,12 @@ export class MissedEstimator {
     this.estimates.clear();
   }
 
+  /** Call after a gap of this master, whose own count is then the likelier cause of a surplus. */
+  forgetComplete(): void {
+    for (const [digest, { seemsComplete }] of this.estimates)
+      if (seemsComplete) this.estimates.delete(digest);
+  }
+
   /** Call for the receipt of a leader's marker. */
   addBefore(marker: Retained): void {
     const atMs = this.clock.monotonicMs();

@@ -123,6 +123,7 @@ export class ReceiptFollower {
   beginGap(): void {
     this.endAlignment();
     this.gap.begin();
+    this.missed.forgetComplete();
   }
 
   /** Call when the receipts of the gap have been read from the tree. */

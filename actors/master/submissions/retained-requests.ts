@@ -169,7 +169,11 @@ export class RetainedRequests {
         this.remove(request);
         continue;
       }
-      if (!this.missed.has(digest)) this.missed.set(digest, { count: this.count(digest), atMs });
+      const known = this.missed.get(digest);
+      const count = this.count(digest);
+      // An old count has been forwarded by now, and must not limit what was missed later.
+      if (known === undefined || (known.count < count && atMs - known.atMs > 2 * SKEW_MS))
+        this.missed.set(digest, { count, atMs });
     }
   }
 

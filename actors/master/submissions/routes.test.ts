@@ -87,6 +87,16 @@ test('a reconnected leader gets all that it has missed, while equal requests go 
   expect(count('same')).toBe(63);
 });
 
+test('a leader that misses one equal request, and then many, gets those at once', () => {
+  const { cluster, publish, count, setRoute } = startWithRoutes();
+  setRoute('m1', 'lose');
+  publish('same', 1, 2_500);
+  publish('same', 40, 1);
+  setRoute('m1', 'deliver');
+  cluster.run(8_000);
+  expect(count('same')).toBe(41);
+});
+
 describe('a new standby does not repeat a request whose receipt came first', () => {
   function join() {
     const started = startWithRoutes();
