@@ -50,7 +50,10 @@ export default defineConfig({
           experimental: nativeImports,
         },
       },
-      { extends: true, test: { name: 'integration', include: [integration], exclude } },
+      {
+        extends: true,
+        test: { name: 'integration', include: [integration], exclude, experimental: nativeImports },
+      },
       { extends: true, test: { name: 'system', include: [system], exclude, setupFiles } },
       {
         extends: true,

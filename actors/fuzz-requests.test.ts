@@ -2,9 +2,11 @@
  * Fuzzes requests with one unusual value each, from the API to the process, and through a restart
  * of master and agent.
  */
+
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encode } from '../protocol/core/codec.ts';
+import { scaleRuns } from '../tests/long-form.ts';
 import { EndToEndCluster } from './testing/end-to-end-cluster.ts';
 
 type Step = readonly [api: string, request: unknown];
@@ -181,7 +183,7 @@ test.each(Object.entries(scenarios))(
     );
     fc.assert(
       fc.property(fc.noBias(fc.constantFrom(...variants)), (variant) => void play(variant)),
-      { numRuns: 30 },
+      { numRuns: scaleRuns(30) },
     );
   },
 );

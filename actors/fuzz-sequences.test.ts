@@ -1,7 +1,9 @@
 /** Runs task groups and custom executors under random sequences of events. */
+
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { limits } from '../protocol/core/limits.ts';
+import { scaleRuns } from '../tests/long-form.ts';
 import { EndToEndCluster } from './testing/end-to-end-cluster.ts';
 
 const caller = { framework_id: { value: 'fw' }, executor_id: { value: 'e' } };
@@ -92,7 +94,7 @@ test('nothing crashes, starts twice, or outlives its framework', { timeout: 600_
       expect(cluster.processes.launches.length).toBe(cluster.processes.all.size);
       expect(cluster.cluster.ask('task.stats', {}).tasks).toEqual([]);
     }),
-    { numRuns: 30 },
+    { numRuns: scaleRuns(30) },
   );
 });
 

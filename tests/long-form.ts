@@ -1,2 +1,7 @@
 /** True under `npm run test:long`. The other commands run a short form of each campaign. */
 export const isLong = process.env.MESOZOO_TEST_LONG === '1';
+
+/** Returns how many of a random campaign's `longRuns` this command makes. */
+export function scaleRuns(longRuns: number): number {
+  return isLong ? longRuns : Math.ceil(longRuns / 4);
+}

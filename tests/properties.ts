@@ -21,11 +21,11 @@ for (let round = 0; round < rounds; round++) {
   const seed = String(randomInt(2 ** 31));
   const { status } = spawnSync('vitest', ['run', '--reporter=dot', ...files], {
     stdio: 'inherit',
-    env: { ...process.env, PROPERTY_SEED: seed },
+    env: { ...process.env, PROPERTY_SEED: seed, MESOZOO_TEST_LONG: '1' },
   });
   if (status === 0) continue;
   failed += 1;
-  console.log(`To reproduce: PROPERTY_SEED=${seed} npx vitest run FILE`);
+  console.log(`To reproduce: MESOZOO_TEST_LONG=1 PROPERTY_SEED=${seed} npx vitest run FILE`);
 }
 console.log(`${rounds - failed} passed, ${failed} failed`);
 process.exitCode = failed === 0 ? 0 : 1;

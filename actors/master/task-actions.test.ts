@@ -8,6 +8,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import type { TaskId } from '../../protocol/core/ids.ts';
 import { isFinal } from '../../protocol/tasks/task-states.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
+import { scaleRuns } from '../../tests/long-form.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 function started() {
@@ -282,7 +283,7 @@ test('under random sequences of requests, the master survives and every task end
       expect(cluster.crashes).toEqual([]);
       expect(ids.filter((id) => !isFinal(state(id)))).toEqual([]);
     }),
-    { numRuns: 25, seed: 16, endOnFailure: true },
+    { numRuns: scaleRuns(25), seed: 16, endOnFailure: true },
   );
 }, 120_000);
 

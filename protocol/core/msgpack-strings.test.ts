@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { Packr } from 'msgpackr';
 import { expect, test } from 'vitest';
+import { scaleRuns } from '../../tests/long-form.ts';
 import { findStrings, findUnknownExtension } from './msgpack-strings.ts';
 
 const packr = new Packr({ useRecords: false });
@@ -30,6 +31,6 @@ test('strings of any length are found between values of every type', () => {
         9,
       );
     }),
-    { numRuns: 300 },
+    { numRuns: scaleRuns(300) },
   );
 });

@@ -19,9 +19,5 @@ export function matchesSubject(pattern: readonly string[], subject: readonly str
 
 /** A publishable subject has no empty token, no whitespace and no wildcard. */
 export function isPublishable(subject: string): boolean {
-  return (
-    subject !== '' &&
-    !/\s/.test(subject) &&
-    subject.split('.').every((token) => token !== '' && token !== '*' && token !== '>')
-  );
+  return !/\s|(?:^|\.)[*>]?(?:\.|$)/.test(subject);
 }

@@ -14,8 +14,8 @@ import { runRound } from './runner/round.ts';
 
 /** Only the long form injects these, because `test:system` has a similar fault in the place named. */
 const LONG_FORM_FAULTS = new Set([
-  'coord-stopped', // tests/cluster/rolling-restart.integration.test.ts
-  'coord-paused', // tests/cluster/faults.integration.test.ts
+  'coord-stopped', // tests/cluster/rolling-restart.system.test.ts
+  'coord-paused', // tests/cluster/pauses.system.test.ts
   'coord-cut-off', // coord-disconnected, coord-deaf and coord-mute
   'nats-stopped', // nats-majority-stopped
 ]);

@@ -4,7 +4,7 @@
  * time, only the next write number is applied, and a duplicate gets the cached reply.
  */
 import { decode, pack } from '../../../protocol/core/codec.ts';
-import { type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
+import { type ErrorCode, errorCatalogue } from '../../../protocol/core/errors.ts';
 import { parentPath } from '../../../protocol/znodes/paths.ts';
 import type { SessionEvent, StatBody } from '../../../protocol/znodes/znode-api.ts';
 import type { Delivery } from '../../ports/actor.ts';
@@ -219,11 +219,8 @@ export class FakeCoord {
     if (node === undefined) return errorBody('NO_NODE');
     if (name === 'get') return { data: node.data, stat: { ...node.stat }, zxid };
     const limit = Number(request.limit ?? 10_000);
-    const names = [...this.nodes.keys()]
-      .filter((each) => each !== '/' && parentPath(each) === path)
-      .map((each) => each.slice(path === '/' ? 1 : path.length + 1))
-      .filter((each) => each > String(request.after ?? ''))
-      .sort();
+    const after = String(request.after ?? '');
+    const names = this.listChildren(path).filter((each) => each > after);
     if (name === 'acl.get')
       return { acl: node.acl ?? [], stat: { ...node.stat, numChildren: names.length }, zxid };
     const children = names.slice(0, limit);
@@ -231,6 +228,15 @@ export class FakeCoord {
     if (typeof request.changedSince !== 'number') return page;
     const changed = this.changedBelow(path, request.changedSince);
     return { ...page, changed: children.flatMap((name, at) => (changed.has(name) ? [at] : [])) };
+  }
+
+  private listChildren(parent: string): string[] {
+    const prefix = parent === '/' ? '/' : `${parent}/`;
+    const names: string[] = [];
+    for (const path of this.nodes.keys())
+      if (path !== '/' && path.startsWith(prefix) && !path.includes('/', prefix.length))
+        names.push(path.slice(prefix.length));
+    return names.sort();
   }
 
   /** Returns the names of the children with a change in their subtree. */
@@ -338,8 +344,10 @@ export class FakeCoord {
   }
 }
 
+/** Without a `MesozooError`, whose stack trace would be captured for each missing znode. */
 function errorBody(code: ErrorCode): Body {
-  return { error: new MesozooError(code).toBody() };
+  const { meaning: message, definite } = errorCatalogue[code];
+  return { error: { code, message, definite } };
 }
 
 function toBytes(data: unknown): Uint8Array {

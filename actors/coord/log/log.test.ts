@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { isLong } from '../../../tests/long-form.ts';
 import { FakeStorage } from '../../testing/fake-storage.ts';
 import type { LogRecord } from '../paxos/model/contract.ts';
 import {
@@ -238,7 +239,9 @@ describe('a torn tail', () => {
     log.append([promise(1025), accept(4, 1025), accept(5, 1025)], 1);
     log.flush();
     const synced = formatAccepted(openLog(storage.copy()));
-    for (let bytes = 0; bytes <= storage.waitingBytes; bytes++) {
+    // Only preallocated zeros follow the first 400 bytes, so the short form samples the rest.
+    const step = (bytes: number) => (isLong || bytes < 400 ? 1 : 37);
+    for (let bytes = 0; bytes <= storage.waitingBytes; bytes += step(bytes)) {
       const torn = storage.copy();
       const waiting = openLog(torn).log;
       waiting.append([promise(1025), accept(4, 1025), accept(5, 1025)], 1);

@@ -11,6 +11,7 @@ import type { TaskId } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { taskReasons } from '../../../protocol/tasks/task-states.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { scaleRuns } from '../../../tests/long-form.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { SmallCluster, subjects } from '../testing/small-cluster.ts';
 
@@ -127,7 +128,7 @@ test('no forged message from a host harms the leader or a task on another host',
       cluster.failOver(master);
       expect([cluster.crashes, cluster.get(theirs).state]).toEqual([[], 'TASK_RUNNING']);
     }),
-    { numRuns: 15 },
+    { numRuns: scaleRuns(15) },
   );
 }, 120_000);
 

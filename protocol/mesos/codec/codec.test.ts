@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { scaleRuns } from '../../../tests/long-form.ts';
 import { limits } from '../../core/limits.ts';
 import { formatDuration, parseDurationMs } from '../durations.ts';
 import type { Mesos, MessageName } from '../messages.ts';
@@ -93,7 +94,7 @@ describe.each([JSON_TYPE, PROTOBUF_TYPE] as const)('%s', (mediaType) => {
     };
     fc.assert(fc.property(fc.nat(whole.length - 1), fc.nat(255), holds), {
       seed: 18,
-      numRuns: 300,
+      numRuns: scaleRuns(300),
     });
   });
 

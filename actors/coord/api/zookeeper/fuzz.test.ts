@@ -2,8 +2,10 @@
  * For any input, the connection gets a reply or is closed, and the coord keeps serving other
  * clients.
  */
+
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { scaleRuns } from '../../../../tests/long-form.ts';
 import {
   connectRequest,
   createBody,
@@ -165,7 +167,7 @@ describe('arbitrary client input', () => {
         expect([0, NO_AUTH]).toContain(created?.error);
         expect(seen).toMatchObject({ xid: 2, error: 0 });
       }),
-      { numRuns: 2000 },
+      { numRuns: scaleRuns(2000) },
     );
   });
 
@@ -191,7 +193,7 @@ describe('arbitrary client input', () => {
         }
         expect(answersTo(pieces).map(({ xid }) => xid)).toEqual(expected);
       }),
-      { numRuns: 100 },
+      { numRuns: scaleRuns(100) },
     );
   });
 });

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { scaleRuns } from '../../../../tests/long-form.ts';
 import type { ZnodeState } from '../model/contract.ts';
 import { znodeStates } from '../state-machine.ts';
 import { create, Driver } from '../testing/driver.ts';
@@ -32,6 +33,6 @@ test('every path that create accepts is restored', () => {
       driver.open().write(create(one, { sequential }));
       expect(restored(driver.state).nodeCount).toBe(driver.state.nodeCount);
     }),
-    { numRuns: 300 },
+    { numRuns: scaleRuns(300) },
   );
 });

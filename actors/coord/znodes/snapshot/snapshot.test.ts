@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { InvariantError, MesozooError } from '../../../../protocol/core/errors.ts';
 import type { DiskId, MemberId, Slot } from '../../../../protocol/core/ids.ts';
+import { scaleRuns } from '../../../../tests/long-form.ts';
 import type { SnapshotReader, ZnodeState } from '../model/contract.ts';
 import { znodeStates } from '../state-machine.ts';
 import { create, Driver, multi, remove, set, setAcl, type TestSession } from '../testing/driver.ts';
@@ -162,7 +163,7 @@ describe('a snapshot', () => {
           visible(driver.state),
         );
       }),
-      { numRuns: 300 },
+      { numRuns: scaleRuns(300) },
     );
   });
 
@@ -280,7 +281,7 @@ describe('a damaged snapshot is LOG_DAMAGED:', () => {
       fc.property(fc.nat(all.length - 1), (length) => {
         expect(restoring([all.subarray(0, length)])).toBe('LOG_DAMAGED');
       }),
-      { numRuns: 100 },
+      { numRuns: scaleRuns(100) },
     );
   });
 
@@ -289,7 +290,7 @@ describe('a damaged snapshot is LOG_DAMAGED:', () => {
       fc.property(fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 5 }), (chunks) => {
         expect(restoring(chunks)).toBe('LOG_DAMAGED');
       }),
-      { numRuns: 500 },
+      { numRuns: scaleRuns(500) },
     );
   });
 });

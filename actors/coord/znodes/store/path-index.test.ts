@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { scaleRuns } from '../../../../tests/long-form.ts';
 import { ByteView } from '../../codec/byte-view.ts';
 import { NO_NODE, NodeStore } from './node-store.ts';
 import { PathIndex } from './path-index.ts';
@@ -44,7 +45,7 @@ describe('the path index', () => {
           expect(index.get(one)).toBe(there.get(one) ?? NO_NODE);
         }
       }),
-      { numRuns: 200 },
+      { numRuns: scaleRuns(200) },
     );
   });
 

@@ -1,4 +1,5 @@
 /** The conformance suite: guarantees that every scheduling policy must give, whatever its order. */
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { AgentId, RequestId } from '../../../../../protocol/core/ids.ts';
@@ -10,6 +11,7 @@ import {
   NOTHING,
   scalarNames,
 } from '../../../../../protocol/resources/resources.ts';
+import { scaleRuns } from '../../../../../tests/long-form.ts';
 import {
   createAgent,
   createRequest,
@@ -203,7 +205,7 @@ export function conformsToPolicy(name: PolicyName, isStrict = false): void {
           for (const { kind, a, b } of steps) world.step(kind, a, b);
           world.everythingEnds();
         }),
-        { numRuns: 150 },
+        { numRuns: scaleRuns(150) },
       );
     });
   });

@@ -4,7 +4,7 @@
  * are printed, not asserted.
  */
 import { readFileSync } from 'node:fs';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { isLong } from '../long-form.ts';
 import { pause, startCluster, type TestCluster } from './harness.ts';
 import { Load, type Recovery } from './load.ts';
@@ -12,45 +12,33 @@ import { Load, type Recovery } from './load.ts';
 const PAUSE_MS = 5000;
 /** In the short form only. Writers that never pause take all cpu time from the tests beside them. */
 const WRITE_PAUSE_MS = 20;
-let cluster: TestCluster;
-const times: { readonly fault: string; readonly recovery: Recovery }[] = [];
 
-beforeAll(async () => {
-  cluster = await startCluster({ closesSessions: true });
-}, 120_000);
-afterAll(async () => {
-  for (const { fault, recovery } of times) {
-    const [write, launch] = [recovery.writeMs, recovery.launchMs].map((ms) => Math.round(ms));
-    console.log(`${fault}: next write after ${write} ms, next launch after ${launch} ms`);
-  }
-  await cluster.stop();
-});
+/** Defines one test for each kind of process, on one cluster. */
+export function testProcessFault(faultName: 'killed with -9' | 'paused'): void {
+  let cluster: TestCluster;
+  const times: { readonly fault: string; readonly recovery: Recovery }[] = [];
 
-const victims: readonly [string, () => Promise<string> | string][] = [
-  ['the leading coord', () => cluster.leadingCoord()],
-  ['the leading master', () => cluster.leadingMaster()],
-  ['an agent', () => 'agent-1'],
-  ['nats-server', () => 'nats'],
-];
-const faults: readonly [string, (processName: string) => Promise<void>][] = [
-  ['killed with -9', async (processName) => cluster.signal(processName, 'SIGKILL')],
-  [
-    'paused',
-    async (processName) => {
-      cluster.signal(processName, 'SIGSTOP');
-      setTimeout(() => cluster.signal(processName, 'SIGCONT'), PAUSE_MS);
-    },
-  ],
-];
+  beforeAll(async () => {
+    cluster = await startCluster({ closesSessions: true });
+  }, 120_000);
+  afterAll(async () => {
+    for (const { fault, recovery } of times) {
+      const [write, launch] = [recovery.writeMs, recovery.launchMs].map((ms) => Math.round(ms));
+      console.log(`${fault}: next write after ${write} ms, next launch after ${launch} ms`);
+    }
+    await cluster.stop();
+  });
 
-describe('a cluster of processes', () => {
-  it.each(
-    faults.flatMap(([faultName, inject]) =>
-      victims.map(([target, findVictim]) => [target, faultName, findVictim, inject] as const),
-    ),
-  )(
-    'loses nothing when %s is %s under load',
-    async (target, faultName, findVictim, inject) => {
+  const victims: readonly [string, () => Promise<string> | string][] = [
+    ['the leading coord', () => cluster.leadingCoord()],
+    ['the leading master', () => cluster.leadingMaster()],
+    ['an agent', () => 'agent-1'],
+    ['nats-server', () => 'nats'],
+  ];
+
+  it.each(victims)(
+    `loses nothing when %s is ${faultName} under load`,
+    async (target, findVictim) => {
       await cluster.waitUntilHealthy();
       const name = `${target}-${faultName}`.replace(/\W+/g, '-');
       const load = await Load.start(await cluster.client(), {
@@ -62,7 +50,10 @@ describe('a cluster of processes', () => {
       const processName = await findVictim();
       const exitsBefore = cluster.exits.length;
       const faultMs = performance.now();
-      await inject(processName);
+      if (faultName === 'paused') {
+        cluster.signal(processName, 'SIGSTOP');
+        setTimeout(() => cluster.signal(processName, 'SIGCONT'), PAUSE_MS);
+      } else cluster.signal(processName, 'SIGKILL');
       const recovery = await load.waitForRecovery(faultMs);
       times.push({ fault: `${target} (${processName}) ${faultName}`, recovery });
       // Wait past the end of the pause: the resumed process must not change any result.
@@ -84,4 +75,4 @@ describe('a cluster of processes', () => {
     },
     180_000,
   );
-});
+}
