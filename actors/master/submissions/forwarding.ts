@@ -8,7 +8,7 @@ import type { Messages } from './messages.ts';
 import type { ReceiptFollower } from './receipt-follower.ts';
 import { countBytes, type RetainedRequests } from './retained-requests.ts';
 
-/** What one tick forwards to the leader. */
+/** What a standby forwards to the leader at once. */
 export const FORWARDED = { requests: 2_000, bytes: 4 * 1024 * 1024 };
 
 /** Returns the messages that forward the given number of copies of each request. */
@@ -23,7 +23,7 @@ export function* listForwards(
   for (const [digest, count] of counts) {
     const request = requests.findOldest(digest)!;
     const { subject, reply, payload, messageId, isTruncated } = request;
-    const isCertain = follower.missed.isCertain(digest);
+    const isCertain = follower.leaderGap.isCertain(digest);
     if (!isCertain && follower.gap.mayHaveSurplus(digest)) continue;
     // Such a request is far above the size limit, and would not fit with the other fields.
     const content =

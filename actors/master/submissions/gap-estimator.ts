@@ -9,11 +9,13 @@
  */
 import { limits } from '../../../protocol/core/limits.ts';
 import type { Clock } from '../../ports/actor.ts';
-import type { MissedEstimator } from './missed-estimator.ts';
+import type { LeaderGapEstimator } from './leader-gap-estimator.ts';
 import { type Retained, type RetainedRequests, SKEW_MS } from './retained-requests.ts';
 
 /** The markers that vote, in addition to the first. */
 const RECOUNTS = 14;
+/** How long a route may delay a request. NATS closes a route that is blocked for 10 s. */
+const ROUTE_DELAY_MAX_MS = 15_000;
 
 interface Estimate {
   /** The number of receipts since the gap. */
@@ -26,24 +28,28 @@ interface Estimate {
   seenAtMs: number;
   /** The first receipt followed the first marker's, so its request is probably only delayed. */
   readonly followsMarker: boolean;
+  /** Its only receipt has been skipped, and it remains in case that request still arrives. */
+  isAwaitingRequest?: boolean;
+  /** `seenAtMs` has been advanced for a stall since the latest request or receipt. */
+  isExtended?: boolean;
 }
 
 export class GapEstimator {
   /** The number of markers that should still vote. */
   recountsLeft = 0;
   private readonly requests: RetainedRequests;
-  private readonly missed: MissedEstimator;
+  private readonly leaderGap: LeaderGapEstimator;
   private readonly clock: Clock;
-  /** By digest, until its requests have paused. */
+  /** By digest, until its requests have paused and none can be delayed. */
   private readonly estimates = new Map<string, Estimate>();
   /** When the first marker after the gap was handled. Undefined until then. */
   private alignedAtMs: number | undefined;
   /** Whether NATS has certainly discarded the requests of the gap. Otherwise they may be delayed. */
   private wasDisconnected = false;
 
-  constructor(requests: RetainedRequests, missed: MissedEstimator, clock: Clock) {
+  constructor(requests: RetainedRequests, leaderGap: LeaderGapEstimator, clock: Clock) {
     this.requests = requests;
-    this.missed = missed;
+    this.leaderGap = leaderGap;
     this.clock = clock;
   }
 
@@ -52,14 +58,17 @@ export class GapEstimator {
     for (const { votes } of this.estimates.values()) votes.clear();
   }
 
-  /** Asks for another series of markers. */
-  recount(): void {
-    this.recountsLeft = RECOUNTS;
+  recount(markerCount = RECOUNTS): void {
+    this.recountsLeft = Math.max(this.recountsLeft, markerCount);
   }
 
-  /** Call when this process has been paused. The requests may have gone on meanwhile. */
-  onResumed(): void {
-    for (const estimate of this.estimates.values()) estimate.seenAtMs = this.clock.monotonicMs();
+  /** Call when this process has stalled. The requests may have gone on meanwhile. */
+  onStalled(): void {
+    for (const estimate of this.estimates.values()) {
+      // Only once, or a host whose timers are always late would never see a pause.
+      if (!estimate.isExtended) estimate.seenAtMs = this.clock.monotonicMs();
+      estimate.isExtended = true;
+    }
   }
 
   /** Call when the receipts of the gap have been read. */
@@ -76,16 +85,21 @@ export class GapEstimator {
 
   onRequest(digest: string): void {
     const estimate = this.estimates.get(digest);
-    if (estimate !== undefined) estimate.seenAtMs = this.clock.monotonicMs();
+    if (estimate === undefined) return;
+    estimate.seenAtMs = this.clock.monotonicMs();
+    estimate.isExtended = false;
   }
 
   onReceipt(digest: string): void {
     const { estimates, alignedAtMs } = this;
     const nowMs = this.clock.monotonicMs();
+    // This receipt is for a new request, which has nothing to do with the gap.
+    if (estimates.get(digest)?.isAwaitingRequest) estimates.delete(digest);
     const known = estimates.get(digest);
     if (known !== undefined) {
       known.receipts += 1;
       known.seenAtMs = nowMs;
+      known.isExtended = false;
       if (known.receipts === 2 || alignedAtMs === undefined) this.recount();
     } else if (
       nowMs - (alignedAtMs ?? nowMs) < SKEW_MS &&
@@ -111,8 +125,8 @@ export class GapEstimator {
     for (const [digest, estimate] of this.estimates) {
       const { votes, skipped } = estimate;
       const surplus = requests.countBefore(digest, marker?.order ?? 0);
-      // Copies that the leader has missed hide a surplus, so recounts would vote in one direction only.
-      const isMissed = marker?.isLeaders || this.missed.isCertain(digest);
+      // A surplus may then be the leader's gap. Votes for deficits alone would bias the estimate.
+      const isMissed = marker?.isLeaders || this.leaderGap.isCertain(digest);
       if (isMissed && (surplus > 0 || isRecount)) continue;
       const value = Math.max(0, skipped + requests.countUnheard(digest) - surplus);
       votes.set(value, (votes.get(value) ?? 0) + 1);
@@ -132,13 +146,13 @@ export class GapEstimator {
   settleBefore(marker: Retained): void {
     for (const [digest, estimate] of this.estimates) {
       if (marker.heardAtMs - estimate.seenAtMs < SKEW_MS) continue;
-      const surplus = this.missed.has(digest) ? 0 : this.requests.count(digest);
+      const surplus = this.leaderGap.has(digest) ? 0 : this.requests.count(digest);
       this.unskip(digest, estimate, Math.min(surplus, estimate.skipped));
       this.finish(digest, estimate);
     }
   }
 
-  /** Ends the estimate if the requests have paused, unless copies are left: these need a marker. */
+  /** Finishes the estimate if the requests have paused, unless copies are left: these need a marker. */
   settle(digest: string): void {
     const estimate = this.estimates.get(digest);
     if (estimate === undefined || this.clock.monotonicMs() - estimate.seenAtMs < SKEW_MS) return;
@@ -149,13 +163,17 @@ export class GapEstimator {
     for (const digest of this.estimates.keys()) this.settle(digest);
   }
 
+  /** Ends the estimate after a pause, or later if its only request may be on a slow route. */
   private finish(digest: string, estimate: Estimate): void {
     const { receipts, followsMarker, seenAtMs } = estimate;
-    if (receipts > 1 || (this.wasDisconnected && !followsMarker)) this.skip(digest);
-    // A route can delay the only request of its kind for much longer than a pause.
-    const mayArrive = receipts === 1 && estimate.skipped + this.requests.countUnheard(digest) > 0;
-    if (!mayArrive || this.clock.monotonicMs() - seenAtMs > limits.retainedMs)
-      this.estimates.delete(digest);
+    const mayArrive =
+      receipts === 1 &&
+      estimate.skipped + this.requests.countUnheard(digest) > 0 &&
+      this.clock.monotonicMs() - seenAtMs < ROUTE_DELAY_MAX_MS;
+    if (mayArrive && followsMarker) return;
+    if (receipts > 1 || this.wasDisconnected) this.skip(digest);
+    if (mayArrive && estimate.skipped > 0) estimate.isAwaitingRequest = true;
+    else this.estimates.delete(digest);
   }
 
   /** Forgets up to `count` receipts that have found no request. */

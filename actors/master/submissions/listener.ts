@@ -23,6 +23,7 @@ import { type Message, type Messages, readMessage } from './messages.ts';
 import { ReceiptFollower } from './receipt-follower.ts';
 import { readReceipts, type StoredReceipts } from './receipts.ts';
 import { type Answered, type Retained, RetainedRequests, SKEW_MS } from './retained-requests.ts';
+import { Ticker } from './ticker.ts';
 
 /** The leadership that serves the requests. */
 export interface SubmissionSink {
@@ -39,9 +40,6 @@ export interface SubmissionSink {
 
 /** 64 bits: the key is secret, and a digest is compared with those of two minutes. */
 const DIGEST_DIGITS = 16;
-const TICK_MS = 1_000;
-/** A tick that is this late means that the process was paused. */
-const LATE_TICK_MS = 50;
 /** The pause between the markers that check the counts after a gap. */
 const RECOUNT_MS = 20;
 /** The pause between the markers that ask whether the leader has missed a request. */
@@ -61,6 +59,7 @@ export class SubmissionListener {
   private readonly peerSubject: string;
   private readonly follower: ReceiptFollower;
   private readonly originals: ExpectedOriginals;
+  private readonly ticker: Ticker;
   private readonly lifecycle: Lifecycle<typeof retentionMachine>;
   private readonly subscriptions = new Map<string, Subscription>();
   /** By subject: dropped requests that may have no receipt. */
@@ -69,10 +68,8 @@ export class SubmissionListener {
   private sink: SubmissionSink | undefined;
   private reader: { cancel(): void } | undefined;
   private watch: { stop(): void } | undefined;
-  private timer: Timer | undefined;
   private recountTimer: Timer | undefined;
   private markedAtMs = 0;
-  private tickDueAtMs = 0;
 
   constructor(ports: Ports, options: MasterOptions, client: CoordClient) {
     const { clock, transport, inspection } = ports;
@@ -85,6 +82,10 @@ export class SubmissionListener {
       this.lifecycle.trySend({ type: 'MARKER_HANDLED' }),
     );
     this.originals = new ExpectedOriginals(clock);
+    this.ticker = new Ticker(clock, {
+      onTick: () => this.tick(),
+      onStalled: () => this.follower.gap.onStalled(),
+    });
     const actions = {
       stopListening: () => this.stopListening(),
       readReceipts: () => this.read(),
@@ -186,7 +187,7 @@ export class SubmissionListener {
     const subscribe = (subject: string, handler: (delivery: Delivery) => void) => {
       if (this.subscriptions.has(subject)) return;
       const subscription = this.ports.transport.subscribe(subject, (delivery) => {
-        this.detectPause();
+        this.ticker.detectStall();
         handler(delivery);
       });
       this.subscriptions.set(subject, subscription);
@@ -267,7 +268,7 @@ export class SubmissionListener {
     if (this.requests.all.size === 0) this.dropped.clear();
     this.scheduleTick();
     if (this.lifecycle.matches('standby.following'))
-      this.forward(this.follower.missed.takeCounts());
+      this.forward(this.follower.leaderGap.takeCounts());
     if (this.follower.gap.recountsLeft > 0)
       this.recountTimer ??= this.ports.clock.after(RECOUNT_MS, () => {
         this.recountTimer = undefined;
@@ -278,7 +279,7 @@ export class SubmissionListener {
   /** Takes a request that only a standby has heard, unless its count may be out of date. */
   private onForwarded(missed: Messages['missed']): void {
     const { digest, position, count, isCertain, isTruncated } = missed;
-    this.follower.missed.onForwarded(digest);
+    this.follower.leaderGap.onForwarded(digest);
     if (this.sink?.mayServe !== true || this.requests.has(digest)) return;
     if (this.sink.hasHandledSince(digest, position)) return;
     for (
@@ -365,21 +366,7 @@ export class SubmissionListener {
   }
 
   private scheduleTick(): void {
-    if (this.timer !== undefined || (this.requests.isEmpty && this.follower.missed.isEmpty)) return;
-    this.tickDueAtMs = this.ports.clock.monotonicMs() + TICK_MS;
-    this.timer = this.ports.clock.after(TICK_MS, () => {
-      this.detectPause();
-      this.timer = undefined;
-      this.tick();
-      this.scheduleTick();
-    });
-  }
-
-  private detectPause(): void {
-    const nowMs = this.ports.clock.monotonicMs();
-    if (this.timer === undefined || nowMs - this.tickDueAtMs < LATE_TICK_MS) return;
-    this.tickDueAtMs = nowMs;
-    this.follower.gap.onResumed();
+    if (!this.requests.isEmpty || !this.follower.leaderGap.isEmpty) this.ticker.schedule();
   }
 
   private tick(): void {
@@ -403,6 +390,7 @@ export class SubmissionListener {
       this.forward(this.requests.listMissed(clock.monotonicMs() - SKEW_MS));
     if (this.lifecycle.matches('standby') && this.needsProbe())
       this.publishMarker({ isProbe: true });
+    this.scheduleTick();
   }
 
   /** A leader that stays connected cannot notice that a route has dropped a request. */

@@ -9,7 +9,7 @@
 import { limits } from '../../../protocol/core/limits.ts';
 import type { Clock } from '../../ports/actor.ts';
 import { GapEstimator } from './gap-estimator.ts';
-import { MissedEstimator } from './missed-estimator.ts';
+import { LeaderGapEstimator } from './leader-gap-estimator.ts';
 import type { Receipt } from './receipts.ts';
 import type { Answered, Retained, RetainedRequests } from './retained-requests.ts';
 
@@ -31,7 +31,7 @@ export class ReceiptFollower {
   /** Handled requests whose answers no announcement has confirmed, oldest first. */
   unconfirmed: Answered[] = [];
   readonly gap: GapEstimator;
-  readonly missed: MissedEstimator;
+  readonly leaderGap: LeaderGapEstimator;
   private readonly requests: RetainedRequests;
   private readonly clock: Clock;
   private readonly onAligned: () => void;
@@ -44,8 +44,8 @@ export class ReceiptFollower {
   private wasDisconnected = false;
 
   constructor(requests: RetainedRequests, clock: Clock, onAligned: () => void) {
-    this.missed = new MissedEstimator(requests, clock);
-    this.gap = new GapEstimator(requests, this.missed, clock);
+    this.leaderGap = new LeaderGapEstimator(requests, clock);
+    this.gap = new GapEstimator(requests, this.leaderGap, clock);
     this.requests = requests;
     this.clock = clock;
     this.onAligned = onAligned;
@@ -63,7 +63,7 @@ export class ReceiptFollower {
     this.unconfirmed = [];
     this.alignment = undefined;
     this.gap.begin();
-    this.missed.clear();
+    this.leaderGap.clear();
     this.wasDisconnected = true;
   }
 
@@ -76,7 +76,7 @@ export class ReceiptFollower {
     const isAligned = this.alignment === undefined;
     if (isAligned) this.gap.settle(digest);
     this.gap.onRequest(digest);
-    this.missed.onRequest(digest);
+    this.leaderGap.onRequest(digest);
     return isAligned && this.requests.takeUnheard(digest) > 0;
   }
 
@@ -116,14 +116,14 @@ export class ReceiptFollower {
   expire(beforeMs: number): void {
     this.requests.expireUnheard(beforeMs);
     if (this.alignment === undefined) this.gap.settleAll();
-    if (this.missed.review()) this.gap.recount();
+    this.gap.recount(this.leaderGap.review());
     this.unconfirmed = this.unconfirmed.filter(({ request }) => request.heardAtMs >= beforeMs);
   }
 
   beginGap(): void {
     this.endAlignment();
     this.gap.begin();
-    this.missed.forgetComplete();
+    this.leaderGap.forgetUncertain();
   }
 
   /** Call when the receipts of the gap have been read from the tree. */
@@ -140,7 +140,7 @@ export class ReceiptFollower {
   /** Call when this master has read the last receipts of its predecessor. */
   endFollowing(): void {
     this.endAlignment();
-    this.missed.clear();
+    this.leaderGap.clear();
     if (this.wasDisconnected) this.endGap();
   }
 
@@ -151,7 +151,7 @@ export class ReceiptFollower {
     if (alignment === undefined) return;
     for (const [receipt, index] of alignment.deferred) this.subtract(receipt, index, marker?.order);
     this.gap.vote(marker);
-    if (marker !== undefined) this.missed.vote(marker);
+    if (marker !== undefined) this.leaderGap.vote(marker);
     this.requests.applyUnheard();
   }
 
@@ -181,7 +181,7 @@ export class ReceiptFollower {
     const [digest] = receipt;
     const request = this.requests.subtract(digest, nowMs, before);
     if (request?.isMarker) {
-      if (request.isLeaders) this.missed.addBefore(request);
+      if (request.isLeaders) this.leaderGap.addBefore(request);
       this.gap.settleBefore(request);
       this.requests.markMissed(request, nowMs);
     } else if (request !== undefined) this.awaitConfirmation({ request, receipt, index });

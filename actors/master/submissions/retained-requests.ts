@@ -171,7 +171,7 @@ export class RetainedRequests {
       }
       const known = this.missed.get(digest);
       const count = this.count(digest);
-      // An old count has been forwarded by now, and must not limit what was missed later.
+      // An old count has had its tick to be forwarded, and must not limit what was missed later.
       if (known === undefined || (known.count < count && atMs - known.atMs > 2 * SKEW_MS))
         this.missed.set(digest, { count, atMs });
     }

@@ -97,6 +97,57 @@ test('a leader that misses one equal request, and then many, gets those at once'
   expect(count('same')).toBe(41);
 });
 
+describe('after a reconnection, a slow route repeats no request', () => {
+  function reconnect(at: 0 | 1, missedCount: number) {
+    const started = startWithRoutes();
+    const { cluster, masters, publish, count } = started;
+    cluster.run(2_000);
+    masters[at].transport.setConnected(false);
+    publish('same', missedCount);
+    cluster.run(50);
+    masters[at].transport.setConnected(true);
+    cluster.world.runUntil(() => count('same') === missedCount);
+    if (missedCount > 0) cluster.run(20);
+    return started;
+  }
+
+  test.each([
+    { missedCount: 1, delayMs: 6_000, total: 1, everyMs: 10_000 },
+    { missedCount: 1, delayMs: 15, total: 100, everyMs: 25 },
+    { missedCount: 0, delayMs: 300, total: 100, everyMs: 400 },
+  ])('on the way to the leader: %o', ({ missedCount, delayMs, total, everyMs }) => {
+    const { cluster, publish, count, setRoute } = reconnect(0, missedCount);
+    setRoute('m1', { delayMs });
+    publish('same', total, everyMs);
+    cluster.run(10_000);
+    expect(count('same')).toBe(missedCount + total);
+  });
+
+  test('on the way to the standby', () => {
+    const { cluster, publish, count, setRoute } = reconnect(1, 1);
+    cluster.run(5_000);
+    setRoute('m2', { delayMs: 3_000 });
+    publish('same', 1, 15_000);
+    expect(count('same')).toBe(2);
+  });
+});
+
+test('a standby whose timers are always late still corrects its count at a pause', () => {
+  const { cluster, masters, publish, count, replace, setRoute } = startWithRoutes();
+  masters[1].kill();
+  cluster.expireSessions(masters[1]);
+  setRoute('late', { delayMs: 25 });
+  publish('same', 20, 5);
+  const late = cluster.master('late');
+  publish('same', 250, 5);
+  for (let round = 0; round < 60; round++) {
+    cluster.world.clock.skip(100);
+    cluster.run(10);
+  }
+  replace(masters[0], late);
+  expect(count('same')).toBe(270);
+});
+
 describe('a new standby does not repeat a request whose receipt came first', () => {
   function join() {
     const started = startWithRoutes();

@@ -2,12 +2,10 @@
  * Fuzzes the agent API with unusual values and corrupt bytes, while clients disconnect and commands
  * and tasks exit.
  */
-
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeMessage, PROTOBUF_TYPE } from '../../../protocol/mesos/codec/codec.ts';
 import { enums } from '../../../protocol/mesos/schema/agent.ts';
-import { scaleRuns } from '../../long-form.ts';
 import type { Json, Request, TestResponse } from '../http-response.ts';
 import { AgentApiWorld, toContainerId } from './api-world.ts';
 import { attachInput, call, resizeCall, stdinCall } from './calls.ts';
@@ -121,6 +119,6 @@ test('the agent survives, responds once to each call, and runs nothing under ano
     expect(responses.filter(({ isEnded }) => !isEnded)).toEqual([]);
     commands += processes.execs.length;
   });
-  fc.assert(property, { seed: 18, numRuns: scaleRuns(100) });
+  fc.assert(property, { seed: 18, numRuns: 100 });
   expect(commands).toBeGreaterThan(50);
 }, 120_000);
