@@ -1,4 +1,5 @@
 import { describe } from 'vitest';
+import { isLong } from '../long-form.ts';
 import { testProcessFault } from './process-faults.ts';
 
-describe('a cluster of processes', () => testProcessFault('killed with -9'));
+describe('a cluster of processes', () => testProcessFault('killed with -9', isLong));

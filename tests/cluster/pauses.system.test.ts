@@ -1,4 +1,5 @@
 import { describe } from 'vitest';
+import { isLong } from '../long-form.ts';
 import { testProcessFault } from './process-faults.ts';
 
-describe('a cluster of processes', () => testProcessFault('paused'));
+describe('a cluster of processes', () => testProcessFault('paused', isLong));

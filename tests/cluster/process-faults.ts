@@ -5,7 +5,6 @@
  */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { isLong } from '../long-form.ts';
 import { pause, startCluster, type TestCluster } from './harness.ts';
 import { Load, type Recovery } from './load.ts';
 
@@ -14,7 +13,7 @@ const PAUSE_MS = 5000;
 const WRITE_PAUSE_MS = 20;
 
 /** Defines one test for each kind of process, on one cluster. */
-export function testProcessFault(faultName: 'killed with -9' | 'paused'): void {
+export function testProcessFault(faultName: 'killed with -9' | 'paused', isLong: boolean): void {
   let cluster: TestCluster;
   const times: { readonly fault: string; readonly recovery: Recovery }[] = [];
 
