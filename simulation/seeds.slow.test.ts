@@ -68,6 +68,8 @@ test.each([
   { seed: 28, profile: 'publishes' },
   // Recounts corrected a standby's count in one direction only while the leader lacked copies.
   { seed: 299, profile: 'publishes' },
+  // A starting standby read a request's receipt from the tree before it heard the request.
+  { seed: 305, profile: 'publishes' },
 ] as const)('regression: seed $seed of $profile has no violation', (options) => {
   expect(run(options).violations).toEqual([]);
 });

@@ -75,7 +75,9 @@ export class GapEstimator {
   onRead(wasDisconnected: boolean): void {
     this.wasDisconnected = wasDisconnected;
     if (!wasDisconnected) return;
-    for (const digest of this.requests.listUnheard()) this.skip(digest);
+    // The only request of its kind may have been published just now, and still be on its way.
+    for (const digest of this.requests.listUnheard())
+      if (this.estimates.get(digest)?.receipts !== 1) this.skip(digest);
   }
 
   /** Whether copies of this request may be left over although the leader has handled all. */

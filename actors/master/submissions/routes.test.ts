@@ -175,6 +175,20 @@ describe('a new standby does not repeat a request whose receipt came first', () 
     expect(count('single')).toBe(1);
   });
 
+  test('if it has read the receipt from the tree, and the leader fails just after the request', () => {
+    const { cluster, masters, publish, count, replace } = start();
+    cluster.run(2_000);
+    masters[1].transport.setConnected(false);
+    masters[1].transport.setConnected(true);
+    cluster.world.intercept = ({ subject, to, from }) => {
+      if (from === 'm2' && subject.includes('session')) return { delayMs: 10 };
+      return subject === 'mz.task.submit' && to === 'm2' ? { delayMs: 300 } : 'deliver';
+    };
+    publish('single', 1, 400);
+    replace(masters[0], masters[1]);
+    expect(count('single')).toBe(1);
+  });
+
   test('if the request is seconds late, and was handled before the first marker', () => {
     const { cluster, publish, count, setRoute } = startWithRoutes(1);
     cluster.master('late');
