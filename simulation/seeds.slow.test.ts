@@ -34,6 +34,7 @@ test(`${SEEDS} seeds find nothing`, async () => {
 test.each([
   { profile: 'locks', seeds: isLong ? 200 : 60 },
   { profile: 'long-sessions', seeds: isLong ? 12 : 4 },
+  { profile: 'slow-disks', seeds: isLong ? 100 : 10 },
   { profile: 'day', seeds: isLong ? 6 : 2 },
   { profile: 'restarts', seeds: isLong ? 5 : 2 },
   { profile: 'busy', seeds: isLong ? 2 : 1 },

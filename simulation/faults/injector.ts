@@ -9,7 +9,7 @@ import { GOOD_NETWORK, type NetworkSettings } from '../network/settings.ts';
 import { type CoordNode, getCoordStatus, isDamaged } from '../nodes/coord.ts';
 import type { ClusterNode } from '../nodes/node.ts';
 import type { LogOracle } from '../oracles/log-oracle.ts';
-import { GOOD_DISK } from '../world/disk.ts';
+import { type DiskSettings, GOOD_DISK } from '../world/disk.ts';
 import type { World } from '../world/world.ts';
 import { startBusyHost } from './busy-host.ts';
 import type { LoadCycle } from './load-cycle.ts';
@@ -58,7 +58,8 @@ export class FaultInjector {
           this.random.chance(0.5) ? 'clean' : 'silent',
         ),
       restartNats: () => this.restartNats(),
-      slowDisk: () => this.slowDisk(),
+      slowDisk: () => this.slowOneDisk(),
+      slowAllDisks: () => this.slowDisks(this.options.coords, 2_500_000),
       failDisk: () => this.failDisk(),
       wipeDisk: () => this.wipeDisk(),
       rotDisk: () => this.rotDisk(),
@@ -292,15 +293,17 @@ export class FaultInjector {
     this.later(this.random.between(50, 3000), () => server.start());
   }
 
-  private slowDisk(): void {
+  private slowOneDisk(): void {
     const node = this.pick(this.options.nodes.filter(({ disk }) => disk !== undefined));
-    const disk = node?.disk;
-    if (disk === undefined) return;
-    const worstUs = this.random.pick([20_000, 100_000, 1_000_000]);
-    disk.settings = { syncUs: [1000, worstUs], spikeChance: 0.05, spikeUs: [worstUs, 3 * worstUs] };
-    this.later(this.random.between(500, 4000), () => {
-      disk.settings = GOOD_DISK;
-    });
+    if (node !== undefined) this.slowDisks([node], this.random.pick([20_000, 100_000, 1_000_000]));
+  }
+
+  private slowDisks(nodes: readonly ClusterNode[], worstUs: number): void {
+    const apply = (settings: DiskSettings) => {
+      for (const { disk } of nodes) if (disk !== undefined) disk.settings = settings;
+    };
+    apply({ syncUs: [1000, worstUs], spikeChance: 0.05, spikeUs: [worstUs, 3 * worstUs] });
+    this.later(this.random.between(500, 4000), () => apply(GOOD_DISK));
   }
 
   private failDisk(): void {

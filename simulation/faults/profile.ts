@@ -25,6 +25,7 @@ export const faultKinds = [
   'cutConnection',
   'restartNats',
   'slowDisk',
+  'slowAllDisks',
   'failDisk',
   'wipeDisk',
   'rotDisk',
@@ -111,6 +112,7 @@ export type ProfileName =
   | 'observers'
   | 'locks'
   | 'long-sessions'
+  | 'slow-disks'
   | 'busy'
   | 'backfill'
   | 'backfill-lending'

@@ -8,7 +8,10 @@ export interface CoordTiming {
    * the same length.
    */
   readonly electionTimeoutMs: number;
-  /** Unanswered accepts, prepares, forwards and read index requests are resent after this long. */
+  /**
+   * Unanswered accepts, prepares, forwards and read index requests are resent after this long.
+   * Accepts then back off.
+   */
   readonly resendMs: number;
   /**
    * How long the commit index waits for other records before it is written alone. A backup waits

@@ -7,7 +7,14 @@ import { assert } from '../../../protocol/core/errors.ts';
 import type { Ballot, Slot } from '../../../protocol/core/ids.ts';
 import type { Configuration } from '../../../protocol/znodes/operations.ts';
 import { checkInvariants } from './invariants.ts';
-import type { Paxos, PaxosOptions, PaxosOutput, PaxosStatus, Value } from './model/contract.ts';
+import type {
+  ConfirmationPurpose,
+  Paxos,
+  PaxosOptions,
+  PaxosOutput,
+  PaxosStatus,
+  Value,
+} from './model/contract.ts';
 import { compactKeepingTail, compactUpTo, evictValues } from './model/log-view.ts';
 import type { QuorumMessage } from './model/messages.ts';
 import { flushAccepted, recordCommitIndex, releaseSaved, takeOutput } from './model/outbox.ts';
@@ -181,8 +188,8 @@ export class PaxosCore implements Paxos {
     return this.isStopped() ? 0 : freeSlots(this.context);
   }
 
-  confirmLeadership(id: number, when: 'now' | 'withNextHeartbeat'): void {
-    confirmLeadership(this.context, id, when === 'now');
+  confirmLeadership(id: number, purpose: ConfirmationPurpose): void {
+    confirmLeadership(this.context, id, purpose);
   }
 
   onLeaderGone(ballot: Ballot): void {

@@ -208,7 +208,7 @@ class Cluster {
   private ask(member: TestMember): void {
     const id = this.reads.size + 1;
     this.reads.set(id, Math.max(0, ...this.decided.keys()) as Slot);
-    member.core.confirmLeadership(id, 'now');
+    member.core.confirmLeadership(id, 'read');
   }
 
   private snapshot(member: TestMember): void {

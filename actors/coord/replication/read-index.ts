@@ -5,7 +5,7 @@
  */
 import type { MemberId, Slot } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import type { Paxos } from '../paxos/model/contract.ts';
+import type { ConfirmationPurpose, Paxos } from '../paxos/model/contract.ts';
 
 export interface ReadIndexDeps {
   readonly paxos: () => Paxos;
@@ -71,19 +71,24 @@ export class ReadIndex {
 
   /** Handles another member's read index request. It is ignored unless this member leads. */
   onRequest(member: MemberId, id: number): void {
-    this.whenConfirmed((slot) => this.deps.sendReply(member, id, slot), 'now');
+    this.whenConfirmed((slot) => this.deps.sendReply(member, id, slot));
   }
 
   /**
    * Calls `done` once a majority has confirmed that this member still leads; never if it does not
    * lead.
    */
-  whenConfirmed(done: (slot: Slot) => void, when: 'now' | 'withNextHeartbeat'): void {
+  whenConfirmed(done: (slot: Slot) => void, purpose: ConfirmationPurpose = 'read'): void {
     const paxos = this.deps.paxos();
     if (paxos.status().role !== 'leading') return;
     const id = this.takeId();
     this.confirmationCallbacks.set(id, done);
-    paxos.confirmLeadership(id, when);
+    paxos.confirmLeadership(id, purpose);
+  }
+
+  /** Like `whenConfirmed`, but also waits until the proposals of earlier leaders are applied. */
+  whenLeasesConfirmed(done: () => void): void {
+    this.whenConfirmed((slot) => this.awaitingApply.push({ slot, callbacks: [done] }), 'lease');
   }
 
   /** Handles a confirmation by this member's Paxos core. */
@@ -120,7 +125,7 @@ export class ReadIndex {
   private requestIndex(id: number): void {
     const paxos = this.deps.paxos();
     const { role, leader } = paxos.status();
-    if (role === 'leading') paxos.confirmLeadership(id, 'now');
+    if (role === 'leading') paxos.confirmLeadership(id, 'read');
     else if (leader !== undefined) this.deps.sendRequest(leader, id);
   }
 

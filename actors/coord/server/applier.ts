@@ -185,7 +185,10 @@ export class Applier implements ApplyListener {
       this.components.reports.onSessionEnded(ended.session);
     }
     if (result.kind === 'session' && this.deps.leaderTracker.isLeading) {
-      this.components.expiry.onSessionStarted(session, this.deps.ports.clock.monotonicMs());
+      const nowMs = this.deps.ports.clock.monotonicMs();
+      // A duplicate starts no new incarnation, so an expiry that is already proposed still ends it.
+      if (applied.repeat) this.components.expiry.touch(session, nowMs);
+      else this.components.expiry.onSessionStarted(session, nowMs);
     }
     if (result.kind === 'error' && result.error.code === 'SEQUENCE_GAP') {
       // An earlier write of the session was lost in a leader change. Both are resent in order.

@@ -158,13 +158,13 @@ export class PeerDispatcher {
   private receiveSessionReport({ from, id, agoMs, sessions }: SessionReportMessage): void {
     if (!this.leaderTracker.isLeading) return;
     const lastSeenMs = this.ports.clock.monotonicMs() - agoMs;
-    const doubtful = sessions.filter(
-      (session) => !this.components.expiry.touch(session, lastSeenMs),
-    );
-    this.components.readIndex.whenConfirmed(
-      () => this.sendTo(from, { type: 'sessionReportConfirmed', from: this.member, id, doubtful }),
-      'withNextHeartbeat',
-    );
+    const { expiry, readIndex } = this.components;
+    for (const session of sessions) expiry.touch(session, lastSeenMs);
+    readIndex.whenLeasesConfirmed(() => {
+      // Only now, because an expiry that an earlier leader proposed may have been applied meanwhile.
+      const doubtful = sessions.filter((session) => !expiry.touch(session, lastSeenMs));
+      this.sendTo(from, { type: 'sessionReportConfirmed', from: this.member, id, doubtful });
+    });
     this.components.quiescence.onSessionReport();
   }
 

@@ -81,6 +81,7 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
     nowMs,
     messageBytesMax,
     slotsInFlightMax: coordLimits.slotsInFlight,
+    fenceSlots: coordLimits.slotsInFlight,
     keptSlotsMax: coordLimits.keptSlots,
     valuesOnDisk: { memoryBytesMax: coordLimits.memoryBytes, read: (slot) => log.read(slot) },
     ...(injectedBugs !== undefined && { injectedBugs }),

@@ -124,6 +124,13 @@ describe('session expiry', () => {
     expect(run(7200, 7600)).toHaveLength(3);
   });
 
+  it('does not guarantee a session whose close was proposed before a pause', () => {
+    const { run, expiry } = world(2, (index) => (index === 0 ? 2000 : 4000));
+    expect(run(0, 2400)).toHaveLength(1);
+    expect(run(5000, 5000)).toEqual([]);
+    expect([expiry.touch(idOf(0), 5000), expiry.touch(idOf(1), 5000)]).toEqual([false, true]);
+  });
+
   it('ignores a late report of a session that has ended', () => {
     const { run, expiry, known } = world(2);
     run(0, 400);

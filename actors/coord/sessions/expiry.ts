@@ -120,7 +120,7 @@ export class SessionExpiry {
 
   /** Returns sessions to close now, each once. If very many are due, later calls return the rest. */
   collectExpired(state: KnownSessions, nowMs: number): SessionView[] {
-    if (nowMs - this.checkedMs > this.pauseThresholdMs) this.reset(nowMs);
+    if (nowMs - this.checkedMs > this.pauseThresholdMs) this.resumeAfterPause(nowMs);
     this.checkedMs = nowMs;
     if (this.needsFullScan) this.trackAll(state, nowMs);
     const expired: SessionView[] = [];
@@ -156,6 +156,16 @@ export class SessionExpiry {
         if (this.computeExpiryMs(tracked, session) <= atMs) return true;
       }
     return false;
+  }
+
+  /** A close that is already proposed will still be applied, so `touch` must keep reporting it. */
+  private resumeAfterPause(nowMs: number): void {
+    const closing = [...this.tracked].filter(([, { proposed }]) => proposed !== undefined);
+    this.reset(nowMs);
+    for (const [session, tracked] of closing) {
+      this.tracked.set(session, tracked);
+      this.schedule(session, tracked, nowMs + PROPOSE_AGAIN_MS);
+    }
   }
 
   private computeExpiryMs(

@@ -215,7 +215,7 @@ export class Quiescence {
     readIndex.whenConfirmed(() => {
       // A confirmation that arrives after its round has ended says nothing about a later round.
       if (this.round?.startedMs === nowMs) this.chart.trySend({ type: 'ROUND_CONFIRMED' });
-    }, 'now');
+    });
     ticker.tickPaxos((this.isQuiescent ? 1 : 2) * timing.heartbeatMs);
     this.chart.send({ type: 'ROUND_STARTED', round });
   }

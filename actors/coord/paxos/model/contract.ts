@@ -132,6 +132,11 @@ export interface PaxosOptions {
   /** Larger messages are split into chunks. */
   readonly messageBytesMax: number;
   readonly slotsInFlightMax: number;
+  /**
+   * How many no-ops a new leader decides above the reported slots; none by default. With the window
+   * of the earlier leaders, none of their proposals can be decided later (decision 21).
+   */
+  readonly fenceSlots?: number;
   /** Most entries kept below the snapshot for members that lag slightly. */
   readonly keptSlotsMax?: number;
   /** If absent, all values stay in memory. */
@@ -150,6 +155,12 @@ export interface Decided {
   readonly slot: Slot;
   readonly value: Value;
 }
+
+/**
+ * A `read` starts a round of heartbeats, and waits for the writes in flight. A `lease` uses the next
+ * regular round, and does not wait for them.
+ */
+export type ConfirmationPurpose = 'read' | 'lease';
 
 export interface PaxosOutput {
   /**
@@ -187,10 +198,10 @@ export interface Paxos {
   /** How many values `propose` would accept now; 0 unless leading. */
   freeSlots(): number;
   /**
-   * Read index: confirms with a majority, after this call, that this member still leads. The result
-   * appears in the output. `withNextHeartbeat` costs no extra message.
+   * Confirms with a majority, after this call, that this member still leads. The output has the
+   * slot that must be applied before the read is served, or before the leases are extended.
    */
-  confirmLeadership(id: number, when: 'now' | 'withNextHeartbeat'): void;
+  confirmLeadership(id: number, purpose: ConfirmationPurpose): void;
   /** The leader of this ballot is known to be disconnected. */
   onLeaderGone(ballot: Ballot): void;
   /** The leader of this ballot has announced that it stepped down. */

@@ -12,6 +12,7 @@ import {
 } from '../../../../protocol/core/ids.ts';
 import type { Configuration } from '../../../../protocol/znodes/operations.ts';
 import type {
+  ConfirmationPurpose,
   CoordinatorLifecycle,
   Decided,
   LogRecord,
@@ -47,14 +48,25 @@ export interface Proposal {
   readonly slot: Slot;
   readonly value: Value;
   readonly votes: Map<MemberId, DiskId>;
+  readonly proposedMs: number;
   sentMs: number;
+}
+
+/** A pending call of `confirmLeadership`. */
+export interface Confirmation {
+  readonly id: number;
+  /** The heartbeat round that a majority must acknowledge. */
+  round: number;
+  /** The slot that must be decided here. */
+  slot: Slot;
+  readonly purpose: ConfirmationPurpose;
 }
 
 export interface Leadership {
   nextSlot: Slot;
   /**
-   * Slots up to here may have been chosen under earlier ballots, and are re-proposed before any new
-   * value.
+   * Slots up to here may have been chosen or proposed under earlier ballots, and are re-proposed
+   * before any new value.
    */
   recoverUpTo: Slot;
   /** Slot of the last proposed configuration. Nothing beyond it is proposed until it is decided. */
@@ -67,12 +79,7 @@ export interface Leadership {
   round: number;
   heartbeatSentMs: number;
   readonly acknowledged: Map<MemberId, number>;
-  readonly confirmations: {
-    readonly id: number;
-    round: number;
-    slot: Slot;
-    readonly isUrgent: boolean;
-  }[];
+  confirmations: Confirmation[];
   commitIndexSent: Slot;
 }
 

@@ -3,26 +3,52 @@
  * that was sent after a read arrived, no greater ballot can have decided anything before that read.
  */
 import type { Slot } from '../../../../protocol/core/ids.ts';
+import type { ConfirmationPurpose } from '../model/contract.ts';
 import type { Commit, Heartbeat, HeartbeatAcknowledged } from '../model/messages.ts';
 import { send, sendCommitIndex } from '../model/outbox.ts';
 import { reachedByMajority, votesIn } from '../model/quorum.ts';
-import type { Context, Leadership } from '../model/state.ts';
+import type { Confirmation, Context, Leadership } from '../model/state.ts';
 import { refuse } from './acceptor.ts';
 import { applyCommitIndex, followLeader } from './learner.ts';
 import { knownBallot, observeBallot } from './role.ts';
 
-/** Marks a read that waits for the next round to be sent. */
+/** Marks a confirmation that waits for the next round to be sent. */
 const NO_ROUND = 0;
+/**
+ * A leader that has not decided a proposal for this long stops confirming leases, so that clients
+ * and health checks notice. It equals `syncLimit` times `tickTime` in ZooKeeper's sample zoo.cfg.
+ */
+const COMMIT_TIMEOUT_MS = 10_000;
 
-export function confirmLeadership(context: Context, id: number, isUrgent: boolean): void {
+export function confirmLeadership(
+  context: Context,
+  id: number,
+  purpose: ConfirmationPurpose,
+): void {
   const { state } = context;
   if (state.leadership === undefined) state.unconfirmed.push(id);
-  else state.leadership.confirmations.push({ id, round: NO_ROUND, slot: 0 as Slot, isUrgent });
+  else state.leadership.confirmations.push({ id, round: NO_ROUND, slot: 0 as Slot, purpose });
 }
 
 /** Whether every slot that earlier ballots may have decided is decided here too. */
 function isEstablished({ state }: Context, leadership: Leadership): boolean {
   return state.decidedUpTo >= leadership.recoverUpTo;
+}
+
+/**
+ * A read index includes the slots in flight: followers count votes too, and may have replied to a
+ * write already. A lease does not wait for them, or slow disks would cost all clients their leases.
+ * It waits for the recovered slots, which may expire a session, and for a proposed configuration,
+ * which decides whose acknowledgements count.
+ */
+function chooseAwaitedSlot(
+  { state }: Context,
+  { inFlight, nextSlot, recoverUpTo, barrier }: Leadership,
+  { purpose }: Confirmation,
+): Slot {
+  const oldest = inFlight.get((state.decidedUpTo + 1) as Slot);
+  const isStalled = oldest !== undefined && state.nowMs - oldest.proposedMs >= COMMIT_TIMEOUT_MS;
+  return (purpose === 'read' || isStalled ? nextSlot - 1 : Math.max(recoverUpTo, barrier)) as Slot;
 }
 
 export function sendHeartbeat(context: Context): void {
@@ -36,9 +62,7 @@ export function sendHeartbeat(context: Context): void {
     for (const waiting of leadership.confirmations) {
       if (waiting.round !== NO_ROUND) continue;
       waiting.round = leadership.round;
-      // The read index includes the slots in flight: followers count votes too, and may have
-      // replied to a write already.
-      waiting.slot = (leadership.nextSlot - 1) as Slot;
+      waiting.slot = chooseAwaitedSlot(context, leadership, waiting);
     }
   }
   send(context, 'all', {
@@ -99,19 +123,18 @@ export function recordContact(
   if (votesIn(state.configuration, from, disk)) leadership.lastContactMs.set(from, state.nowMs);
 }
 
-/**
- * Confirms the reads whose round a majority has acknowledged and whose read index is decided here.
- */
+/** Outputs the confirmations whose round a majority has acknowledged and whose slot is decided here. */
 export function confirmReached({ state }: Context, leadership: Leadership): void {
   if (leadership.confirmations.length === 0) return;
-  const round = reachedByMajority(state.configuration, leadership.acknowledged);
-  for (;;) {
-    const first = leadership.confirmations[0];
-    if (first === undefined || first.round === NO_ROUND || first.round > round) return;
-    if (first.slot > state.decidedUpTo) return;
-    leadership.confirmations.shift();
-    state.confirmed.push({ id: first.id, slot: first.slot });
+  const reachedRound = reachedByMajority(state.configuration, leadership.acknowledged);
+  const pending: Confirmation[] = [];
+  for (const waiting of leadership.confirmations) {
+    const { id, round, slot } = waiting;
+    if (round === NO_ROUND || round > reachedRound || slot > state.decidedUpTo)
+      pending.push(waiting);
+    else state.confirmed.push({ id, slot });
   }
+  leadership.confirmations = pending;
 }
 
 /**
@@ -123,10 +146,10 @@ export function finishTurn(context: Context): void {
   const { leadership, configurationSlot } = context.state;
   if (leadership === undefined) return;
   const isWaiting = leadership.confirmations.some(
-    ({ round, isUrgent }) => isUrgent && round === NO_ROUND,
+    ({ round, purpose }) => purpose === 'read' && round === NO_ROUND,
   );
   const isRoundInFlight = leadership.confirmations.some(
-    ({ round, isUrgent }) => isUrgent && round !== NO_ROUND,
+    ({ round, purpose }) => purpose === 'read' && round !== NO_ROUND,
   );
   if (isWaiting && !isRoundInFlight && isEstablished(context, leadership)) sendHeartbeat(context);
   if (leadership.commitIndexSent < configurationSlot) sendCommitIndex(context);

@@ -19,7 +19,7 @@ import {
   addChunk,
   completePromises,
   dropReports,
-  lastReportedSlot,
+  lastSlotToRecover,
   reportedAt,
 } from './promises.ts';
 import { planAdmission } from './reconfiguration.ts';
@@ -27,6 +27,8 @@ import { stepDown } from './role.ts';
 
 /** Limits the accepts resent per tick, so that a slow majority is not flooded. */
 const RESEND_BYTES_MAX = 4 * 1024 * 1024;
+/** The interval between the resends of one accept doubles, up to this multiple of `resendMs`. */
+const RESEND_BACKOFF_FACTOR_MAX = 8;
 
 export function onPromise(context: Context, message: Promised): void {
   const { state, me, lifecycle, options } = context;
@@ -50,7 +52,7 @@ function startLeading(context: Context): void {
   state.leaderBallot = state.candidacy!.ballot;
   state.leadership = {
     nextSlot: (state.decidedUpTo + 1) as Slot,
-    recoverUpTo: lastReportedSlot(context),
+    recoverUpTo: lastSlotToRecover(context),
     barrier: NO_SLOT,
     inFlight: new Map(),
     lastContactMs: new Map(state.configuration.members.map(({ id }) => [id, state.nowMs])),
@@ -127,7 +129,8 @@ function proposeNext(context: Context, leadership: Leadership, value: Value): vo
   const slot = leadership.nextSlot;
   leadership.nextSlot = (slot + 1) as Slot;
   if (value.kind === 'configuration') leadership.barrier = slot;
-  const proposal: Proposal = { slot, value, votes: new Map(), sentMs: state.nowMs };
+  const { nowMs } = state;
+  const proposal: Proposal = { slot, value, votes: new Map(), proposedMs: nowMs, sentMs: nowMs };
   leadership.inFlight.set(slot, proposal);
   acceptEntry(context, slot, ballot, value, false);
   sendAccept(context, 'all', ballot, proposal);
@@ -218,11 +221,17 @@ export function transferLeadership(context: Context, backoffMs: number): void {
   stepDown(context, 'LEADERSHIP_TRANSFERRED');
 }
 
+/** A vote is more often late than lost, and then each resend only adds to the follower's load. */
+function computeResendDelayMs({ options }: Context, { proposedMs, sentMs }: Proposal): number {
+  const { resendMs } = options.timing;
+  return Math.min(Math.max(resendMs, sentMs - proposedMs), RESEND_BACKOFF_FACTOR_MAX * resendMs);
+}
+
 function resendAccepts(context: Context, leadership: Leadership): void {
-  const { state, me, options } = context;
+  const { state, me } = context;
   let bytes = 0;
   for (const proposal of leadership.inFlight.values()) {
-    if (state.nowMs - proposal.sentMs < options.timing.resendMs) continue;
+    if (state.nowMs - proposal.sentMs < computeResendDelayMs(context, proposal)) continue;
     bytes += valueBytes(proposal.value);
     if (bytes > RESEND_BYTES_MAX && bytes > valueBytes(proposal.value)) return;
     proposal.sentMs = state.nowMs;

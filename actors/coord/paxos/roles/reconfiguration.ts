@@ -16,7 +16,7 @@ import type { AdmissionRequest } from '../model/messages.ts';
 import { acknowledgeAccept, durableToken, record, send, sendCommitIndex } from '../model/outbox.ts';
 import { isMajority, isMember, votesIn } from '../model/quorum.ts';
 import type { Context } from '../model/state.ts';
-import { completePromises, lastReportedSlot } from './promises.ts';
+import { completePromises, lastReportedSlot, lastSlotToRecover } from './promises.ts';
 import { electSoon, mayCampaign, stepDown } from './role.ts';
 
 export function onConfigurationDecided(
@@ -48,9 +48,11 @@ function updateRole(context: Context): void {
     if (mayCampaign(context)) electSoon(context);
     return;
   }
+  // The promises of the new members may have arrived after the election.
+  if (lastReportedSlot(context) === state.decidedUpTo) return;
   state.leadership.recoverUpTo = Math.max(
     state.leadership.recoverUpTo,
-    lastReportedSlot(context),
+    lastSlotToRecover(context),
   ) as Slot;
 }
 

@@ -13,7 +13,7 @@
  *   drop 1->2 [type]               drops all matching messages
  *   settle                         delivers until none is pending; shows only decisions and roles
  *   propose 1 a | propose 1 configuration 1:d1 2:d2 3:e3 4:observer
- *   confirm 1 7                    requests a read index with the id 7
+ *   confirm 1 7 [lease]            requests a read index, or the confirmation of leases, with the id 7
  *   transfer 1 2000 | leaves       the leader steps down with this backoff; all members learn of it
  *   hold 1 | save 1 | release 1    delays saves; completes the oldest; completes all from now on
  *   crash 1 [kept] | restart 1     the first `kept` pending saves had reached the disk
@@ -104,7 +104,10 @@ class Scenario {
           this.addTraceLine('refused');
         break;
       case 'confirm':
-        this.member(first).core.confirmLeadership(Number(second), 'now');
+        this.member(first).core.confirmLeadership(
+          Number(second),
+          words[2] === 'lease' ? 'lease' : 'read',
+        );
         break;
       case 'transfer':
         this.member(first).core.transferLeadership(Number(second));

@@ -1,0 +1,112 @@
+/** A session that a leader has confirmed is not ended by an expiry that was proposed earlier. */
+import { expect, test } from 'vitest';
+import type { SessionId } from '../../../protocol/core/ids.ts';
+import { GOOD_DISK } from '../../../simulation/world/disk.ts';
+import {
+  decodePeerMessage,
+  encodePeerMessage,
+  type Forward,
+  isPeerMessage,
+} from '../peers/peer-messages.ts';
+import {
+  type Body,
+  type Client,
+  Cluster,
+  type Member,
+  openSessionAt,
+  subjects,
+} from '../testing/cluster.ts';
+
+const TIMEOUT_MS = 2000;
+const PING_INTERVAL_MS = 100;
+
+const hasSession = ({ process }: Member, { sessionId }: Body) =>
+  process.actor!.tree().session(sessionId as SessionId) !== undefined;
+
+/** Pings a session, and computes the lease that the replies grant, as a client does. */
+class LeaseObserver {
+  private readonly pings: { sentMs: number; pending: { reply: Body | undefined } }[] = [];
+  private readonly cluster: Cluster;
+  private readonly client: Client;
+  private readonly session: Body;
+
+  constructor(cluster: Cluster, client: Client, session: Body) {
+    this.cluster = cluster;
+    this.client = client;
+    this.session = session;
+  }
+
+  /** Returns early if `member` has applied the end of the session. */
+  ping(forMs: number, member: Member): void {
+    const { cluster, session } = this;
+    const subject = subjects.atSessionOwner(session.ownerSubject as string, 'ping');
+    for (let ms = 0; ms < forMs && hasSession(member, session); ms += PING_INTERVAL_MS) {
+      const pending = this.client.send(subject, { sessionId: session.sessionId });
+      this.pings.push({ sentMs: cluster.world.nowMs, pending });
+      cluster.run(PING_INTERVAL_MS);
+    }
+  }
+
+  get isValid(): boolean {
+    return this.pings.some(({ sentMs, pending: { reply } }) => {
+      const agoMs = (reply?.confirmedAgoMs ?? Number.POSITIVE_INFINITY) as number;
+      return sentMs - agoMs + TIMEOUT_MS > this.cluster.world.nowMs;
+    });
+  }
+}
+
+test.each([1, 2])(
+  'an expiry that only a deposed leader stores is overwritten, seed %i',
+  (seed) => {
+    const cluster = new Cluster({ seed }).ready();
+    const { server, scheduler } = cluster.world;
+    const [client, first] = [cluster.client(), cluster.leader()!];
+    const others = cluster.members.filter((member) => member !== first);
+    const session = openSessionAt(client, others[0]!, { timeoutMs: TIMEOUT_MS });
+    // Stop the followers' messages when the silent session's expiry is proposed.
+    cluster.run(TIMEOUT_MS - 200);
+    const readLastSlot = ({ process }: Member) => process.actor!.status()!.acceptedUpTo;
+    const lastSlot = readLastSlot(first);
+    while (readLastSlot(first) === lastSlot) scheduler.step();
+    for (const { process } of others) {
+      server.block(first.process.name, process.name);
+      server.block(process.name, first.process.name);
+    }
+    cluster.run(50);
+    expect(others.map(readLastSlot)).toEqual([lastSlot, lastSlot]);
+
+    const lease = new LeaseObserver(cluster, client, session);
+    lease.ping(3000, others[0]!);
+    expect(lease.isValid).toBe(true);
+    cluster.leader()!.process.crash('process');
+    server.healPartitions();
+    cluster.until('a third leader', () => cluster.leader() !== undefined);
+    cluster.run(500);
+    expect(hasSession(cluster.leader()!, session)).toBe(true);
+  },
+);
+
+test('a duplicate of its opening does not renew a session whose expiry is in flight', () => {
+  const cluster = new Cluster().ready();
+  const [client, leader, owner] = [cluster.client(), cluster.leader()!, cluster.follower()];
+  let forward: Forward | undefined;
+  client.listen(subjects.quorumMember(leader.id), (payload) => {
+    const message = isPeerMessage(payload) ? decodePeerMessage(payload) : undefined;
+    if (message?.type === 'forward' && message.from === owner.id && message.operations.count > 0)
+      forward = message;
+  });
+  cluster.run(20);
+  const session = openSessionAt(client, owner, { timeoutMs: TIMEOUT_MS });
+  cluster.run(500);
+  for (const { disk } of cluster.members) disk.settings = { ...GOOD_DISK, syncUs: [3e6, 3e6 + 1] };
+  // The owner resends its operations in a new stream, as after a snapshot. The duplicate is applied
+  // after the expiry was proposed, and 3 s before the expiry is applied.
+  const resent = { ...forward!, stream: 'another', after: 0, runs: [1, 1] };
+  client.send(subjects.quorumMember(leader.id), encodePeerMessage(resent));
+  cluster.run(3300);
+
+  const lease = new LeaseObserver(cluster, client, session);
+  lease.ping(10_000, leader);
+  expect(hasSession(leader, session)).toBe(false);
+  expect(lease.isValid).toBe(false);
+});

@@ -1,0 +1,65 @@
+/** Sessions and traffic while the disks of all members are slow, as when they share a busy one. */
+import { expect, test } from 'vitest';
+import { GOOD_DISK } from '../../../simulation/world/disk.ts';
+import { create, exists, sync } from '../../../tests/zookeeper/wire/requests.ts';
+import { Cluster, subjects } from '../testing/cluster.ts';
+import { ZooKeeperClient } from '../testing/zookeeper-client.ts';
+
+function setSyncTime({ members }: Cluster, seconds: number): void {
+  const syncUs = [seconds * 1e6, seconds * 1e6 + 1] as const;
+  for (const { disk } of members) disk.settings = { ...GOOD_DISK, syncUs };
+}
+
+/** Has a client read ten times per second, so that its coord keeps reporting the session. */
+function keepReading(cluster: Cluster, client: ZooKeeperClient, seconds: number): void {
+  for (let count = 0; count < 10 * seconds && !client.isClosed; count++) {
+    expect(client.request(exists('/')).error ?? 0).toBe(0);
+    cluster.run(100);
+  }
+}
+
+test.each([1, 3])('clients of %i members stay connected while a sync takes 5 s', (members) => {
+  const cluster = new Cluster({ members, hasGateway: true }).ready();
+  const connect = () => new ZooKeeperClient(cluster, cluster.member(1), 4000);
+  const [reader, writer] = [connect(), new ZooKeeperClient(cluster, cluster.member(members))];
+  const syncer = new ZooKeeperClient(cluster, cluster.member(1));
+  setSyncTime(cluster, 5);
+  const written = writer.send(create('/a'));
+  cluster.run(50);
+  const synced = syncer.send(sync('/'));
+  keepReading(cluster, reader, 4);
+  // A read index still waits for the write, but does not hold up the leases behind it.
+  expect([written.error, synced.error]).toEqual([undefined, undefined]);
+  setSyncTime(cluster, 0.001);
+  keepReading(cluster, reader, 8);
+  expect([written.error, synced.error]).toEqual([0, 0]);
+  expect([reader, writer, syncer].filter(({ isClosed }) => isClosed)).toHaveLength(0);
+});
+
+test('clients are disconnected when nothing has been committed for over 10 s', () => {
+  const cluster = new Cluster({ hasGateway: true }).ready();
+  const reader = new ZooKeeperClient(cluster, cluster.follower());
+  const writer = new ZooKeeperClient(cluster, cluster.follower());
+  setSyncTime(cluster, 3600);
+  writer.send(create('/a'));
+  keepReading(cluster, reader, 9);
+  expect(reader.isClosed).toBe(false);
+  keepReading(cluster, reader, 6);
+  expect(reader.isClosed).toBe(true);
+});
+
+test('the leader resends a large proposal ever less often while the followers sync it', () => {
+  const cluster = new Cluster({ hasGateway: true }).ready();
+  const writer = new ZooKeeperClient(cluster, cluster.leader()!);
+  const data = 'x'.repeat(100_000);
+  let copies = 0;
+  cluster.client().listen(subjects.quorumMember(cluster.follower().id), ({ length }) => {
+    if (length > data.length) copies += 1;
+  });
+  cluster.run(20);
+  setSyncTime(cluster, 5);
+  expect(writer.request(create('/a', { data })).error).toBe(0);
+  // After 0.2, 0.4, 0.8, 1.6, 3.2 and 4.8 s.
+  expect(copies).toBeGreaterThanOrEqual(4);
+  expect(copies).toBeLessThanOrEqual(7);
+});
