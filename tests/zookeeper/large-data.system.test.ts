@@ -49,8 +49,7 @@ async function sendRequests(
 ): Promise<Incoming[]> {
   const connection = await connectWithRetry(address);
   connection.send(...requests);
-  const replies: Incoming[] = [];
-  for (const _ of requests) replies.push(await connection.next(REPLY_TIMEOUT_MS));
+  const replies = await connection.take(requests.length, REPLY_TIMEOUT_MS);
   connection.drop();
   return replies;
 }
@@ -80,6 +79,7 @@ it('data of the maximum size is readable from every member, also after crashes',
     for (const address of cluster.zookeeperAddresses) {
       const reads = paths.flatMap((path): Request[] => [sync(path), getData(path)]);
       const replies = await sendRequests(address, ...reads);
+      expect(replies.at(-1)?.kind).toBe('reply');
       paths.forEach((path, index) => {
         const { body } = replies[2 * index + 1] as Extract<Incoming, { kind: 'reply' }>;
         const { data } = body as { data: string };

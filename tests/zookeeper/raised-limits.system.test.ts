@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { startCluster, type TestCluster } from '../cluster/harness.ts';
-import { type Address, type Incoming, WireConnection } from './wire/connection.ts';
+import { type Address, WireConnection } from './wire/connection.ts';
 import { multi } from './wire/multi.ts';
 import { create, getChildren, getData, type Request, sync } from './wire/requests.ts';
 
@@ -35,8 +35,7 @@ async function sendRequests(address: Address, ...requests: readonly Request[]) {
     .poll(open, { timeout: REPLY_TIMEOUT_MS })
     .toMatchObject({ welcome: { timeoutMs: 90_000 } });
   connection.send(...requests);
-  const replies: Incoming[] = [];
-  for (const _ of requests) replies.push(await connection.next(REPLY_TIMEOUT_MS));
+  const replies = await connection.take(requests.length, REPLY_TIMEOUT_MS);
   connection.drop();
   return replies.map((reply) => (reply.kind === 'reply' && reply.error === 0 ? reply.body : reply));
 }

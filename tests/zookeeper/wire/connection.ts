@@ -134,6 +134,14 @@ export class WireConnection {
     }
   }
 
+  /** Returns the next `count` messages, or fewer if the last of them is the close. */
+  async take(count: number, timeoutMs: number): Promise<Incoming[]> {
+    const taken: Incoming[] = [];
+    while (taken.length < count && taken.at(-1)?.kind !== 'closed')
+      taken.push(await this.next(timeoutMs));
+    return taken;
+  }
+
   /** Closes the socket without closing the session. */
   drop(): void {
     this.#socket.destroy();
