@@ -42,7 +42,7 @@ const rows: readonly Row[] = [
     bug: 'ballots-not-compared',
     profile: 'duel',
     seeds: 250,
-    knownSeed: 88,
+    knownSeed: 187,
     checker: 'actor-crash',
   },
   {
@@ -78,7 +78,7 @@ const rows: readonly Row[] = [
     bug: 'observer-votes',
     profile: 'observers',
     seeds: 150,
-    knownSeed: 3,
+    knownSeed: 150,
     checker: 'one-value-per-slot',
   },
   {
@@ -99,7 +99,7 @@ const rows: readonly Row[] = [
     bug: 'resource-freed-twice',
     profile: 'cluster',
     seeds: 10,
-    knownSeed: 1,
+    knownSeed: 3,
     checker: 'no-overcommit',
   },
   {
@@ -148,7 +148,7 @@ const rows: readonly Row[] = [
     bug: 'operators-not-recovered',
     profile: 'day',
     seeds: 12,
-    knownSeed: 2,
+    knownSeed: 5,
     checker: 'role-within-quota',
   },
   {
@@ -205,7 +205,7 @@ const rows: readonly Row[] = [
     bug: 'missed-requests-not-forwarded',
     profile: 'publishes',
     seeds: 20,
-    knownSeed: 2,
+    knownSeed: 3,
     checker: 'publish-not-lost',
   },
   {

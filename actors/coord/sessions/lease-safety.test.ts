@@ -55,36 +55,33 @@ class LeaseObserver {
   }
 }
 
-test.each([1, 2])(
-  'an expiry that only a deposed leader stores is overwritten, seed %i',
-  (seed) => {
-    const cluster = new Cluster({ seed }).ready();
-    const { server, scheduler } = cluster.world;
-    const [client, first] = [cluster.client(), cluster.leader()!];
-    const others = cluster.members.filter((member) => member !== first);
-    const session = openSessionAt(client, others[0]!, { timeoutMs: TIMEOUT_MS });
-    // Stop the followers' messages when the silent session's expiry is proposed.
-    cluster.run(TIMEOUT_MS - 200);
-    const readLastSlot = ({ process }: Member) => process.actor!.status()!.acceptedUpTo;
-    const lastSlot = readLastSlot(first);
-    while (readLastSlot(first) === lastSlot) scheduler.step();
-    for (const { process } of others) {
-      server.block(first.process.name, process.name);
-      server.block(process.name, first.process.name);
-    }
-    cluster.run(50);
-    expect(others.map(readLastSlot)).toEqual([lastSlot, lastSlot]);
+test.each([1, 2])('an expiry that only a deposed leader stores is overwritten, seed %i', (seed) => {
+  const cluster = new Cluster({ seed }).ready();
+  const { server, scheduler } = cluster.world;
+  const [client, first] = [cluster.client(), cluster.leader()!];
+  const others = cluster.members.filter((member) => member !== first);
+  const session = openSessionAt(client, others[0]!, { timeoutMs: TIMEOUT_MS });
+  // Cut off the leader at the moment when it proposes the expiry of the silent session.
+  cluster.run(TIMEOUT_MS - 200);
+  const readLastSlot = ({ process }: Member) => process.actor!.status()!.acceptedUpTo;
+  const lastSlot = readLastSlot(first);
+  while (readLastSlot(first) === lastSlot) scheduler.step();
+  for (const { process } of others) {
+    server.block(first.process.name, process.name);
+    server.block(process.name, first.process.name);
+  }
+  cluster.run(50);
+  expect(others.map(readLastSlot)).toEqual([lastSlot, lastSlot]);
 
-    const lease = new LeaseObserver(cluster, client, session);
-    lease.ping(3000, others[0]!);
-    expect(lease.isValid).toBe(true);
-    cluster.leader()!.process.crash('process');
-    server.healPartitions();
-    cluster.until('a third leader', () => cluster.leader() !== undefined);
-    cluster.run(500);
-    expect(hasSession(cluster.leader()!, session)).toBe(true);
-  },
-);
+  const lease = new LeaseObserver(cluster, client, session);
+  lease.ping(3000, others[0]!);
+  expect(lease.isValid).toBe(true);
+  cluster.leader()!.process.crash('process');
+  server.healPartitions();
+  cluster.until('a third leader', () => cluster.leader() !== undefined);
+  cluster.run(500);
+  expect(hasSession(cluster.leader()!, session)).toBe(true);
+});
 
 test('a duplicate of its opening does not renew a session whose expiry is in flight', () => {
   const cluster = new Cluster().ready();

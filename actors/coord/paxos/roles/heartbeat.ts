@@ -16,7 +16,7 @@ import { knownBallot, observeBallot } from './role.ts';
 const NO_ROUND = 0;
 /**
  * A leader that has not decided a proposal for this long stops confirming leases, so that clients
- * and health checks notice. It equals `syncLimit` times `tickTime` in ZooKeeper's sample zoo.cfg.
+ * notice. It equals `syncLimit` times `tickTime` in ZooKeeper's sample zoo.cfg.
  */
 const COMMIT_TIMEOUT_MS = 10_000;
 
