@@ -161,7 +161,7 @@ export class PeerDispatcher {
     const { expiry, readIndex } = this.components;
     for (const session of sessions) expiry.touch(session, lastSeenMs);
     readIndex.whenLeasesConfirmed(() => {
-      // Only now, because an expiry that an earlier leader proposed may have been applied meanwhile.
+      // The sessions are checked again, because a recovered expiry may have ended one meanwhile.
       const doubtful = sessions.filter((session) => !expiry.touch(session, lastSeenMs));
       this.sendTo(from, { type: 'sessionReportConfirmed', from: this.member, id, doubtful });
     });

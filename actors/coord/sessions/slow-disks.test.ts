@@ -20,8 +20,8 @@ function keepReading(cluster: Cluster, client: ZooKeeperClient, seconds: number)
 
 test.each([1, 3])('clients of %i members stay connected while a sync takes 5 s', (members) => {
   const cluster = new Cluster({ members, hasGateway: true }).ready();
-  const connect = () => new ZooKeeperClient(cluster, cluster.member(1), 4000);
-  const [reader, writer] = [connect(), new ZooKeeperClient(cluster, cluster.member(members))];
+  const reader = new ZooKeeperClient(cluster, cluster.member(1), 4000);
+  const writer = new ZooKeeperClient(cluster, cluster.member(members));
   const syncer = new ZooKeeperClient(cluster, cluster.member(1));
   setSyncTime(cluster, 5);
   const written = writer.send(create('/a'));

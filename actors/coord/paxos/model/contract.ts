@@ -133,8 +133,8 @@ export interface PaxosOptions {
   readonly messageBytesMax: number;
   readonly slotsInFlightMax: number;
   /**
-   * How many no-ops a new leader decides above the reported slots; none by default. With the window
-   * of the earlier leaders, none of their proposals can be decided later (decision 21).
+   * How many no-ops a new leader decides above the reported slots; none by default. A value of
+   * `slotsInFlightMax` overwrites every unreported proposal of an earlier leader (decision 21).
    */
   readonly fenceSlots?: number;
   /** Most entries kept below the snapshot for members that lag slightly. */

@@ -48,7 +48,7 @@ function updateRole(context: Context): void {
     if (mayCampaign(context)) electSoon(context);
     return;
   }
-  // The promises of the new members may have arrived after the election.
+  // Recovery is extended only if a promise that arrived after the election reports later slots.
   if (lastReportedSlot(context) === state.decidedUpTo) return;
   state.leadership.recoverUpTo = Math.max(
     state.leadership.recoverUpTo,
