@@ -45,7 +45,7 @@ async function openInspector(cwd: string, env: NodeJS.ProcessEnv) {
   page.on('pageerror', (error) => errors.push(String(error)));
   // The list of actors renders only the rows that fit.
   await page.setViewport({ width: 1600, height: 2400 });
-  await load(page, () => page.goto(url));
+  await load(page, url);
   return { page, errors };
 }
 

@@ -81,7 +81,7 @@ describe('the web UI', () => {
     const page = await browser.newPage();
     const errors: string[] = [];
     page.on('pageerror', (error) => errors.push(String(error)));
-    await load(page, () => page.goto(server.url));
+    await load(page, server.url);
     const masters = '[aria-label="Open the 2 Masters side by side"]';
     await page.waitForSelector(masters, { timeout });
     await page.click(masters);

@@ -39,9 +39,8 @@ export async function openClusterPage(
   await page.setViewport({ width, height });
   await page.emulateMediaFeatures([{ name: 'prefers-color-scheme', value: colors }]);
   await page.bringToFront();
-  const reload = () => load(page, () => page.reload(), isLoaded);
-  // Navigating to the current URL with a hash would not reload it.
-  await load(page, () => (page.url() === 'about:blank' ? page.goto(url) : page.reload()), isLoaded);
+  const reload = () => load(page, page.url(), isLoaded);
+  await load(page, url, isLoaded);
   const missing = (what: string) => async (cause: unknown) => {
     const shown = await page.evaluate('document.body.innerText');
     throw new Error(`the page has no "${what}":\n${shown}\n${errors.join('\n')}`, { cause });

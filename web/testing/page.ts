@@ -1,5 +1,6 @@
 /** Opens the inspector in a browser, fed by a fake cluster. */
-import type { Browser, Page } from 'puppeteer-core';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Browser, HTTPRequest, Page } from 'puppeteer-core';
 import type { LiveItem, ServerMessage } from '../model/inspector-protocol.ts';
 import { FakeCluster } from './fake-cluster.ts';
 import { type PageServer, startPageServer } from './page-server.ts';
@@ -30,14 +31,14 @@ export interface PageSettings {
  * do.
  */
 const networkChanged = 'net::ERR_NETWORK_CHANGED';
-const loadTimeoutMs = 8000;
-const loadAttemptsMax = 8;
+const loadTimeoutMs = 60_000;
+const workerScript = '/elk-worker.min.js';
 /**
  * Evaluated in the browser: true once the modules and the worker script, which is requested last,
  * have loaded.
  */
 const isInspectorLoaded = `document.querySelector('.page') !== null && performance.getEntriesByType('resource')
-  .some((each) => each.name.endsWith('/elk-worker.min.js') && each.responseStatus === 200)`;
+  .some((each) => each.name.endsWith('${workerScript}') && each.responseStatus === 200)`;
 
 export async function openPage(browser: Browser, settings: PageSettings = {}): Promise<OpenedPage> {
   const past: LiveItem[] = [];
@@ -72,14 +73,14 @@ export async function openPage(browser: Browser, settings: PageSettings = {}): P
   ]);
   // A background tab gets no animation frames.
   await page.bringToFront();
-  await load(page, () => page.goto(`${server.url}${settings.hash ?? ''}`));
+  await load(page, `${server.url}${settings.hash ?? ''}`);
   return {
     page,
     server,
     cluster,
     errors,
     watches,
-    reload: () => load(page, () => page.reload()),
+    reload: () => load(page, page.url()),
     async close() {
       await page.close();
       await server.stop();
@@ -87,21 +88,40 @@ export async function openPage(browser: Browser, settings: PageSettings = {}): P
   };
 }
 
-/** Navigates, and retries until the page has loaded completely. */
-export async function load(
-  page: Page,
-  arrive: () => Promise<unknown>,
-  condition = isInspectorLoaded,
-): Promise<void> {
-  for (let attempt = 0; attempt < loadAttemptsMax; attempt += 1) {
-    await arrive().catch((error: Error) => {
-      if (!error.message.includes(networkChanged)) throw error;
-    });
-    const deadlineAt = Date.now() + loadTimeoutMs;
-    while (Date.now() < deadlineAt) {
-      if (await page.evaluate(condition)) return;
-      await new Promise((resolve) => setTimeout(resolve, 50));
+/**
+ * Opens `url` in a new page, or reloads a page that shows it, and waits until `condition` holds in
+ * the browser. Only an aborted request causes another attempt: on a busy host, a reload after a
+ * fixed time would interrupt every attempt before its charts are laid out.
+ */
+export async function load(page: Page, url: string, condition = isInspectorLoaded): Promise<void> {
+  // Navigating to the current URL with a hash would not reload it.
+  const navigate = () => (page.url() === 'about:blank' ? page.goto(url) : page.reload());
+  let mustNavigate = true;
+  /** Of the current attempt, because a reload aborts the request of the previous one. */
+  let workerRequest: HTTPRequest | undefined;
+  const onRequest = (request: HTTPRequest) => {
+    if (request.url().endsWith(workerScript)) workerRequest = request;
+  };
+  // Chromium reports a worker's failed script as merely aborted, whatever the cause.
+  const onRequestFailed = (request: HTTPRequest) => {
+    mustNavigate ||= request === workerRequest || request.failure()?.errorText === networkChanged;
+  };
+  page.on('request', onRequest).on('requestfailed', onRequestFailed);
+  try {
+    for (const deadlineAt = Date.now() + loadTimeoutMs; Date.now() < deadlineAt; await sleep(50)) {
+      if (mustNavigate) {
+        mustNavigate = false;
+        workerRequest = undefined;
+        await navigate().catch((error: Error) => {
+          if (!error.message.includes(networkChanged)) throw error;
+          mustNavigate = true;
+        });
+      }
+      if (!mustNavigate && (await page.evaluate(condition))) return;
     }
+  } finally {
+    page.off('request', onRequest).off('requestfailed', onRequestFailed);
   }
-  throw new Error(`the page did not load in ${loadAttemptsMax} attempts`);
+  const shown = await page.evaluate('document.body.innerText');
+  throw new Error(`${url} did not load within ${loadTimeoutMs} ms. It shows:\n${shown}`);
 }

@@ -119,7 +119,7 @@ export function taskCases(fixture: () => Fixture): void {
     );
 
     test(
-      'rows do not move under the pointer, and a bulk action affects the countByState tasks',
+      'rows do not move under the pointer, and a bulk action affects the counted tasks',
       testOptions,
       async () => {
         const common = { command: 'true', queue: 'chosen', resources: { gpus: 9 } };
