@@ -47,6 +47,8 @@ interface FakeActor {
 export class FakeCluster {
   readonly actors = new Map<string, FakeActor>();
   private readonly watched = new Set<string>();
+  /** The results of `appear` by kind and events, because thousands of actors share a few. */
+  private readonly snapshots = new Map<string, AnyMachineSnapshot>();
   private readonly emit: (items: readonly LiveItem[]) => void;
   private readonly now: () => number;
   private emitted = 0;
@@ -64,8 +66,15 @@ export class FakeCluster {
   /** Adds an actor in the state after these events, without emitting them. */
   appear(sessionId: string, ...events: readonly string[]): void {
     const machine = this.getMachine(sessionId);
-    let [snapshot] = initialTransition(machine, inputs[splitId(sessionId).kind]);
-    for (const type of events) [snapshot] = transition(machine, snapshot, { type });
+    const { kind } = splitId(sessionId);
+    const key = [kind, ...events].join(' ');
+    let snapshot = this.snapshots.get(key);
+    if (snapshot === undefined) {
+      snapshot = initialTransition(machine, inputs[kind])[0] as AnyMachineSnapshot;
+      for (const type of events)
+        snapshot = transition(machine, snapshot, { type })[0] as AnyMachineSnapshot;
+      this.snapshots.set(key, snapshot);
+    }
     const actor = { sessionId, machine, snapshot, since: this.now() };
     this.actors.set(sessionId, actor);
     this.emit([this.createActorEvent(actor)]);
