@@ -122,6 +122,6 @@ export async function load(page: Page, url: string, condition = isInspectorLoade
   } finally {
     page.off('request', onRequest).off('requestfailed', onRequestFailed);
   }
-  const shown = await page.evaluate('document.body.innerText');
+  const shown = await page.evaluate('document.body?.innerText');
   throw new Error(`${url} did not load within ${loadTimeoutMs} ms. It shows:\n${shown}`);
 }

@@ -148,6 +148,7 @@ export class CoordActor implements Actor {
       member,
       peers,
       leaderTracker,
+      tree,
     });
     const housekeeper = new Housekeeper({
       ports,

@@ -11,6 +11,7 @@ import {
   type SessionReportMessage,
 } from '../peers/peer-messages.ts';
 import type { PeerTransport } from '../peers/peer-transport.ts';
+import type { KnownSessions } from '../sessions/expiry.ts';
 import type { Components } from './components.ts';
 import type { LeaderTracker } from './leader-tracker.ts';
 import type { CoordPorts } from './options.ts';
@@ -26,6 +27,7 @@ export interface PeerDispatcherDeps {
   readonly member: MemberId;
   readonly peers: PeerTransport;
   readonly leaderTracker: LeaderTracker;
+  readonly tree: () => KnownSessions;
 }
 
 export class PeerDispatcher {
@@ -34,13 +36,18 @@ export class PeerDispatcher {
   private readonly member: MemberId;
   private readonly peers: PeerTransport;
   private readonly leaderTracker: LeaderTracker;
+  private readonly tree: PeerDispatcherDeps['tree'];
 
-  constructor(components: Components, { ports, member, peers, leaderTracker }: PeerDispatcherDeps) {
+  constructor(
+    components: Components,
+    { ports, member, peers, leaderTracker, tree }: PeerDispatcherDeps,
+  ) {
     this.components = components;
     this.ports = ports;
     this.member = member;
     this.peers = peers;
     this.leaderTracker = leaderTracker;
+    this.tree = tree;
   }
 
   /** Also delivers to this member itself. */
@@ -161,8 +168,8 @@ export class PeerDispatcher {
     const { expiry, readIndex } = this.components;
     for (const session of sessions) expiry.touch(session, lastSeenMs);
     readIndex.whenLeasesConfirmed(() => {
-      // The sessions are checked again, because a recovered expiry may have ended one meanwhile.
-      const doubtful = sessions.filter((session) => !expiry.touch(session, lastSeenMs));
+      // The sessions are checked only now, because a recovered expiry may have ended one meanwhile.
+      const doubtful = sessions.filter((session) => !expiry.mayConfirm(this.tree(), session));
       this.sendTo(from, { type: 'sessionReportConfirmed', from: this.member, id, doubtful });
     });
     this.components.quiescence.onSessionReport();

@@ -49,7 +49,8 @@ function world(count: number, timeoutMs: (index: number) => number = () => 2000,
     }
     return due;
   };
-  return { known, put, looks, expiry, run, wanted };
+  const mayConfirm = (index: number) => expiry.mayConfirm(state, idOf(index));
+  return { known, put, looks, expiry, run, wanted, mayConfirm };
 }
 
 describe('session expiry', () => {
@@ -84,11 +85,12 @@ describe('session expiry', () => {
   });
 
   it('is not extended further once the client is gone, whatever it got in an earlier silence', () => {
-    const { run, known, wanted, expiry } = world(1);
+    const { run, known, wanted, expiry, mayConfirm } = world(1);
     known.set(idOf(0), { ...known.get(idOf(0))!, clientNumbered: true });
     wanted.steps = 8;
     expect(run(0, 6000)).toEqual([]);
-    expect(expiry.touch(idOf(0), 6000)).toBe(true);
+    expiry.touch(idOf(0), 6000);
+    expect(mayConfirm(0)).toBe(true);
     wanted.steps = 0;
     expect(run(6200, 9000)).toEqual([[idOf(0), 8200]]);
   });
@@ -125,10 +127,15 @@ describe('session expiry', () => {
   });
 
   it('does not guarantee a session whose close was proposed before a pause', () => {
-    const { run, expiry } = world(2, (index) => (index === 0 ? 2000 : 4000));
+    const { run, mayConfirm } = world(2, (index) => (index === 0 ? 2000 : 4000));
     expect(run(0, 2400)).toHaveLength(1);
     expect(run(5000, 5000)).toEqual([]);
-    expect([expiry.touch(idOf(0), 5000), expiry.touch(idOf(1), 5000)]).toEqual([false, true]);
+    expect([mayConfirm(0), mayConfirm(1)]).toEqual([false, true]);
+  });
+
+  it('guarantees only the sessions that exist, before its first check too', () => {
+    const { mayConfirm } = world(1);
+    expect([mayConfirm(0), mayConfirm(1)]).toEqual([true, false]);
   });
 
   it('ignores a late report of a session that has ended', () => {

@@ -82,20 +82,24 @@ export class SessionExpiry {
     this.track(session, nowMs, nowMs + limits.sessionTimeoutMinMs);
   }
 
+  /** Records activity of a session. */
+  touch(session: SessionId, lastSeenMs: number): void {
+    const tracked = this.tracked.get(session);
+    if (tracked === undefined || lastSeenMs <= tracked.lastSeenMs) return;
+    tracked.lastSeenMs = lastSeenMs;
+    tracked.steps = 0;
+    tracked.stepsMax = sessionExtension.stepsMax;
+  }
+
   /**
-   * Records activity of a session. Returns whether it is guaranteed to live for its timeout from
-   * `lastSeenMs`: false if its close was proposed or it has already ended.
+   * Whether the session is guaranteed to live for its timeout from its last activity: false if its
+   * close was proposed or it has already ended.
    */
-  touch(session: SessionId, lastSeenMs: number): boolean {
+  mayConfirm(state: KnownSessions, session: SessionId): boolean {
+    if (state.session(session) === undefined) return false;
     const tracked = this.tracked.get(session);
     // A new leader is about to give every untracked session a full timeout.
-    if (tracked === undefined) return this.needsFullScan;
-    if (lastSeenMs > tracked.lastSeenMs) {
-      tracked.lastSeenMs = lastSeenMs;
-      tracked.steps = 0;
-      tracked.stepsMax = sessionExtension.stepsMax;
-    }
-    return tracked.proposed === undefined;
+    return tracked === undefined ? this.needsFullScan : tracked.proposed === undefined;
   }
 
   onExtensionDeclined(session: SessionId, step: number): void {
@@ -158,7 +162,7 @@ export class SessionExpiry {
     return false;
   }
 
-  /** A close that is already proposed will still be applied, so `touch` must keep reporting it. */
+  /** A close that is already proposed will still be applied, so the session must stay tracked. */
   private resumeAfterPause(nowMs: number): void {
     const closing = [...this.tracked].filter(([, { proposed }]) => proposed !== undefined);
     this.reset(nowMs);

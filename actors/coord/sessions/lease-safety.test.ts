@@ -2,11 +2,13 @@
 import { expect, test } from 'vitest';
 import type { SessionId } from '../../../protocol/core/ids.ts';
 import { GOOD_DISK } from '../../../simulation/world/disk.ts';
+import { decodeQuorumMessage } from '../paxos/model/messages.ts';
 import {
   decodePeerMessage,
   encodePeerMessage,
   type Forward,
   isPeerMessage,
+  type PeerMessage,
 } from '../peers/peer-messages.ts';
 import {
   type Body,
@@ -22,6 +24,7 @@ const PING_INTERVAL_MS = 100;
 
 const hasSession = ({ process }: Member, { sessionId }: Body) =>
   process.actor!.tree().session(sessionId as SessionId) !== undefined;
+const readLastSlot = ({ process }: Member) => process.actor!.status()!.acceptedUpTo;
 
 /** Pings a session, and computes the lease that the replies grant, as a client does. */
 class LeaseObserver {
@@ -37,13 +40,13 @@ class LeaseObserver {
   }
 
   /** Returns early if `member` has applied the end of the session. */
-  ping(forMs: number, member: Member): void {
+  ping(forMs: number, member: Member, intervalMs = PING_INTERVAL_MS): void {
     const { cluster, session } = this;
     const subject = subjects.atSessionOwner(session.ownerSubject as string, 'ping');
-    for (let ms = 0; ms < forMs && hasSession(member, session); ms += PING_INTERVAL_MS) {
+    for (let ms = 0; ms < forMs && hasSession(member, session); ms += intervalMs) {
       const pending = this.client.send(subject, { sessionId: session.sessionId });
       this.pings.push({ sentMs: cluster.world.nowMs, pending });
-      cluster.run(PING_INTERVAL_MS);
+      cluster.run(intervalMs);
     }
   }
 
@@ -63,7 +66,6 @@ test.each([1, 2])('an expiry that only a deposed leader stores is overwritten, s
   const session = openSessionAt(client, others[0]!, { timeoutMs: TIMEOUT_MS });
   // Cut off the leader at the moment when it proposes the expiry of the silent session.
   cluster.run(TIMEOUT_MS - 200);
-  const readLastSlot = ({ process }: Member) => process.actor!.status()!.acceptedUpTo;
   const lastSlot = readLastSlot(first);
   while (readLastSlot(first) === lastSlot) scheduler.step();
   for (const { process } of others) {
@@ -105,5 +107,67 @@ test('a duplicate of its opening does not renew a session whose expiry is in fli
   const lease = new LeaseObserver(cluster, client, session);
   lease.ping(10_000, leader);
   expect(hasSession(leader, session)).toBe(false);
+  expect(lease.isValid).toBe(false);
+});
+
+test('a report that arrives during recovery does not confirm a session that recovery ends', () => {
+  const cluster = new Cluster().ready();
+  const { server, scheduler } = cluster.world;
+  const [client, first] = [cluster.client(), cluster.leader()!];
+  const session = client.request(subjects.session('open'), { timeoutMs: TIMEOUT_MS });
+  cluster.run(TIMEOUT_MS - 200);
+  for (const { disk } of cluster.members) disk.settings = { ...GOOD_DISK, syncUs: [1e5, 1e5 + 1] };
+  // The leader crashes before it votes for the expiry, which only one follower has received.
+  const lastSlot = readLastSlot(first);
+  while (readLastSlot(first) === lastSlot) scheduler.step();
+  server.block(first.process.name, cluster.follower().process.name);
+  cluster.run(20);
+  first.process.crash('process');
+  cluster.until('a second leader', () => cluster.leader() !== undefined);
+  const second = cluster.leader()!;
+  // After its first tick, the new leader tracks the session.
+  cluster.run(30);
+  expect(hasSession(second, session)).toBe(true);
+
+  // The report is sent in the name of the crashed member, so all replies to it belong to the test.
+  const sessions = [session.sessionId as SessionId];
+  const replies: PeerMessage[] = [];
+  client.listen(subjects.quorumMember(first.id), (payload) => {
+    if (isPeerMessage(payload)) replies.push(decodePeerMessage(payload));
+  });
+  const report = { type: 'sessionReport', from: first.id, id: 1, agoMs: 0, sessions } as const;
+  client.send(subjects.quorumMember(second.id), encodePeerMessage(report));
+  cluster.run(500);
+  expect(hasSession(second, session)).toBe(false);
+  expect(replies).toMatchObject([{ type: 'sessionReportConfirmed', doubtful: sessions }]);
+});
+
+test.each([1, 2])('a new leader does not confirm a session that has ended, seed %i', (seed) => {
+  const cluster = new Cluster({ seed }).ready();
+  const { server, scheduler } = cluster.world;
+  const [client, first, owner] = [cluster.client(), cluster.leader()!, cluster.follower()];
+  const second = cluster.members.find((member) => member !== first && member !== owner)!;
+  const session = openSessionAt(client, owner, { timeoutMs: TIMEOUT_MS });
+  cluster.run(TIMEOUT_MS - 100);
+  // The owner misses the expiry, and can neither fetch it nor become the leader.
+  server.intercept = ({ from, to, subject, payload }) => {
+    if (!subject.includes('quorum') || isPeerMessage(payload)) return 'deliver';
+    const { type } = decodeQuorumMessage(payload);
+    if (from === owner.process.name && type === 'preVote') return 'lose';
+    const isLost = type === 'fetched' || (type === 'accept' && from === first.process.name);
+    return to === owner.process.name && isLost ? 'lose' : 'deliver';
+  };
+  cluster.until('the expiry', () => !hasSession(second, session));
+  first.process.crash('process');
+  while (cluster.leader() !== second) scheduler.step();
+
+  // A sync starts a heartbeat round, which confirms the owner's report before the first tick.
+  const lease = new LeaseObserver(cluster, client, session);
+  for (let ms = 0; ms < 60; ms++) {
+    client.send(subjects.znode('sync'), {});
+    lease.ping(1, owner, 1);
+  }
+  cluster.run(500);
+  expect(hasSession(owner, session)).toBe(true);
   expect(lease.isValid).toBe(false);
 });
