@@ -130,12 +130,14 @@ export class Gateway implements ClientApi {
   flush(): void {
     this.requestThrottler?.endTurn();
     this.turnTimeMs = undefined;
+    if (this.dirty.length === 0) return;
     for (const connection of this.dirty) connection.endTurn();
+    const nowMs = this.options.clock.monotonicMs();
     let [count, writes] = [0, 0];
     while (count < this.dirty.length && writes < SOCKET_WRITES_PER_TURN)
-      if (this.dirty[count++]!.out.length > 0) writes += 1;
+      if (this.dirty[count++]!.hasSendableOutput(nowMs)) writes += 1;
     if (count < this.dirty.length) this.options.quorum.scheduler.endSlice();
-    for (const connection of this.dirty.splice(0, count)) connection.flush();
+    for (const connection of this.dirty.splice(0, count)) connection.flush(nowMs);
   }
 
   sweep(): void {

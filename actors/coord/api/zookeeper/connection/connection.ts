@@ -43,9 +43,10 @@ export class ClientConnection implements TcpHandlers {
   private readonly requests: RequestQueue;
   /** When the ConnectRequest arrived. */
   private connectRequestMs = 0;
-  /** When a request last continued after waiting for the scheduler. */
+  /** When the session was established, or a request last continued after waiting for the scheduler. */
   private resumedMs = 0;
   private lease: SessionLease | undefined;
+  private isOutputAdmitted = false;
   private isPaused = false;
   private isDraining = false;
 
@@ -121,12 +122,32 @@ export class ClientConnection implements TcpHandlers {
     this.requests.frames.endTurn();
   }
 
-  flush(): void {
+  /**
+   * Called after a request was dispatched. The lease allowed its reply, and so allows all pending
+   * output. Otherwise a client that keeps sending would get nothing while confirmations are slow.
+   */
+  admitOutput(): void {
+    this.isOutputAdmitted = this.out.length > 0;
+  }
+
+  /** Whether there is output, and the session lease allows it to be sent. */
+  hasSendableOutput(nowMs: number): boolean {
+    if (this.out.length === 0) return false;
+    if (this.isOutputAdmitted || this.state !== 'open') return true;
+    return this.lease?.maySend(this.activeMs, nowMs) !== false;
+  }
+
+  flush(nowMs: number): void {
     this.isDirty = false;
     if (this.requests.isRunningSteps) return;
-    if (this.out.length > 0) {
+    if (this.hasSendableOutput(nowMs)) {
+      this.isOutputAdmitted = false;
       this.options.onFlush(this.out.length);
       this.options.tcp.write(this.out.take());
+    } else if (this.out.length > 0) {
+      // Report the session again, as `leaseAllowsReply` does, and retry in the next turn.
+      this.touchSession();
+      this.markDirty();
     }
     this.abortIfOverfull();
     if (this.isPaused || this.requests.frames.length > 0) this.processInput();
@@ -213,8 +234,12 @@ export class ClientConnection implements TcpHandlers {
     );
   }
 
+  private get activeMs(): number {
+    return Math.max(this.receivedMs, this.resumedMs);
+  }
+
   private leaseAllowsReply(): boolean {
-    if (this.lease?.mayAnswer(Math.max(this.receivedMs, this.resumedMs)) !== false) return true;
+    if (this.lease?.mayAnswer(this.activeMs) !== false) return true;
     // Report the session again, because unacknowledged reports are dropped after a while.
     this.touchSession();
     return false;
@@ -295,7 +320,8 @@ export class ClientConnection implements TcpHandlers {
     this.timeoutMs = timeoutMs;
     this.isReadOnly = isReadOnly;
     this.state = 'open';
-    this.statistics.establishedMs = this.options.clock.monotonicMs();
+    this.resumedMs = this.options.clock.monotonicMs();
+    this.statistics.establishedMs = this.resumedMs;
     // A read-only session is local to this coord and has no lease.
     if (!isReadOnly) this.lease = this.createLease(session);
     this.options.onSessionEstablished(this);

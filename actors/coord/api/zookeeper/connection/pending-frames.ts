@@ -112,6 +112,7 @@ export class PendingFrames {
     const { scheduler } = this.connection.options.quorum;
     const costUs = costsUs.request + frame.remaining * costsUs.byte;
     this.consumer.dispatch(frame);
+    this.connection.admitOutput();
     scheduler.spend(costUs);
   }
 

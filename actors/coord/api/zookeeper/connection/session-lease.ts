@@ -9,6 +9,8 @@
  *
  * - Requests that arrive in the first third of the timeout are answered. Later ones wait for a new
  *   confirmation, because each reply lets the client trust its session for another two thirds.
+ * - Watch events and late replies have the same effect, so after the first third they wait too,
+ *   until the client's last message is confirmed or its next request may be answered.
  * - After two thirds the connection is closed, which leaves the client time to move its session to
  *   another coord.
  *
@@ -46,6 +48,15 @@ export class SessionLease {
   mayAnswer(receivedMs: number): boolean {
     const { timeoutMs, reportIntervalMs } = this.options;
     return this.isConfirmedWithin(localReplyWindowMs(timeoutMs, reportIntervalMs), receivedMs);
+  }
+
+  /**
+   * Whether output may be sent to a client that was last active at `activeMs`. If that activity is
+   * confirmed, nothing is left to wait for: output itself must not renew the session, or watch
+   * events would keep the session of a dead client alive.
+   */
+  maySend(activeMs: number, nowMs: number): boolean {
+    return this.mayAnswer(nowMs) || activeMs <= this.lastConfirmedMs;
   }
 
   /**

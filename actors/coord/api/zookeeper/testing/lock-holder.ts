@@ -48,6 +48,12 @@ export class LockHolder {
     this.tick();
   }
 
+  /** Asks for one event when the znode at `path` changes. */
+  watch(path: string): void {
+    this.sentMs = this.world.nowMs;
+    this.connection.write(request(1, opcodes.exists, readBody(path, true)));
+  }
+
   private readConnectResponse(bytes: Uint8Array): void {
     this.responseBytes = Buffer.concat([this.responseBytes, bytes]);
     const isComplete =
