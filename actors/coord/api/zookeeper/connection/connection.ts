@@ -43,9 +43,10 @@ export class ClientConnection implements TcpHandlers {
   private readonly requests: RequestQueue;
   /** When the ConnectRequest arrived. */
   private connectRequestMs = 0;
-  /** When the session was established, or a request last continued after waiting for the scheduler. */
-  private resumedMs = 0;
+  /** When the handshake or a request last continued after waiting for the quorum or the scheduler. */
+  private waitEndedMs = 0;
   private lease: SessionLease | undefined;
+  /** True from `admitOutput` until that output is sent. */
   private isOutputAdmitted = false;
   private isPaused = false;
   private isDraining = false;
@@ -112,7 +113,7 @@ export class ClientConnection implements TcpHandlers {
   /** The session lease counts a request that has waited as if it arrived now. */
   resumeAfterWait(): void {
     if (this.state !== 'open') return;
-    this.resumedMs = this.options.clock.monotonicMs();
+    this.waitEndedMs = this.options.clock.monotonicMs();
     this.touchSession();
     this.processInput();
   }
@@ -234,8 +235,9 @@ export class ClientConnection implements TcpHandlers {
     );
   }
 
+  /** The time of the client's last activity, as the session lease counts it. */
   private get activeMs(): number {
-    return Math.max(this.receivedMs, this.resumedMs);
+    return Math.max(this.receivedMs, this.waitEndedMs);
   }
 
   private leaseAllowsReply(): boolean {
@@ -320,8 +322,8 @@ export class ClientConnection implements TcpHandlers {
     this.timeoutMs = timeoutMs;
     this.isReadOnly = isReadOnly;
     this.state = 'open';
-    this.resumedMs = this.options.clock.monotonicMs();
-    this.statistics.establishedMs = this.resumedMs;
+    this.waitEndedMs = this.options.clock.monotonicMs();
+    this.statistics.establishedMs = this.waitEndedMs;
     // A read-only session is local to this coord and has no lease.
     if (!isReadOnly) this.lease = this.createLease(session);
     this.options.onSessionEstablished(this);
