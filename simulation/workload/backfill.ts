@@ -211,10 +211,13 @@ function toShape({ taskId, request }: TaskRecord): TaskShape {
   };
 }
 
-/** Some limits are generous, some end the task, and some are missing. Names never repeat. */
+/**
+ * Some limits are generous, some end the task, and some are missing. Tasks of any length share a
+ * name, so that their predicted run times are wrong.
+ */
 function toBackfillRequest(
   random: SeededRandom,
-  { name, idempotencyKey }: SubmitInput,
+  { idempotencyKey }: SubmitInput,
   hasRevocable: boolean,
 ): SubmitInput {
   const kind = random.weighted({ small: 6, large: 1.5, gang: 1.5, gpu: 2 });
@@ -222,7 +225,7 @@ function toBackfillRequest(
   const mem = random.pick([128, 128, 1024, 3072]);
   const seconds = random.pick([0.1, 1, 2, 4, 7]);
   return {
-    name,
+    name: kind!,
     idempotencyKey,
     command: `sleep ${seconds}`,
     env: {

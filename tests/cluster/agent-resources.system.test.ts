@@ -109,6 +109,19 @@ it('a short job fills the gap before a large one, whose start is forecast', asyn
   expect(rest.join('\n')).toMatch(/starts in \d+m.*Expected start: in \d+m/s);
 });
 
+it('two short trial runs do not let a long task overtake a reservation', async () => {
+  const lines = await runScript(`
+    for trial in 1 2; do mesozoo submit -n train --cpus 2 --timeout 24h -- true; done
+    first=$(mesozoo submit -d -n first --cpus 2 --timeout 10m -- sleep 600)
+    large=$(mesozoo submit -d -n large --cpus 4 --priority 100 --timeout 1m -- true)
+    train=$(mesozoo submit -d -n train --cpus 2 --timeout 24h -- sleep 900)
+    trap 'mesozoo kill $train >/dev/null' EXIT
+    mesozoo explain $train
+    mesozoo kill $first >/dev/null
+    timeout 60 mesozoo wait $large >/dev/null`);
+  expect(lines.join('\n')).toMatch(/Expected start: in \d+m.*backfill reservation/s);
+});
+
 it('a task outlives a stop of its agent, keeps its GPU, and ends with its own exit code', async () => {
   const command = 'echo $CUDA_VISIBLE_DEVICES > first; until [ -e go ]; do sleep 0.1; done; exit 7';
   const { view } = await submit('first', command, { gpus: 1 });

@@ -4,8 +4,8 @@
  * - the task with the oldest reservation starts no later than it was ever planned;
  * - a task waits while it fits only if `explain` names a reservation that it would delay.
  *
- * The first promise assumes equal priorities, no guarantees and no predicted run times. Later
- * reservations have none, because an earlier one may move to their agents.
+ * The first promise assumes equal priorities and no guarantees. Later reservations have none,
+ * because an earlier one may move to their agents.
  */
 import type { ExplainReply } from '../../../protocol/tasks/task-views.ts';
 import type { Violations } from '../../core/violations.ts';

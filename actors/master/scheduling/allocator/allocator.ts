@@ -86,7 +86,6 @@ export class Allocator implements LedgerListener {
     this.reservations = new BackfillReservations({
       ledger,
       candidates: this.candidates,
-      runTimes: this.runTimes,
       nowMs,
       isBelowGuarantee: (role) => this.policy.isBelowGuarantee?.(ledger.roles.find(role)!) === true,
       injectedBugs: options.injectedBugs,

@@ -8,7 +8,7 @@ import { inUnits } from '../../../../protocol/resources/quantities.ts';
 import { AgeTracker } from '../backfill/aging.ts';
 import { UNKNOWN_TIME } from '../backfill/plan.ts';
 import { type BackfillReservations, outranks, RESERVATIONS_MAX } from '../backfill/reservations.ts';
-import type { RunTimePredictor } from '../backfill/run-times.ts';
+import { getLimitMs, type RunTimePredictor } from '../backfill/run-times.ts';
 import type { Allocation, ResourcePool } from '../ledger/ledger.ts';
 import type { PendingRequest, Placement } from '../placement/request.ts';
 import type { Policy } from '../policies/contract.ts';
@@ -102,11 +102,10 @@ export class Backfiller {
   }
 
   onEnqueued(entry: QueueEntry): void {
-    const { reservations, runTimes } = this.deps;
+    const { reservations } = this.deps;
     const { request } = entry;
     if (reservations.all.length === 0) return;
-    if (this.mayPass(request) || fitsGap(runTimes.estimateMs(request), this.getGapMs()))
-      this.isPassDue = true;
+    if (this.mayPass(request) || fitsGap(request, this.getGapMs())) this.isPassDue = true;
     if (reservations.all.some((one) => outranks(request, one.request))) this.outranking.push(entry);
   }
 
@@ -279,10 +278,9 @@ export class Backfiller {
     const short: { readonly entry: QueueEntry; readonly runMs: number }[] = [];
     for (const group of groups) {
       const mayPass = this.mayPass(group.first!.request);
-      for (const entry of group.entries().take(perGroup)) {
-        const runMs = runTimes.estimateMs(entry.request);
-        if (mayPass || fitsGap(runMs, gapMs)) short.push({ entry, runMs });
-      }
+      for (const entry of group.entries().take(perGroup))
+        if (mayPass || fitsGap(entry.request, gapMs))
+          short.push({ entry, runMs: runTimes.estimateMs(entry.request) });
     }
     short.sort(
       (a, b) =>
@@ -349,6 +347,7 @@ export class Backfiller {
   }
 }
 
-function fitsGap(runMs: number, gapMs: number): boolean {
-  return runMs !== UNKNOWN_TIME && runMs <= gapMs;
+function fitsGap(request: PendingRequest, gapMs: number): boolean {
+  const limitMs = getLimitMs(request);
+  return limitMs !== UNKNOWN_TIME && limitMs <= gapMs;
 }

@@ -204,34 +204,55 @@ describe('predictions', () => {
   const withGap = () => {
     const cluster = new Cluster('fcfs', {});
     cluster.submit('running', {}, limit(10));
-    cluster.submit('large', { cpus: 4 });
+    cluster.submit('large', { cpus: 4 }, { kind: 'large' });
     return cluster;
   };
 
   test('replace a missing or far too generous limit, for the same owner and name only', () => {
-    const cluster = withGap();
+    const cluster = new Cluster('fcfs');
     cluster.learn('report', 1);
     cluster.learn('report', 1, 600 * MINUTE_MS);
     cluster.learn('tight', 9, 11 * MINUTE_MS);
-    expect(cluster.submit('other name', {}, { kind: 'other' })).toBe(false);
-    expect(cluster.submit('other owner', {}, { kind: 'report', user: 'bob' })).toBe(false);
-    expect(cluster.submit('tight', {}, { kind: 'tight', ...limit(11) })).toBe(false);
-    expect(cluster.submit('no limit', {}, { kind: 'report' })).toBe(true);
-    expect(cluster.submit('generous', {}, { kind: 'report', ...limit(600) })).toBe(true);
+    const minutes = [
+      { kind: 'other' },
+      { kind: 'report', user: 'bob' },
+      { kind: 'tight', ...limit(11) },
+      { kind: 'report' },
+      { kind: 'report', ...limit(600) },
+    ].map((task) => cluster.allocator.runTimes.estimateMs({ user: 'local', ...task }) / MINUTE_MS);
+    expect(minutes).toEqual([Infinity, Infinity, 11, 1, 1]);
   });
 
-  test('that are always wrong do not starve the reserved task', () => {
+  test.each([600 * MINUTE_MS, undefined])(
+    'admit no task with the limit %s to reserved resources',
+    (timeLimitMs) => {
+      const cluster = withGap();
+      cluster.learn('train', 1, timeLimitMs);
+      cluster.learn('large', 5);
+      expect(cluster.submit('train', {}, { kind: 'train', timeLimitMs })).toBe(false);
+      expect(['large', 'train'].map((id) => cluster.getStartMinute(id))).toEqual([10, 15]);
+      cluster.end('running');
+      expect(cluster.placed()).toEqual(['large']);
+    },
+  );
+
+  test('do not draw a reservation to an agent whose task may run for longer', () => {
+    const cluster = new Cluster('fcfs', { cpus: 2 }, { cpus: 2 });
+    cluster.learn('train', 1, 600 * MINUTE_MS);
+    cluster.submit('train', { cpus: 2 }, { kind: 'train', ...limit(600) });
+    cluster.submit('running', {}, limit(10));
+    cluster.submit('large', { cpus: 2 });
+    expect(cluster.submit('long', {}, limit(600))).toBe(false);
+    cluster.end('running');
+    expect(cluster.placed()).toEqual(['large']);
+  });
+
+  test('order the tasks whose limits fit the gap', () => {
     const cluster = withGap();
-    cluster.learn('liar', 1);
-    const ends = new Map([['running', 10]]);
-    let minute = 0;
-    for (; !cluster.allocated.has('large') && minute < 1000; minute++) {
-      cluster.nowMs = minute * MINUTE_MS;
-      for (const [id, end] of ends) if (end === minute) cluster.end(id);
-      cluster.enqueue(createRequest(`liar ${minute}`, {}, { kind: 'liar' }));
-      for (const id of cluster.placed()) ends.set(id, minute + 20 + ends.size);
-    }
-    expect(minute).toBeLessThan(60);
+    cluster.learn('quick', 1, 9 * MINUTE_MS);
+    cluster.enqueue(createRequest('slow', { cpus: 3 }, limit(5)));
+    cluster.enqueue(createRequest('quick', { cpus: 3 }, { kind: 'quick', ...limit(9) }));
+    expect(cluster.placed()).toEqual(['quick']);
   });
 
   test('that a task without a limit has outlived are doubled, but not for ever', () => {

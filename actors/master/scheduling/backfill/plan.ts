@@ -1,7 +1,7 @@
 /**
  * Plans a backfill reservation: when and where a waiting request can start, and which of the
  * resources that are free now it will need then. Times are wall times in ms; infinity means
- * "unknown", because a task without a time limit or a prediction must end first.
+ * "unknown", because a task without a time limit must end first.
  */
 import {
   add,

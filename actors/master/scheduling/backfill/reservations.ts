@@ -4,6 +4,8 @@
  * run then. As in EASY backfilling (Lifka 1995), one request of those that wait for the same
  * resources has a reservation. One that waits for other resources or agents gets its own.
  *
+ * Plans and admissions use only time limits, so that a wrong prediction cannot delay a reservation.
+ *
  * The reservation of a service's instance withholds all that it needs, from tasks of any length. Tasks
  * usually end before their time limits, and the instance must start then.
  */
@@ -23,14 +25,14 @@ import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import type { Candidates } from '../placement/search.ts';
 import { type Demand, findPlan, holdWholeAgents, type Plan, UNKNOWN_TIME } from './plan.ts';
-import { getLimitEndMs, getLimitMs, type RunTimePredictor } from './run-times.ts';
+import { getLimitEndMs, getLimitMs } from './run-times.ts';
 
 export const RESERVATIONS_MAX = 8;
 /** Instances leave the other half to batch work. */
 const INSTANCE_RESERVATIONS_MAX = RESERVATIONS_MAX / 2;
 /** Maximum number of agents that are compared, beyond one for each rank. */
 export const COMPARED_MAX = 256;
-/** Plans age, because predictions expire and tasks on other agents end early. */
+/** Plans age, because tasks on other agents end early. */
 const REPLAN_INTERVAL_MS = 1_000;
 /**
  * Tasks on a reserved agent may never end. A reservation whose start is unknown moves to other
@@ -40,19 +42,11 @@ const REPLAN_INTERVAL_MS = 1_000;
 const OVERTAKES_MIN = 100;
 /** How long a reservation waits for its agents to register again, as after a change of leader. */
 const AGENTS_AWAITED_MS = 10_000;
-/**
- * When this many backfilled tasks have outlived their predictions, only time limits count for the
- * reservation. So wrong predictions can delay a request, but cannot starve it.
- */
-const MISPREDICTIONS_MAX = 3;
 
 export interface Reservation {
   readonly request: PendingRequest;
   readonly demand: Demand;
   plan: Plan;
-  /** Allocations with a higher order were made after the reservation. */
-  readonly sinceOrder: number;
-  readonly mispredicted: Set<Allocation>;
   /** Other placements since a task that the reservation waits for has last ended. */
   overtakes: number;
   overtakesMax: number;
@@ -67,7 +61,6 @@ export interface Reservation {
 export interface BackfillReservationsDeps {
   readonly ledger: Ledger;
   readonly candidates: Candidates;
-  readonly runTimes: RunTimePredictor;
   readonly nowMs: () => number;
   readonly isBelowGuarantee: (role: string) => boolean;
   /** The request has lost its reservation, because no open agent could run it. */
@@ -144,15 +137,13 @@ export class BackfillReservations {
     return this.listAhead(pool, request).filter((one) => this.endsBefore(one, request));
   }
 
-  /** Whether `request`, started after `delayMs`, would end before the reservation is due. */
+  /** Whether `request`, started after `delayMs`, reaches its time limit before the reservation is due. */
   endsBefore(reservation: Reservation, request: PendingRequest, delayMs = 0): boolean {
     if (reservation.request.instance !== undefined) return false;
     if (this.deps.injectedBugs?.has('backfill-ignores-time-limits')) return false;
-    const runMs = trustsPredictions(reservation)
-      ? this.deps.runTimes.estimateMs(request)
-      : getLimitMs(request);
+    const limitMs = getLimitMs(request);
     return (
-      runMs !== UNKNOWN_TIME && this.deps.nowMs() + delayMs + runMs <= reservation.plan.startMs
+      limitMs !== UNKNOWN_TIME && this.deps.nowMs() + delayMs + limitMs <= reservation.plan.startMs
     );
   }
 
@@ -219,8 +210,6 @@ export class BackfillReservations {
       request,
       demand,
       plan: { startMs: UNKNOWN_TIME, claims: new Map() },
-      sinceOrder: this.deps.ledger.lastOrder,
-      mispredicted: new Set(),
       overtakes: 0,
       overtakesMax: this.countAllowedOvertakes(),
       movedAtOrder: this.deps.ledger.lastOrder,
@@ -277,7 +266,6 @@ export class BackfillReservations {
     if (comparesAgents) this.agentsComparedAtMs = nowMs;
     const kept: Reservation[] = [];
     for (const reservation of this.reservations) {
-      this.countMispredictions(reservation, nowMs);
       const plan = this.improvePlan(reservation, kept, comparesAgents);
       if (plan === undefined) {
         this.deps.onLost(reservation.request);
@@ -343,11 +331,7 @@ export class BackfillReservations {
     pools: Iterable<ResourcePool>,
   ): Plan | undefined {
     const nowMs = this.deps.nowMs();
-    const getEndMs = (allocation: Allocation) =>
-      reservation.request.instance === undefined &&
-      (trustsPredictions(reservation) || allocation.order <= reservation.sinceOrder)
-        ? this.deps.runTimes.estimateEndMs(allocation, nowMs)
-        : getLimitEndMs(allocation, nowMs);
+    const getEndMs = (allocation: Allocation) => getLimitEndMs(allocation, nowMs);
     const getEarlierNeeds = (pool: ResourcePool): Quantities =>
       earlier.findLast(({ plan }) => plan.claims.has(pool))?.plan.claims.get(pool)?.needed ?? {};
     return findPlan({ demand: reservation.demand, nowMs, getEndMs, getEarlierNeeds }, pools);
@@ -374,17 +358,6 @@ export class BackfillReservations {
     return roles.reduce((sum, { tasks }) => sum + tasks, OVERTAKES_MIN);
   }
 
-  private countMispredictions(reservation: Reservation, nowMs: number): void {
-    if (!trustsPredictions(reservation)) return;
-    for (const { allocations } of reservation.plan.claims.keys())
-      for (const allocation of allocations)
-        if (
-          allocation.order > reservation.sinceOrder &&
-          this.deps.runTimes.hasOutlivedPrediction(allocation, nowMs)
-        )
-          reservation.mispredicted.add(allocation);
-  }
-
   /** Applies changed plans, and reports the pools in which more may be available now. */
   private publish(): void {
     const before = this.byPool;
@@ -400,10 +373,6 @@ export class BackfillReservations {
       for (const pool of reservation.plan.claims.keys())
         this.byPool.set(pool, [...(this.byPool.get(pool) ?? []), reservation]);
   }
-}
-
-function trustsPredictions({ mispredicted }: Reservation): boolean {
-  return mispredicted.size < MISPREDICTIONS_MAX;
 }
 
 function hasStalled({ plan, overtakes, overtakesMax }: Reservation): boolean {

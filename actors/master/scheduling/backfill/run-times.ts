@@ -1,8 +1,8 @@
 /**
  * Predicts run times from history, after Tsafrir, Etsion and Feitelson, "Backfilling using
  * system-generated predictions rather than user runtime estimates" (IEEE TPDS 18(6), 2007): a task
- * is expected to run for the mean of the last two similar tasks. Only backfill and expected starts
- * use a prediction. No task is killed for exceeding one.
+ * is expected to run for the mean of the last two similar tasks. A prediction only orders the
+ * candidates for backfill and gives expected starts. Reservations use time limits.
  */
 import type { Allocation } from '../ledger/ledger.ts';
 
@@ -69,11 +69,6 @@ export class RunTimePredictor {
         runMs *= 2;
     const endMs = startedAtMs + runMs;
     return endMs > nowMs ? endMs : getLimitEndMs(allocation, nowMs);
-  }
-
-  hasOutlivedPrediction(allocation: Allocation, nowMs: number): boolean {
-    const estimateMs = this.estimateMs(allocation);
-    return estimateMs < getLimitMs(allocation) && allocation.startedAtMs + estimateMs <= nowMs;
   }
 
   /** Returns the most recent profiles that have a prediction. */

@@ -11,6 +11,7 @@ import type { EquivalenceClass } from '../allocator/equivalence-class.ts';
 import type { QueueEntry } from '../allocator/request-queue.ts';
 import { computeFinalWithheld, findPlan, UNKNOWN_TIME } from '../backfill/plan.ts';
 import { COMPARED_MAX } from '../backfill/reservations.ts';
+import { getLimitMs } from '../backfill/run-times.ts';
 import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';
 import { Availability } from './availability.ts';
 
@@ -94,6 +95,13 @@ interface Opening {
   readonly fromMs: number;
 }
 
+/** As in the allocator, a request needs a gap as long as its time limit, however soon it leaves it. */
+interface Duration {
+  readonly limitMs: number;
+  /** The predicted run time. */
+  readonly runMs: number;
+}
+
 class Simulation {
   readonly starts = new Map<RequestId, ExpectedStart>();
   readonly nowMs: number;
@@ -135,13 +143,16 @@ class Simulation {
 
   private schedule(entry: QueueEntry, fromMs: number): ExpectedStart {
     const { requestClass } = entry.group;
-    const runMs = this.deps.allocator.runTimes.estimateMs(entry.request);
-    const key = this.getSearchKey(requestClass, runMs);
+    const duration = {
+      limitMs: getLimitMs(entry.request),
+      runMs: this.deps.allocator.runTimes.estimateMs(entry.request),
+    };
+    const key = this.getSearchKey(requestClass, duration.limitMs);
     if (this.blocked.has(key)) return UNKNOWN_START;
     const start =
       requestClass.gang.ranks === 1
-        ? this.scheduleSingle(requestClass, this.getOpenings(key, requestClass), fromMs, runMs)
-        : this.scheduleGang(requestClass, fromMs, runMs);
+        ? this.scheduleSingle(requestClass, this.getOpenings(key, requestClass), fromMs, duration)
+        : this.scheduleGang(requestClass, fromMs, duration);
     if (start !== UNKNOWN_START) return start;
     this.blocked.add(key);
     this.withhold(entry);
@@ -152,9 +163,9 @@ class Simulation {
    * Requests with one key share their search: a gap that is too short for one is not tried for the
    * next. So their lengths must be alike, as far as the budget allows.
    */
-  private getSearchKey({ key }: EquivalenceClass, runMs: number): string {
-    const isExact = this.agents.length <= EXACT_AGENTS_MAX || runMs === UNKNOWN_TIME;
-    return `${isExact ? Math.round(4 * Math.log2(runMs)) : ''} ${key}`;
+  private getSearchKey({ key }: EquivalenceClass, limitMs: number): string {
+    const isExact = this.agents.length <= EXACT_AGENTS_MAX || limitMs === UNKNOWN_TIME;
+    return `${isExact ? Math.round(4 * Math.log2(limitMs)) : ''} ${key}`;
   }
 
   /**
@@ -180,13 +191,13 @@ class Simulation {
     requestClass: EquivalenceClass,
     openings: Heap<Opening>,
     fromMs: number,
-    runMs: number,
+    { limitMs, runMs }: Duration,
   ): ExpectedStart {
     for (let opening = openings.pop(); opening !== undefined; opening = openings.pop()) {
       const { pool } = opening;
       const needed = getNeeded(requestClass, pool, 1);
       const availability = this.getAvailability(pool);
-      const startMs = availability.findStart(needed, Math.max(fromMs, opening.fromMs), runMs);
+      const startMs = availability.findStart(needed, Math.max(fromMs, opening.fromMs), limitMs);
       this.work += 1;
       if (startMs === UNKNOWN_TIME) continue;
       const isEarliest = startMs <= Math.max(fromMs, openings.first?.fromMs ?? UNKNOWN_TIME);
@@ -202,7 +213,7 @@ class Simulation {
   private scheduleGang(
     requestClass: EquivalenceClass,
     fromMs: number,
-    runMs: number,
+    { limitMs, runMs }: Duration,
   ): ExpectedStart {
     const pools = this.listPools(requestClass);
     const ranksMax = Math.min(requestClass.gang.perAgent, requestClass.gang.ranks);
@@ -213,7 +224,7 @@ class Simulation {
         for (let count = 0; count < ranksMax; count++) {
           this.work += 1;
           const needed = getNeeded(requestClass, pool, count + 1);
-          const fitsMs = availability.findStart(needed, startMs, runMs);
+          const fitsMs = availability.findStart(needed, startMs, limitMs);
           if (fitsMs === startMs) continue;
           nextMs = Math.min(nextMs, fitsMs);
           return count;
