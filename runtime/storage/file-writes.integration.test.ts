@@ -31,12 +31,10 @@ vi.mock('node:fs', async (original) => {
       disk.calls.push('sync');
       done();
     },
-    fdatasyncSync: () => void disk.calls.push('sync'),
   };
 });
 
 const BLOCK = 4096;
-/** Too large to be written on the event loop. */
 const LARGE = 256 * BLOCK;
 
 beforeEach(() => {
@@ -47,20 +45,11 @@ beforeEach(() => {
   });
 });
 
-describe.each([
-  ['quick', 0],
-  ['slow', 10],
-])('writes to a %s disk', (_, syncMs) => {
+describe('writes', () => {
   function directory() {
-    let nowMs = 0;
-    const clock = vi.spyOn(performance, 'now').mockImplementation(() => {
-      nowMs += syncMs;
-      return nowMs;
-    });
     const path = mkdtempSync(join(tmpdir(), 'mesozoo-'));
     const storage = openFileStorage(path);
     onTestFinished(async () => {
-      clock.mockRestore();
       await storage.close();
       rmSync(path, { recursive: true });
     });
@@ -75,15 +64,13 @@ describe.each([
     };
   }
 
-  it('are each synced, and use the thread pool if they are large', async () => {
+  it('are each synced, and use the thread pool whatever their size', async () => {
     const { write, content } = directory();
     await write(0, Buffer.from('head'));
     await write(4, Buffer.alloc(5000, 1), Buffer.alloc(LARGE - 5004));
     await write(5004, Buffer.alloc(100, 2));
     await write(5104, Buffer.alloc(LARGE, 3), Buffer.alloc(LARGE - 5104));
-    expect(disk.calls.join(' ')).toBe(
-      'write sync write-in-pool sync write sync write-in-pool sync',
-    );
+    expect(disk.calls.join(' ')).toBe('write-in-pool sync '.repeat(4).trim());
     const parts = [
       Buffer.from('head'),
       Buffer.alloc(5000, 1),
@@ -104,7 +91,7 @@ describe.each([
 
   it('give the same content as a model, mixed with appends, truncations, renames and another file', async () => {
     const { storage, done, content } = directory();
-    const random = new SeededRandom(`writes/${syncMs}`);
+    const random = new SeededRandom('writes');
     const upTo = (most: number) => Math.floor(random.next() * (most + 1));
     const models = new Map([
       ['a', Buffer.alloc(0)],

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { storageConformance } from '../../tests/conformance/storage.ts';
 import { openFileStorage } from './files.ts';
 
@@ -21,9 +21,7 @@ const disk = vi.hoisted(() => ({
   /** Intercepts the next asynchronous sync. */
   holdSync: undefined as ((sync: () => void) => void) | undefined,
   syncFails: false,
-  lastSync: '',
-  takeFailure(where: string) {
-    this.lastSync = where;
+  takeFailure() {
     const fails = this.syncFails;
     this.syncFails = false;
     return fails
@@ -44,16 +42,11 @@ vi.mock('node:fs', async (original) => {
       return actual.writeSync(...args);
     },
     fdatasync: (descriptor: number, done: (error: Error | null) => void) => {
-      const failure = disk.takeFailure('done elsewhere');
+      const failure = disk.takeFailure();
       const { holdSync = (sync) => sync() } = disk;
       disk.holdSync = undefined;
       if (failure === undefined) holdSync(() => actual.fdatasync(descriptor, done));
       else done(failure);
-    },
-    fdatasyncSync: (descriptor: number) => {
-      const failure = disk.takeFailure('waited for');
-      if (failure !== undefined) throw failure;
-      actual.fdatasyncSync(descriptor);
     },
     fsyncSync: (descriptor: number) => {
       actual.fsyncSync(descriptor);
@@ -208,35 +201,25 @@ describe('files', () => {
     await storage.close();
   });
 
-  it.each([
-    ['waited for', 1],
-    ['done elsewhere', 1024 * 1024],
-  ])(
-    'reports a sync that fails once as DISK_FAILED, and nothing is written after it: %s',
-    async (where, size) => {
-      // Make the disk appear fast, whatever its real latency.
-      const clock = vi.spyOn(performance, 'now').mockReturnValue(0);
-      onTestFinished(() => clock.mockRestore());
-      const bytes = new Uint8Array(size);
-      const directory = temporaryDirectory();
-      const storage = openFileStorage(directory);
-      const codes: (string | undefined)[] = [];
-      const append = (name: string) =>
-        new Promise<void>((resolve) => {
-          storage.append(name, [bytes], (failure) => {
-            codes.push(failure?.code);
-            resolve();
-          });
+  it('reports a sync that fails once as DISK_FAILED, and nothing is written after it', async () => {
+    const bytes = new Uint8Array(1);
+    const directory = temporaryDirectory();
+    const storage = openFileStorage(directory);
+    const codes: (string | undefined)[] = [];
+    const append = (name: string) =>
+      new Promise<void>((resolve) => {
+        storage.append(name, [bytes], (failure) => {
+          codes.push(failure?.code);
+          resolve();
         });
-      await append('log');
-      disk.syncFails = true;
-      for (const name of ['log', 'log', 'other']) await append(name);
-      expect(codes).toEqual([undefined, 'DISK_FAILED', 'DISK_FAILED', 'DISK_FAILED']);
-      expect(disk.lastSync).toBe(where);
-      expect(storage.list()).toEqual([{ name: 'log', bytes: 2 * size }]);
-      await storage.close();
-    },
-  );
+      });
+    await append('log');
+    disk.syncFails = true;
+    for (const name of ['log', 'log', 'other']) await append(name);
+    expect(codes).toEqual([undefined, 'DISK_FAILED', 'DISK_FAILED', 'DISK_FAILED']);
+    expect(storage.list()).toEqual([{ name: 'log', bytes: 2 }]);
+    await storage.close();
+  });
 
   it('rewrites in place the bytes that may exist only in the page cache', async () => {
     const directory = temporaryDirectory();

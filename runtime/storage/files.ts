@@ -5,14 +5,13 @@
  * one `fdatasync` (group commit). Creations, renames and removals are made durable by syncing the
  * directory.
  *
- * Only reads and `truncate`, which are meant for recovery and small ranges, block the event loop;
- * so do writes if the disk is faster than a handoff to the thread pool (sync-policy.ts). Slow work
+ * Writes and syncs run in the thread pool, so that a stalled disk does not stop the process (decision
+ * 17). Only reads, and the opening and `truncate` of a process's start, block the event loop. Slow work
  * that is not urgent runs in a separate background queue: writing atomic files, and freeing large files.
  */
 import {
   close,
   fdatasync,
-  fdatasyncSync,
   fsync,
   lstatSync,
   mkdirSync,
@@ -33,10 +32,9 @@ import type {
 } from '../../actors/ports/actor.ts';
 import { assert, InvariantError, MesozooError } from '../../protocol/core/errors.ts';
 import { readRangeSync, syncDirectorySync, truncateAndSync } from './blocking-files.ts';
-import { type FileWrite, OpenFile, SMALL_BYTES_MAX } from './open-file.ts';
-import { SyncPolicy } from './sync-policy.ts';
+import { type FileWrite, OpenFile } from './open-file.ts';
 import { TemporaryFile } from './temporary-file.ts';
-import { sumByteLengths, writeFully } from './write-fully.ts';
+import { writeFully } from './write-fully.ts';
 
 const openFile = promisify(open);
 const closeFile = promisify(close);
@@ -78,7 +76,6 @@ class FileStorage implements Storage {
   private current: Operation | undefined;
   private processing: Promise<void> | undefined;
   private closed = false;
-  private readonly syncPolicy = new SyncPolicy();
   /** The tail of the background queue. */
   private background: Promise<void> = Promise.resolve();
   /** Atomic writers that are neither finished nor abandoned. */
@@ -271,8 +268,8 @@ class FileStorage implements Storage {
     for (let operation = this.dequeue(); operation !== undefined; operation = this.dequeue()) {
       this.current = operation;
       try {
-        if (this.failure === undefined && !this.tryWriteInline(operation))
-          await (operation.kind === 'write' ? this.writeInThreadPool(operation) : operation.run());
+        if (this.failure === undefined)
+          await (operation.kind === 'write' ? this.writeAndSync(operation) : operation.run());
       } catch (error) {
         this.failure ??= toStorageFailure(getFileNames(operation).join(' '), error);
       }
@@ -297,33 +294,15 @@ class FileStorage implements Storage {
     };
   }
 
-  /**
-   * Writes and syncs on the event loop if that is expected to be fast. Otherwise does nothing and
-   * returns false.
-   */
-  private tryWriteInline(operation: Operation): boolean {
-    if (operation.kind !== 'write' || !this.syncPolicy.shouldSyncInline) return false;
-    const file = this.openFiles.get(operation.name);
-    if (file === undefined || sumByteLengths(operation.pieces) > SMALL_BYTES_MAX) return false;
-    const startedMs = performance.now();
-    file.writeSync(operation);
-    fdatasyncSync(file.descriptor);
-    this.syncPolicy.record(performance.now() - startedMs);
-    return true;
-  }
-
-  private async writeInThreadPool(operation: Write): Promise<void> {
+  private async writeAndSync(operation: Write): Promise<void> {
     const openFiles = this.openFiles.get(operation.name);
     const file = openFiles ?? (await OpenFile.open(this.path(operation.name)));
     if (openFiles === undefined) {
       await this.closeOldest();
       this.openFiles.set(operation.name, file);
     }
-    const startedMs = performance.now();
     await file.write(operation);
     await syncData(file.descriptor);
-    if (sumByteLengths(operation.pieces) <= SMALL_BYTES_MAX)
-      this.syncPolicy.record(performance.now() - startedMs);
     if (openFiles === undefined && file.isCreated) await this.syncDirectory();
   }
 

@@ -47,7 +47,7 @@ export class TemporaryFile {
 
   private async write(pieces: readonly Uint8Array[], unsyncedBytesMax: number): Promise<void> {
     this.file ??= await OpenFile.open(this.path);
-    await this.file.write({ at: this.writtenBytes, pieces }, 0);
+    await this.file.write({ at: this.writtenBytes, pieces });
     this.writtenBytes += sumByteLengths(pieces);
     if (this.writtenBytes - this.syncedBytes < unsyncedBytesMax) return;
     await syncData(this.file.descriptor);

@@ -1,5 +1,5 @@
 import { beforeEach, expect, it, vi } from 'vitest';
-import { writeFully, writeFullySync } from './write-fully.ts';
+import { writeFully } from './write-fully.ts';
 
 const file = vi.hoisted(() => ({ bytes: Buffer.alloc(0), bytesEachCall: 0 }));
 vi.mock('node:fs', async () => {
@@ -9,7 +9,7 @@ vi.mock('node:fs', async () => {
   const promised = async (...call: Parameters<typeof writevSync>) => ({
     bytesWritten: writevSync(...call),
   });
-  return { writevSync, writev: Object.assign(() => undefined, { [promisify.custom]: promised }) };
+  return { writev: Object.assign(() => undefined, { [promisify.custom]: promised }) };
 });
 
 beforeEach(() => {
@@ -20,7 +20,7 @@ const pieces = ['', 'abc', '', 'd', 'efghij', ''].map((text) => Buffer.from(text
 
 it.each([1, 2, 3, 4, 9, 100])('writes all where a call takes %d bytes', async (bytesEachCall) => {
   file.bytesEachCall = bytesEachCall;
-  writeFullySync(3, 2, pieces);
+  await writeFully(3, 2, pieces);
   expect(String(file.bytes)).toBe('..abcdefghij..');
   await writeFully(3, 4, pieces);
   expect(String(file.bytes)).toBe('..ababcdefghij');

@@ -1,5 +1,5 @@
 /** Writes buffers consecutively from file offset `at`, continuing after short writes. */
-import { writev, writevSync } from 'node:fs';
+import { writev } from 'node:fs';
 import { promisify } from 'node:util';
 
 type Pieces = readonly Uint8Array[];
@@ -9,11 +9,6 @@ const writeVector = promisify(writev);
 export async function writeFully(descriptor: number, at: number, pieces: Pieces): Promise<void> {
   for (let done = 0, bytes = sumByteLengths(pieces); done < bytes; )
     done += (await writeVector(descriptor, skipBytes(pieces, done), at + done)).bytesWritten;
-}
-
-export function writeFullySync(descriptor: number, at: number, pieces: Pieces): void {
-  for (let done = 0, bytes = sumByteLengths(pieces); done < bytes; )
-    done += writevSync(descriptor, skipBytes(pieces, done), at + done);
 }
 
 export function sumByteLengths(pieces: Pieces): number {

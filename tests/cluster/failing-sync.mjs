@@ -23,8 +23,7 @@ if (dataIndex >= 0 && process.argv.some((word) => word.endsWith('coord/main.ts')
     for (const symbol of Object.getOwnPropertySymbols(original)) wrapped[symbol] = original[symbol];
     return wrapped;
   };
-  for (const name of ['writev', 'writevSync', 'fsync', 'rename', 'unlink'])
-    fs[name] = recordCalls(name);
+  for (const name of ['writev', 'fsync', 'rename', 'unlink']) fs[name] = recordCalls(name);
   const injectFailure = () => {
     if (hasFailed || !existsSync(triggerFile)) return undefined;
     rmSync(triggerFile);
@@ -36,12 +35,6 @@ if (dataIndex >= 0 && process.argv.some((word) => word.endsWith('coord/main.ts')
     const error = injectFailure();
     if (error === undefined) sync(descriptor, done);
     else setImmediate(() => done(error));
-  };
-  const syncNow = recordCalls('fdatasyncSync');
-  fs.fdatasyncSync = (descriptor) => {
-    const error = injectFailure();
-    if (error !== undefined) throw error;
-    syncNow(descriptor);
   };
   syncBuiltinESMExports();
 }

@@ -171,6 +171,10 @@ const table = {
       'python3-kazoo': pythonModule('kazoo'),
     },
   },
+  'C compiler': {
+    suites: ['tests/zookeeper/libraries/disk-stall.'],
+    packages: { gcc: 'gcc', 'libc6-dev': '/usr/include/unistd.h' },
+  },
   Patroni: {
     suites: ['tests/zookeeper/libraries/patroni.'],
     packages: {
