@@ -108,7 +108,8 @@ function bundleChunks(directory: string): Promise<OutputChunk[]> {
           {
             name: 'common',
             minShareCount: 8,
-            test: (id) => !/\/(zod|re2js|tweetnacl|cli\/slurm)\//.test(id) && !definesSchemas(id),
+            test: (id) =>
+              !/\/(zod|asn1js|re2js|tweetnacl|cli\/slurm)\//.test(id) && !definesSchemas(id),
           },
         ],
       },
@@ -277,12 +278,12 @@ const LAZY_PREFIX = '\0when-used:';
 
 /**
  * Evaluates these packages when an export is first read. Many clusters never use a regular
- * expression, a schedule or protobuf.
+ * expression, a schedule, protobuf or a client certificate.
  */
 const lazyPackages: Plugin = {
   name: 'lazy packages',
   resolveId: {
-    filter: { id: /^(re2js|croner|yaml|protobufjs\/light\.js)$/ },
+    filter: { id: /^(asn1js|re2js|croner|yaml|protobufjs\/light\.js)$/ },
     handler: (id, importer = '') => (isOwnSource(importer) ? `${LAZY_PREFIX}${id}.cjs` : null),
   },
   load: {

@@ -4,8 +4,8 @@
  * cluster's files.
  */
 
+import { X509Certificate } from 'node:crypto';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { parseDerValues } from './der.ts';
 
 /** Returns the concatenated DER certificates of a PEM bundle in base64. */
 export function encodeCaData(pem: string): string {
@@ -30,15 +30,17 @@ export function readCaFromEnv(env: Readonly<Record<string, string | undefined>>)
   return { caPem };
 }
 
-/** Returns undefined for truncated data. */
+/** Returns undefined for truncated or damaged data. */
 function decodeCaData(data: string): string | undefined {
+  let pem = '';
   try {
-    return parseDerValues(Buffer.from(data, 'base64'))
-      .map(({ encoded }) => encoded.toString('base64').replace(/.{1,64}/g, '$&\n'))
-      .map((lines) => `-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`)
-      .join('');
-  } catch (error) {
-    if (error instanceof RangeError) return undefined;
-    throw error;
+    for (let rest = Buffer.from(data, 'base64'); rest.length > 0; ) {
+      const first = new X509Certificate(rest);
+      pem += first.toString();
+      rest = rest.subarray(first.raw.length);
+    }
+  } catch {
+    return undefined;
   }
+  return pem;
 }

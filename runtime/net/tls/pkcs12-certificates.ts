@@ -3,15 +3,8 @@
  * private key, and a trust store from keytool has none.
  */
 import { createDecipheriv, pbkdf2Sync } from 'node:crypto';
-import {
-  type DerValue,
-  decodeDerNumber,
-  decodeObjectId,
-  getDerChild,
-  parseDerValue,
-  parseDerValues,
-  SEQUENCE_TAG,
-} from './der.ts';
+import { type AsnType, Integer, Sequence } from 'asn1js';
+import { decodeAsn1, getChild, getContent, getTypeId, listChildren } from './asn1.ts';
 
 const ids = {
   data: '1.2.840.113549.1.7.1',
@@ -41,39 +34,35 @@ export class LegacyEncryptionError extends Error {}
  * or a node:crypto error for a wrong password.
  */
 export function readPkcs12Certificates(store: Buffer, password: string): readonly Buffer[] {
-  const safe = getDerChild(parseDerValue(store), 1, 1, 0);
-  return parseDerValues(parseDerValue(safe.content).content)
-    .flatMap((info) => readBags(info, password))
-    .filter((bag) => decodeObjectId(getDerChild(bag, 0)) === ids.certificateBag)
-    .map((bag) => getDerChild(bag, 1, 0, 1, 0).content);
+  const authenticatedSafe = getContent(getChild(decodeAsn1(store), 1, 1, 0));
+  return listChildren(decodeAsn1(authenticatedSafe))
+    .flatMap((contentInfo) => readBags(contentInfo, password))
+    .filter((bag) => getTypeId(bag) === ids.certificateBag)
+    .map((bag) => getContent(getChild(bag, 1, 0, 1, 0)));
 }
 
-function readBags(info: DerValue, password: string): readonly DerValue[] {
-  const kind = decodeObjectId(getDerChild(info, 0));
-  if (kind === ids.data)
-    return parseDerValues(parseDerValue(getDerChild(info, 1, 0).content).content);
+function readBags(contentInfo: AsnType, password: string): readonly AsnType[] {
+  const kind = getTypeId(contentInfo);
+  if (kind === ids.data) return listChildren(decodeAsn1(getContent(getChild(contentInfo, 1, 0))));
   if (kind !== ids.encryptedData) return [];
-  const encrypted = getDerChild(info, 1, 0, 1);
-  const plain = decrypt(getDerChild(encrypted, 1), getDerChild(encrypted, 2).content, password);
-  return parseDerValues(parseDerValue(plain).content);
+  const encrypted = getChild(contentInfo, 1, 0, 1);
+  const plain = decrypt(getChild(encrypted, 1), getContent(getChild(encrypted, 2)), password);
+  return listChildren(decodeAsn1(plain));
 }
 
-function decrypt(algorithm: DerValue, bytes: Buffer, password: string): Buffer {
-  if (decodeObjectId(getDerChild(algorithm, 0)) !== ids.pbes2) throw new LegacyEncryptionError();
-  const [salt, iterations, ...others] = parseDerValues(getDerChild(algorithm, 1, 0, 1).content);
-  const hashId = others.find(({ tag }) => tag === SEQUENCE_TAG);
-  const hash = hashId === undefined ? 'sha1' : hashes[decodeObjectId(getDerChild(hashId, 0))];
-  const cipher = ciphers[decodeObjectId(getDerChild(algorithm, 1, 1, 0))];
-  if (salt === undefined || iterations === undefined)
-    throw new RangeError('the PBES2 parameters have no salt');
+function decrypt(algorithm: AsnType, bytes: Buffer, password: string): Buffer {
+  if (getTypeId(algorithm) !== ids.pbes2) throw new LegacyEncryptionError();
+  const keyDerivation = getChild(algorithm, 1, 0);
+  const encryption = getChild(algorithm, 1, 1);
+  const [salt, iterations, ...others] = listChildren(getChild(keyDerivation, 1));
+  if (salt === undefined || !(iterations instanceof Integer))
+    throw new RangeError('the PBES2 parameters lack the salt or the iteration count');
+  const hashAlgorithm = others.find((value) => value instanceof Sequence);
+  const hash = hashAlgorithm === undefined ? 'sha1' : hashes[getTypeId(hashAlgorithm)];
+  const cipher = ciphers[getTypeId(encryption)];
   if (hash === undefined || cipher === undefined) throw new LegacyEncryptionError();
-  const key = pbkdf2Sync(
-    password,
-    salt.content,
-    decodeDerNumber(iterations),
-    cipher.keyBytes,
-    hash,
-  );
-  const decipher = createDecipheriv(cipher.name, key, getDerChild(algorithm, 1, 1, 1).content);
+  const rounds = Number(iterations.toBigInt());
+  const key = pbkdf2Sync(password, getContent(salt), rounds, cipher.keyBytes, hash);
+  const decipher = createDecipheriv(cipher.name, key, getContent(getChild(encryption, 1)));
   return Buffer.concat([decipher.update(bytes), decipher.final()]);
 }

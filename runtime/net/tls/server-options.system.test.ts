@@ -68,6 +68,12 @@ describe('the keys of the secure port', () => {
     expect(options({ trustStore }).ca).toEqual(ca);
   });
 
+  it('trust a store of any size', () => {
+    const bundle = createFile('bundle.pem', readFileSync(authority, 'utf8').repeat(1500));
+    const trustStore = store(createPkcs12TrustStore(directory, bundle), storePassword);
+    expect(options({ trustStore }).ca).toHaveLength(1500);
+  });
+
   it('can include revocation lists', () => {
     const path = revocations();
     expect(options({ revocationsPath: path }).crl).toEqual([readFileSync(path, 'utf8').trim()]);

@@ -2,13 +2,8 @@
  * Formats a certificate's subject like Java's `X500Principal.getName()` (RFC 2253, most specific
  * part first). The result is the id of the x509 ACL scheme, so it must match exactly.
  */
-import {
-  type DerValue,
-  decodeObjectId,
-  getDerChild,
-  parseDerValue,
-  parseDerValues,
-} from './der.ts';
+import { type AsnType, Integer } from 'asn1js';
+import { decodeAsn1, getChild, getContent, getTypeId, listChildren } from './asn1.ts';
 
 /** RFC 2253, section 2.3. Any other attribute type is written as its OID. */
 const keywords: Readonly<Record<string, string>> = {
@@ -23,35 +18,34 @@ const keywords: Readonly<Record<string, string>> = {
   '0.9.2342.19200300.100.1.1': 'UID',
 };
 
-/** Version 1 certificates omit the version field, which is tagged [0]. */
-const VERSION_TAG = 0xa0;
 /** The subject follows the serial number, algorithm, issuer and validity. */
 const SUBJECT_INDEX = 4;
 
 /** Takes a certificate in DER. Throws RangeError if it is invalid. */
 export function formatSubjectName(certificate: Buffer): string {
-  const fields = parseDerValues(getDerChild(parseDerValue(certificate), 0).content);
-  const offset = fields[0]?.tag === VERSION_TAG ? 1 : 0;
-  const subject = fields[SUBJECT_INDEX + offset];
-  if (subject === undefined) throw new RangeError('the certificate has no subject');
-  return parseDerValues(subject.content)
-    .map((part) => parseDerValues(part.content).map(formatAttribute).join('+'))
+  const fields = getChild(decodeAsn1(certificate), 0);
+  // A version 1 certificate omits the version, and begins with the serial number.
+  const offset = getChild(fields, 0) instanceof Integer ? 0 : 1;
+  return listChildren(getChild(fields, SUBJECT_INDEX + offset))
+    .map((part) => listChildren(part).map(formatAttribute).join('+'))
     .reverse()
     .join(',');
 }
 
-function formatAttribute(pair: DerValue): string {
-  const id = decodeObjectId(getDerChild(pair, 0));
-  const value = getDerChild(pair, 1);
+function formatAttribute(pair: AsnType): string {
+  const id = getTypeId(pair);
+  const value = getChild(pair, 1);
   const keyword = keywords[id];
   const text = decodeString(value);
   if (keyword === undefined || text === undefined)
-    return `${keyword ?? id}=#${value.encoded.toString('hex')}`;
+    return `${keyword ?? id}=#${Buffer.from(value.valueBeforeDecodeView).toString('hex')}`;
   return `${keyword}=${escapeValue(text)}`;
 }
 
 /** Returns undefined for a value that is not a string type. */
-function decodeString({ tag, content }: DerValue): string | undefined {
+function decodeString(value: AsnType): string | undefined {
+  const [tag] = value.valueBeforeDecodeView;
+  const content = getContent(value);
   switch (tag) {
     case 0x0c: // UTF8String
       return content.toString('utf8');
@@ -61,7 +55,7 @@ function decodeString({ tag, content }: DerValue): string | undefined {
     case 0x1b: // GeneralString
       return content.toString('latin1');
     case 0x1e: // BMPString
-      return Buffer.from(content).swap16().toString('utf16le');
+      return content.swap16().toString('utf16le');
     default:
       return undefined;
   }
