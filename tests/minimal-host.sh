@@ -3,12 +3,24 @@
 # on a minimal Debian that has only what the README asks for. There is no sudo, git, curl, openssl or Python, and of
 # Perl only perl-base. Needs root, and this host's Node and npm. It has its own mounts and processes, and shares the network.
 #
-#   npm run test:minimal-host [-- COMMAND…]
+#   npm run test:minimal-host [-- [--no-account] [COMMAND…]]
+#
+# With --no-account, the uid has neither an account nor a home directory, as in `docker run --user`.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+has_account=true
+if [ "${1:-}" = --no-account ]; then
+  has_account=false
+  shift
+fi
 [ $# -gt 0 ] || set -- npm test
 [ "$(id -u)" -eq 0 ] || { echo "$0: building the root file system needs root" >&2; exit 69; }
-command -v mmdebstrap >/dev/null || { echo "$0: install Debian's mmdebstrap" >&2; exit 69; }
+if ! command -v mmdebstrap >/dev/null; then
+  echo 'Installing the Debian package mmdebstrap'
+  # One of several sources may fail. The installation fails if that source was needed.
+  apt-get update -qq || true
+  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends mmdebstrap >/dev/null
+fi
 
 system=$(mktemp -d)
 trap 'rm -rf --one-file-system "$system"' EXIT
@@ -29,18 +41,25 @@ certificates=/etc/ssl/certs/ca-certificates.crt
 for file in /etc/hosts /etc/resolv.conf $certificates; do install -D -m 644 "$file" "$system$file"; done
 
 clone=/home/anna/mesozoo
-chroot "$system" useradd --create-home --shell /bin/bash anna
-mkdir "$system$clone"
+if $has_account; then
+  chroot "$system" useradd --create-home --shell /bin/bash anna
+  owner=anna:
+  become=(--reuid=anna --regid=anna --init-groups env HOME=/home/anna USER=anna)
+else
+  owner=54321:0
+  become=(--reuid=54321 --regid=0 --clear-groups env HOME=/)
+fi
+mkdir -p "$system$clone"
 git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -xC "$system$clone"
-chroot "$system" chown -R anna: $clone
+chroot "$system" chown -R $owner $clone
 
 # Unlike chroot(2), pivot_root(2) leaves user namespaces available. Bash stays process 1, to reap orphans.
 # shellcheck disable=SC2016 # for the inner shell
 enter='mount --bind . . && cd "$PWD"
   mount -t proc proc proc && mount --rbind /dev dev && mount --rbind /sys sys
   /usr/sbin/pivot_root . mnt && umount -l /mnt && cd "$0" || exit
-  setpriv --reuid=anna --regid=anna --init-groups --no-new-privs "$@"; exit'
+  setpriv --no-new-privs "$@"; exit'
 cd "$system"
-unshare --mount --pid --fork --kill-child env -i CI="${CI:-}" HOME=/home/anna USER=anna LANG=C.UTF-8 \
+unshare --mount --pid --fork --kill-child env -i CI="${CI:-}" LANG=C.UTF-8 \
   PATH=/usr/local/bin:/usr/bin:/bin NODE_EXTRA_CA_CERTS=$certificates \
-  npm_config_registry="$(PATH=$host_path npm config get registry)" bash -c "$enter" $clone "$@"
+  npm_config_registry="$(PATH=$host_path npm config get registry)" bash -c "$enter" $clone "${become[@]}" "$@"

@@ -19,7 +19,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { createServer } from 'node:net';
-import { homedir } from 'node:os';
+import { homedir, tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -167,9 +167,11 @@ async function runNpm(title, args, cwd) {
   if (isTTY) showProgress();
   else process.stderr.write(`${title} …\n`);
   const timer = isTTY ? setInterval(showProgress, 1000) : undefined;
+  const cache = lacksNpmCache() ? mkdtempSync(join(tmpdir(), 'mesozoo-npm-')) : undefined;
   // --dry-run=false: this may run as a script of "npm pack --dry-run", whose options npm inherits.
   const child = spawn('npm', [...args, '--dry-run=false', '--no-audit', '--no-fund'], {
     cwd,
+    env: { ...process.env, ...(cache && { npm_config_cache: cache }) },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   let output = '';
@@ -185,8 +187,16 @@ async function runNpm(title, args, cwd) {
     child.on('close', settle);
   });
   clearInterval(timer);
+  if (cache) rmSync(cache, { recursive: true, force: true });
   if (isTTY) process.stderr.write('\n');
   if (status !== 0) fail(`${output.trim()}\n\n"npm ${args.join(' ')}" failed in ${cwd}.`);
+}
+
+/** Whether npm cannot create its default cache, as under `docker run --user`, where HOME is `/`. */
+function lacksNpmCache() {
+  const home = process.env.HOME ?? '/';
+  const cache = join(home, '.npm');
+  return process.env.npm_config_cache === cache && !existsSync(cache) && !isWritable(home);
 }
 
 function isWritable(directory) {

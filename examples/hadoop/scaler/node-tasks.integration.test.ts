@@ -1,6 +1,6 @@
-import { userInfo } from 'node:os';
 import { connect } from 'mesozoo/client';
 import { expect, onTestFinished, test } from 'vitest';
+import { getCurrentAccount } from '../../../runtime/auth/current-account.ts';
 import { startCluster } from '../../../tests/cluster/harness.ts';
 import { NodeTaskClient } from './node-tasks.ts';
 
@@ -11,7 +11,7 @@ test("a NodeManager's obstacle is temporary only while batch work holds resource
   const cluster = await startCluster({ coords: 1, masters: 1, agents: 1, auth: true, env });
   onTestFinished(() => cluster.stop());
   const logIn = async (user: string) => {
-    const connection = await cluster.connectAs(user, userInfo().username);
+    const connection = await cluster.connectAs(user, getCurrentAccount());
     const { password } = connection.login!;
     const client = await connect({ nats: cluster.natsUrl.replace('//', `//${user}:${password}@`) });
     onTestFinished(() => client.close());
