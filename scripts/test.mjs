@@ -6,6 +6,7 @@ import { readdirSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join, relative, resolve } from 'node:path';
 import { ensureInstalled, root } from '../cli/launcher/install.mjs';
+import { getGroup, groupNames, SLOW_GROUP } from './system-groups.mjs';
 import { TestRun } from './test-run.mjs';
 
 /** By default Vitest leaves one core free, which is half of a small host. */
@@ -13,11 +14,14 @@ const ALL_CORES = '--maxWorkers=100%';
 /** Tests of real processes wait much of the time, so more files run at once than there are cores. */
 const ALL_CORES_AND_ONE = `--maxWorkers=${availableParallelism() + 1}`;
 const SERIAL = '--no-file-parallelism';
+const GROUP_OPTION = '--group=';
 const USAGE = `usage: npm test | npm run test:quick | test:integration | test:slow
        npm run test:system | test:workloads | test:guest [-- [--install] [PATH…]]
+       npm run test:system -- [--install] --group=NAME…
 
 --install  uses sudo to install the system packages that are missing
 PATH       selects the test files that begin with it
+NAME       is one of ${groupNames.join(', ')}
 
 To run single files of any tier: npx vitest run FILE…`;
 
@@ -41,20 +45,30 @@ const selfContained = {
 /** These need the programs of tests/prerequisites/table.ts. */
 const withPrerequisites = {
   system: async () => {
+    const hasSlowTests = paths.length === 0 && groups.includes(SLOW_GROUP);
+    const hasSystemTests = groups.some((group) => group !== SLOW_GROUP);
     // The slow tier only computes, so it takes the cpu time that the other steps leave idle.
-    await Promise.all([paths.length === 0 && runSlowTests(true), runSystemTests()]);
+    await Promise.all([
+      hasSlowTests && runSlowTests(hasSystemTests),
+      hasSystemTests && runSystemTests(),
+    ]);
   },
   workloads: async () => runFiles('workloads', 'workloads', await selectRunnableFiles('workload')),
   guest: async () => runFiles('the systemd guest', 'guest', await selectRunnableFiles('guest')),
 };
 
 const [name = 'default', ...args] = process.argv.slice(2);
+const isGroupOption = (each) => name === 'system' && each.startsWith(GROUP_OPTION);
+const namedGroups = args.filter(isGroupOption).map((each) => each.slice(GROUP_OPTION.length));
+const groups = namedGroups.length > 0 ? namedGroups : groupNames;
 const paths = args
-  .filter((each) => each !== '--install')
+  .filter((each) => each !== '--install' && !isGroupOption(each))
   .map((path) => relative(root, resolve(path)));
 const maySkip = Object.hasOwn(withPrerequisites, name);
 const isValid = maySkip
-  ? !paths.some((path) => path.startsWith('-'))
+  ? !paths.some((path) => path.startsWith('-')) &&
+    groups.every((group) => groupNames.includes(group)) &&
+    (paths.length === 0 || namedGroups.length === 0)
   : Object.hasOwn(selfContained, name) && args.length === 0;
 if (!isValid) {
   console.error(USAGE);
@@ -117,7 +131,7 @@ async function runFiles(title, project, files, ...options) {
  */
 async function selectRunnableFiles(suffix) {
   const files = listFiles()
-    .filter((file) => file.endsWith(`.${suffix}.test.ts`))
+    .filter((file) => file.endsWith(`.${suffix}.test.ts`) && groups.includes(getGroup(file)))
     .filter((file) => paths.length === 0 || paths.some((path) => file.startsWith(path)));
   if (files.length === 0) {
     console.error(`No *.${suffix}.test.ts begins with ${paths.join(' or ')}.\n\n${USAGE}`);

@@ -18,7 +18,21 @@ jobs:
         with: { node-version: 20 }
       - run: npm test
 
-  all:
-    needs: test
+  # This job and the next run the checks of .ci/run side by side.
+  minimal-host:
+    strategy:
+      fail-fast: false
+      matrix:
+        options: ['', --no-account]
     uses: ./.github/workflows/debian.yml
-    with: { command: .ci/run }
+    with:
+      command: npm run test:minimal-host -- ${{ matrix.options }}
+
+  system:
+    strategy:
+      fail-fast: false
+      matrix:
+        group: [chaos, isolation, workloads, cluster, operations, services, zookeeper, components, slow]
+    uses: ./.github/workflows/debian.yml
+    with:
+      command: npm run test:system -- --group=${{ matrix.group }}
