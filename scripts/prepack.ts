@@ -7,6 +7,7 @@ import { copyFileSync, existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import manifest from '../package.json' with { type: 'json' };
 import { COMMIT_FILE, readCommit } from '../runtime/process/commit.ts';
 import { bundleAll, CLIENT } from './bundle.ts';
 
@@ -30,4 +31,9 @@ async function emitClientTypes(): Promise<void> {
     '--noCheck --declaration --emitDeclarationOnly --rootDir . --outDir dist/types',
   ].flatMap((line) => line.split(' '));
   await promisify(execFile)(process.execPath, [compiler, ...options, CLIENT], { cwd: root });
+  // Otherwise the declarations' `#` imports would lead a user's compiler to our sources.
+  const imports = Object.fromEntries(
+    Object.entries(manifest.imports).map(([name, path]) => [`${name}.ts`, `${path}.d.ts`]),
+  );
+  writeFileSync(join(dist, 'types/package.json'), JSON.stringify({ type: 'module', imports }));
 }

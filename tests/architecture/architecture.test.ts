@@ -12,7 +12,12 @@ import {
 } from './globals.ts';
 import { checkImports } from './imports.ts';
 import { injectedBugNames } from './injected-bug-names.ts';
-import { findDirectoryCycles, findFileCycles, findLargeDirectories } from './layout.ts';
+import {
+  checkBrowserImports,
+  findDirectoryCycles,
+  findFileCycles,
+  findLargeDirectories,
+} from './layout.ts';
 import type { SourceFile } from './source.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -32,6 +37,7 @@ const directories = [
 ];
 const fileRules = [
   checkImports,
+  checkBrowserImports,
   checkGlobals,
   checkSimulationGlobals,
   checkBrowserGlobals,
@@ -108,6 +114,8 @@ describe('the rules reject', () => {
     ['web/model/x.ts', "import { a } from '../view/html.ts';", 'do not import views'],
     ['cli/x.ts', "import { a } from '../web/store.ts';", 'only web/server is imported'],
     ['web/view/x.ts', "import { a } from '../server/server.ts';", 'only web/server is imported'],
+    ['cli/x.ts', "import { a } from '#web/store.ts';", 'only web/server is imported'],
+    ['web/view/x.ts', "import { a } from '#protocol/a.ts';", 'by a relative path'],
     ['web/chart/x.ts', 'const box = document.body;', 'uses the browser'],
     ['runtime/x.ts', `const bug = '${bugName}';`, 'names the injected bug'],
     ['cli/x.ts', 'start({ injectedBugs: bugs });', 'passes injected bugs'],

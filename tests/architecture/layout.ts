@@ -1,4 +1,4 @@
-/** The rules for the shape of the tree: the size of directories, and import cycles. */
+/** The rules for the shape of the tree: the size of directories, the form of imports, and import cycles. */
 import { posix } from 'node:path';
 import { listImports, type SourceFile, type Violation } from './source.ts';
 
@@ -28,6 +28,14 @@ export function findLargeDirectories(files: readonly SourceFile[]): Violation[] 
       line: 0,
       message: `has ${length} source files: split it`,
     }));
+}
+
+/** Browsers load these files, and do not know the `imports` of package.json. */
+export function checkBrowserImports(file: SourceFile): Violation[] {
+  if (!/^(web|protocol)\//.test(file.path)) return [];
+  return listImports(file)
+    .filter(({ specifier }) => specifier.startsWith('#'))
+    .map(({ line }) => ({ path: file.path, line, message: 'must import by a relative path' }));
 }
 
 /** Finds files that need each other in order to load. Type imports are erased, so they count only in ACYCLIC_DIRECTORIES. */

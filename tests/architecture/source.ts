@@ -14,6 +14,8 @@ export interface Violation {
 
 interface Import {
   readonly target: string;
+  /** As it is written. */
+  readonly specifier: string;
   readonly line: number;
   /** True for `import type` and `export type`, which are erased at run time. */
   readonly isType: boolean;
@@ -28,7 +30,7 @@ export function isTestOrTool(path: string): boolean {
   );
 }
 
-/** Lists a file's imports. Relative targets are resolved to paths in the repository. */
+/** Lists a file's imports. Relative and `#` targets are resolved to paths in the repository. */
 export function listImports(file: SourceFile): readonly Import[] {
   const code = blankComments(file.text);
   const found: Import[] = [];
@@ -37,7 +39,8 @@ export function listImports(file: SourceFile): readonly Import[] {
   for (const match of code.matchAll(pattern)) {
     const target = match[1] ?? match[2] ?? match[3] ?? '';
     found.push({
-      target: target.startsWith('.') ? resolve(file.path, target) : target,
+      target: target.startsWith('.') ? resolve(file.path, target) : target.replace(/^#/, ''),
+      specifier: target,
       isType: /^[;\s]*(?:import|export)\s+type\b(?!\s*(?:,|from\b))/.test(match[0]),
       line: lineAt(code, match.index + match[0].length),
     });
