@@ -48,11 +48,12 @@ const webSocket: Protocol = {
   callSlowly: (url) => fetch(`${url}/slow`, { method: 'POST' }).then(({ ok }) => ok),
 };
 
+/** A watch is a call in progress, so its drains overlap like those of long polls. */
 const grpc: Protocol = {
   name: 'gRPC',
   argument: 'grpc',
   proxyProtocol: 'tcp',
-  ratioMax: 0.2,
+  ratioMax: 0.5,
   watch: (url, onMessage) => callGrpc(url, '/watch', onMessage),
   callSlowly: (url) => callGrpc(url, '/slow', ignore),
 };

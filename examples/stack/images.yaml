@@ -34,6 +34,8 @@ services:
     command: redis-server --dir /data --appendonly yes --requirepass "$PASSWORD"
     ports: [{ name: redis, containerPort: 6379, listen: '${{ var.QUEUE_PORT }}' }]
     volumes: [{ name: data, path: /data, sizeMiB: 256 }]
+    # The proxy cannot tell that a connection to Redis is idle, and would wait 30 s for a pool.
+    shutdown: { timeoutSeconds: 1 }
 
   web:
     <<: *shop

@@ -52,6 +52,8 @@ services:
           appendonly yes
     ports: [{ name: redis, listen: '${{ var.QUEUE_PORT }}' }]
     volumes: [{ name: data, sizeMiB: 256 }]
+    # The proxy cannot tell that a connection to Redis is idle, and would wait 30 s for a pool.
+    shutdown: { timeoutSeconds: 1 }
 
   web:
     <<: *shop

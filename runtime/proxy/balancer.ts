@@ -99,6 +99,8 @@ export class Balancer {
       this.removeIfDrained(backend);
     }
     if (!this.listed.some((backend) => this.isOutdated(backend))) this.displacedCount = 0;
+    const isLastDraining = listed.size === 0 && [...states.values()].includes('draining');
+    this.held.setDraining(isLastDraining, (entry?.stop?.timeoutSeconds ?? 0) * 1000);
     this.held.update(entry?.expectsInstance === true, listedIds);
     this.advanceDrains();
   }

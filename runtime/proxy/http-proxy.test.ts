@@ -212,6 +212,27 @@ it('does not complete a response that the instance has cut off', async () => {
   await expect(response.text()).rejects.toThrow();
 });
 
+it('resets a client of HTTP/1.0 whose response the instance has cut off', async () => {
+  const { held, port } = await serveHeld();
+  const client = sendRaw((await startProxy('http', port)).port, 'GET / HTTP/1.0\n\n');
+  await once(client, 'data');
+  held[0]!.destroy();
+  await expect(text(client)).rejects.toThrow('ECONNRESET');
+});
+
+it.each([
+  ['end', 'begun'],
+  ['resetAndDestroy', 'cut'],
+] as const)('passes on the %s of a response without framing', async (how, expected) => {
+  const instance = createTcpServer((socket) =>
+    socket.once('data', () => socket.write('HTTP/1.0 200 OK\r\n\r\nbegun')),
+  );
+  const { url } = await startProxy('http', await listen(instance));
+  const [[accepted], response] = await Promise.all([once(instance, 'connection'), fetch(url)]);
+  accepted[how]();
+  expect(await response.text().catch(() => 'cut')).toBe(expected);
+});
+
 it('explains 503 and 502', async () => {
   const { port, route } = await startProxy('http');
   const get = () => text(sendRaw(port, 'GET / HTTP/1.0\n\n'));

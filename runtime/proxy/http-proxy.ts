@@ -13,11 +13,10 @@ import { limits } from '../../protocol/core/limits.ts';
 import { SERVICE_DOMAIN } from '../../protocol/services/catalog.ts';
 import type { Backend, Balancer } from './balancer.ts';
 import type { Flow } from './forwarding/drain.ts';
-import { SOCKET_OPTIONS } from './forwarding/sockets.ts';
+import { abort, SOCKET_OPTIONS } from './forwarding/sockets.ts';
 import { type Rejection, rejections } from './forwarding/traffic.ts';
 import { Tunnel } from './forwarding/tunnel.ts';
 import { buildRequestHeaders, buildResponseHeaders, hasBody } from './http-headers.ts';
-import { isEndlessResponse } from './observers/http1.ts';
 import { observeUpgraded } from './observers/upgraded.ts';
 
 const IDEMPOTENT_METHODS = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE']);
@@ -103,8 +102,6 @@ class Exchange {
   private readonly request: IncomingMessage;
   private readonly response: ServerResponse;
   private readonly isUpgrade: boolean;
-  /** Whether the client asks for a connection or a response that does not end by itself. */
-  private readonly isLasting: boolean;
   private failed: Backend[] = [];
   /** The part of the body that was read, up to RESEND_BYTES_MAX. */
   private readonly bodyChunks: Buffer[] = [];
@@ -112,8 +109,6 @@ class Exchange {
   private sendCount = 0;
   private upstream: ClientRequest | undefined;
   private tunnel: Tunnel | undefined;
-  /** The instance's response, if it does not end by itself. */
-  private endlessAnswer: IncomingMessage | undefined;
   private isWaiting = false;
   private hasContinued = false;
   /** Monotonic time. */
@@ -133,7 +128,6 @@ class Exchange {
     this.request = request;
     this.response = response;
     this.isUpgrade = isUpgrade;
-    this.isLasting = isUpgrade || isEndlessResponse(request.method, request.headers.accept);
   }
 
   start(): void {
@@ -155,11 +149,11 @@ class Exchange {
   /** `failure` describes the previous attempt. */
   private send(failure?: string, mayHold = true): void {
     const flow: Flow = {
-      getActivity: (drainStartMs) =>
-        this.tunnel?.getActivity(drainStartMs) ?? (this.endlessAnswer ? 'lasting' : 'busy'),
-      close: () => this.closeLasting(),
+      getActivity: () => this.tunnel?.getActivity() ?? 'busy',
+      check: () => this.tunnel?.check(),
+      close: () => this.tunnel?.close(),
     };
-    const backend = this.balancer.acquire(flow, this.failed, this.isLasting);
+    const backend = this.balancer.acquire(flow, this.failed, this.isUpgrade);
     if (backend === undefined) {
       if (mayHold) this.hold(failure);
       else this.fail(502, failure!);
@@ -200,7 +194,7 @@ class Exchange {
       isSent = true;
       this.sendBody(upstream);
     };
-    const release = () => balancer.release(backend, flow, this.isLasting);
+    const release = () => balancer.release(backend, flow, this.isUpgrade);
     const onClose = () => {
       release();
       if (!this.response.headersSent && !request.socket.destroyed)
@@ -279,11 +273,13 @@ class Exchange {
     }
     this.balancer.countRequest(backend);
     this.countResponse(answer.statusCode!);
-    const { 'content-type': type, 'content-length': length } = answer.headers;
-    if (length === undefined && isEndlessResponse(this.request.method, type))
-      this.endlessAnswer = answer;
-    answer.on('end', () => response.end());
-    answer.on('error', () => response.writableEnded || response.destroy());
+    // Node ends a body without framing normally, even if its connection was reset.
+    let isIncomplete = false;
+    this.upstream!.on('error', () => {
+      isIncomplete ||= !answer.complete;
+    });
+    answer.on('end', () => (isIncomplete ? this.abortResponse(answer) : response.end()));
+    answer.on('error', () => response.writableEnded || this.abortResponse(answer));
     afterReads(() => {
       if (response.writableEnded) return;
       // The headers leave with the first chunk, unless that is late, as in an event stream.
@@ -309,14 +305,12 @@ class Exchange {
     this.tunnel.start();
   }
 
-  /** An event stream ends without an error, after which its client connects again. */
-  private closeLasting(): void {
-    if (this.tunnel !== undefined) this.tunnel.close();
-    else {
-      this.endlessAnswer!.removeAllListeners('data');
-      this.response.end();
-      this.upstream!.destroy();
-    }
+  /** Without framing, as for a client of HTTP/1.0, only a reset shows that a body is incomplete. */
+  private abortResponse({ headers }: IncomingMessage): void {
+    const { socket } = this.request;
+    const hasFraming = this.response.chunkedEncoding || headers['content-length'] !== undefined;
+    if (hasFraming) socket.destroySoon();
+    else abort(socket);
   }
 
   private setWaiting(isWaiting: boolean): void {

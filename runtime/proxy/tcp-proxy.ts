@@ -39,7 +39,8 @@ class Connection {
     if (client.destroyed) return;
     let tunnel: Tunnel | undefined;
     const flow: Flow = {
-      getActivity: (drainStartMs) => tunnel?.getActivity(drainStartMs) ?? 'busy',
+      getActivity: () => tunnel?.getActivity() ?? 'busy',
+      check: () => tunnel?.check(),
       redirect: (activity) => tunnel?.redirect(activity),
       close: () => tunnel?.close(),
     };

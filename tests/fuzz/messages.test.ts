@@ -159,8 +159,6 @@ fuzz({
       'GET / HTTP/1.1\r\n\r\n|HTTP/1.1 101 OK\r\nUpgrade: websocket\r\n\r\n\x81\x7e\0\x01x\x82\x7f',
       'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x01\x04\0\0\0\x01|\0\0\x05\0\0\0\0\0\x01\0\0\0\0\0',
       '\0\0\0\x08\x04\xd2\x16\x2f|N|\0\0\0\x09\0\x03\0\0\0|Z\0\0\0\x05I|Q\0\0\0\x05\0|C\0\0\0\x05x',
-      '\x16\x03\x01\0\x03\x02h2|\x17\x03\x03\0\x01x|\x17\x03\x03\0\x01x|\x17\x03\x03\0\x01x',
-      '*1\r\n$4\r\nPING\r\n|+PONG\r\n|*2\r\n$9\r\nSUBSCRIBE\r\n$1\r\nc\r\n',
     ].map((sample) => Buffer.from(sample, 'latin1')),
     parse(bytes) {
       let observer: Observer = new ProtocolDetector((next) => {
@@ -173,7 +171,7 @@ fuzz({
           const chunk = Buffer.from(text.slice(at, at + step), 'latin1');
           observer.getReplay?.(chunk);
           observer[turn % 2 === 0 ? 'onClientData' : 'onServerData'](chunk);
-          observer.getActivity(0);
+          observer.getActivity();
         }
         observer.takeGoAway?.();
         observer.getCloseMessage?.();

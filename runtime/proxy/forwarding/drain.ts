@@ -1,6 +1,7 @@
 /**
  * Ends the connections to an instance that has left the catalog (decision 89). Busy ones postpone
- * its signal, idle ones leave before the signal, and lasting ones are closed shortly after it.
+ * its signal and are never closed, idle ones leave before the signal, and lasting ones are closed
+ * shortly after it.
  */
 import type { UnlistedEndpoint } from '../../../protocol/services/catalog.ts';
 import type { Activity } from '../observers/observer.ts';
@@ -10,16 +11,16 @@ const LINGER_MS = 1000;
 
 /** A request or connection that one instance serves. */
 export interface Flow {
-  /** `drainStartMs` is the monotonic time at which the instance left the catalog. */
-  getActivity(drainStartMs: number): Activity;
+  getActivity(): Activity;
+  /** Ends the flow if the kernel knows that the instance has closed it. */
+  check?(): void;
   /** Sends the client to another instance, if that interrupts nothing. Called repeatedly. */
   redirect?(activity: Activity): void;
-  /** Called only while the flow is `lasting`. */
+  /** Never called while the flow is `busy`. */
   close(): void;
 }
 
 export class Drain {
-  readonly startMs = performance.now();
   /** An instance that the catalog does not mention has been signalled, or has ended. */
   state: UnlistedEndpoint['state'] | 'stopping' = 'unready';
   /** Whether another instance is listed. */
@@ -37,28 +38,31 @@ export class Drain {
     this.earlier = new Set(flows);
   }
 
-  get isClosing(): boolean {
+  private get isClosing(): boolean {
     return this.state === 'stopping' && performance.now() >= this.closeAtMs;
   }
 
   advance(): void {
     const { flows, earlier } = this;
-    const isBusy = (flow: Flow) => flows.has(flow) && flow.getActivity(this.startMs) === 'busy';
+    for (const flow of flows) flow.check?.();
+    const isBusy = (flow: Flow) => flows.has(flow) && flow.getActivity() === 'busy';
     for (const flow of earlier) if (!isBusy(flow)) earlier.delete(flow);
     this.awaitedCount = [...flows].filter((flow) => this.advanceFlow(flow) === 'busy').length;
-    if (this.state === 'stopping' && this.awaitedCount === 0)
+    if (this.state === 'stopping')
       this.closeAtMs = Math.min(this.closeAtMs, performance.now() + LINGER_MS);
   }
 
   /** Also called after each reply, because a pool's connection is idle only for a moment. */
   advanceFlow(flow: Flow): Activity {
-    const activity = flow.getActivity(this.startMs);
+    const activity = flow.getActivity();
     if (activity !== 'busy') this.earlier.delete(flow);
     // An instance that fails a check may return, and keeps its connections.
     if (this.state === 'unready') return activity;
     // While the only instance finishes a long request, its other clients can still use it.
-    if (this.hasAlternative || this.earlier.size === 0) flow.redirect?.(activity);
-    if (activity === 'lasting' && this.isClosing) flow.close();
+    const isStillServing =
+      this.state === 'draining' && !this.hasAlternative && this.earlier.size > 0;
+    if (!isStillServing) flow.redirect?.(activity);
+    if (activity !== 'busy' && this.isClosing) flow.close();
     return activity;
   }
 }

@@ -60,6 +60,22 @@ describe.each(['http', 'tcp'] as const)('protocol %s', (protocol) => {
   });
 });
 
+it('holds a client through a drain that takes its whole timeout', async () => {
+  const [proxy, skip] = [await startProxy('http'), controlClock()];
+  const stop = { dependsOn: [], delaySeconds: 0, timeoutSeconds: 90, graceSeconds: 30 };
+  await proxy.update([], { ...expecting, stop, unlisted: [{ id: 'old', state: 'draining' }] });
+  const replies = [fetchText(proxy.url, POST)];
+  await expect.poll(proxy.getMetrics).toMatchObject({ held: 1 });
+  skip(90_000);
+  replies.push(fetchText(proxy.url, POST));
+  await expect.poll(proxy.getMetrics).toMatchObject({ held: 2 });
+  // An instance that refuses connections makes the proxy examine both deadlines again.
+  await proxy.update([await reservePort()], expecting);
+  await expect.poll(() => proxy.getMetrics().errorsTotal).toBeGreaterThan(1);
+  await proxy.update([await serveEcho()], expecting);
+  expect(await Promise.all(replies)).toEqual(['hello', 'hello']);
+});
+
 it('holds no client in a long outage', async () => {
   const [proxy, skip] = [await startProxy('tcp'), controlClock()];
   await proxy.update([], expecting);

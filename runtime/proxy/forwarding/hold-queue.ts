@@ -16,6 +16,9 @@ export class HoldQueue {
   private endpointIds = '';
   /** When the endpoints or the expectation last changed. */
   private changedAtMs = 0;
+  private isDraining = false;
+  /** When the last drain ended, or the latest time at which the current one will. */
+  private drainEndMs = 0;
 
   constructor(traffic: Traffic) {
     this.traffic = traffic;
@@ -31,6 +34,13 @@ export class HoldQueue {
       this.schedule(retry, position);
   }
 
+  /** A drain may take as long as a client can be held, so the limits count from its end. */
+  setDraining(isDraining: boolean, timeoutMs: number): void {
+    if (isDraining === this.isDraining) return;
+    this.isDraining = isDraining;
+    this.drainEndMs = performance.now() + (isDraining ? timeoutMs : 0);
+  }
+
   /**
    * Calls `retry` soon, or returns why the client cannot wait. `sinceMs` is the monotonic time at
    * which the client was first held.
@@ -40,9 +50,10 @@ export class HoldQueue {
     if (!this.expectsInstance) return 'unavailable';
     const deadlineMs =
       this.endpointIds === ''
-        ? this.changedAtMs + OUTAGE_MS
+        ? Math.max(this.changedAtMs, this.drainEndMs) + OUTAGE_MS
         : Math.max(sinceMs, this.changedAtMs) + REFUSED_HOLD_MS;
-    if (nowMs >= Math.min(deadlineMs, sinceMs + limits.proxyHoldMs)) return 'timeout';
+    const clientDeadlineMs = Math.max(sinceMs, this.drainEndMs) + limits.proxyHoldMs;
+    if (nowMs >= Math.min(deadlineMs, clientDeadlineMs)) return 'timeout';
     if (this.traffic.heldCount >= limits.proxyHeldClients) return 'overflow';
     this.traffic.heldCount += 1;
     this.schedule(retry, RETRY_MS);

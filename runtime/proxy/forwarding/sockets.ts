@@ -31,6 +31,14 @@ export function connectUpstream(host: string, port: number, allowHalfOpen: boole
   return new UpstreamSocket({ ...SOCKET_OPTIONS, allowHalfOpen }).connect(port, host);
 }
 
+/**
+ * Fails a socket whose peer has ended its side, if a keep-alive probe has since found the peer gone.
+ * Nothing reads such a socket, so only a write reports that error. An empty one sends no packet.
+ */
+export function checkHalfClosed(socket: Socket): void {
+  if (socket.readableEnded && socket.writable && socket.writableLength === 0) socket.write('');
+}
+
 /** A reset tells the peer that the stream is incomplete. libuv refuses one during a shutdown. */
 export function abort(socket: Socket): void {
   if (socket.destroyed || socket.writableEnded) socket.destroy();

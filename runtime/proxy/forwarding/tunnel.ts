@@ -4,7 +4,7 @@ import { finished } from 'node:stream';
 import { ProtocolDetector } from '../observers/detector.ts';
 import type { Activity, Observer } from '../observers/observer.ts';
 import type { Drain, Flow } from './drain.ts';
-import { abort } from './sockets.ts';
+import { abort, checkHalfClosed } from './sockets.ts';
 
 /** How long a client that has lost its instance may keep its side of the connection open. */
 const DETACHED_MS = 5000;
@@ -30,7 +30,6 @@ export class Tunnel {
   private readonly flow: Flow;
   private readonly options: TunnelOptions;
   private observer: Observer;
-  private hasClientSpokenLast = false;
   private readonly clientListeners = {
     data: (chunk: Buffer) => this.sendToServer(chunk),
     end: () => this.upstream.end(),
@@ -73,11 +72,16 @@ export class Tunnel {
     else if (client.readableEnded) upstream.end();
   }
 
-  getActivity(drainStartMs: number): Activity {
+  getActivity(): Activity {
     // The rest of a reply may wait in the instance's socket until a slow client has read on.
     if (this.client.writableNeedDrain) return 'busy';
-    if (this.upstream.readableEnded && !this.hasClientSpokenLast) return 'lasting';
-    return this.observer.getActivity(drainStartMs);
+    if (this.upstream.writableLength > 0) return 'busy';
+    return this.observer.getActivity();
+  }
+
+  /** A pool may keep a connection for hours after the instance has closed it. */
+  check(): void {
+    if (this.client.writableFinished) checkHalfClosed(this.upstream);
   }
 
   redirect(activity: Activity): void {
@@ -99,11 +103,6 @@ export class Tunnel {
   }
 
   private sendToServer(chunk: Buffer): void {
-    if (this.backend.drain?.isClosing && this.observer.isBetweenRequests?.()) {
-      this.close();
-      return;
-    }
-    this.hasClientSpokenLast = true;
     this.observer.onClientData(chunk);
     if (!this.upstream.write(chunk)) this.client.pause();
   }
@@ -117,7 +116,6 @@ export class Tunnel {
       options.onRefused(replay, chunk);
       return;
     }
-    this.hasClientSpokenLast = false;
     observer.onServerData(chunk);
     if (!this.client.write(chunk)) this.upstream.pause();
     this.backend.drain?.advanceFlow(this.flow);

@@ -1,11 +1,8 @@
 /** The first observer of a TCP connection. It chooses the next one by the client's first bytes. */
 import { Http1Observer, isHttp1 } from './http1.ts';
 import { Http2Observer, isHttp2 } from './http2.ts';
-import type { Activity, Observer, SwitchObserver } from './observer.ts';
+import { type Activity, type Observer, OPAQUE_OBSERVER, type SwitchObserver } from './observer.ts';
 import { isPostgres, PostgresObserver } from './postgres.ts';
-import { isRedis, RedisObserver } from './redis.ts';
-import { isTls, TlsObserver } from './tls.ts';
-import { TurnObserver } from './turns.ts';
 
 /** The first bytes of a younger connection are probably on their way. */
 const SILENT_MS = 1000;
@@ -16,7 +13,6 @@ export class ProtocolDetector implements Observer {
   readonly isStateless = true;
   private readonly switchTo: SwitchObserver;
   private readonly startMs = performance.now();
-  private readonly turns = new TurnObserver();
   private greeting: Buffer = Buffer.alloc(0);
 
   constructor(switchTo: SwitchObserver) {
@@ -30,13 +26,12 @@ export class ProtocolDetector implements Observer {
   }
 
   onServerData(chunk: Buffer): void {
-    this.turns.onServerData(chunk);
     this.greeting = Buffer.concat([this.greeting, chunk.subarray(0, GREETING_BYTES_MAX)]);
-    if (this.greeting.length >= GREETING_BYTES_MAX) this.switchTo(this.turns);
+    if (this.greeting.length >= GREETING_BYTES_MAX) this.switchTo(OPAQUE_OBSERVER);
   }
 
-  getActivity(drainStartMs: number): Activity {
-    if (this.greeting.length > 0) return this.turns.getActivity(drainStartMs);
+  getActivity(): Activity {
+    if (this.greeting.length > 0) return 'busy';
     return performance.now() - this.startMs < SILENT_MS ? 'busy' : 'idle';
   }
 
@@ -46,10 +41,8 @@ export class ProtocolDetector implements Observer {
       observer.onServerData(this.greeting);
       return observer;
     }
-    if (this.greeting.length > 0) return this.turns;
-    if (isTls(chunk)) return new TlsObserver();
+    if (this.greeting.length > 0) return OPAQUE_OBSERVER;
     if (isPostgres(chunk)) return new PostgresObserver(this.switchTo);
-    if (isRedis(chunk)) return new RedisObserver();
-    return isHttp1(chunk) ? new Http1Observer(this.switchTo) : this.turns;
+    return isHttp1(chunk) ? new Http1Observer(this.switchTo) : OPAQUE_OBSERVER;
   }
 }

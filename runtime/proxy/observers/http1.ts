@@ -1,25 +1,28 @@
 /** Observes HTTP/1 on a TCP connection, by finding the end of each request and response. */
-import { type Activity, FrameReader, type Observer, type SwitchObserver } from './observer.ts';
-import { TurnObserver } from './turns.ts';
+import {
+  type Activity,
+  FrameReader,
+  type Observer,
+  OPAQUE_OBSERVER,
+  type SwitchObserver,
+} from './observer.ts';
 import { observeUpgraded } from './upgraded.ts';
 
 const HEAD_BYTES_MAX = 64 * 1024;
 const PIPELINED_MAX = 1024;
 const REQUEST_LINE = /^([A-Z-]+) \S+ HTTP\/1\.[01]\r\n/;
 /** The methods that change how a response is read. */
-const SPECIAL_METHODS = ['GET', 'HEAD', 'CONNECT'];
+const SPECIAL_METHODS = ['HEAD', 'CONNECT'];
 const STATUS_LINE = /^HTTP\/1\.[01] (\d{3})/;
+/** A bare line feed, or a line that is no `name:`. A peer might frame such a message differently. */
+const MALFORMED_LINE = /(?<!\r)\n|\n(?![^\s:]+:|\r\n$|$)/;
+const CHUNK_SIZE_LINE = /^[\da-f]+[ \t]*(;.*)?\r\n$/i;
 
 /** The length of a message's body. Infinity if the body ends with the connection. */
 type BodyLength = number | 'chunked';
 
 export function isHttp1(firstChunk: Buffer): boolean {
   return REQUEST_LINE.test(firstChunk.toString('latin1', 0, firstChunk.indexOf('\n') + 1));
-}
-
-/** Whether a response never ends by itself. An event stream that answers a POST is a reply. */
-export function isEndlessResponse(method: string | undefined, contentType = ''): boolean {
-  return method === 'GET' && /^(text\/event-stream|multipart\/x-mixed-replace)/i.test(contentType);
 }
 
 export class Http1Observer implements Observer {
@@ -30,7 +33,6 @@ export class Http1Observer implements Observer {
   private readonly responses = new MessageReader((head, rest) => this.readResponse(head, rest));
   /** The methods of the requests whose response has not begun. */
   private readonly methods: string[] = [];
-  private isEndless = false;
 
   constructor(switchTo: SwitchObserver) {
     this.switchTo = switchTo;
@@ -45,7 +47,7 @@ export class Http1Observer implements Observer {
   }
 
   getActivity(): Activity {
-    if (!this.responses.isBetweenMessages) return this.isEndless ? 'lasting' : 'busy';
+    if (!this.responses.isBetweenMessages) return 'busy';
     return this.methods.length === 0 && this.requests.isBetweenMessages ? 'idle' : 'busy';
   }
 
@@ -53,8 +55,7 @@ export class Http1Observer implements Observer {
     const method = REQUEST_LINE.exec(head)?.[1];
     // A part of the head would keep all of it in memory.
     const stored = SPECIAL_METHODS.find((one) => one === method) ?? 'other';
-    if (method === undefined || this.methods.push(stored) > PIPELINED_MAX)
-      return this.giveUp('onClientData');
+    if (method === undefined || this.methods.push(stored) > PIPELINED_MAX) return this.giveUp();
     this.isStateless &&= isKeptAlive(head);
     return getBodyLength(head) ?? 0;
   }
@@ -62,6 +63,8 @@ export class Http1Observer implements Observer {
   private readResponse(head: string, rest: Buffer): BodyLength {
     const status = Number(STATUS_LINE.exec(head)?.[1]);
     if (status === 101) {
+      // The next observer would miss what the client has sent before the switch.
+      if (this.methods.length !== 1 || !this.requests.isBetweenMessages) return this.giveUp();
       const next = observeUpgraded(getHeader(head, 'upgrade'));
       next.onServerData(rest);
       this.switchTo(next);
@@ -69,19 +72,14 @@ export class Http1Observer implements Observer {
     }
     if (status < 200) return 0;
     const method = this.methods.shift();
-    if (Number.isNaN(status) || method === 'CONNECT') return this.giveUp('onServerData');
+    if (Number.isNaN(status) || method === undefined || method === 'CONNECT') return this.giveUp();
     this.isStateless &&= isKeptAlive(head);
     const hasBody = method !== 'HEAD' && status !== 204 && status !== 304;
-    const length = hasBody ? (getBodyLength(head) ?? Infinity) : 0;
-    this.isEndless =
-      !Number.isFinite(length) && isEndlessResponse(method, getHeader(head, 'content-type'));
-    return length;
+    return hasBody ? (getBodyLength(head) ?? Infinity) : 0;
   }
 
-  private giveUp(lastEvent: 'onClientData' | 'onServerData'): BodyLength {
-    const next = new TurnObserver();
-    next[lastEvent]({ length: 0 });
-    this.switchTo(next);
+  private giveUp(): BodyLength {
+    this.switchTo(OPAQUE_OBSERVER);
     return Infinity;
   }
 }
@@ -108,12 +106,14 @@ class MessageReader {
     const end = at + delimiter.length;
     const text = bytes.toString('latin1', 0, end);
     if (this.expects === 'head') {
+      if (MALFORMED_LINE.test(text)) return this.readInvalid(bytes);
       const length = this.readHead(text, bytes.subarray(end));
       if (length !== 'chunked') return end + length;
       this.expects = 'chunk';
     } else if (this.expects === 'chunk') {
+      if (!CHUNK_SIZE_LINE.test(text)) return this.readInvalid(bytes);
       const size = Number.parseInt(text, 16);
-      if (size !== 0) return size > 0 ? end + size + delimiter.length : this.readInvalid(bytes);
+      if (size > 0) return end + size + delimiter.length;
       this.expects = 'trailer';
     } else if (at === 0) this.expects = 'head';
     return end;
@@ -139,10 +139,10 @@ function getBodyLength(head: string): BodyLength | undefined {
   return /^\d+$/.test(length) ? Number(length) : Infinity;
 }
 
-/** `name` is in lower case. */
+/** `name` is in lower case. Returns the distinct values in lower case, joined by commas. */
 function getHeader(head: string, name: string): string | undefined {
-  const at = head.toLowerCase().indexOf(`\r\n${name}:`);
-  if (at < 0) return undefined;
-  const start = at + name.length + 3;
-  return head.slice(start, head.indexOf('\r\n', start)).trim();
+  const [, ...occurrences] = head.toLowerCase().split(`\r\n${name}:`);
+  if (occurrences.length === 0) return undefined;
+  const values = occurrences.map((rest) => rest.split('\r\n', 1)[0]!.trim());
+  return [...new Set(values)].join();
 }

@@ -1,40 +1,16 @@
-/** Observes the streams of cleartext HTTP/2. It knows gRPC by its messages, and decodes no headers. */
+/** Observes the streams of cleartext HTTP/2. It decodes no headers. */
 import { type Activity, FrameReader, type Observer } from './observer.ts';
 
 const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
 const HEADER_BYTES = 9;
 const types = { data: 0, headers: 1, reset: 3, pushPromise: 5, goAway: 7, continuation: 9 };
-const flags = { endStream: 1, endHeaders: 4 };
+const flags = { endStream: 1, endHeaders: 4, padded: 8 };
 /** No error, and the highest stream id, so that calls on their way are not refused (RFC 9113, 6.8). */
 const GO_AWAY = Buffer.from('000008070000000000' + '7fffffff' + '00000000', 'hex');
-const GRPC_PREFIX_BYTES = 5;
-/** A unary call ends its side directly after its message, but perhaps in another packet. */
-const STREAMING_AFTER_MS = 500;
-/** A stream that carries this much within `TRANSFER_MS` is an upload or a download, and will end. */
-const TRANSFER_BYTES = 64 * 1024;
-const TRANSFER_MS = 3000;
+const STREAM_ID_BYTES = 4;
 const STREAMS_MAX = 10_000;
 
-/** One direction of a stream. */
-interface Side {
-  isEnded: boolean;
-  /** What is missing of the current gRPC message. */
-  missingBytes: number;
-  /** When the first gRPC message was complete. */
-  messageMs?: number;
-}
-
-interface Stream {
-  readonly startMs: number;
-  readonly client: Side;
-  readonly server: Side;
-  /** Undefined until the client has sent data. */
-  isGrpc?: boolean;
-  /** The data in both directions since `sinceMs`. */
-  recent?: { readonly sinceMs: number; bytes: number };
-  /** When `recent` last reached `TRANSFER_BYTES`. */
-  transferMs?: number;
-}
+type Sender = 'client' | 'server';
 
 export function isHttp2(firstChunk: Buffer): boolean {
   return firstChunk.toString('latin1', 0, PREFACE.length) === PREFACE;
@@ -43,8 +19,9 @@ export function isHttp2(firstChunk: Buffer): boolean {
 export class Http2Observer implements Observer {
   private readonly client = new FrameReader((bytes) => this.readFrame('client', bytes));
   private readonly server = new FrameReader((bytes) => this.readFrame('server', bytes));
-  /** The streams that the server has not ended, by id. */
-  private readonly streams = new Map<number, Stream>();
+  /** The ids of the streams that each side has yet to end. */
+  private readonly openStreams = { client: new Set<number>(), server: new Set<number>() };
+  private hasUntrackedStreams = false;
   private lastStreamId = 0;
   private hasPreface = false;
   /** False before the server's first frame and within a header block, where no other frame may go. */
@@ -53,7 +30,7 @@ export class Http2Observer implements Observer {
 
   /** After an upgrade from HTTP/1, the request that asked for it is stream 1. */
   constructor(isUpgrade = false) {
-    if (isUpgrade) this.openStream(1).client.isEnded = true;
+    if (isUpgrade) this.openStream('server', 1);
   }
 
   onClientData(chunk: Buffer): void {
@@ -65,8 +42,10 @@ export class Http2Observer implements Observer {
   }
 
   getActivity(): Activity {
-    const isLasting = this.server.isBetweenFrames && this.streams.values().every(isStreaming);
-    return isLasting ? 'lasting' : 'busy';
+    const { client, server } = this.openStreams;
+    if (client.size > 0 || server.size > 0 || this.hasUntrackedStreams) return 'busy';
+    const isBetweenFrames = this.client.isBetweenFrames && this.server.isBetweenFrames;
+    return isBetweenFrames && this.mayInsertFrame ? 'lasting' : 'busy';
   }
 
   takeGoAway(): Buffer | undefined {
@@ -75,61 +54,45 @@ export class Http2Observer implements Observer {
     return GO_AWAY;
   }
 
-  private readFrame(sender: 'client' | 'server', bytes: Buffer): number | undefined {
+  private readFrame(sender: Sender, bytes: Buffer): number | undefined {
     if (sender === 'client' && !this.hasPreface) {
       this.hasPreface = true;
       return PREFACE.length;
     }
     if (bytes.length < HEADER_BYTES) return undefined;
     const [length, type, bits] = [bytes.readUIntBE(0, 3), bytes[3]!, bytes[4]!];
-    const prefixEnd = HEADER_BYTES + Math.min(length, GRPC_PREFIX_BYTES);
-    if (type === types.data && bytes.length < prefixEnd) return undefined;
-    const id = bytes.readUInt32BE(5);
+    const id = readStreamId(bytes, 5);
+    if (type === types.pushPromise) {
+      const promisedAt = HEADER_BYTES + (bits & flags.padded ? 1 : 0);
+      if (bytes.length < promisedAt + STREAM_ID_BYTES) return undefined;
+      this.openStream('server', readStreamId(bytes, promisedAt));
+    }
     if (sender === 'server') {
       const hasHeaders = [types.headers, types.pushPromise, types.continuation].includes(type);
       this.mayInsertFrame = !hasHeaders || (bits & flags.endHeaders) !== 0;
       this.hasGoneAway ||= type === types.goAway;
-    } else if (type === types.headers && id > this.lastStreamId) this.openStream(id);
-    const stream = this.streams.get(id);
-    if (stream === undefined) return HEADER_BYTES + length;
-    if (type === types.data && length > 0)
-      readData(stream, stream[sender], length, bytes.subarray(HEADER_BYTES, prefixEnd));
-    if (type <= types.headers && bits & flags.endStream) stream[sender].isEnded = true;
-    if (type === types.reset || stream.server.isEnded) this.streams.delete(id);
+    } else if (type === types.headers && id > this.lastStreamId) {
+      this.lastStreamId = id;
+      this.openStream('client', id);
+      this.openStream('server', id);
+    }
+    const mayEndStream = type === types.data || type === types.headers;
+    if (mayEndStream && bits & flags.endStream) this.openStreams[sender].delete(id);
+    if (type === types.reset) {
+      this.openStreams.client.delete(id);
+      this.openStreams.server.delete(id);
+    }
     return HEADER_BYTES + length;
   }
 
-  private openStream(id: number): Stream {
-    const createSide = () => ({ isEnded: false, missingBytes: 0 });
-    const stream = { startMs: performance.now(), client: createSide(), server: createSide() };
-    this.lastStreamId = id;
-    if (this.streams.size < STREAMS_MAX) this.streams.set(id, stream);
-    return stream;
+  private openStream(sender: Sender, id: number): void {
+    const streams = this.openStreams[sender];
+    if (streams.size < STREAMS_MAX) streams.add(id);
+    else this.hasUntrackedStreams = true;
   }
 }
 
-/** A gRPC message begins with a flag of 0 or 1 and its length, and usually begins a frame. */
-function readData(stream: Stream, side: Side, length: number, prefix: Buffer): void {
-  if (side.missingBytes === 0) {
-    const hasPrefix = prefix.length === GRPC_PREFIX_BYTES && prefix[0]! <= 1;
-    side.missingBytes = hasPrefix ? GRPC_PREFIX_BYTES + prefix.readUInt32BE(1) : 0;
-    if (side === stream.client) stream.isGrpc ??= side.missingBytes >= length;
-  }
-  side.missingBytes = Math.max(0, side.missingBytes - length);
-  const nowMs = performance.now();
-  if (side.missingBytes === 0) side.messageMs ??= nowMs;
-  if (stream.recent === undefined || nowMs - stream.recent.sinceMs > TRANSFER_MS)
-    stream.recent = { sinceMs: nowMs, bytes: 0 };
-  stream.recent.bytes += length;
-  if (stream.recent.bytes < TRANSFER_BYTES) return;
-  stream.recent = undefined;
-  stream.transferMs = nowMs;
-}
-
-/** Whether a side has stayed open after a whole message, or the client's without any. */
-function isStreaming({ startMs, isGrpc, client, server, transferMs }: Stream): boolean {
-  if (transferMs !== undefined && performance.now() - transferMs <= TRANSFER_MS) return false;
-  const isOld = (atMs = Infinity) => performance.now() - atMs > STREAMING_AFTER_MS;
-  if (isGrpc === undefined) return !client.isEnded && isOld(startMs);
-  return isGrpc && (isOld(server.messageMs) || (!client.isEnded && isOld(client.messageMs)));
+/** The highest bit is reserved. */
+function readStreamId(bytes: Buffer, at: number): number {
+  return bytes.readUInt32BE(at) & 0x7fff_ffff;
 }

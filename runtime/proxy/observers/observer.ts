@@ -1,28 +1,26 @@
 /**
- * An observer reads along on one connection, and tells a drain whether stopping the instance would
- * cut a reply (decision 89). It changes no byte, and accepts any input.
+ * An observer parses one connection, and tells a drain whether the protocol says that nothing is in
+ * progress (decision 89). It changes no byte, and accepts any input.
  */
 
 /**
- * - `busy`: a request is in progress, so the instance's signal has to wait.
- * - `idle`: certainly between requests, so the proxy may end the connection at once.
- * - `lasting`: it does not end by itself, and the proxy may close it after the signal.
- * - `recurring`: it does not end by itself, but closing it now might cut a reply.
+ * - `busy`: something is in progress, or may be. The instance's signal waits, and the proxy never
+ *   closes the connection.
+ * - `idle`: nothing is in progress, and the proxy may end the connection at once.
+ * - `lasting`: nothing is in progress, but the protocol has a closing handshake, so the proxy closes
+ *   the connection only if the server has not done so after its signal.
  */
-export type Activity = 'busy' | 'idle' | 'lasting' | 'recurring';
+export type Activity = 'busy' | 'idle' | 'lasting';
 
 export interface Observer {
   /** Whether the client of an `idle` connection can continue with another instance. */
   readonly isStateless?: boolean;
   onClientData(chunk: Buffer): void;
   onServerData(chunk: Buffer): void;
-  /** `drainStartMs` is the monotonic time at which the instance left the catalog. */
-  getActivity(drainStartMs: number): Activity;
-  /** Whether the client's next bytes would begin a request, with no reply outstanding. */
-  isBetweenRequests?(): boolean;
+  getActivity(): Activity;
   /** Returns, at most once, bytes that ask the client to use a new connection from now on. */
   takeGoAway?(): Buffer | undefined;
-  /** Returns the last bytes for the client of a `lasting` connection that the proxy closes. */
+  /** Returns the last bytes for the client of a connection that the proxy closes. */
   getCloseMessage?(): Buffer | undefined;
   /**
    * If the server's next chunk says that it accepts no client at present, returns the bytes with
@@ -33,6 +31,13 @@ export interface Observer {
 
 /** Replaces the connection's observer, when the protocol changes or was mistaken. */
 export type SwitchObserver = (next: Observer) => void;
+
+/** For an unknown or encrypted protocol, and for bytes that violate a known one. */
+export const OPAQUE_OBSERVER: Observer = {
+  onClientData: () => undefined,
+  onServerData: () => undefined,
+  getActivity: () => 'busy',
+};
 
 const EMPTY: Buffer = Buffer.alloc(0);
 

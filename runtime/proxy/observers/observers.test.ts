@@ -27,15 +27,17 @@ const OK = '<HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n';
 const CHUNKED = '<HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n2;x\r\nhi\r\n';
 const LOGIN = ['>\0\0\0\x09\0\x03\0\0\0', '<R\0\0\0\x08\0\0\0\0Z\0\0\0\x05I'];
 const QUERY = '>Q\0\0\0\x05\0';
-const record = (length: number) =>
-  `\x17\x03\x03\0${String.fromCharCode(length)}${'x'.repeat(length)}`;
-const shakeHands = (protocol: string) => [
-  `>\x16\x03\x01\0\x03\x02${protocol}`,
-  `<${record(200)}`,
-  `>${record(53)}${record(120)}`,
-  `<${record(250)}${record(250)}`,
-];
-const H2_CONTROL = [`<${record(17 + 27)}`, `>${record(17 + 17)}`, `<${record(17 + 17)}`];
+const READY = '<Z\0\0\0\x05I';
+const SYNC = '>S\0\0\0\x04';
+const COPY = ['<G\0\0\0\x04', '>d\0\0\0\x05xc\0\0\0\x04'];
+const EXTENDED_COPY = [...LOGIN, '>E\0\0\0\x04', SYNC, ...COPY];
+const COMPLETE = '<C\0\0\0\x04';
+const UPGRADE = '<HTTP/1.1 101 OK\r\nUpgrade: websocket\r\n\r\n';
+const frame = (type: number, flags: number, id: number, payload = '') =>
+  String.fromCharCode(0, 0, payload.length, type, flags, 0, 0, 0, id) + payload;
+const HTTP2 = ['>PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', `<${frame(4, 0, 0)}`];
+const HTTP2_GET = [...HTTP2, `>${frame(1, 5, 1)}`];
+const HTTP2_END = `<${frame(1, 5, 1)}`;
 
 it.each<[string, Transcript, Activity]>([
   ['HTTP: complete', [GET, `${OK}hi`], 'idle'],
@@ -45,47 +47,51 @@ it.each<[string, Transcript, Activity]>([
   ['HTTP: 100 Continue', [GET, '<HTTP/1.1 100 Continue\r\n\r\n'], 'busy'],
   ['HTTP: between chunks', [GET, CHUNKED], 'busy'],
   ['HTTP: after trailers', [GET, CHUNKED, '<0\r\nA: b\r\n\r\n'], 'idle'],
-  ['HTTP: a negative chunk', [GET, CHUNKED, '<-6\r\n'], 'lasting'],
+  ['HTTP: a negative chunk', [GET, CHUNKED, '<-6\r\n'], 'busy'],
+  ['HTTP: an invalid last chunk', [GET, CHUNKED, '<0x\r\n\r\n'], 'busy'],
+  ['HTTP: two lengths', [GET, `${OK.slice(0, -2)}Content-Length: 3\r\n\r\nhi`], 'busy'],
+  [
+    'HTTP: a malformed header',
+    ['>PUT / HTTP/1.1\r\nContent-Length : 9\r\n\r\n', `${OK}hi`],
+    'busy',
+  ],
+  ['HTTP: CONNECT', ['>CONNECT x:1 HTTP/1.1\r\n\r\n', `${OK}hi`], 'busy'],
+  ['HTTP: an unknown upgrade', [GET, UPGRADE.replace('websocket', 'tcp')], 'busy'],
   ['HTTP: no length', [GET, '<HTTP/1.0 200 OK\r\n\r\nhi'], 'busy'],
   ['HTTP: an early answer', ['>PUT / HTTP/1.1\r\nContent-Length: 9\r\n\r\n', `${OK}hi`], 'busy'],
   ['HTTP: h2c', [GET, '<HTTP/1.1 101 OK\r\nUpgrade: h2c\r\n\r\n'], 'busy'],
   ['PostgreSQL: logged in', LOGIN, 'idle'],
   ['PostgreSQL: a notice', [...LOGIN, QUERY, '<N\0\0\0\x05\0'], 'busy'],
-  ['PostgreSQL: an open SELECT', [...LOGIN, QUERY, '<C\0\0\0\x0bSELECT\0Z\0\0\0\x05T'], 'idle'],
-  ['PostgreSQL: an open INSERT', [...LOGIN, QUERY, '<C\0\0\0\x0bINSERT\0Z\0\0\0\x05T'], 'busy'],
+  ['PostgreSQL: an open SELECT', [...LOGIN, QUERY, '<C\0\0\0\x0bSELECT\0Z\0\0\0\x05T'], 'busy'],
+  ['PostgreSQL: a failed transaction', [...LOGIN, QUERY, '<Z\0\0\0\x05E'], 'busy'],
   ['PostgreSQL: pipelined', [...LOGIN, QUERY, QUERY, '<Z\0\0\0\x05I'], 'busy'],
   ['PostgreSQL: before Sync', [...LOGIN, '>E\0\0\0\x04'], 'busy'],
-  ['Redis: a script', ['>*1\r\n$4\r\nEVAL\r\n'], 'busy'],
-  ['Redis: a worker', ['>*3\r\n$5\r\nBRPOP\r\n$1\r\nq\r\n$1\r\n0\r\n'], 'lasting'],
-  ['TLS: only tickets', shakeHands('xx'), 'busy'],
-  ['TLS: a reply', [...shakeHands('xx'), `<${record(30)}`], 'lasting'],
-  ['TLS: settings and pings', [...shakeHands('h2'), ...H2_CONTROL], 'busy'],
-  [
-    'TLS: an acknowledged reply',
-    [...shakeHands('h2'), `<${record(200)}`, `>${record(30)}`],
-    'recurring',
-  ],
+  ['PostgreSQL: a query behind a COPY', [...LOGIN, QUERY, ...COPY, QUERY, COMPLETE, READY], 'busy'],
+  ['PostgreSQL: a COPY before its Sync', [...EXTENDED_COPY, COMPLETE], 'busy'],
+  ['PostgreSQL: a COPY after its Sync', [...EXTENDED_COPY, SYNC, COMPLETE, READY], 'idle'],
+  ['PostgreSQL: replication', [...LOGIN, QUERY, '<W\0\0\0\x04'], 'busy'],
+  ['PostgreSQL: an invalid length', [...LOGIN, '<N\0\0\0\0'], 'busy'],
+  ['PostgreSQL: TLS', ['>\0\0\0\x08\x04\xd2\x16\x2f', '<S', ...LOGIN], 'busy'],
+  ['HTTP/2: complete', [...HTTP2_GET, HTTP2_END], 'lasting'],
+  ['HTTP/2: reset', [...HTTP2_GET, `>${frame(3, 0, 1, '\0\0\0\0')}`], 'lasting'],
+  ['HTTP/2: half of the trailers', [...HTTP2_GET, `<${frame(1, 1, 1)}`], 'busy'],
+  ['HTTP/2: an early answer', [...HTTP2, `>${frame(1, 4, 1)}`, HTTP2_END], 'busy'],
+  ['HTTP/2: a push', [...HTTP2_GET, `<${frame(5, 4, 1, '\0\0\0\x02')}`, HTTP2_END], 'busy'],
+  ['WebSocket: between messages', [GET, UPGRADE, '>\x81\x81maskx', '<\x81\x01x'], 'lasting'],
+  ['WebSocket: half an upload', [GET, UPGRADE, '>\x81\x82maskx'], 'busy'],
+  ['WebSocket: a ping between fragments', [GET, UPGRADE, '<\x01\x01x\x89\0'], 'busy'],
+  ['WebSocket: bytes before the switch', [GET, '>\x81', UPGRADE], 'busy'],
+  ['an unknown protocol', ['>*1\r\n$4\r\nPING\r\n', '<+PONG\r\n'], 'busy'],
+  ['a server that speaks first', ['<220 ready\r\n'], 'busy'],
 ])('%s', (_, transcript, activity) => {
   const skip = controlClock();
   const observers = [1, 7, 1e6].map((chunkBytes) => observe(transcript, chunkBytes));
   skip(20_000);
-  for (const observer of observers) expect(observer.getActivity(performance.now())).toBe(activity);
+  for (const observer of observers) expect(observer.getActivity()).toBe(activity);
 });
 
-it('awaits the first query after a login, and the COMMIT after a slow query', () => {
-  const skip = controlClock();
-  const observer = observe(LOGIN, 1e6);
-  expect(observer.getActivity(0)).toBe('busy');
-  for (const [durationMs, status, activity] of [
-    [1000, 'T', 'busy'],
-    [20_000, 'T', 'busy'],
-    [0, 'I', 'idle'],
-  ] as const) {
-    observer.onClientData(Buffer.from(QUERY.slice(1)));
-    skip(durationMs);
-    observer.onServerData(Buffer.from(`Z\0\0\0\x05${status}`));
-    expect(observer.getActivity(0)).toBe(activity);
-  }
+it('awaits the first query after a login', () => {
+  expect(observe(LOGIN, 1e6).getActivity()).toBe('busy');
 });
 
 it('replays the login to a PostgreSQL that is still starting', () => {
@@ -107,5 +113,5 @@ it('does not keep the heads of requests that await their response', () => {
   const bytesBefore = measureHeap();
   for (let count = 0; count < 500; count++) observer.onClientData(request);
   expect(measureHeap() - bytesBefore).toBeLessThan(10e6);
-  expect(observer.getActivity(0)).toBe('busy');
+  expect(observer.getActivity()).toBe('busy');
 });

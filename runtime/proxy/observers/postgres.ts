@@ -1,7 +1,11 @@
 /** Observes PostgreSQL's protocol, in which the server says when a session is outside a transaction. */
-import { type Activity, FrameReader, type Observer, type SwitchObserver } from './observer.ts';
-import { TlsObserver } from './tls.ts';
-import { TurnObserver } from './turns.ts';
+import {
+  type Activity,
+  FrameReader,
+  type Observer,
+  OPAQUE_OBSERVER,
+  type SwitchObserver,
+} from './observer.ts';
 
 const PROTOCOL_3 = 3;
 /** The first half of the codes that ask for TLS or GSSAPI, which the server answers with one byte. */
@@ -9,14 +13,20 @@ const NEGOTIATION = 1234;
 const STARTUP_BYTES_MAX = 10_000;
 /** The SQLSTATE of "the database system is starting up" and "… is shutting down". */
 const CANNOT_CONNECT_NOW = '\0C57P03\0';
-/** A client that has just logged in, or is in the middle of a transaction, is about to go on. */
-const SETTLE_MS = 500;
-const SLOW_STATEMENT_MS = 250;
-/** A transaction that has written is awaited, unless its client has been silent for this long. */
-const ABANDONED_MS = 25_000;
-/** Some drivers begin a transaction with every query, and leave it open. */
-const READING_TAG = /^(BEGI|STAR|SELE|SHOW|SET\0|COMM|ROLL)/;
-const TAG_BYTES = 4;
+/** The first query of a younger session is probably on its way. */
+const NEW_SESSION_MS = 500;
+const HEADER_BYTES = 5;
+const clientTypes = {
+  /** Query, Sync and FunctionCall, which the server answers with ReadyForQuery. */
+  answered: 'QSF',
+  /** Query and Execute. */
+  statements: 'QE',
+  /** A password, Flush and the messages of a COPY, which begin nothing. */
+  continuing: 'pHdcf',
+  sync: 'S',
+  copyDone: 'c',
+};
+const serverTypes = { commandComplete: 'C', copyIn: 'G', error: 'E', readyForQuery: 'Z' };
 /** What the server itself says at a fast shutdown. */
 const ADMIN_SHUTDOWN = 'SFATAL\0VFATAL\0C57P01\0Mterminating connection: the instance stops\0\0';
 
@@ -39,14 +49,11 @@ export class PostgresObserver implements Observer {
   /** Whether the client has sent messages after the last one that asks for ReadyForQuery. */
   private hasUnsyncedMessages = false;
   private isCopying = false;
-  /** In the current transaction. */
-  private hasWritten = false;
-  private askedMs = 0;
-  private answeredMs = 0;
+  private syncsSinceStatement = 0;
+  /** The Sync messages between the client's last COPY and its CopyDone. */
+  private syncsInCopy = 0;
+  private isInTransaction = false;
   private loginMs: number | undefined;
-  /** When the open transaction began, or last had a slow answer. */
-  private transactionMs: number | undefined;
-  private isReplicating = false;
 
   constructor(switchTo: SwitchObserver) {
     this.switchTo = switchTo;
@@ -55,9 +62,8 @@ export class PostgresObserver implements Observer {
   onClientData(chunk: Buffer): void {
     if (this.phase === 'started') {
       this.startup = undefined;
-      this.askedMs = performance.now();
       this.client.read(chunk);
-    } else if (!isPostgres(chunk)) this.switchTo(new TurnObserver());
+    } else if (!isPostgres(chunk)) this.switchTo(OPAQUE_OBSERVER);
     else if (chunk.readUInt16BE(4) === NEGOTIATION) this.phase = 'negotiating';
     else {
       this.phase = 'started';
@@ -71,21 +77,18 @@ export class PostgresObserver implements Observer {
     const answer = String.fromCharCode(chunk[0]!);
     if (this.phase === 'started') this.server.read(chunk);
     else if (answer === 'N') this.phase = 'starting';
-    else this.switchTo(answer === 'S' ? new TlsObserver() : new TurnObserver());
+    else this.switchTo(OPAQUE_OBSERVER);
   }
 
   getActivity(): Activity {
-    if (this.isReplicating) return 'lasting';
     const isAnswered = this.awaitedCount === 0 && !this.hasUnsyncedMessages;
     const isComplete = this.client.isBetweenFrames && this.server.isBetweenFrames;
     if (this.loginMs === undefined || !isAnswered || !isComplete) return 'busy';
-    const nowMs = performance.now();
-    if (this.hasWritten) return nowMs - this.answeredMs < ABANDONED_MS ? 'busy' : 'lasting';
-    return nowMs - (this.transactionMs ?? this.loginMs) < SETTLE_MS ? 'busy' : 'idle';
+    const isNew = performance.now() - this.loginMs < NEW_SESSION_MS;
+    return this.isInTransaction || isNew ? 'busy' : 'idle';
   }
 
-  getCloseMessage(): Buffer | undefined {
-    if (!this.server.isBetweenFrames) return undefined;
+  getCloseMessage(): Buffer {
     const message = Buffer.from(`E\0\0\0\0${ADMIN_SHUTDOWN}`, 'latin1');
     message.writeUInt32BE(message.length - 1, 1);
     return message;
@@ -97,38 +100,44 @@ export class PostgresObserver implements Observer {
   }
 
   private readClientMessage(bytes: Buffer): number | undefined {
-    if (bytes.length < 5) return undefined;
+    if (bytes.length < HEADER_BYTES) return undefined;
     const type = String.fromCharCode(bytes[0]!);
-    // Query, Sync and FunctionCall. The others are passwords and the data of a COPY.
-    const isSync = 'QSF'.includes(type);
-    if (isSync) this.awaitedCount += 1;
-    if (!'pdcf'.includes(type)) this.hasUnsyncedMessages = !isSync;
-    return 1 + bytes.readUInt32BE(1);
+    const isAnswered = clientTypes.answered.includes(type);
+    if (isAnswered) this.awaitedCount += 1;
+    if (!clientTypes.continuing.includes(type)) this.hasUnsyncedMessages = !isAnswered;
+    if (clientTypes.statements.includes(type)) this.syncsSinceStatement = 0;
+    if (type === clientTypes.sync) this.syncsSinceStatement += 1;
+    if (type === clientTypes.copyDone) {
+      this.syncsInCopy = this.syncsSinceStatement;
+      // Only a further Sync commits a COPY of the extended protocol.
+      this.hasUnsyncedMessages ||= this.syncsInCopy > 0;
+    }
+    return readLength(bytes);
   }
 
   private readServerMessage(bytes: Buffer): number | undefined {
+    if (bytes.length < HEADER_BYTES) return undefined;
     const type = String.fromCharCode(bytes[0]!);
-    if (bytes.length < 5) return undefined;
-    const length = 1 + bytes.readUInt32BE(1);
-    const bodyEnd = Math.min(length, 5 + TAG_BYTES);
-    if (bytes.length < bodyEnd) return undefined;
-    // CommandComplete, CopyInResponse, CopyBothResponse and ReadyForQuery.
-    if (type === 'C') this.hasWritten ||= !READING_TAG.test(bytes.toString('latin1', 5, bodyEnd));
-    if (type === 'G') this.isCopying = true;
-    if (type === 'W') this.isReplicating = true;
-    if (type === 'Z') this.onReady(bytes.toString('latin1', 5, bodyEnd) !== 'I');
-    return length;
+    if (type === serverTypes.readyForQuery) {
+      if (bytes.length === HEADER_BYTES) return undefined;
+      this.isInTransaction = String.fromCharCode(bytes[HEADER_BYTES]!) !== 'I';
+      this.awaitedCount -= 1;
+      this.loginMs ??= performance.now();
+    }
+    if (type === serverTypes.copyIn) this.isCopying = true;
+    // The server ignores a Sync during a COPY. After an error it may not have, so the Sync stays awaited.
+    if (type === serverTypes.error) this.isCopying = false;
+    if (type === serverTypes.commandComplete && this.isCopying) {
+      this.isCopying = false;
+      this.awaitedCount -= this.syncsInCopy;
+    }
+    if (this.awaitedCount < 0) this.switchTo(OPAQUE_OBSERVER);
+    return readLength(bytes);
   }
+}
 
-  private onReady(isInTransaction: boolean): void {
-    // The server ignores a Sync during a COPY from the client.
-    this.awaitedCount = this.isCopying ? 0 : Math.max(0, this.awaitedCount - 1);
-    this.isCopying = this.isReplicating = false;
-    this.answeredMs = performance.now();
-    this.loginMs ??= this.answeredMs;
-    this.hasWritten &&= isInTransaction;
-    const wasSlow = this.answeredMs - this.askedMs > SLOW_STATEMENT_MS;
-    if (!isInTransaction) this.transactionMs = undefined;
-    else if (this.transactionMs === undefined || wasSlow) this.transactionMs = this.answeredMs;
-  }
+/** A message with an impossible length never ends, which keeps the connection busy. */
+function readLength(header: Buffer): number {
+  const length = 1 + header.readUInt32BE(1);
+  return length < HEADER_BYTES ? Infinity : length;
 }

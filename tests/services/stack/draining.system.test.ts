@@ -2,13 +2,12 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { createSecureServer } from 'node:http2';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { controlClock, listen, startProxy } from '../../../runtime/proxy/testing/fixture.ts';
+import { controlClock, startProxy } from '../../../runtime/proxy/testing/fixture.ts';
 import { findPostgresDirectory } from '../../prerequisites/debian.ts';
 import { isListening, reservePort } from '../../support/nats-server.ts';
 
@@ -18,7 +17,7 @@ const PATIENT = { timeout: 60_000 };
 /** Runs each line of stdin as a statement, and prints its first value or `lost`. */
 const SQL_CLIENT = `
 import psycopg2, sys
-connection = psycopg2.connect(host="127.0.0.1", port=sys.argv[1], user="postgres", sslmode=sys.argv[2])
+connection = psycopg2.connect(host="127.0.0.1", port=sys.argv[1], user="postgres", sslmode="disable")
 connection.autocommit = True
 cursor = connection.cursor()
 for line in sys.stdin:
@@ -38,9 +37,6 @@ const expecting = { expectsInstance: true };
 beforeAll(async () => {
   chmodSync(directory, 0o777);
   await run(`${findPostgresDirectory()}/initdb`, ['-N', '-U', 'postgres', 'data'], asServer);
-  const request = 'req -x509 -newkey rsa:2048 -nodes -subj /CN=localhost';
-  const files = '-keyout data/server.key -out data/server.crt';
-  await run('openssl', `${request} ${files}`.split(' '), asServer);
 });
 afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -54,7 +50,7 @@ function endWithTest(child: ChildProcess, signal: NodeJS.Signals): Promise<unkno
 
 async function startPostgres() {
   const port = await reservePort();
-  const args = ['-D', 'data', '-p', `${port}`, '-k', '', '-l', '-F'];
+  const args = ['-D', 'data', '-p', `${port}`, '-k', '', '-F'];
   const server = spawn(`${findPostgresDirectory()}/postgres`, args, {
     ...asServer,
     stdio: 'ignore',
@@ -65,8 +61,8 @@ async function startPostgres() {
   return { port, server, exited };
 }
 
-function openSession(port: number, sslMode: string) {
-  const client = spawn('/usr/bin/python3', ['-c', SQL_CLIENT, `${port}`, sslMode]);
+function openSession(port: number) {
+  const client = spawn('/usr/bin/python3', ['-c', SQL_CLIENT, `${port}`]);
   void endWithTest(client, 'SIGKILL');
   const lines = createInterface(client.stdout)[Symbol.asyncIterator]();
   return async (statement: string) => {
@@ -75,66 +71,40 @@ function openSession(port: number, sslMode: string) {
   };
 }
 
-test.each(['disable', 'require'])(
-  'with sslmode=%s, a query completes, and an idle pool does not keep PostgreSQL from stopping',
-  async (sslMode) => {
-    const [{ port, server, exited }, skip] = [await startPostgres(), controlClock()];
-    const proxy = await startProxy('tcp', port);
-    const [idle, slow] = [openSession(proxy.port, sslMode), openSession(proxy.port, sslMode)];
-    await idle('SELECT pg_advisory_lock(1)');
-    const result = slow('SELECT 7 FROM pg_advisory_lock(1)');
-    const countBlocked = () => idle('SELECT count(*) FROM pg_locks WHERE NOT granted');
-    await expect.poll(countBlocked, PATIENT).toBe('1');
-    skip(20_000);
-    await proxy.retire();
-    expect(proxy.countAwaited()).toBe(1);
-    // The pool stays usable while the only instance finishes a query.
-    expect(await idle('SELECT 1')).toBe('1');
-    void idle('SELECT pg_advisory_unlock(1)');
-    expect(await result).toBe('7');
-    skip(3000);
-    await expect.poll(proxy.listDraining, PATIENT).toEqual([]);
-    server.kill('SIGTERM');
-    await proxy.route();
-    await exited;
-    expect(await idle('SELECT 1')).toBe('lost');
-  },
-);
+test('a query completes, and an idle pool does not keep PostgreSQL from stopping', async () => {
+  const [{ port, server, exited }, skip] = [await startPostgres(), controlClock()];
+  const proxy = await startProxy('tcp', port);
+  const [idle, slow] = [openSession(proxy.port), openSession(proxy.port)];
+  await idle('SELECT pg_advisory_lock(1)');
+  const result = slow('SELECT 7 FROM pg_advisory_lock(1)');
+  const countBlocked = () => idle('SELECT count(*) FROM pg_locks WHERE NOT granted');
+  await expect.poll(countBlocked, PATIENT).toBe('1');
+  skip(20_000);
+  await proxy.retire();
+  expect(proxy.countAwaited()).toBe(1);
+  // The pool stays usable while the only instance finishes a query.
+  expect(await idle('SELECT 1')).toBe('1');
+  void idle('SELECT pg_advisory_unlock(1)');
+  expect(await result).toBe('7');
+  await expect.poll(proxy.listDraining, PATIENT).toEqual([]);
+  server.kill('SIGTERM');
+  await proxy.route();
+  await exited;
+  expect(await idle('SELECT 1')).toBe('lost');
+});
 
 test('a client that PostgreSQL turns away while it stops is held for the next instance', async () => {
   const first = await startPostgres();
   const proxy = await startProxy('tcp');
   await proxy.update([first.port], expecting);
-  expect(await openSession(proxy.port, 'disable')('SELECT 1')).toBe('1');
+  expect(await openSession(proxy.port)('SELECT 1')).toBe('1');
   // It answers "the database system is shutting down" until its last client has left.
   first.server.kill('SIGTERM');
   await expect.poll(readPidFile, PATIENT).toContain('stopping');
-  const result = openSession(proxy.port, 'disable')('SELECT 2');
+  const result = openSession(proxy.port)('SELECT 2');
   await expect.poll(proxy.getMetrics, PATIENT).toMatchObject({ held: 1 });
   await proxy.update([], expecting);
   await first.exited;
   await proxy.update([(await startPostgres()).port], expecting);
   expect(await result).toBe('2');
-});
-
-test.each([
-  ['--http1.1', '1.2'],
-  ['--http1.1', '1.3'],
-  ['--http2', '1.2'],
-  ['--http2', '1.3'],
-])('a request of curl %s over TLS %s is awaited', async (protocol, version) => {
-  const [key, cert] = ['key', 'crt'].map((end) => readFileSync(`${directory}/data/server.${end}`));
-  const [server, skip] = [createSecureServer({ key, cert, allowHTTP1: true }), controlClock()];
-  const proxy = await startProxy('tcp', await listen(server));
-  const url = `https://127.0.0.1:${proxy.port}`;
-  const reply = run('curl', ['-sk', '--noproxy', '*', protocol, '--tls-max', version, url]);
-  const [request, response] = await once(server, 'request');
-  const session = request.stream?.session;
-  // Afterwards the proxy has seen the tickets and settings too.
-  await new Promise((resolve) => (session ? session.ping(resolve) : setTimeout(resolve, 100)));
-  skip(20_000);
-  await proxy.retire();
-  expect(proxy.countAwaited()).toBe(1);
-  response.end('done');
-  expect((await reply).stdout).toBe('done');
 });
