@@ -67,6 +67,7 @@ export class AgentActor implements Actor {
   private readonly access: TaskAccess;
   private readonly registration: Registration;
   private readonly devices: DeviceAllocator;
+  private readonly catalog: CatalogReplica;
   private readonly dispatcher: MessageDispatcher;
   private readonly presenceDeps: PresenceDeps;
   private presence: AgentPresence;
@@ -220,10 +221,11 @@ export class AgentActor implements Actor {
       intervalMs: this.timing.usageIntervalMs,
       hasSession: () => this.presence instanceof SessionPresence,
     });
+    this.catalog = new CatalogReplica(registration, ports.proxy);
     this.dispatcher = new MessageDispatcher({
       devices: this.devices,
       onRetiring: (attemptIds) => this.shutdown?.instances?.onRetiring(attemptIds),
-      catalog: new CatalogReplica(registration, ports.proxy),
+      catalog: this.catalog,
       log: this.log,
       injectedBugs: this.injectedBugs,
       registration: this.registration,
@@ -280,6 +282,7 @@ export class AgentActor implements Actor {
   stop(done: () => void): void {
     const { log, timing, attempts, updates, registration, injectedBugs, options } = this;
     const deps = {
+      catalog: this.catalog,
       ...{ clock: this.ports.clock, log, timing, attempts, updates, registration, injectedBugs },
       host: options.hostShutdown,
       asksMaster: !options.onlyCleansUp,

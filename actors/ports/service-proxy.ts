@@ -30,7 +30,13 @@ export interface ServiceProxy {
 }
 
 export const EMPTY_CATALOG: Catalog = { epoch: 0, revision: 0, names: [], entries: [] };
-export const EMPTY_REPORT: ProxyReport = { draining: [], awaited: [], errors: [], requests: [] };
+export const EMPTY_REPORT: ProxyReport = {
+  proxyId: '',
+  draining: [],
+  awaited: [],
+  errors: [],
+  requests: [],
+};
 
 /**
  * Returns `current` itself unless `update` is newer. An entry stays until an update replaces it or

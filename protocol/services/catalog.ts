@@ -80,6 +80,8 @@ export type CatalogEntry = Checked<typeof catalogEntry>;
 
 /** The state of an agent's proxy. */
 export const proxyReport = record({
+  /** Equal for agents that share a proxy, and empty while none runs. Absent before release 1.2. */
+  proxyId: optional(text(64)),
   /** The ids of the endpoints that have left the catalog, and whose work postpones their signal. */
   draining: list(text(128)),
   /** The number of such requests and connections. The proxy of release 1.0 does not count them. */
@@ -89,6 +91,20 @@ export const proxyReport = record({
   requests: list(record({ service: text(64), version: integer(1), count: integer() })),
 });
 export type ProxyReport = Checked<typeof proxyReport>;
+
+/** Returns undefined for a current proxy. A proxy outlives upgrades. */
+export function describeOutdatedProxy({ awaited, proxyId }: ProxyReport): string | undefined {
+  if (awaited === undefined)
+    return 'release 1.0, which waits for idle connections and holds no clients';
+  if (proxyId === undefined)
+    return 'release 1.1, which may cut transactions and streamed replies when an instance stops';
+  return undefined;
+}
+
+export function formatConnectionWait(count: number, timeoutSeconds: number): string {
+  const connections = count === 1 ? 'connection' : 'connections';
+  return `waits for ${count} busy ${connections}, for at most ${timeoutSeconds} s (shutdown.timeoutSeconds)`;
+}
 
 /** One service's traffic through one proxy. The totals begin when the proxy learns of the service. */
 export const proxyMetrics = record({

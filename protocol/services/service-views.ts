@@ -132,6 +132,8 @@ export interface InstanceView {
   readonly ports?: readonly number[];
   /** While it has no running task: the agent on which resources are reserved for the next one. */
   readonly reservedOn?: string;
+  /** While it drains: the connections and requests, on all proxies, that postpone its stop signal. */
+  readonly awaitedConnections?: number;
   /** What the instance waits for, or why it has failed. */
   readonly message?: string;
 }

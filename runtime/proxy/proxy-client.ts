@@ -16,7 +16,7 @@ import {
   type ProxyStatus,
   type ServiceProxy,
 } from '../../actors/ports/service-proxy.ts';
-import type { ProxyMetrics } from '../../protocol/services/catalog.ts';
+import { describeOutdatedProxy, type ProxyMetrics } from '../../protocol/services/catalog.ts';
 import { lowerPriority } from '../basics/cpu-priority.ts';
 import { spawnWithLog } from '../basics/log-file.ts';
 import { getProgramArgs } from '../process/programs.ts';
@@ -122,9 +122,10 @@ export class ProxyClient implements ServiceProxy {
       }
       if (!isProxyStatus(status)) return this.log.warn('ignoring an invalid status of the proxy');
       this.backoffMs = 0;
-      if (!isChecked && status.report.awaited === undefined)
+      const release = describeOutdatedProxy(status.report);
+      if (!isChecked && release !== undefined)
         this.log.warn(
-          'the service proxy is that of release 1.0, which waits for idle connections and holds no clients: kill it when its connections may break',
+          `the service proxy is that of ${release}: kill it when its connections may break`,
           { pidFile: join(this.directory, proxyFiles.pid) },
         );
       isChecked = true;

@@ -1,4 +1,5 @@
 /** Keeps the listeners, balancers and DNS records of the proxy in line with a catalog. */
+import { randomUUID } from 'node:crypto';
 import { type EventEmitter, once } from 'node:events';
 import type { Server } from 'node:net';
 import type { Logger } from '../../actors/ports/actor.ts';
@@ -37,6 +38,7 @@ const bindFailures: Readonly<Record<string, string>> = {
 
 /** Calls of `apply` and `bindMissing` must not overlap. */
 export class ProxyServer {
+  private readonly id = randomUUID();
   private readonly onDrainChanged: () => void;
   private readonly log: Logger;
   private readonly zone = new DnsZone();
@@ -111,6 +113,7 @@ export class ProxyServer {
     const balancers = [...this.balancers.values()];
     const awaited = balancers.flatMap((balancer) => balancer.listAwaited());
     return {
+      proxyId: this.id,
       draining: [...new Set(awaited.map(({ id }) => id))],
       awaited,
       errors: this.errors,

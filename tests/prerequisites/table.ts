@@ -265,6 +265,10 @@ const table = {
       'redis-tools': 'redis-server',
     },
   },
+  'psql and grpcio': {
+    suites: ['tests/services/stack/restart.'],
+    packages: { 'postgresql-client': 'psql', 'python3-grpcio': pythonModule('grpc') },
+  },
   Spark: {
     suites: ['tests/workloads/spark/', 'tests/workloads/tools/hdfs.'],
     packages: { ...jdk, ...virtualenv },

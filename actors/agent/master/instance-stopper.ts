@@ -4,7 +4,7 @@
  * what the host knows: wait for dependents, leave the proxy, drain, and signal.
  */
 import type { AttemptId } from '../../../protocol/core/ids.ts';
-import type { StopSettings } from '../../../protocol/services/catalog.ts';
+import { formatConnectionWait, type StopSettings } from '../../../protocol/services/catalog.ts';
 import {
   FOREIGN_DEPENDENTS_MS,
   findDependents,
@@ -31,6 +31,7 @@ const DEFAULT_SETTINGS: StopSettings = {
 export interface InstanceStopperDeps {
   readonly clock: Clock;
   readonly registration: Pick<Registration, 'currentMaster' | 'announceDraining'>;
+  readonly catalog: { countAwaitedConnections(endpointId: string): number };
   readonly host: HostShutdown | undefined;
   readonly injectedBugs: InjectedBugs;
   /** An agent that only cleans up does not pass the master's catalog on to the proxy. */
@@ -132,11 +133,17 @@ export class InstanceStopper {
       // An instance that has not started yet has no clients.
       if (attempt.started !== undefined) {
         if (dependents.length > 0) return `stops after ${dependents.sort().join(', ')}`;
-        if (this.isLeftToMaster(entry) || !this.drain(entry, settings)) return 'draining';
+        if (this.isLeftToMaster(entry) || !this.drain(entry, settings))
+          return this.describeDrain(entry, settings);
       }
       this.signal(entry, injectedBugs.has('grace-period-capped') ? graceMs / 10 : graceMs);
     }
     return `has up to ${attempt.lifecycle.snapshot().context.graceMs / 1000} s to exit`;
+  }
+
+  private describeDrain(entry: Entry, { timeoutSeconds }: StopSettings): string {
+    const count = this.deps.catalog.countAwaitedConnections(getEndpointId(entry));
+    return count === 0 ? 'draining' : formatConnectionWait(count, timeoutSeconds);
   }
 
   private listAwaitedDependents(service: string, candidates: readonly string[]): string[] {

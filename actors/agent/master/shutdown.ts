@@ -28,7 +28,7 @@ const requeued: Verdict = {
 };
 
 export interface ShutdownDeps
-  extends Pick<InstanceStopperDeps, 'host' | 'injectedBugs' | 'asksMaster'> {
+  extends Pick<InstanceStopperDeps, 'catalog' | 'host' | 'injectedBugs' | 'asksMaster'> {
   readonly clock: Clock;
   readonly log: Logger;
   readonly timing: AgentTiming;

@@ -14,6 +14,7 @@ export class CatalogReplica {
   private readonly registration: Pick<Registration, 'sendToMaster'>;
   private readonly proxy: ServiceProxy | undefined;
   private catalog = EMPTY_CATALOG;
+  private report = EMPTY_REPORT;
 
   constructor(registration: Pick<Registration, 'sendToMaster'>, proxy: ServiceProxy | undefined) {
     this.registration = registration;
@@ -30,7 +31,14 @@ export class CatalogReplica {
     else this.proxy.apply(this.catalog);
   }
 
+  /** Returns the busy connections that this host's proxy last reported for an unlisted endpoint. */
+  countAwaitedConnections(endpointId: string): number {
+    const { awaited = [] } = this.report;
+    return awaited.reduce((sum, { id, count }) => sum + (id === endpointId ? count : 0), 0);
+  }
+
   private confirm(status: ProxyStatus): void {
+    this.report = status.report;
     this.registration.sendToMaster((epoch) => ({
       type: 'catalogApplied',
       epoch,

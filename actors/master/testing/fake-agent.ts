@@ -47,7 +47,7 @@ export class FakeAgent {
   readonly amendments: MasterMessages['amend'][] = [];
   readonly replacements: MasterMessages['replaceFiles'][] = [];
   readonly catalog = new Map<string, CatalogEntry>();
-  proxyReport: ProxyReport = { draining: [], awaited: [], errors: [], requests: [] };
+  proxyReport: ProxyReport = { proxyId: '', draining: [], awaited: [], errors: [], requests: [] };
   readonly removedVolumes: string[] = [];
   /** The sizes in the last ping, and the usage to report. */
   volumeSizesMiB: Readonly<Record<string, number>> | undefined;

@@ -88,6 +88,7 @@ beforeAll(async () => {
       command: `${which('redis-server')} --port $PORT0 --dir data --save 3600 1 --enable-debug-command yes`,
       ...served,
       listen: redisPort,
+      shutdown: { timeoutSeconds: 3 },
     }),
     apply({
       name: 'db',
@@ -133,11 +134,16 @@ it.each(['with a master', 'without a quorum'])('down %s keeps all data', async (
   const keyCount = how === 'with a master' ? 100 : 200;
   rmSync(join(shared, 'events'));
   await Promise.all([fillPool(), fillRedis(keyCount)]);
+  const idleClient = connect(redisPort, '127.0.0.1').on('error', () => undefined);
+  pool.push(idleClient);
+  idleClient.write('PING\r\n');
+  await once(idleClient, 'data');
   if (how === 'without a quorum')
     for (const child of new DataDirectory(data).readProcesses().children)
       if (child.name === 'coord-1') signalProcess(child, 'SIGSTOP');
   const output = await mesozoo(`down --data ${data}`);
   expect(output).toContain('redis[0] stops after worker');
+  expect(output).toMatch(/redis\[0\] waits for 1 busy connection.*shutdown.timeoutSeconds/);
   expect(output).toContain('redis[0] has up to 30 s to exit');
   expect(output).toContain('data is kept');
   expect(readEvents()).toEqual(['PONG', 'PONG']);

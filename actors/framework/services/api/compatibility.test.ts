@@ -66,7 +66,7 @@ test('new settings of services and tasks are refused until the upgrade is finali
   world.call('task.submit', task(ofTasks.killSignal));
 });
 
-test('a service with a listen port names the hosts whose proxy is that of release 1.0', () => {
+test('a service with a listen port names the hosts whose proxy is that of an older release', () => {
   const agent = world.agents[1]!;
   const current = agent.proxyReport;
   agent.proxyReport = { ...current, awaited: undefined };
@@ -74,6 +74,9 @@ test('a service with a listen port names the hosts whose proxy is that of releas
   expect(world.status.warnings).toEqual([]);
   world.deploy();
   expect(world.status.warnings).toEqual([expect.stringMatching(/a2.* release 1.0.*proxy.pid/)]);
+  agent.proxyReport = { ...current, proxyId: undefined };
+  world.deploy({ count: 1 });
+  expect(world.status.warnings).toEqual([expect.stringMatching(/a2.* release 1.1.*proxy.pid/)]);
   agent.proxyReport = current;
   world.deploy({ count: 2 });
   expect(world.status.warnings).toEqual([]);

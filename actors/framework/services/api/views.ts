@@ -29,7 +29,7 @@ import {
 } from '../model/records.ts';
 import { listSingletonWarnings } from '../placement/singleton.ts';
 import { explainInstance } from '../rollout/deployments.ts';
-import { explainDrain, listProxyWarnings } from '../rollout/draining.ts';
+import { countAwaitedConnections, explainDrain, listProxyWarnings } from '../rollout/draining.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
 import { listPlacementWarnings } from '../rollout/spreading.ts';
 import { listVolumeViews } from '../volumes/status.ts';
@@ -91,13 +91,11 @@ export function toStatus(
   let explanationsLeft = isInspected ? EXPLAINED_MAX : 0;
   const explain = (instance: Instance) => {
     if (explanationsLeft === 0) return undefined;
-    const message =
-      explainInstance(deps.tasks, instance) ??
-      explainDrain(deps.serviceHost.catalog, service, instance) ??
-      instance.volatile.filesError;
+    const message = explainInstance(deps.tasks, instance) ?? instance.volatile.filesError;
     if (message !== undefined) explanationsLeft -= 1;
     return message;
   };
+  const connectionCounts = countAwaitedConnections(deps.serviceHost.catalog);
   const volumes = listVolumeViews(deps, service);
   const warnings = [
     ...listSingletonWarnings(deps, service),
@@ -115,6 +113,7 @@ export function toStatus(
       ...toInstanceView(one),
       reservedOn: findReservedAgent(deps, service, one),
       message: explain(one),
+      ...(isInspected && explainDrain(connectionCounts, service, one)),
     })),
     lastEnds: [...service.volatile.lastEnds.values()]
       .sort((a, b) => a.index - b.index)

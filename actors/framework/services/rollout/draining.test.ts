@@ -21,6 +21,10 @@ test('the proxies learn why an instance is unlisted, and the status says what a 
   expect(world.status.instances[0]!.message).toBe(
     'it waits for 6 busy connections, for at most 30 s (shutdown.timeoutSeconds)',
   );
+  for (const agent of world.agents.slice(1))
+    agent.proxyReport = { ...agent.proxyReport, proxyId: 'shared' };
+  world.run(2_000);
+  expect(world.status.instances[0]!.awaitedConnections).toBe(4);
 });
 
 test.each([

@@ -1,4 +1,8 @@
 /** What a retired instance waits for before its signal. The proxies decide which work counts. */
+import {
+  describeOutdatedProxy,
+  formatConnectionWait,
+} from '../../../../protocol/services/catalog.ts';
 import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
 import type { ServiceCatalog } from '../../../client/system/service-host.ts';
 import type { ServiceDeps } from '../model/contract.ts';
@@ -48,31 +52,40 @@ export function isLingering(
   return timers.isDue(service, volatile.retiredAtMs + delaySeconds * 1000 + LINGERING_AFTER_MS);
 }
 
-/** Returns undefined unless the instance drains, and a proxy has work in progress on it. */
+/** Returns the busy connections of all proxies, by the task id of the unlisted instance. */
+export function countAwaitedConnections(catalog: ServiceCatalog): Map<string, number> {
+  // Each of the agents that share a proxy reports all of its connections.
+  const byProxy = new Map(catalog.listReports().map((one) => [one.proxyId || one.hostname, one]));
+  const counts = new Map<string, number>();
+  for (const { awaited = [] } of byProxy.values())
+    for (const { id, count } of awaited) counts.set(id, (counts.get(id) ?? 0) + count);
+  return counts;
+}
+
+/** Returns undefined unless the instance drains, and connections postpone its signal. */
 export function explainDrain(
-  catalog: ServiceCatalog,
+  connectionCounts: ReadonlyMap<string, number>,
   service: Service,
   { chart, taskId, version }: Instance,
-): string | undefined {
-  if (chart.value !== 'draining') return undefined;
-  const count = catalog
-    .listReports()
-    .flatMap(({ awaited = [] }) => awaited)
-    .reduce((sum, each) => sum + (each.id === taskId ? each.count : 0), 0);
-  if (count === 0) return undefined;
+): { awaitedConnections: number; message: string } | undefined {
+  const count = chart.value === 'draining' ? connectionCounts.get(taskId!) : undefined;
+  if (count === undefined) return undefined;
   const { timeoutSeconds } = getVersion(service, version).settings.shutdown;
-  const connections = count === 1 ? 'connection' : 'connections';
-  return `it waits for ${count} busy ${connections}, for at most ${timeoutSeconds} s (shutdown.timeoutSeconds)`;
+  return {
+    awaitedConnections: count,
+    message: `it ${formatConnectionWait(count, timeoutSeconds)}`,
+  };
 }
 
 /** A proxy outlives upgrades, and only an operator can tell when its connections may break. */
 export function listProxyWarnings(catalog: ServiceCatalog, service: Service): string[] {
-  const outdated = catalog.listReports().filter(({ awaited }) => awaited === undefined);
-  const hosts = [...new Set(outdated.map(({ hostname }) => hostname))].sort();
-  if (hosts.length === 0 || listProxiedPorts(getTargetVersion(service).settings).length === 0)
-    return [];
-  const more = hosts.length > HOSTS_SHOWN_MAX ? ` and ${hosts.length - HOSTS_SHOWN_MAX} more` : '';
-  return [
-    `the proxy on ${hosts.slice(0, HOSTS_SHOWN_MAX).join(', ')}${more} is still that of release 1.0, which waits for idle connections and holds no clients: when its connections may break, run "kill $(cat proxy/proxy.pid)" in the data directory of each upgraded host`,
-  ];
+  if (listProxiedPorts(getTargetVersion(service).settings).length === 0) return [];
+  const byRelease = Map.groupBy(catalog.listReports(), describeOutdatedProxy);
+  return [...byRelease].flatMap(([release, reports]) => {
+    if (release === undefined) return [];
+    const hosts = [...new Set(reports.map(({ hostname }) => hostname))].sort();
+    const more =
+      hosts.length > HOSTS_SHOWN_MAX ? ` and ${hosts.length - HOSTS_SHOWN_MAX} more` : '';
+    return `the proxy on ${hosts.slice(0, HOSTS_SHOWN_MAX).join(', ')}${more} is still that of ${release}: when its connections may break, run "kill $(cat proxy/proxy.pid)" in the data directory of each upgraded host`;
+  });
 }
