@@ -17,7 +17,7 @@ import {
   type ServiceProxy,
 } from '../../actors/ports/service-proxy.ts';
 import { describeOutdatedProxy, type ProxyMetrics } from '../../protocol/services/catalog.ts';
-import { lowerPriority } from '../basics/cpu-priority.ts';
+import { raisePriority } from '../basics/cpu-priority.ts';
 import { spawnWithLog } from '../basics/log-file.ts';
 import { getProgramArgs } from '../process/programs.ts';
 import {
@@ -180,7 +180,8 @@ export class ProxyClient implements ServiceProxy {
       );
       this.child.on('error', onEnd).on('exit', (code, signal) => onEnd(signal ?? code));
       this.child.unref();
-      lowerPriority(this.child);
+      // The proxy inherits the agent's nice value and cgroup, but its new session has its own autogroup.
+      if (this.child.pid !== undefined) raisePriority(this.child.pid);
     } catch (error) {
       onEnd(error);
     }

@@ -22,12 +22,19 @@ function readAutogroupNice(pid: number): number {
   return Number(read(`/proc/${pid}/autogroup`).split(' ').at(-1));
 }
 
-test('every thread of every server is raised if possible, and a task is ten levels below', async () => {
+test('every thread of every server and of the proxy is raised if possible, and a task is ten levels below', async () => {
   const cluster = await startCluster({ coords: 1, masters: 1, agents: 1 });
   onTestFinished(() => cluster.stop());
   const serverNice = mayRaise ? -10 : ownNice;
-  for (const name of ['nats', 'coord-1', 'master-1', 'agent-1']) {
-    const pid = cluster.pidOf(name)!;
+  const service = { name: 'web', command: 'true', count: 0 };
+  await requestJson(await cluster.client(), 'mz.service.apply', service);
+  const readProxyPid = () => Number(read(join(cluster.directory, 'proxy/proxy.pid')));
+  await expect.poll(readProxyPid, { timeout: 30_000 }).toBeGreaterThan(0);
+  expect(read(`/proc/${readProxyPid()}/cgroup`)).toBe(
+    read(`/proc/${cluster.pidOf('agent-1')}/cgroup`),
+  );
+  for (const name of ['nats', 'coord-1', 'master-1', 'agent-1', 'proxy']) {
+    const pid = name === 'proxy' ? readProxyPid() : cluster.pidOf(name)!;
     const values = readdirSync(`/proc/${pid}/task`).flatMap(
       (thread) => read(`/proc/${pid}/task/${thread}/stat`).split(') ')[1]?.split(' ')[16] ?? [],
     );
