@@ -176,6 +176,12 @@ export interface FileReplacement {
   readonly isMounted?: boolean;
 }
 
+/**
+ * Who gets a stop signal. `topmost` is the default: the topmost processes that handle it, and the
+ * others when those have exited. `command` is the main process alone. `all` is only for SIGTERM.
+ */
+export type StopTarget = 'topmost' | 'command' | 'all';
+
 export interface Processes {
   /** Undefined if the host cannot enforce idle priority. */
   readonly lending?: Lending | undefined;
@@ -204,10 +210,10 @@ export interface Processes {
    */
   signal(identity: ProcessIdentity, signal: TaskSignal, to?: SignalTarget): void;
   /**
-   * Starts a grace period, and sends the signal to the topmost processes that handle it. The others
-   * get it when those have exited. The default is the image's STOPSIGNAL, or SIGTERM.
+   * Sends the stop signal, by default the image's STOPSIGNAL or SIGTERM. No process gets it twice,
+   * even if the call is repeated, by this agent process or a later one.
    */
-  terminate?(identity: ProcessIdentity, signal: TaskSignal | undefined): void;
+  terminate?(identity: ProcessIdentity, signal: TaskSignal | undefined, to?: StopTarget): void;
   /**
    * Atomically replaces each file whose content differs, and then sends the signals of those files
    * to the running command, once each. Returns the reason of a failure.

@@ -235,6 +235,22 @@ export function testRecovery(at: ExecutorFixture): void {
     expect(await at.agent.adopt(late).ended).toMatchObject({ exitCode: 6 });
   });
 
+  it.each(['topmost', 'command', 'all'] as const)(
+    'sends no second stop signal after a restart: %s',
+    async (to) => {
+      const running = await at.start(`trap "echo signalled" TERM; ${WAIT}; sleep 0.3`);
+      at.agent.executor.terminate!(running.handle, 'SIGTERM', to);
+      await eventually(() => at.agent.output(running.task)).toContain('signalled');
+      at.agent.processes.close();
+      at.agent.open();
+      const { handle, ended } = at.agent.adopt(running);
+      at.agent.executor.terminate!(handle, 'SIGTERM', to);
+      at.release(running);
+      await ended;
+      expect(at.agent.output(running.task)).toBe('ready\nsignalled\n');
+    },
+  );
+
   it("does not signal an unrelated process that reuses a finished task's pid", async () => {
     const running: Running = await at.agent.start(at.task('sleep 0.05; exit 2'));
     await running.ended;

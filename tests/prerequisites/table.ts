@@ -269,6 +269,10 @@ const table = {
     suites: ['tests/services/stack/restart.'],
     packages: { 'postgresql-client': 'psql', 'python3-grpcio': pythonModule('grpc') },
   },
+  nginx: {
+    suites: ['tests/services/stack/stop.'],
+    unpacked: { nginx: 'nginx' },
+  },
   Spark: {
     suites: ['tests/workloads/spark/', 'tests/workloads/tools/hdfs.'],
     packages: { ...jdk, ...virtualenv },

@@ -322,10 +322,10 @@ export class AttemptRunner implements AttemptControl {
       executor.signal(handle, signal);
       // A killed process needs cpu time to exit.
       this.raisePriority(attempt);
-    } else if (terminatesCommandOnly) executor.signal(handle, killSignal ?? signal, 'command');
-    else if ((isInstance || killSignal) && executor.terminate)
-      executor.terminate(handle, killSignal);
-    else executor.signal(handle, signal);
+    } else if (executor.terminate === undefined) executor.signal(handle, signal);
+    else if (terminatesCommandOnly) executor.terminate(handle, killSignal ?? signal, 'command');
+    else if (isInstance || killSignal) executor.terminate(handle, killSignal, 'topmost');
+    else executor.terminate(handle, signal, 'all');
     // A stopped process does not handle SIGTERM.
     if (attempt.amendment?.isSuspended) this.forwardSignal(attempt, 'SIGCONT', 'all');
   }

@@ -10,7 +10,7 @@ import type { AttemptId } from '../../../protocol/core/ids.ts';
 import type { SignalTarget, TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
 import type { TcpEnds } from '../../ports/actor.ts';
 import type { ExecHandlers, ExecProcess, ExecSpec, ProbeTarget } from '../../ports/exec.ts';
-import type { LaunchFailure, ProcessEnd, ProcessUsage } from '../../ports/processes.ts';
+import type { LaunchFailure, ProcessEnd, ProcessUsage, StopTarget } from '../../ports/processes.ts';
 import type { Inputs } from '../../ports/task-files.ts';
 import type { Handle } from '../model/attempt.ts';
 import type { Status } from '../model/status.ts';
@@ -44,7 +44,7 @@ export interface ProcessBackedExecutor<Own extends Handle = Handle> {
   /** Signals all processes of the attempt. Does nothing if they are gone. */
   signal(handle: Own, signal: TaskSignal, to?: SignalTarget): void;
   /** As `Processes.terminate`. */
-  terminate?(handle: Own, signal: TaskSignal | undefined): void;
+  terminate?(handle: Own, signal: TaskSignal | undefined, to?: StopTarget): void;
   /** As `Processes.isPeerOf`. */
   isPeerOf?(handle: Own, connection: TcpEnds): boolean;
   /** Changes `CgroupLimits.cpus` of a running attempt. */

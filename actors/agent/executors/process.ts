@@ -50,10 +50,10 @@ export function processExecutor(
     watch: (attemptId, identity, ended) =>
       processes.watch(attemptId, identity, (end) => ended(withCause(processes, attemptId, end))),
     signal: (identity, signal, to) => processes.signal(identity, signal, to),
-    terminate: (identity, signal) =>
+    terminate: (identity, signal, to) =>
       processes.terminate
-        ? processes.terminate(identity, signal)
-        : processes.signal(identity, signal ?? 'SIGTERM'),
+        ? processes.terminate(identity, signal, to)
+        : processes.signal(identity, signal ?? 'SIGTERM', to === 'command' ? to : undefined),
     isPeerOf: (identity, connection) => processes.isPeerOf?.(identity, connection) === true,
     setCpuWeight: (identity, cpus) => processes.setCpuWeight?.(identity, cpus),
     resize: (identity, size) => processes.resize(identity, size),

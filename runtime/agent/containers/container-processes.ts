@@ -17,6 +17,7 @@ import type {
   ProcessEnd,
   ProcessIdentity,
   ProcessUsage,
+  StopTarget,
 } from '../../../actors/ports/processes.ts';
 import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
 import {
@@ -31,11 +32,12 @@ import { listAllowedCpus } from '../host/host-load.ts';
 import type { User, UserLookupResult } from '../host/users.ts';
 import { findReloadTargets } from '../linux/signal-targets.ts';
 import { sendSignal } from '../linux/signals.ts';
+import { StopRecord } from '../linux/stop-record.ts';
 import { Termination } from '../linux/termination.ts';
 import { LinuxProcesses } from '../processes/processes.ts';
-import { getFullWork, getWorkDirectory } from '../sandbox/layout.ts';
+import { getFullWork, getRecordPath, getWorkDirectory } from '../sandbox/layout.ts';
 import { replaceFile } from '../sandbox/replace-file.ts';
-import { findStarted } from '../sandbox/runs.ts';
+import { findStarted, hasGrace, setGrace } from '../sandbox/runs.ts';
 import { buildExecSpec, findSandboxCommand, prepareSandbox, probeSandbox } from './bubblewrap.ts';
 import { findBridgeAddress } from './docker/bridge.ts';
 import { ContainerCheckpoint } from './docker/checkpoint.ts';
@@ -45,13 +47,12 @@ import { DockerExec } from './docker/exec.ts';
 import { ContainerInventory } from './docker/inventory.ts';
 import type { ListedMount } from './docker/permissions.ts';
 import { prepareContainer } from './docker/prepare.ts';
+import { toLaunchFailure } from './launch/failure.ts';
 import { addWorkingDirectory, buildSourceCreationLines, findMounts } from './launch/mounts.ts';
 import type { PreparedLaunch } from './launch/prepared.ts';
 
 const PING_MS = 5_000;
 const ENGINE_OUTAGE_MS = 120_000;
-/** Docker's minimum memory limit. */
-const MEM_MIB_MIN = 6;
 const engineInfo = record({ CgroupDriver: optional(anyText) });
 
 type Launched = ProcessIdentity | LaunchFailure;
@@ -199,17 +200,36 @@ export class ContainerProcesses extends LinuxProcesses {
       sendSignal(findSandboxCommand(identity.pid) ?? 0, signal);
   }
 
-  /** See `Processes.terminate`. A repeated call sends nothing: many servers would take it as an order to hurry. */
-  terminate(identity: ProcessIdentity, signal: TaskSignal | undefined): void {
+  /** See `Processes.terminate`. */
+  terminate(
+    identity: ProcessIdentity,
+    signal: TaskSignal | undefined,
+    to: StopTarget = 'topmost',
+  ): void {
     if (this.terminating.has(identity)) return;
     this.terminating.add(identity);
-    if (identity.container?.kind === 'image') {
-      void this.findContainer(identity)?.terminate(signal);
+    if (identity.container?.kind === 'image')
+      void this.findContainer(identity)?.terminate(signal, to);
+    else this.terminateProcesses(identity, signal ?? 'SIGTERM', to);
+  }
+
+  private terminateProcesses(identity: ProcessIdentity, signal: TaskSignal, to: StopTarget): void {
+    const run = this.findRun(identity);
+    if (run === undefined) return;
+    if (to === 'all') {
+      // This signal starts the grace period, whose marker is record enough.
+      if (!hasGrace(run)) this.signal(identity, 'SIGTERM');
       return;
     }
-    this.startGrace(identity);
-    const deps = { listMembers: () => this.listMembers(identity), closed: this.closing.signal };
-    void new Termination(deps, signal ?? 'SIGTERM').run();
+    const record = new StopRecord(getRecordPath(run, 'signalled'));
+    if (to === 'topmost') {
+      setGrace(run, true);
+      const listMembers = () => this.listMembers(identity);
+      void new Termination({ listMembers, record, closed: this.closing.signal }, signal).run();
+    } else if (record.isEmpty) {
+      record.add(['task']);
+      this.signal(identity, signal, 'command');
+    }
   }
 
   /** See `Processes.replaceFiles`. */
@@ -325,7 +345,7 @@ export class ContainerProcesses extends LinuxProcesses {
     if (id === undefined) return { ...launched, container: created.identity };
     const container = this.track(sandbox, id, launched);
     signal.addEventListener('abort', () => {
-      if (!this.closing.signal.aborted) void container.signal('SIGTERM');
+      if (!this.closing.signal.aborted) container.cancelStart('SIGTERM');
     });
     await container.started;
     const refusal = checkpoint.readStartError();
@@ -378,17 +398,3 @@ export class ContainerProcesses extends LinuxProcesses {
 }
 
 const OFF = 'this agent cannot run images: it was started with --docker-socket off';
-
-function toLaunchFailure(
-  failure: string,
-  { kind }: ContainerSpec,
-  { cgroupLimits }: LaunchSpec,
-): LaunchFailure {
-  const memMiB = cgroupLimits?.memMiBMax ?? MEM_MIB_MIN;
-  return kind === 'image' && memMiB < MEM_MIB_MIN
-    ? {
-        failure: `a container cannot start with ${memMiB} MiB of memory, the minimum is ${MEM_MIB_MIN} MiB: request more with --mem`,
-        reason: 'REASON_CONTAINER_LIMITATION_MEMORY',
-      }
-    : { failure, reason: 'REASON_CONTAINER_LAUNCH_FAILED' };
-}

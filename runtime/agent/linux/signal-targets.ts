@@ -9,14 +9,16 @@ import { type ProcessStat, readProc } from './proc.ts';
 
 const SHELL_NAME = /^-?(a|ba|da|k|z)?sh$/;
 /**
- * Programs that start another and exit with it. What they do with a signal is of no use: `su` kills
- * its child two seconds later, `timeout` signals all workers, and `npm` only its shell.
+ * The agent's own bubblewrap, and the launchers that docs/guides/services.md names. What they do with
+ * a signal is of no use: `su` kills its child two seconds later, `timeout` signals all workers, and
+ * `npm` only its shell.
  */
-const LAUNCHER_NAME =
-  /^Name:\t(npm( .*)?|bwrap|docker-init|dumb-init|tini(-static)?|su|runuser|sudo|timeout)$/m;
+const LAUNCHER_NAME = /^Name:\t(bwrap|npm( .*)?|su|runuser|sudo|timeout)$/m;
+/** An init process would forward a reload signal to a shell, which dies of it. */
+const INIT_NAME = /^Name:\t(docker-init|dumb-init|tini(-static)?)$/m;
 
 export interface Disposition {
-  readonly kind: 'shell' | 'launcher' | 'program';
+  readonly kind: 'shell' | 'launcher' | 'init' | 'program';
   readonly handles: boolean;
 }
 
@@ -24,14 +26,18 @@ export interface Disposition {
 export function readDisposition({ pid }: ProcessStat, signal: TaskSignal): Disposition {
   const status = readProc(`/proc/${pid}/status`) ?? '';
   const catches = isInMask(status, 'SigCgt', signal);
-  if (LAUNCHER_NAME.test(status)) return { kind: 'launcher', handles: catches };
   // The name in `status` is that of the script.
-  const [program = ''] = readProc(`/proc/${pid}/cmdline`)?.split('\0', 1) ?? [];
-  if (SHELL_NAME.test(basename(program))) return { kind: 'shell', handles: catches };
+  const [program = '', ...args] = readProc(`/proc/${pid}/cmdline`)?.split('\0') ?? [];
+  if (SHELL_NAME.test(basename(program))) {
+    // A shell catches SIGINT even without a trap.
+    const handles = catches && !(signal === 'SIGINT' && isCommandWithoutTrap(args));
+    return { kind: 'shell', handles };
+  }
+  if (LAUNCHER_NAME.test(status)) return { kind: 'launcher', handles: catches };
   // A server that uses signalfd or sigwait blocks the signal instead of catching it. During sigwait
   // itself, the kernel shows it as unblocked.
-  const awaits = isInMask(status, 'SigBlk', signal) || sleepsIn(pid, 'sigtimedwait');
-  return { kind: 'program', handles: catches || awaits };
+  const awaits = isInMask(status, 'SigBlk', signal) || isInSigwait(pid);
+  return { kind: INIT_NAME.test(status) ? 'init' : 'program', handles: catches || awaits };
 }
 
 /** Returns the topmost of `roots` and their descendants that match. */
@@ -72,17 +78,25 @@ export function findReloadTargets(
   const find = (matches: (found: Disposition) => boolean) =>
     findTopmost(members, members.slice(0, 1), (one) => matches(readDisposition(one, signal)));
   const servers = find(({ kind, handles }) => handles && kind === 'program');
-  return servers.length > 0 ? servers : find(({ handles }) => handles);
+  return servers.length > 0 ? servers : find(({ kind, handles }) => handles && kind !== 'init');
 }
 
-/** Whether the process sleeps in a kernel function whose name contains `call`. */
-export function sleepsIn(pid: number, call: string): boolean {
-  return readProc(`/proc/${pid}/wchan`)?.includes(call) === true;
+/** Whether the process has been sent the signal while it blocks it. */
+export function isPending(pid: number, signal: TaskSignal): boolean {
+  return isInMask(readProc(`/proc/${pid}/status`) ?? '', 'ShdPnd', signal);
 }
 
-/** A shell starts its background jobs with SIGINT and SIGQUIT ignored. A program may undo that. */
-export function isBackgroundJob({ pid }: ProcessStat): boolean {
-  return isInMask(readProc(`/proc/${pid}/status`) ?? '', 'SigIgn', 'SIGQUIT');
+function isInSigwait(pid: number): boolean {
+  return readProc(`/proc/${pid}/wchan`)?.includes('sigtimedwait') === true;
+}
+
+/** Whether a shell's arguments are `-c COMMAND`, possibly after other options, without a `trap`. */
+function isCommandWithoutTrap(args: readonly string[]): boolean {
+  const isOption = (arg: string, at: number) =>
+    /^[-+]/.test(arg) || /^[-+]\w*o$/.test(args[at - 1] ?? '');
+  const operand = args.findIndex((arg, at) => !isOption(arg, at));
+  const hasCommand = args.slice(0, operand).some((option) => /^-\w*c/.test(option));
+  return hasCommand && !/\btrap\s/.test(args[operand] ?? '');
 }
 
 /** `status` is the text of /proc/PID/status. */

@@ -55,7 +55,6 @@ import {
   parseStarted,
   readStarted,
   type StartRecord,
-  setGrace,
 } from '../sandbox/runs.ts';
 import { TemporaryDirectories } from '../sandbox/temporary.ts';
 import { Trash } from '../sandbox/trash.ts';
@@ -224,9 +223,9 @@ export class LinuxProcesses implements Processes {
     );
   }
 
-  protected startGrace(identity: ProcessIdentity): void {
-    const tree = this.trees.get(getIdentityKey(identity));
-    if (tree !== undefined) setGrace(tree.started.run, true);
+  /** Returns undefined once the command's exit has been reported. */
+  protected findRun(identity: ProcessIdentity): string | undefined {
+    return this.trees.get(getIdentityKey(identity))?.started.run;
   }
 
   /** The main process comes first. */

@@ -1,7 +1,15 @@
 /** Real databases and workers through `service restart` and `mesozoo down`. The tests share a cluster. */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -129,6 +137,38 @@ it('a restart lets workers finish their jobs, and stops PostgreSQL cleanly under
   expect(readEvents()).toEqual(['PONG', 'PONG']);
   expect(await mesozoo('service logs db')).toContain('database system was shut down at');
 });
+
+it.concurrent.for(['bash', 'dash'])(
+  'nginx finishes a download while a %s script stops it',
+  async (shell, { expect }) => {
+    const [name, port] = [`nginx-${shell}`, await reservePort()];
+    const directory = join(shared, name);
+    const sizeBytes = 600_000;
+    const temporaryPaths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
+      (kind) => `${kind}_temp_path tmp;`,
+    );
+    const files = {
+      download: 'x'.repeat(sizeBytes),
+      'nginx.conf': `daemon off; pid pid; error_log log notice; events {}
+      http { access_log off; ${temporaryPaths.join(' ')}
+        server { listen 127.0.0.1:${port}; root .; limit_rate 75k; } }`,
+      'start.sh': `${which('nginx')} -p ${directory} -e log -c nginx.conf & pid=$!
+      trap 'kill -QUIT $pid; wait $pid' TERM
+      wait $pid`,
+    };
+    mkdirSync(directory);
+    for (const [file, text] of Object.entries(files)) writeFileSync(join(directory, file), text);
+    const readinessCheck = { command: `test -e ${directory}/pid` };
+    await apply({ name, argv: [shell, join(directory, 'start.sh')], readinessCheck });
+
+    const response = await fetch(`http://127.0.0.1:${port}/download`);
+    const [body] = await Promise.all([response.text(), mesozoo(`service stop ${name}`)]);
+    expect(body.length).toBe(sizeBytes);
+    expect(readFileSync(join(directory, 'log'), 'utf8').match(/SIG(QUIT|TERM)/g)).toEqual([
+      'SIGQUIT',
+    ]);
+  },
+);
 
 it.each(['with a master', 'without a quorum'])('down %s keeps all data', async (how) => {
   const keyCount = how === 'with a master' ? 100 : 200;

@@ -3,10 +3,11 @@
  * until its removal.
  */
 
+import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Logger } from '../../../../actors/ports/actor.ts';
-import type { ProcessEnd, ProcessUsage } from '../../../../actors/ports/processes.ts';
+import type { ProcessEnd, ProcessUsage, StopTarget } from '../../../../actors/ports/processes.ts';
 import type { TerminalSize } from '../../../../protocol/agents/attachment.ts';
 import { flag, optional, record } from '../../../../protocol/core/checks.ts';
 import {
@@ -18,6 +19,7 @@ import {
 import { toCpuShares } from '../../cgroups/settings.ts';
 import { type ProcessStat, readEnvironment, readKernelUnits, sumUsage } from '../../linux/proc.ts';
 import { getSignalName, sendSignal } from '../../linux/signals.ts';
+import { StopRecord } from '../../linux/stop-record.ts';
 import { Termination } from '../../linux/termination.ts';
 import { formatMemoryLimit } from '../../sandbox/limitation.ts';
 import type { CreatedContainer } from '../launch/prepared.ts';
@@ -92,30 +94,32 @@ export class Container {
   /** See `Processes.signal`. */
   async signal(signal: TaskSignal, to?: SignalTarget): Promise<void> {
     const isEnding = signal === 'SIGKILL' || (signal === 'SIGTERM' && to === undefined);
-    if (isEnding) this.endingSignal = signal;
-    // A prelude may hang on its file system. If the container starts anyway, it is removed by
-    // force.
-    if (isEnding && !this.checkpoint.has('started')) this.relay.kill();
+    if (isEnding) this.cancelStart(signal);
     await this.started;
     while (!this.hasEnded && !(await this.deliver(signal, to))) await this.wait(GRACE_POLL_MS);
   }
 
+  /** Gives up a start that is not complete, because a prelude may hang on its file system. */
+  cancelStart(endingSignal: TaskSignal): void {
+    this.endingSignal = endingSignal;
+    if (!this.checkpoint.has('started')) this.relay.kill();
+  }
+
   /** See `Processes.terminate`. */
-  async terminate(chosen: TaskSignal | undefined): Promise<void> {
+  async terminate(chosen: TaskSignal | undefined, to: StopTarget): Promise<void> {
     const name = chosen ?? normalizeSignal(this.created?.stopSignal ?? 'SIGTERM');
     const signal = taskSignals.find((known) => known === name);
-    this.endingSignal = signal ?? 'SIGTERM';
-    if (!this.checkpoint.has('started')) this.relay.kill();
+    const record = new StopRecord(join(this.checkpoint.directory, 'signalled'));
+    this.cancelStart(signal ?? 'SIGTERM');
     await this.started;
     while (!this.hasEnded) {
       const members = this.members();
       if (signal === undefined || this.procsFile === undefined || !members.every(maySignal)) {
-        if (await this.signalByEngine(name)) return;
-      } else if (this.excludeInit(members).length > 0) {
-        if (this.created?.hasInit) void this.pauseInit();
-        const deps = { listMembers: () => this.members(), closed: this.deps.closed };
-        return new Termination(deps, signal).run();
-      } else if (await this.deliver('SIGCONT', 'all')) return;
+        if (!record.isEmpty) return;
+        if (await this.signalByEngine(name)) return record.add(['task']);
+      } else if (this.excludeInit(members).length > 0)
+        return this.terminateProcesses(signal, to, record);
+      else if (await this.deliver('SIGCONT', 'all')) return;
       await this.wait(GRACE_POLL_MS);
     }
   }
@@ -189,6 +193,19 @@ export class Container {
     const isKill = signal === 'SIGKILL' && (to ?? 'all') === 'all';
     for (const { pid } of isKill ? members : selectTargets(processes, to)) sendSignal(pid, signal);
     return true;
+  }
+
+  private terminateProcesses(signal: TaskSignal, to: StopTarget, record: StopRecord): void {
+    // Also after an earlier agent process has sent the signal, because init must be continued.
+    if (this.created?.hasInit && to !== 'command') void this.pauseInit();
+    if (record.has('task')) return;
+    const listMembers = () => this.excludeInit(this.members());
+    if (to === 'topmost') {
+      void new Termination({ listMembers, record, closed: this.deps.closed }, signal).run();
+      return;
+    }
+    record.add(['task']);
+    for (const { pid } of selectTargets(listMembers(), to)) sendSignal(pid, signal);
   }
 
   /** Returns false if the engine is unavailable. */

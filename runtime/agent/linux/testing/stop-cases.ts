@@ -58,9 +58,21 @@ export const stopCases: readonly StopCase[] = [
     output: ['saved'],
   },
   {
-    name: 'a server in the foreground of a shell with a trap gets it too',
-    script: `trap 'echo trap' TERM; $SERVER; :`,
-    output: [...output, 'trap'],
+    name: 'a command in the foreground of a shell with a trap gets nothing',
+    script: `trap 'echo trap; exit' TERM; perl -le '$| = 1; $SIG{TERM} = sub { print "signalled" }; print "ready"; sleep 2'; sleep 999 & wait`,
+    output: ['trap'],
+  },
+  {
+    name: 'a trap for SIGINT is trusted too',
+    script: `trap 'kill -QUIT $!; wait' INT; $SERVER & wait`,
+    signal: 'SIGINT',
+    output: ['job done', 'server got QUIT'],
+  },
+  {
+    name: 'a script is trusted, whatever its name and arguments',
+    script: `printf '#!/bin/sh\\n%s' 'trap "kill -QUIT \\$!; wait" INT; $SERVER & wait' >su; chmod +x su; exec ./su -c x`,
+    signal: 'SIGINT',
+    output: ['job done', 'server got QUIT'],
   },
   {
     name: 'SIGINT passes a shell, which always catches it',
