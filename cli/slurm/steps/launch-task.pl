@@ -9,6 +9,7 @@ use strict;
 
 my %NUMBER = map { /(.*)=(.*)/ ? ($1, $2 + 0) : () } @ARGV;
 my ($PR_SET_PDEATHSIG, $SIGKILL) = (1, 9);
+my ($SIG_BLOCK, $SIG_UNBLOCK, $TERM_SET) = (0, 1, pack('Q', 1 << 14));
 # Signals to the whole job or to a terminal's process group are meant for the task.
 my @IGNORED = qw(HUP INT QUIT TERM USR1 USR2 ALRM XCPU PIPE);
 $SIG{$_} = 'IGNORE' for @IGNORED;
@@ -22,10 +23,15 @@ my @argv = splice @rest, 0, $count or exit 1;
 umask $umask;
 chdir $directory or fail("chdir(): $directory");
 
+# A blocked SIGTERM stays pending, which shows local-task.ts that the task has got it with the whole process group.
+syscall $NUMBER{sigprocmask}, $SIG_BLOCK, $TERM_SET, 0, 8;
 my $pid = fork // fail('fork()');
 become_task() unless $pid;
+# This discards a pending signal, which may have come before the task existed.
+$SIG{TERM} = 'IGNORE';
 my ($status, $usage) = (pack('i'), pack('l!18'));
 syscall($NUMBER{wait4}, $pid, $status, 0, $usage) == $pid or fail('wait4()');
+syscall $NUMBER{sigprocmask}, $SIG_UNBLOCK, $TERM_SET, 0, 8;
 $SIG{$_} = 'DEFAULT' for @IGNORED;
 $ENV{SLURM_TASK_PID} = $pid;
 system { $epilog } $epilog if length $epilog;
@@ -36,6 +42,7 @@ sub become_task {
   end_with_parent();
   $SIG{$_} = 'DEFAULT' for @IGNORED;
   syswrite $srun, "$$\n";
+  syscall $NUMBER{sigprocmask}, $SIG_UNBLOCK, $TERM_SET, 0, 8;
   $ENV{SLURM_TASK_PID} = $$;
   run_prolog() if length $prolog;
   my $resource = 0;

@@ -10,7 +10,9 @@ import { Socket } from 'node:net';
 import { constants as os } from 'node:os';
 import { join } from 'node:path';
 import type { Writable } from 'node:stream';
+import { readStat } from '../../../runtime/agent/linux/proc.ts';
 import { ProcessTable } from '../../../runtime/agent/linux/process-table.ts';
+import { isPending } from '../../../runtime/agent/linux/signal-targets.ts';
 import { sendSignal } from '../../../runtime/agent/linux/signals.ts';
 import { getKernelNumbers } from '../../../runtime/agent/wrapper/kernel-numbers.ts';
 import type { Stream } from '../../tasks/stream.ts';
@@ -145,13 +147,27 @@ export function startLocalTask(
     closeSync(writer);
     return readAll(reader, (bytes) => output(stream, bytes), exited);
   });
+  let hasSkippedTerm = false;
+  const forward = (pid: number, signal: NodeJS.Signals) => {
+    // The evidence stays, so it accounts for one signal only.
+    if (signal === 'SIGTERM' && !hasSkippedTerm && hasGroupGotTerm(child.pid!, pid))
+      hasSkippedTerm = true;
+    else signalTask(pid, signal);
+  };
   return {
     stdin: child.stdin,
     ended: Promise.all(reading).then(() => exited),
-    signal: (signal) => void started.then((pid) => hasEnded || signalTask(pid, signal)),
+    signal: (signal) => void started.then((pid) => hasEnded || forward(pid, signal)),
     sendPmi: (text) => void pmi?.write(text, 'latin1'),
     sendPmix: (message) => pmix.receive(message),
   };
+}
+
+/** A SIGTERM for the whole job reaches the task directly, and srun's would be its second. */
+function hasGroupGotTerm(launcherPid: number, taskPid: number): boolean {
+  return (
+    isPending(launcherPid, 'SIGTERM') && readStat(launcherPid)?.group === readStat(taskPid)?.group
+  );
 }
 
 /** A script cannot pass SIGKILL on, and an MPI rank that it has started would spin until the job ends. */

@@ -41,11 +41,13 @@ export async function runTasks(
 ): Promise<{ ends: TaskEnd[]; timedOut: boolean }> {
   const tasks: StepTask[] = [];
   let timedOut = false;
+  let hasSentTerm = false;
   const signalAll = (signal: NodeJS.Signals) => {
+    hasSentTerm ||= signal === 'SIGTERM';
     for (const task of tasks) task.signal(signal);
   };
   const terminate = () => {
-    signalAll('SIGTERM');
+    if (!hasSentTerm) signalAll('SIGTERM');
     startTimer(KILL_WAIT_SECONDS, () => signalAll('SIGKILL'));
   };
   for (const signal of PASSED_SIGNALS) process.on(signal, () => signalAll(signal));

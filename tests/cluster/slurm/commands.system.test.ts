@@ -98,6 +98,22 @@ END
     expect(lines).toEqual(['step', 'script', 'passed', has('DUE TO JOB REQUEUE'), 'again 1']);
   });
 
+  it('send SIGTERM once to the task of a cancelled job', async () => {
+    const lines = await shell(`cat >count.pl <<'END'
+$SIG{TERM} = sub { $count++ };
+open my $ready, '>', 'ready';
+sleep 1 until $count;
+sleep 1;
+open my $result, '>', 'count';
+print $result "$count\\n";
+END
+      id=$(sbatch --parsable --wrap 'srun perl count.pl')
+      await test -e ready
+      scancel $id; await test -s count
+      cat count`);
+    expect(lines).toEqual(['1']);
+  });
+
   it('requeue a job and survive its SIGTERM, even while exiting', async () => {
     const lines = await shell(`cat >signalled.cjs <<'END'
 process.on('exit', () => require('node:child_process').execSync('while kill $PPID; do :; done >&- 2>&- & sleep 0.1'))
