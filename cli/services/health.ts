@@ -16,6 +16,8 @@ import { replaceIds } from '../../protocol/tasks/text/abbreviate.ts';
 import { formatTable } from '../format/table.ts';
 
 const ALERTS_MAX = 10;
+export const FORCED_KILL_REMEDY =
+  'if a script starts the server, start it with "exec"; otherwise raise killGraceSeconds, or set the killSignal that its program expects';
 
 /** Returns a table with its heading, or an empty text if no task has ended. */
 export function formatLastEnds({ name, lastEnds = [] }: ServiceStatus, nowMs: number): string {
@@ -33,7 +35,11 @@ export function formatLastEnds({ name, lastEnds = [] }: ServiceStatus, nowMs: nu
     shown,
   );
   const part = shown.length < lastEnds.length ? `, ${shown.length} of ${lastEnds.length}` : '';
-  return `\nLast ends${part} (their output: mesozoo service logs --previous ${name})\n${table}`;
+  const wasKilled = lastEnds.some(({ killedAfterSeconds }) => killedAfterSeconds !== undefined);
+  const hint = wasKilled
+    ? `An instance did not exit within its grace period: ${FORCED_KILL_REMEDY}\n`
+    : '';
+  return `\nLast ends${part} (their output: mesozoo service logs --previous ${name})\n${table}${hint}`;
 }
 
 /** Returns one line for each service that needs attention, the most severe first. */

@@ -6,7 +6,7 @@ import type {
   InstanceView,
   ServiceStatus,
 } from '../../protocol/services/service-views.ts';
-import { formatForcedKill, parseForcedKill } from '../../protocol/services/stop-policy.ts';
+import { formatForcedKill } from '../../protocol/services/stop-policy.ts';
 import type { Context } from '../core/context.ts';
 import {
   formatIndexes,
@@ -15,6 +15,7 @@ import {
   formatState,
   paintState,
 } from './format.ts';
+import { FORCED_KILL_REMEDY } from './health.ts';
 import { send } from './requests.ts';
 
 /** Every instance is queued and fails its check for a moment, which needs no explanation. */
@@ -80,8 +81,8 @@ export class ProgressReporter {
       const { index, taskId } = instance;
       if (taskId === undefined) continue;
       try {
-        const { message } = await send(this.context, 'task.get', { taskId });
-        this.reportForcedKill(name, index, parseForcedKill(message));
+        const { killedAfterSeconds } = await send(this.context, 'task.get', { taskId });
+        this.reportForcedKill(name, index, killedAfterSeconds);
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
         // The removal has succeeded, so this is no failure of the command.
@@ -104,7 +105,7 @@ export class ProgressReporter {
   private reportForcedKill(name: string, index: number, graceSeconds: number | undefined): void {
     if (graceSeconds === undefined) return;
     this.context.report(
-      `${name}: warning: ${name}[${index}] was ${formatForcedKill(graceSeconds)}: raise killGraceSeconds, or set the killSignal that its program expects`,
+      `${name}: warning: ${name}[${index}] was ${formatForcedKill(graceSeconds)}: ${FORCED_KILL_REMEDY}`,
     );
   }
 

@@ -351,6 +351,9 @@ const statusUpdate = record({
   signal: optional(text(32)),
   /** The program was missing or not executable. */
   notExecuted: optional(flag),
+  /** See `KillDetails`. Agents before 1.2 send neither. */
+  killedAfterSeconds: optional(numberIn(0, Number.MAX_SAFE_INTEGER)),
+  memoryKill: optional(text(200)),
   /** The launch failed because the directories of these volumes are missing. */
   missingVolumes: optional(list(volumeId)),
   checks: optional(checkResults),

@@ -83,6 +83,10 @@ export interface TaskStatus extends Readonly<StatusDetails> {
    * a shell would return.
    */
   readonly not_executed?: boolean;
+  /** Mesozoo extensions: see `KillDetails` and `HealthView`. */
+  readonly killed_after_seconds?: number;
+  readonly memory_kill?: string;
+  readonly check_timed_out?: boolean;
   readonly used?: Used | undefined;
   /** Mesozoo extension: the report of an ended task that has `keepsReport`. */
   readonly report?: string | undefined;

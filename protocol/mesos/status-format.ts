@@ -76,6 +76,9 @@ export function toWireStatus(status: TaskStatus, isPartitionAware = false): Wire
     signal,
     used: _,
     report: __,
+    killed_after_seconds: _killedAfterSeconds,
+    memory_kill: _memoryKill,
+    check_timed_out: _checkTimedOut,
     reason: internalReason,
     ...fields
   } = status;

@@ -28,17 +28,9 @@ export function withOldDefaultGrace<Request extends Grace>(request: Request): Re
     : request;
 }
 
-const FORCED_KILL = /killed after its grace period of ([\d.]+) s/;
-
 /** The words by which a terminal status says that an instance needed SIGKILL. */
 export function formatForcedKill(graceSeconds: number): string {
   return `killed after its grace period of ${graceSeconds} s`;
-}
-
-/** Returns the grace period that `formatForcedKill` has put into a message, if any. */
-export function parseForcedKill(message = ''): number | undefined {
-  const seconds = FORCED_KILL.exec(message)?.[1];
-  return seconds === undefined ? undefined : Number(seconds);
 }
 
 /**

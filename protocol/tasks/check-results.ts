@@ -24,6 +24,8 @@ export const checkResults = record({
    */
   failures: optional(integer()),
   readiness: optional(checkStatus),
+  /** While checks fail: whether all of them merely time out. Agents before 1.2 do not say. */
+  timedOut: optional(flag),
 });
 export type CheckResults = Checked<typeof checkResults>;
 
@@ -34,6 +36,8 @@ export interface HealthView {
   ready?: boolean | undefined;
   /** Why the task is unhealthy or not ready. */
   checkMessage?: string | undefined;
+  /** Whether the failing checks merely time out. Absent if unknown, and for a gang as a whole. */
+  checkTimedOut?: boolean | undefined;
 }
 
 export function hasPassed({ command, http, tcp }: CheckStatus): boolean {
@@ -41,14 +45,10 @@ export function hasPassed({ command, http, tcp }: CheckStatus): boolean {
   return command?.exit_code === 0 || tcp?.succeeded === true || (code >= 200 && code < 400);
 }
 
-/** Describes a check's timeout. `isCheckTimeout` depends on the wording, which 1.0 has too. */
-export function formatCheckTimeout(seconds: number): string {
-  return `timed out after ${seconds} s`;
-}
-
-/** Whether the message of a failed check says that it timed out. Mesos' results cannot tell. */
-export function isCheckTimeout(message: string | undefined): boolean {
-  return /timed out after \S+ s$/.test(message ?? '');
+/** Whether the check has got an answer, and that was a failure. */
+export function hasFailedOutright(status: CheckStatus): boolean {
+  const answer = status.command?.exit_code ?? status.http?.status_code ?? status.tcp?.succeeded;
+  return answer !== undefined && !hasPassed(status);
 }
 
 /** Returns for example `healthy, not ready`. Empty if there are no results. */

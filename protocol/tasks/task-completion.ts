@@ -21,6 +21,7 @@ export type TaskSummary = Pick<
   | 'endedAtMs'
   | 'exitCode'
   | 'signal'
+  | 'memoryKill'
   | 'reason'
   | 'message'
   | 'array'

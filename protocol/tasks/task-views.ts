@@ -63,6 +63,7 @@ export interface HistoryEntry {
   readonly atMs: number;
   readonly reason?: TaskReason;
   readonly message?: string;
+  readonly memoryKill?: string;
   readonly attemptId?: string;
 }
 /** The number of array elements in each state. */
@@ -97,7 +98,16 @@ export interface PayloadView {
     readonly sha256: string;
   }[];
 }
-export interface TaskView {
+
+/** Kills that the exit code or signal of a task's main process does not show. */
+export interface KillDetails {
+  /** Set if an instance of a service has needed SIGKILL: the grace period that it had. */
+  readonly killedAfterSeconds?: number;
+  /** Set if the kernel has killed one of the task's processes for memory: describes the limit. */
+  readonly memoryKill?: string;
+}
+
+export interface TaskView extends KillDetails {
   readonly taskId: string;
   /** The submission number, from 1. An element has the number of its array. */
   readonly number: number;
@@ -217,7 +227,7 @@ export interface PlanReply extends Omit<ExplainReply, 'taskId' | 'state'> {
  * Published on `mz.task.events.<taskId>` for every committed change of state, health or readiness,
  * for the promotion of a running task, and for a rejected submission that had no reply subject.
  */
-export interface TaskEvent extends Pick<HealthView, 'healthy' | 'ready'> {
+export interface TaskEvent extends KillDetails, Pick<HealthView, 'healthy' | 'ready'> {
   readonly taskId: string;
   /** Absent for a rejected request. */
   readonly number?: number;

@@ -227,4 +227,6 @@ test.each(['restart', 'stop', 'rm'])('%s names an instance that needed SIGKILL',
   const result = await run(`service ${verb} db`);
   expect(result.exitCode).toBe(0);
   expect(result.stderr.match(/db\[0\] was killed after its grace period of 9 s/g)).toHaveLength(1);
+  if (verb !== 'rm')
+    expect((await run('service status db')).stdout).toMatch(/^An instance .* with "exec"/m);
 });

@@ -2,7 +2,6 @@
  * File handling around an attempt's process: fetches inputs before the start, and stores artifacts
  * after the exit. Most attempts need neither.
  */
-import { withMemoryKill } from '../../../protocol/tasks/text/format-result.ts';
 import type { LaunchFailure } from '../../ports/processes.ts';
 import type { EndCauses, Inputs, TaskFiles } from '../../ports/task-files.ts';
 import { getTimeoutMs } from '../launch/launch-spec.ts';
@@ -107,9 +106,9 @@ export function storeResults(
 /** Returns undefined if neither a kill nor the memory limit has affected the attempt. */
 function findEndCauses(
   { stopping, killCause }: Attempt,
-  { message }: Status,
+  { memoryKill }: Status,
 ): EndCauses | undefined {
-  const isOom = withMemoryKill('', message) !== '';
+  const isOom = memoryKill !== undefined;
   if (stopping === undefined) return isOom ? { isOom } : undefined;
   // The task of an abandoned attempt may be running again, with the same file.
   if (stopping.cause === 'abandoned') return undefined;

@@ -19,6 +19,8 @@ export interface TaskGroupsDeps {
 }
 
 export class TaskGroups {
+  /** The verdicts of members that were killed because another member had ended. */
+  private readonly groupVerdicts = new WeakSet<Verdict>();
   private readonly deps: TaskGroupsDeps;
   private readonly members = new Set<Attempt>();
   /** Checkpointed members whose launch is held back. */
@@ -100,15 +102,16 @@ export class TaskGroups {
       if (state !== 'TASK_FAILED' && state !== 'TASK_KILLED' && state !== 'TASK_LOST') continue;
       const other = attempts.get(otherId);
       // That member was itself killed because of the group. Report the original cause.
-      if (other?.stopping?.verdict?.message?.startsWith(BROKEN)) return other.stopping.verdict;
-      return {
+      const verdict = other?.stopping?.verdict;
+      if (verdict !== undefined && this.groupVerdicts.has(verdict)) return verdict;
+      const own: Verdict = {
         state: 'TASK_KILLED',
         reason: started && !isCustom ? 'REASON_TASK_KILLED' : 'REASON_TASK_KILLED_DURING_LAUNCH',
-        message: `${BROKEN} ${other?.task?.info.task_id.value ?? 'another task'}: ${message ?? state}`,
+        message: `Its group has ended with ${other?.task?.info.task_id.value ?? 'another task'}: ${message ?? state}`,
       };
+      this.groupVerdicts.add(own);
+      return own;
     }
     return undefined;
   }
 }
-
-const BROKEN = 'Its group has ended with';

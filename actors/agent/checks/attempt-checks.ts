@@ -9,7 +9,6 @@ import {
   type CheckResults,
   HEALTH_REASON,
   hasPassed,
-  isCheckTimeout,
   READINESS_REASON,
 } from '../../../protocol/tasks/check-results.ts';
 import type { HealthCheckInfo } from '../../../protocol/tasks/spec/health.ts';
@@ -39,6 +38,11 @@ const UPDATE_COST_MS = 5000;
 const UNACKNOWLEDGED_MAX = 4;
 const REPORT_RETRY_MS = 1000;
 
+interface Failure {
+  readonly message: string;
+  readonly timedOut: boolean;
+}
+
 export interface ChecksDeps extends ProberDeps {
   readonly runner: ProberDeps['runner'] & Pick<AttemptControl, 'stop' | 'getAgeMs'>;
   readonly updates: Pick<StatusUpdateManager, 'create' | 'last' | 'pending'>;
@@ -63,7 +67,7 @@ export class AttemptChecks {
   private readonly health: Lifecycle<typeof healthMachine> | undefined;
   private readiness: CheckResults['readiness'];
   private readinessFailures = 0;
-  private readonly messages: { health?: string; readiness?: string } = {};
+  private readonly failing: { health?: Failure; readiness?: Failure } = {};
   /** The rate limiter's state: the monotonic time at which the updates so far are paid off. */
   private paidAtMs = Number.NEGATIVE_INFINITY;
   private reportTimer: Timer | undefined;
@@ -91,9 +95,19 @@ export class AttemptChecks {
   }
 
   private get results(): CheckResults {
-    const { readiness } = this;
+    const { readiness, failure } = this;
     const failures = (this.health?.snapshot().context as HealthContext | undefined)?.failures;
-    return { ...(failures !== undefined && { failures }), ...(readiness && { readiness }) };
+    return {
+      ...(failures !== undefined && { failures }),
+      ...(readiness && { readiness }),
+      ...(failure && { timedOut: failure.timedOut }),
+    };
+  }
+
+  /** A check that has failed outright says more than one that has timed out. */
+  private get failure(): Failure | undefined {
+    const { health, readiness } = this.failing;
+    return [health, readiness].find((one) => one?.timedOut === false) ?? health ?? readiness;
   }
 
   stop(): void {
@@ -134,7 +148,7 @@ export class AttemptChecks {
     return toTimerMs(seconds - ageMs / 1000);
   }
 
-  private onHealthResult({ status, description }: CheckResult): void {
+  private onHealthResult({ status, description, timedOut = false }: CheckResult): void {
     const { attempt, deps } = this;
     this.health!.trySend({ type: hasPassed(status) ? 'PASSED' : 'FAILED' });
     const { failures } = this.results;
@@ -142,8 +156,11 @@ export class AttemptChecks {
     const message = `The health check has failed ${times}: ${description}`;
     const isFatal = this.health!.matches('failed');
     // A task that is being killed must not pass for one that is merely busy.
-    this.messages.health = failures
-      ? `${message}${isFatal ? '; the task is stopped' : ''}`
+    this.failing.health = failures
+      ? {
+          message: `${message}${isFatal ? '; the task is stopped' : ''}`,
+          timedOut: timedOut && !isFatal,
+        }
       : undefined;
     this.report();
     if (!isFatal) return;
@@ -158,16 +175,16 @@ export class AttemptChecks {
     deps.runner.stop(attempt, 'failed', getKillGraceMs(attempt), verdict);
   }
 
-  private onReadinessResult({ status, description }: CheckResult): void {
+  private onReadinessResult({ status, description, timedOut = false }: CheckResult): void {
     const { failures = 1, timeouts = 1 } = this.attempt.task!.info.check!.thresholds ?? {};
     this.readinessFailures = hasPassed(status) ? 0 : this.readinessFailures + 1;
-    const threshold = isCheckTimeout(description) ? timeouts : failures;
+    const threshold = timedOut ? timeouts : failures;
     if (hasPassed(this.readiness!) && this.readinessFailures < threshold && !hasPassed(status))
       return;
     this.readiness = status;
-    this.messages.readiness = hasPassed(status)
+    this.failing.readiness = hasPassed(status)
       ? undefined
-      : `The readiness check fails: ${description}`;
+      : { message: `The readiness check fails: ${description}`, timedOut };
     this.report();
   }
 
@@ -176,14 +193,12 @@ export class AttemptChecks {
     const { updates, clock } = this.deps;
     const { attemptId } = this.attempt;
     const checks = this.results;
-    const { checks: reported = {}, message: reportedMessage } = updates.last(attemptId) ?? {};
-    // A check that has failed outright says more than one that has timed out.
-    const messages = [this.messages.health, this.messages.readiness].filter(Boolean);
-    const message = messages.find((one) => !isCheckTimeout(one)) ?? messages[0];
+    const reported = updates.last(attemptId)?.checks ?? {};
+    const message = this.failure?.message;
     // Mesos sends no update when a timeout follows a refused connection, but services need one.
     const isTimeoutNew =
       this.attempt.task!.info.check?.thresholds !== undefined &&
-      isCheckTimeout(message) !== isCheckTimeout(reportedMessage);
+      Boolean(checks.timedOut) !== Boolean(reported.timedOut);
     const isHealthNew = checks.failures !== reported.failures;
     const isReadinessNew =
       isTimeoutNew || JSON.stringify(checks.readiness) !== JSON.stringify(reported.readiness);

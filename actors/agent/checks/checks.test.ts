@@ -1,9 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import {
-  HEALTH_REASON,
-  isCheckTimeout,
-  READINESS_REASON,
-} from '../../../protocol/tasks/check-results.ts';
+import { HEALTH_REASON, READINESS_REASON } from '../../../protocol/tasks/check-results.ts';
 import { AgentWorld } from '../testing/world.ts';
 
 const http = { type: 'HTTP', http: { port: 8080 } };
@@ -189,8 +185,7 @@ it('a readiness check with thresholds ignores single failures, and tells a timeo
   run(1000);
   expect(world.updates('a.1')).toHaveLength(2);
   hang(4000);
-  expect(last().checks).toEqual({ readiness: { type: 'HTTP', http: {} } });
-  expect(isCheckTimeout(last().message)).toBe(true);
+  expect(last().checks).toEqual({ readiness: { type: 'HTTP', http: {} }, timedOut: true });
   processes.onProbe = () => ({ refused: 'ECONNREFUSED' });
   run(2000);
   expect(last().message).toContain('ECONNREFUSED');
@@ -216,5 +211,5 @@ it('a task whose health check has timed out for the last time is no longer repor
   const running = world
     .updates('a.1')
     .filter(({ state, checks }) => state === 'TASK_RUNNING' && checks?.failures);
-  expect(running.map(({ message }) => isCheckTimeout(message))).toEqual([true, true, false]);
+  expect(running.map(({ checks }) => checks?.timedOut)).toEqual([true, true, false]);
 });

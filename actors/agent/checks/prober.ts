@@ -1,10 +1,6 @@
 /** Runs one check periodically, never two at a time, and enforces its timeout. */
 
-import {
-  type CheckStatus,
-  formatCheckTimeout,
-  hasPassed,
-} from '../../../protocol/tasks/check-results.ts';
+import { type CheckStatus, hasPassed } from '../../../protocol/tasks/check-results.ts';
 import type { HealthCheckInfo } from '../../../protocol/tasks/spec/health.ts';
 import type { Clock, Logger, Timer } from '../../ports/actor.ts';
 import type { ProbeResult, ProbeTarget } from '../../ports/exec.ts';
@@ -29,6 +25,7 @@ export interface CheckResult {
   readonly status: CheckStatus;
   /** A readable description. It must not contain task output, because every user can read it. */
   readonly description: string;
+  readonly timedOut?: boolean;
 }
 
 export interface ProberDeps {
@@ -88,7 +85,11 @@ export class Prober {
       done(
         clock.monotonicMs() - dueMs > PAUSE_THRESHOLD_MS
           ? { failure: 'the agent was paused' }
-          : { status: withoutResult(type), description: formatCheckTimeout(seconds) },
+          : {
+              status: withoutResult(type),
+              description: `timed out after ${seconds} s`,
+              timedOut: true,
+            },
       ),
     );
   }

@@ -107,12 +107,13 @@ export function getInstance({
 /** Makes the terminal status of an instance say that it needed SIGKILL. */
 export function withForcedKill(status: Status, { killedAfterMs, stopping }: Attempt): Status {
   if (killedAfterMs === undefined) return status;
-  const forced = formatForcedKill(killedAfterMs / 1000);
+  const killedAfterSeconds = killedAfterMs / 1000;
+  const forced = formatForcedKill(killedAfterSeconds);
   const message =
     stopping?.cause === 'requested'
-      ? withMemoryKill(forced, status.message)
+      ? withMemoryKill(forced, status.memoryKill)
       : `${status.message}; ${forced}`;
-  return { ...status, message };
+  return { ...status, message, killedAfterSeconds };
 }
 
 /** Maps a process exit to a Mesos task status. */
@@ -126,7 +127,10 @@ export function toTerminalStatus(
   // The kernel reports the peak of the largest process. The peak of all processes together is known
   // only from samples.
   const memMiB = Math.max(memMiBSeen, Math.round((memBytesMax / MIB) * 10) / 10);
+  const memoryKill =
+    limitation?.reason === 'REASON_CONTAINER_LIMITATION_MEMORY' ? limitation.message : undefined;
   const details = {
+    ...(memoryKill !== undefined && { memoryKill }),
     ...(end.kind === 'exited' && { exitCode: end.exitCode }),
     ...(end.kind === 'exited' && end.notExecuted && { notExecuted: true }),
     ...(end.kind === 'signalled' && { signal: end.signal }),
@@ -135,7 +139,7 @@ export function toTerminalStatus(
     }),
   };
   // A task that waits for its killed child may hang until something else ends it.
-  const explain = (message = '') => withMemoryKill(message, limitation?.message);
+  const explain = (message = '') => withMemoryKill(message, memoryKill);
   if (stopping?.verdict !== undefined)
     return {
       ...stopping.verdict,

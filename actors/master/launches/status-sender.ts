@@ -187,6 +187,10 @@ export function buildStatus(
     ...(transition.exitCode !== undefined && { exit_code: transition.exitCode }),
     ...(transition.notExecuted && { not_executed: true }),
     ...(transition.signal !== undefined && { signal: transition.signal }),
+    ...(transition.killedAfterSeconds !== undefined && {
+      killed_after_seconds: transition.killedAfterSeconds,
+    }),
+    ...(transition.memoryKill !== undefined && { memory_kill: transition.memoryKill }),
     ...(transition.used !== undefined && { used: transition.used }),
     ...(transition.report !== undefined && isFinal(state) && { report: transition.report }),
     ...(state === 'TASK_RUNNING' && launch.checks && toMesosCheckFields(launch.checks)),
@@ -194,9 +198,10 @@ export function buildStatus(
   };
 }
 
-function toMesosCheckFields({ failures, readiness }: CheckResults): Partial<TaskStatus> {
+function toMesosCheckFields({ failures, readiness, timedOut }: CheckResults): Partial<TaskStatus> {
   return {
     ...(failures !== undefined && { healthy: failures === 0 }),
     ...(readiness !== undefined && { check_status: readiness }),
+    ...(timedOut !== undefined && { check_timed_out: timedOut }),
   };
 }

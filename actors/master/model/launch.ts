@@ -52,6 +52,8 @@ export interface TransitionDetails {
   readonly message?: string;
   readonly exitCode?: number;
   readonly notExecuted?: boolean;
+  readonly killedAfterSeconds?: number;
+  readonly memoryKill?: string;
   readonly details?: StatusUpdate['details'];
   readonly used?: StatusUpdate['used'];
   readonly revocation?: StatusUpdate['revocation'];

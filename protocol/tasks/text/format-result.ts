@@ -2,7 +2,7 @@
 import type { TaskSummary } from '../task-completion.ts';
 import { isFinal } from '../task-states.ts';
 
-type End = Pick<TaskSummary, 'reason' | 'message' | 'exitCode' | 'signal'>;
+type End = Pick<TaskSummary, 'reason' | 'message' | 'exitCode' | 'signal' | 'memoryKill'>;
 
 /** For these reasons, the message is more informative than the signal that killed the task. */
 const REASONS_WITH_MESSAGE = /^REASON_(CONTAINER_(LIMITATION|LAUNCH)|TASK_HEALTH|RESULTS_MISSING)/;
@@ -16,13 +16,11 @@ const HINTS: Readonly<Record<number, string>> = {
   127: ' (a program that was not found? Check its name and the PATH)',
 };
 
-/** The messages of runtime/agent/sandbox/limitation.ts, which may follow another message. */
-const MEMORY_KILL = /(Memory limit exceeded|The host ran out of memory).*/;
-
-/** Adds to `text` that a process was killed for memory, if `message` says so. */
-export function withMemoryKill(text: string, message: string | undefined): string {
-  const found = MEMORY_KILL.exec(message ?? '')?.[0];
-  return found === undefined ? text : `${text && `${text}; `}a process was killed: ${found}`;
+/** Adds to `text` that a process was killed for memory, if one was. */
+export function withMemoryKill(text: string, memoryKill: string | undefined): string {
+  return memoryKill === undefined
+    ? text
+    : `${text && `${text}; `}a process was killed: ${memoryKill}`;
 }
 
 /** Formats an exit code, with a hint if there is one: `3` or `126 (…)`. */
@@ -34,10 +32,11 @@ export function formatExitCode(exitCode: number): string {
  * Formats a cause that the task's own output does not show: a limit, a failed check or a failed
  * launch. Otherwise returns undefined.
  */
-export function formatCause({ reason, message }: End): string | undefined {
-  if (reason === 'REASON_MAX_COMPLETION_TIME_REACHED') return withMemoryKill('timed out', message);
+export function formatCause({ reason, message, memoryKill }: End): string | undefined {
+  if (reason === 'REASON_MAX_COMPLETION_TIME_REACHED')
+    return withMemoryKill('timed out', memoryKill);
   if (reason === 'REASON_DEADLINE_REACHED')
-    return withMemoryKill('its deadline has passed', message);
+    return withMemoryKill('its deadline has passed', memoryKill);
   if (reason === 'REASON_LEASE_ENDED') return message ?? 'its lease has ended';
   return REASONS_WITH_MESSAGE.test(reason ?? '') ? (message ?? reason) : undefined;
 }
@@ -50,7 +49,7 @@ export function formatExit(end: End): string | undefined {
   const { signal, exitCode } = end;
   const code = exitCode === undefined ? undefined : `exit code ${formatExitCode(exitCode)}`;
   const exit = signal ?? code;
-  return formatCause(end) ?? (exit && withMemoryKill(exit, end.message));
+  return formatCause(end) ?? (exit && withMemoryKill(exit, end.memoryKill));
 }
 
 /**
@@ -59,7 +58,7 @@ export function formatExit(end: End): string | undefined {
  */
 export function formatFailure(task: TaskSummary): string {
   if (!isFinal(task.state)) return '';
-  if (task.state === 'TASK_FINISHED') return withMemoryKill('', task.message);
+  if (task.state === 'TASK_FINISHED') return withMemoryKill('', task.memoryKill);
   if (task.array !== undefined && task.message !== undefined)
     return formatCause(task) ?? task.message;
   const text = formatExit(task);

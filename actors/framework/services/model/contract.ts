@@ -15,7 +15,14 @@ export interface TaskTemplate {
 
 export type InstanceTask = Pick<
   TaskView,
-  'state' | 'attempt' | 'reason' | 'message' | 'exitCode' | 'signal'
+  | 'state'
+  | 'attempt'
+  | 'reason'
+  | 'message'
+  | 'exitCode'
+  | 'signal'
+  | 'killedAfterSeconds'
+  | 'memoryKill'
 >;
 
 export interface InstanceTasks {

@@ -1,6 +1,5 @@
 /** Says why an instance is retired, and why its task has ended. */
 import type { EndCause, InstanceEnd } from '../../../../protocol/services/service-views.ts';
-import { parseForcedKill } from '../../../../protocol/services/stop-policy.ts';
 import type { TaskReason } from '../../../../protocol/tasks/task-states.ts';
 import { formatExit } from '../../../../protocol/tasks/text/format-result.ts';
 import type { InstanceTask, ServiceDeps } from '../model/contract.ts';
@@ -26,9 +25,6 @@ const causesByReason: Partial<Record<TaskReason, EndCause>> = {
   REASON_CONTAINER_PREEMPTED: 'preemption',
   REASON_AGENT_DRAINING: 'drain',
 };
-
-/** The agent's message for an ordinary exit, which `formatExit` says more briefly. */
-const PLAIN_EXIT = /^Command (exited with status \d+|terminated with signal \w+)$/;
 
 /** Returns why the planner retires the instance. */
 export function explainRetirement(
@@ -67,8 +63,8 @@ export function describeEnd(instance: Instance, task: InstanceTask, nowMs: numbe
     cause: stopReason?.cause ?? toCause(task),
     exitCode,
     signal,
-    killedAfterSeconds: parseForcedKill(task.message),
-    message: [stopReason?.message, formatOutcome(task)]
+    killedAfterSeconds: task.killedAfterSeconds,
+    message: [stopReason?.message, formatOutcome(task, stopReason !== undefined)]
       .filter(Boolean)
       .join('; ')
       // The agent's advice names the option of `submit`.
@@ -85,10 +81,14 @@ function toCause({ state, reason }: InstanceTask): EndCause {
 }
 
 /** Keeps whatever the task's status says beyond the exit code or signal. */
-export function formatOutcome(task: InstanceTask): string {
-  const { message, state } = task;
+export function formatOutcome(task: InstanceTask, isRetired = false): string {
+  const { message, state, reason, signal, killedAfterSeconds } = task;
   const exit = formatExit(task);
-  if (message === undefined || PLAIN_EXIT.test(message) || exit?.includes(message))
-    return exit ?? message ?? state;
-  return message;
+  const isOwnExit =
+    state === 'TASK_FINISHED' ||
+    reason === 'REASON_COMMAND_EXITED' ||
+    reason === 'REASON_COMMAND_SIGNALLED';
+  const isForced = killedAfterSeconds !== undefined || signal === 'SIGKILL';
+  const isPlainStop = isRetired && reason === 'REASON_TASK_KILLED' && !isForced;
+  return (isOwnExit || isPlainStop ? (exit ?? message) : (message ?? exit)) ?? state;
 }

@@ -1,13 +1,13 @@
 /** Health with default settings, on a real master: programs that start slowly, die late or are busy. */
 import { beforeEach, expect, test } from 'vitest';
 import { serviceSpec, splitSpec } from '../../../../protocol/services/service-spec.ts';
-import { formatCheckTimeout, HEALTH_REASON } from '../../../../protocol/tasks/check-results.ts';
+import { HEALTH_REASON } from '../../../../protocol/tasks/check-results.ts';
 import { healthRequest } from '../../../../protocol/tasks/spec/health.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 
 const checked = { update: { minReadySeconds: undefined } };
 const unchecked = { ...checked, listen: undefined };
-const TIMEOUT = `The readiness check fails: ${formatCheckTimeout(5)}`;
+const TIMEOUT = { timedOut: true };
 
 let world: ServiceCluster;
 beforeEach(() => {
@@ -160,15 +160,17 @@ test('instances that merely time out stay in discovery while no other is ready',
 });
 
 test.each([
-  [formatCheckTimeout(20), 3],
-  ['port 80 answered with HTTP status 500', 2],
-])('after a health check with "%s", %i instances are ready', (description, ready) => {
+  [true, 3],
+  [false, 2],
+  // An agent of release 1.1.
+  [undefined, 3],
+])('after a failed health check with timedOut %s, %i instances are ready', (timedOut, ready) => {
   world.deploy({ healthCheck: { tcp: {} } });
   const { agent, launch } = world.running[0]!;
   agent.status(launch.attemptId, 'TASK_RUNNING', {
     reason: HEALTH_REASON,
-    message: `The health check has failed once: ${description}`,
-    checks: { failures: 1, readiness: { type: 'TCP', tcp: { succeeded: true } } },
+    message: 'The wording does not count: timed out after 20 s',
+    checks: { failures: 1, timedOut, readiness: { type: 'TCP', tcp: { succeeded: true } } },
   });
   world.run(100);
   expect(world.status.ready).toBe(ready);

@@ -5,7 +5,7 @@ import {
   getTrialSeconds,
 } from '../../../../protocol/services/health-defaults.ts';
 import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
-import { isCheckTimeout } from '../../../../protocol/tasks/check-results.ts';
+import type { HealthView } from '../../../../protocol/tasks/check-results.ts';
 import type { InstanceTask } from '../model/contract.ts';
 import {
   countUpdated,
@@ -35,13 +35,18 @@ export function passesChecks({ state, attempt }: InstanceTask, { request }: Vers
   if (state !== 'TASK_RUNNING' || attempt === undefined) return false;
   const { healthy = true, ready = request.readinessCheck === undefined, suspendedAtMs } = attempt;
   // Whether a slow instance gets requests is left to the readiness check, which has a threshold.
-  return ready && (healthy || isCheckTimeout(attempt.checkMessage)) && suspendedAtMs === undefined;
+  return ready && (healthy || mayBeTimingOut(attempt)) && suspendedAtMs === undefined;
+}
+
+/** If an older agent does not say why a check fails, the instance keeps its clients. */
+function mayBeTimingOut({ healthy, ready, checkTimedOut }: HealthView): boolean {
+  return checkTimedOut ?? (healthy === false || ready === false);
 }
 
 /** Whether the task's checks fail only by timing out. Its requests may still be answered. */
 export function isBusy({ state, attempt }: InstanceTask): boolean {
   const isRunning = state === 'TASK_RUNNING' && attempt?.suspendedAtMs === undefined;
-  return isRunning && isCheckTimeout(attempt?.checkMessage);
+  return isRunning && attempt !== undefined && mayBeTimingOut(attempt);
 }
 
 /**

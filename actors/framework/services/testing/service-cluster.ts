@@ -125,12 +125,15 @@ export class ServiceCluster {
     this.master = this.cluster.failOver(this.master);
   }
 
-  setReady(process: FakeProcess, succeeded: boolean, failure = 'connection refused'): void {
+  setReady(process: FakeProcess, succeeded: boolean, { timedOut = false } = {}): void {
     process.isReady = succeeded;
     process.agent.status(process.launch.attemptId, 'TASK_RUNNING', {
       reason: READINESS_REASON,
-      message: succeeded ? undefined : failure,
-      checks: { readiness: { type: 'TCP', tcp: { succeeded } } },
+      message: succeeded ? undefined : 'connection refused',
+      checks: {
+        readiness: { type: 'TCP', tcp: timedOut ? {} : { succeeded } },
+        ...(!succeeded && { timedOut }),
+      },
     });
   }
 

@@ -37,8 +37,18 @@ export function createInstanceTasks(
     get(taskId) {
       const task = find(taskId);
       if (task === undefined) return undefined;
-      const { chart, attempt, reason, message, exitCode, signal } = task;
-      return { state: chart.state, attempt, reason, message, exitCode, signal };
+      const { chart, attempt, reason, message, exitCode, signal, killedAfterSeconds, memoryKill } =
+        task;
+      return {
+        state: chart.state,
+        attempt,
+        reason,
+        message,
+        exitCode,
+        signal,
+        killedAfterSeconds,
+        memoryKill,
+      };
     },
     kill: (taskId, graceSeconds) => lifecycle.kill(find(taskId)!, graceSeconds),
     explain: (requestId) => askMaster(scheduler, { requestId, skipQueuePosition: true })?.summary,

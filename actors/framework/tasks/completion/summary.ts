@@ -18,8 +18,9 @@ export function toSummary(view: TaskView): TaskSummary {
     endedAtMs,
     exitCode,
     signal,
+    memoryKill: view.memoryKill,
     reason,
     array,
-    message: view.message?.slice(0, MESSAGE_CHARACTERS_MAX),
+    message: view.message?.slice(0, MESSAGE_CHARACTERS_MAX - (view.memoryKill?.length ?? 0)),
   };
 }

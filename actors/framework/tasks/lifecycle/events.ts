@@ -40,6 +40,8 @@ export class TaskEventPublisher {
       agentId: attemptId && task.attempt?.agentId,
       exitCode: details.exitCode,
       signal: details.signal,
+      killedAfterSeconds: details.killedAfterSeconds,
+      memoryKill: details.memoryKill,
       used: task.chart.isFinal ? task.attempt?.used : undefined,
     };
     const bytes = encode(event, 'json');

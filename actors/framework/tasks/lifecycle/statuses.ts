@@ -72,8 +72,18 @@ export function toDetails({
   message,
   exit_code,
   signal,
+  killed_after_seconds: killedAfterSeconds,
+  memory_kill: memoryKill,
 }: TaskStatus): TransitionDetails {
-  return { atMs: timestamp * 1000, reason, message, exitCode: exit_code, signal };
+  return {
+    atMs: timestamp * 1000,
+    reason,
+    message,
+    exitCode: exit_code,
+    signal,
+    killedAfterSeconds,
+    memoryKill,
+  };
 }
 
 /** The agent reports only that it killed the attempt; this adds the reason for the kill. */
@@ -91,14 +101,14 @@ export function withCause(
     return {
       ...details,
       reason: 'REASON_LEASE_ENDED',
-      message: withMemoryKill(leaseEnd, details.message),
+      message: withMemoryKill(leaseEnd, details.memoryKill),
     };
   const isLate = (task.request.deadlineAtMs ?? Number.POSITIVE_INFINITY) <= clock.wallMs();
   if (value !== 'killed' || !isLate) return details;
   return {
     ...details,
     ...PAST_DEADLINE,
-    message: withMemoryKill(PAST_DEADLINE.message, details.message),
+    message: withMemoryKill(PAST_DEADLINE.message, details.memoryKill),
   };
 }
 

@@ -346,10 +346,13 @@ export class TaskLifecycle implements TaskTransitions {
       atMs: details.atMs,
       reason: details.reason,
       message: details.message,
+      ...(details.memoryKill !== undefined && { memoryKill: details.memoryKill }),
       attemptId,
     });
     task.reason = details.reason;
     task.message = details.message;
+    task.killedAfterSeconds = details.killedAfterSeconds;
+    task.memoryKill = details.memoryKill;
     if (isFinal) {
       task.endedAtMs = details.atMs;
       task.exitCode = details.exitCode;

@@ -4,6 +4,7 @@ import type { TaskStatus } from '../../../../protocol/frameworks/framework-event
 import {
   formatHealth,
   type HealthView,
+  hasFailedOutright,
   hasPassed,
 } from '../../../../protocol/tasks/check-results.ts';
 import type { Task } from './task.ts';
@@ -21,12 +22,13 @@ export function recordChecks(
   status: TaskStatus,
 ): boolean {
   if ((request.healthCheck ?? request.readinessCheck) === undefined) return false;
-  const before = `${formatHealth(target)} ${target.checkMessage}`;
+  const before = toChangeKey(target);
   target.healthy = status.healthy;
   target.ready = status.check_status && hasPassed(status.check_status);
   const isPassing = target.healthy !== false && target.ready !== false;
   const message = status.message?.slice(0, MESSAGES_CHARACTERS_MAX / (attempt?.ranks?.length ?? 1));
   target.checkMessage = isPassing ? undefined : (message ?? target.checkMessage);
+  target.checkTimedOut = isPassing ? undefined : readTimedOut(status, target);
   if (attempt?.ranks !== undefined) {
     const { ranks } = attempt;
     // A rank that has finished is no longer checked.
@@ -38,7 +40,18 @@ export function recordChecks(
     const rank = ranks.findIndex(({ checkMessage }) => checkMessage !== undefined);
     attempt.checkMessage = rank < 0 ? undefined : `rank ${rank}: ${ranks[rank]!.checkMessage}`;
   }
-  return `${formatHealth(target)} ${target.checkMessage}` !== before;
+  return toChangeKey(target) !== before;
+}
+
+function toChangeKey(view: HealthView): string {
+  return `${formatHealth(view)} ${view.checkTimedOut} ${view.checkMessage}`;
+}
+
+/** The status of an agent before 1.2 lacks the field, and so does one without a new result. */
+function readTimedOut(status: TaskStatus, previous: HealthView): boolean | undefined {
+  if (status.check_timed_out !== undefined) return status.check_timed_out;
+  if (status.check_status && hasFailedOutright(status.check_status)) return false;
+  return status.message === undefined ? previous.checkTimedOut : undefined;
 }
 
 /** Formats the check results as a suffix for "is running". */

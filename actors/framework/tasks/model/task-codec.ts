@@ -67,6 +67,8 @@ export interface TaskStateNode {
   readonly message?: string;
   readonly exitCode?: number;
   readonly signal?: string;
+  readonly killedAfterSeconds?: number;
+  readonly memoryKill?: string;
   readonly array?: ArrayNode;
   readonly notification?: NotificationView;
   /** A copy of the TaskNode: in the history, and in what release 1.0 wrote for an ended task. */
@@ -153,6 +155,8 @@ export function toStateNode(task: Task): TaskStateNode {
     message: task.message,
     exitCode: task.exitCode,
     signal: task.signal,
+    killedAfterSeconds: task.killedAfterSeconds,
+    memoryKill: task.memoryKill,
     notification: task.notification,
     array: task.array && {
       ...(task.array.held && { held: true }),
@@ -220,6 +224,8 @@ export function restoreTask(
     message: stored.message,
     exitCode: stored.exitCode,
     signal: stored.signal,
+    killedAfterSeconds: stored.killedAfterSeconds,
+    memoryKill: stored.memoryKill,
     notification: stored.notification,
     hasStateZnode: state !== undefined,
     storedLaunches: stored.launches,

@@ -26,6 +26,8 @@ export function toTaskView(task: Task): TaskView {
     message: task.message,
     exitCode: task.exitCode,
     signal: task.signal,
+    killedAfterSeconds: task.killedAfterSeconds,
+    memoryKill: task.memoryKill,
     attempt: task.attempt && toAttemptView(task.attempt),
     ...(task.earlier && { earlierAttempts: task.earlier.attempts }),
     attempts: task.attempts,

@@ -90,6 +90,8 @@ export interface Task {
   message?: string;
   exitCode?: number;
   signal?: string;
+  killedAfterSeconds?: number;
+  memoryKill?: string;
 
   // The remaining fields are not persisted.
   /** Unset until the task's state znode is written. */
@@ -139,6 +141,8 @@ export interface TransitionDetails {
   readonly message?: string;
   readonly exitCode?: number;
   readonly signal?: string;
+  readonly killedAfterSeconds?: number;
+  readonly memoryKill?: string;
 }
 
 /** One task of a gang. */

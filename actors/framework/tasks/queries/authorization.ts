@@ -126,7 +126,7 @@ export function toAuthorizedView(caller: Caller, task: Task): TaskView {
     request: redactRequest(view.request),
     attempt: view.attempt && withoutMessages(view.attempt),
     earlierAttempts: view.earlierAttempts?.map(withoutMessages),
-    history: view.history.map(({ message, ...entry }) => entry),
+    history: view.history.map(({ message, memoryKill, ...entry }) => entry),
   };
 }
 

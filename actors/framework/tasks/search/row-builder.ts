@@ -62,6 +62,7 @@ export class RowBuilder {
         state: chart.state,
         array: undefined,
         message: mayControlTask(this.deps.caller, task) ? task.message : undefined,
+        memoryKill: mayControlTask(this.deps.caller, task) ? task.memoryKill : undefined,
       });
     if (chart.value === 'queued') return this.explainQueued(task);
     if (chart.isActive && chart.value !== 'unreachable')
