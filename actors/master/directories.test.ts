@@ -186,7 +186,11 @@ test('a pending task goes to an agent that registers later, also after a failove
   expect(cluster.get(id).state).toBe('TASK_QUEUED');
   expect(cluster.ask('task.explain', { taskId: id })).toMatchObject({
     ruledOut: expect.arrayContaining([
-      { reason: `not allowed: it does not have the directory ${cwd}`, agents: 2 },
+      {
+        reason: `not allowed: it does not have the directory ${cwd}`,
+        agents: 2,
+        requirement: 'directory',
+      },
     ]),
   });
   late.directories.set(cwd, '1:5:5');

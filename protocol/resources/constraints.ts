@@ -41,7 +41,11 @@ const constraint = z.strictObject({
  */
 export const EVERYWHERE = '*';
 
-export type Constraint = z.output<typeof constraint>;
+/** What a task needs of an agent without a written constraint: its directory, or a container runtime. */
+export type Requirement = 'directory' | 'runtime';
+
+/** Only the constraints that the master adds to a task have `requirement`. */
+export type Constraint = z.output<typeof constraint> & { readonly requirement?: Requirement };
 
 /** The leader matches each pattern against every agent in one turn. */
 const PATTERNS_MAX = 8;

@@ -1,5 +1,6 @@
 /** Tasks as the public API shows them: the reply types of task-api.ts, and task events. */
 
+import type { Requirement } from '../resources/constraints.ts';
 import type { Resources } from '../resources/resources.ts';
 import type { UserShare } from '../resources/user-share.ts';
 import type { HealthView } from './check-results.ts';
@@ -175,7 +176,11 @@ export interface ExplainReply {
   /** The number of agents that were considered. */
   readonly agentsSeen?: number;
   /** The number of agents that each reason excludes. */
-  readonly ruledOut?: readonly { readonly reason: string; readonly agents: number }[];
+  readonly ruledOut?: readonly {
+    readonly reason: string;
+    readonly agents: number;
+    readonly requirement?: Requirement;
+  }[];
   /** Up to 20 agents that come closest to fitting, with what each lacks. */
   readonly agents?: readonly {
     readonly agentId: string;

@@ -27,12 +27,6 @@ import type { SkipRecord, TreeCache, TreeReader } from '../tree-reader.ts';
 import type { LaunchHost, LaunchListener, LaunchRecovery, StoredLaunch } from './launch-host.ts';
 import type { ServiceHost } from './service-host.ts';
 
-/**
- * The prefix of the reason why an agent is excluded for a task that starts in its submitter's
- * directory.
- */
-export const MISSING_DIRECTORY = 'it does not have the directory';
-
 export type Write = z.input<typeof multiOperation>;
 /** Writes that must be committed atomically. */
 export type WriteGroup = readonly Write[];

@@ -129,9 +129,21 @@ function toVolume({ source, target, readOnly }: z.output<typeof mount>): Contain
 export function containerConstraints({ image, sandbox }: ContainerRequest): Constraint[] {
   if (image !== undefined)
     return [
-      { attribute: 'docker', equals: 'yes', because: 'it has no Docker engine to run an image' },
+      {
+        attribute: 'docker',
+        equals: 'yes',
+        requirement: 'runtime',
+        because: 'it has no Docker engine to run an image',
+      },
     ];
   return sandbox
-    ? [{ attribute: 'sandbox', equals: 'yes', because: 'it has no bubblewrap to make a sandbox' }]
+    ? [
+        {
+          attribute: 'sandbox',
+          equals: 'yes',
+          requirement: 'runtime',
+          because: 'it has no bubblewrap to make a sandbox',
+        },
+      ]
     : [];
 }

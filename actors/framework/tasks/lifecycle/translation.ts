@@ -6,7 +6,11 @@
 import { parseJoinedHost } from '../../../../protocol/agents/agent-ids.ts';
 import type { AgentId } from '../../../../protocol/core/ids.ts';
 import type { TaskInfo } from '../../../../protocol/frameworks/framework-api.ts';
-import { EVERYWHERE, toGroupKind } from '../../../../protocol/resources/constraints.ts';
+import {
+  type Constraint,
+  EVERYWHERE,
+  toGroupKind,
+} from '../../../../protocol/resources/constraints.ts';
 import { DEFAULT_CPUS } from '../../../../protocol/resources/defaults.ts';
 import { toMesos } from '../../../../protocol/resources/mesos-resources.ts';
 import { NOTHING } from '../../../../protocol/resources/resources.ts';
@@ -22,7 +26,6 @@ import {
 } from '../../../../protocol/tasks/spec/mpi.ts';
 import { UNLIMITED } from '../../../../protocol/tasks/spec/task-limits.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import { MISSING_DIRECTORY } from '../../../client/system/bundled-framework.ts';
 import type { RequestInput } from '../../sdk/scheduler.ts';
 import { taskInfo } from '../../sdk/task-info.ts';
 import { resolveOutputFiles } from '../files/file-names.ts';
@@ -122,12 +125,13 @@ export function toResourceRequest(
   directoryAgents?: readonly AgentId[],
 ): RequestInput {
   const { resources, queue, priority, placement, name, gang, singleton, cwd = '' } = request;
-  const constraints = [...containerConstraints(request), ...request.constraints];
+  const constraints: Constraint[] = [...containerConstraints(request), ...request.constraints];
   if (singleton) constraints.push({ attribute: EVERYWHERE, unique: true });
   if (directoryAgents !== undefined)
     constraints.push({
       attribute: 'agentId',
       in: [...directoryAgents],
+      requirement: 'directory',
       because: formatMissingDirectory(cwd),
     });
   // A default allocation must not exceed the task's limit.
@@ -155,7 +159,7 @@ export function toResourceRequest(
 
 /** The reason given for an agent that lacks the working directory. */
 export function formatMissingDirectory(path: string): string {
-  return `${MISSING_DIRECTORY} ${path}`;
+  return `it does not have the directory ${path}`;
 }
 
 /**

@@ -1,4 +1,5 @@
 import type { CallReplies } from '../../../../protocol/frameworks/framework-api.ts';
+import type { Requirement } from '../../../../protocol/resources/constraints.ts';
 import { containerConstraints } from '../../../../protocol/tasks/spec/container-request.ts';
 import type { ExplainReply } from '../../../../protocol/tasks/task-views.ts';
 import type { Clock } from '../../../ports/actor.ts';
@@ -63,7 +64,7 @@ export function explainTask(deps: ExplainDeps, task: Task): ExplainReply {
     ...known,
     ...(mayControl ? reply : redactPath(reply, path)),
     ...(directory &&
-      excludesAllAgents(formatMissingDirectory(path), reply) && {
+      excludesAllAgents('directory', reply) && {
         summary: `no connected agent has the directory ${mayControl ? `${path}, ` : ''}in which it was submitted`,
       }),
     ...explainMissingRuntime(task, reply),
@@ -122,7 +123,7 @@ function redactPath(reply: Partial<ExplainReply>, path: string): Partial<Explain
 
 function explainMissingRuntime({ request }: Task, reply: Partial<ExplainReply>) {
   const [needed] = containerConstraints(request);
-  if (needed === undefined || !excludesAllAgents(needed.because!, reply)) return undefined;
+  if (needed === undefined || !excludesAllAgents('runtime', reply)) return undefined;
   const runtime = request.image === undefined ? 'bubblewrap' : 'Docker engine';
   return {
     summary: `there is no ${runtime} on any agent`,
@@ -131,10 +132,10 @@ function explainMissingRuntime({ request }: Task, reply: Partial<ExplainReply>) 
 }
 
 function excludesAllAgents(
-  because: string,
+  requirement: Requirement,
   { ruledOut = [], agentsSeen }: Partial<ExplainReply>,
 ): boolean {
-  const lacking = ruledOut.find(({ reason }) => reason.endsWith(because));
+  const lacking = ruledOut.find((one) => one.requirement === requirement);
   return lacking !== undefined && lacking.agents === agentsSeen;
 }
 

@@ -3,7 +3,6 @@
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { RequestId } from '../../../../protocol/core/ids.ts';
 import type { CallReplies, FrameworkCall } from '../../../../protocol/frameworks/framework-api.ts';
-import { MISSING_DIRECTORY } from '../../../client/system/bundled-framework.ts';
 import type { Framework } from '../../model/framework.ts';
 import { qualifyRequestId } from '../../model/framework.ts';
 import type { Allocator } from '../../scheduling/allocator/allocator.ts';
@@ -14,12 +13,7 @@ import type { Ledger, ResourcePool } from '../../scheduling/ledger/ledger.ts';
 import { explainLending } from '../../scheduling/lending/explain.ts';
 import type { LendingPass } from '../../scheduling/lending/lending-pass.ts';
 import { SINGLE_RANK } from '../../scheduling/placement/gang.ts';
-import {
-  createShortfallFinder,
-  OTHER_ACCOUNT,
-  type Shortfall,
-  TOO_NEAR,
-} from '../../scheduling/placement/reasons.ts';
+import { createShortfallFinder, type Shortfall } from '../../scheduling/placement/reasons.ts';
 import type { PendingRequest } from '../../scheduling/placement/request.ts';
 import { explainGuarantee } from '../../scheduling/preemption/explain.ts';
 import type { AgentRegistry } from '../../state/agent-registry.ts';
@@ -173,7 +167,10 @@ export class Explainer {
       if (!request.exclusive && findShortfalls({ ...pool, free }).length === 0)
         return { pool, lacks };
       const description = `held for ${blocking.request.requestId}`;
-      return { pool, lacks: [{ reason: HELD_FOR_BACKFILL, description, missing: 0 }] };
+      return {
+        pool,
+        lacks: [{ kind: 'backfill', reason: HELD_FOR_BACKFILL, description, missing: 0 }],
+      };
     });
   }
 
@@ -196,23 +193,23 @@ export class Explainer {
       ...(agentsDrained > 0 && { agentsDrained }),
       ...(never && { never }),
     };
-    const isShort = (test: (lack: Shortfall) => boolean) =>
-      evaluated.every((one) => one.lacks.some(test));
-    if (isShort(({ reason }) => reason.startsWith(OTHER_ACCOUNT)))
+    const isShort = (...kinds: Shortfall['kind'][]) =>
+      evaluated.every((one) => one.lacks.some(({ kind }) => kinds.includes(kind)));
+    if (isShort('account'))
       return {
         summary: `no agent can run tasks as the account ${request.account}`,
         waitingFor: 'agents',
         remedy: `start an agent that runs as ${request.account} or as root`,
         ...common,
       };
-    if (isShort(({ reason }) => reason.startsWith('not allowed')))
+    if (isShort('account', 'constraint'))
       return {
         summary: `its constraints hold for no agent${evaluated.some(lacksOnlyDirectory) ? DIRECTORY_HINT : ''}`,
         waitingFor: 'constraints',
         remedy: 'change the constraints, or add an agent that satisfies them',
         ...common,
       };
-    if (isShort(({ reason }) => reason.startsWith('not allowed') || reason.startsWith(TOO_NEAR)))
+    if (isShort('account', 'constraint', 'spread'))
       return {
         summary:
           'its spread constraint rules out every allowed agent, because of other tasks with its name',
@@ -220,7 +217,7 @@ export class Explainer {
         waitingFor: 'constraints',
         ...common,
       };
-    if (isShort(({ reason }) => /^not allowed| in total$/.test(reason)))
+    if (isShort('account', 'constraint', 'tooSmall'))
       return {
         summary: 'it asks for more than any agent has: it waits for a large enough agent',
         remedy: 'ask for less, or start a larger agent',
@@ -236,7 +233,7 @@ export class Explainer {
         possible < ranks ? 'use fewer or smaller ranks, or add agents' : CAPACITY_REMEDY;
       return { summary, remedy, waitingFor: 'resources', ...common };
     }
-    if (fitting > 0 || evaluated.some(({ lacks }) => lacks[0]?.reason === HELD_FOR_BACKFILL))
+    if (fitting > 0 || evaluated.some(({ lacks }) => lacks[0]?.kind === 'backfill'))
       return {
         summary: `others go first${place(':')}`,
         waitingFor: 'queue',
@@ -276,9 +273,10 @@ interface EvaluatedAgent {
 
 /** Lists the closest agents, and counts the agents that each reason rules out. */
 function summarize(evaluated: readonly EvaluatedAgent[]) {
-  const counts = new Map<string, number>();
-  for (const { lacks } of evaluated)
-    for (const { reason } of lacks) counts.set(reason, (counts.get(reason) ?? 0) + 1);
+  const byReason = Map.groupBy(
+    evaluated.flatMap(({ lacks }) => lacks),
+    ({ reason }) => reason,
+  );
   const distance = ({ lacks }: EvaluatedAgent) =>
     lacks.reduce((sum, { missing }) => sum + missing, 0);
   const nearest = evaluated
@@ -291,16 +289,19 @@ function summarize(evaluated: readonly EvaluatedAgent[]) {
       hostname: pool.agent!.hostname,
       lacks: lacks.map(({ description }) => description),
     })),
-    ruledOut: [...counts]
-      .sort((a, b) => b[1] - a[1])
+    ruledOut: [...byReason.values()]
+      .sort((a, b) => b.length - a.length)
       .slice(0, AGENTS_LISTED)
-      .map(([reason, agents]) => ({ reason, agents })),
+      .map((group) => {
+        const { reason, requirement } = group[0]!;
+        return { reason, agents: group.length, ...(requirement && { requirement }) };
+      }),
     agentsSeen: evaluated.length,
   };
 }
 
 /** Typical of a new host that shares no file system with the submitter. */
 function lacksOnlyDirectory({ lacks }: { readonly lacks: readonly Shortfall[] }): boolean {
-  const refusals = lacks.filter(({ reason }) => reason.startsWith('not allowed'));
-  return refusals.length > 0 && refusals.every(({ reason }) => reason.includes(MISSING_DIRECTORY));
+  const refusals = lacks.filter(({ kind }) => kind === 'account' || kind === 'constraint');
+  return refusals.length > 0 && refusals.every(({ requirement }) => requirement === 'directory');
 }

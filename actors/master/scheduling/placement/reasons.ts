@@ -1,7 +1,7 @@
 /** Explains why a request does not fit on an agent, and by how much. */
 
 import { canRunAs } from '../../../../protocol/auth/accounts.ts';
-import { EVERYWHERE } from '../../../../protocol/resources/constraints.ts';
+import { EVERYWHERE, type Requirement } from '../../../../protocol/resources/constraints.ts';
 import { resolveDefaults } from '../../../../protocol/resources/defaults.ts';
 import {
   addResources,
@@ -19,6 +19,8 @@ import type { Places } from './places.ts';
 import type { PendingRequest } from './request.ts';
 
 export interface Shortfall {
+  readonly kind: 'constraint' | 'account' | 'spread' | 'tooSmall' | 'occupied' | 'backfill';
+  readonly requirement?: Requirement | undefined;
   /** The cause without agent-specific numbers, so that agents can be counted by cause. */
   readonly reason: string;
   readonly description: string;
@@ -30,12 +32,6 @@ type Demands = Pick<
   PendingRequest,
   'resources' | 'unnamed' | 'account' | 'constraints' | 'kind' | 'exclusive' | 'instance'
 >;
-
-/** Prefix of the reason for a violated spread constraint. */
-export const TOO_NEAR = 'spread constraint';
-
-/** Prefix of the reason for an agent that cannot run tasks as the required account. */
-export const OTHER_ACCOUNT = 'not allowed: it runs neither as';
 
 /** Returns a function that lists the request's shortfalls on an agent. */
 export function createShortfallFinder(
@@ -60,17 +56,23 @@ export function createShortfallFinder(
     const broken = constraints.findViolated(agent);
     if (broken !== undefined) {
       const description = `not allowed: ${explainViolation(broken, agent)}`;
-      shortfalls.push({ reason: description, description, missing: 1 });
+      shortfalls.push({
+        kind: 'constraint',
+        requirement: broken.requirement,
+        reason: description,
+        description,
+        missing: 1,
+      });
     }
     if (!canRunAs(agent.account, demands.account)) {
-      const description = `${OTHER_ACCOUNT} ${demands.account} nor as root`;
-      shortfalls.push({ reason: description, description, missing: 1 });
+      const description = `not allowed: it runs neither as ${demands.account} nor as root`;
+      shortfalls.push({ kind: 'account', reason: description, description, missing: 1 });
     }
     const crowded = near && constraints.findViolatedSpread(agent, near);
     if (crowded !== undefined) {
       const where = crowded.attribute === EVERYWHERE ? 'at a time' : `on one ${crowded.attribute}`;
-      const description = `${TOO_NEAR}: ${crowded.atMost} of its name may run ${where}`;
-      shortfalls.push({ reason: description, description, missing: 1 });
+      const description = `spread constraint: ${crowded.atMost} of its name may run ${where}`;
+      shortfalls.push({ kind: 'spread', reason: description, description, missing: 1 });
     }
     const effective = resolveDefaults(agent.total, demands);
     for (const name of names) {
@@ -89,6 +91,7 @@ export function createShortfallFinder(
         : '';
       const isTooSmall = total + taken < requested;
       shortfalls.push({
+        kind: isTooSmall ? 'tooSmall' : 'occupied',
         reason: isTooSmall ? `too few ${name} in total` : `too few ${name} free`,
         description: isTooSmall
           ? `${name}: ${requested} wanted, ${total + taken} in total`
@@ -98,12 +101,14 @@ export function createShortfallFinder(
     }
     if (demands.exclusive === true && allocations.size > own.length)
       shortfalls.push({
+        kind: 'occupied',
         reason: 'not empty',
         description: 'not empty: the task is exclusive',
         missing: 1,
       });
     if (attempts >= attemptsPerAgentMax)
       shortfalls.push({
+        kind: 'occupied',
         reason: 'too many attempts',
         description: `attempts: it has ${attempts}, and the limit is ${attemptsPerAgentMax}`,
         missing: 1,
