@@ -116,7 +116,7 @@ async function requireOwnCluster(call: SlurmContext, names: string[] | undefined
 function describeDenial(name: string, error: unknown): string {
   if (!(error instanceof MesozooError) || error.code !== 'NOT_ALLOWED') return '';
   if (name === 'scontrol') return 'Access/permission denied: ';
-  return error.message.startsWith('priority: ') ? 'Invalid --nice value: ' : '';
+  return error.field === 'priority' ? 'Invalid --nice value: ' : '';
 }
 
 function getClusterVariables(

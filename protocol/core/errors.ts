@@ -306,8 +306,18 @@ export const errorCatalogue = {
 
 export type ErrorCode = keyof typeof errorCatalogue;
 
+const FIELD_CHARACTERS_MAX = 200;
+
+/** What a program may need beyond an error's code. Releases before 1.2 send none of it. */
+export interface ErrorDetails {
+  /** The path of the request's field whose value was refused, such as `resources.cpus`. */
+  readonly field?: string | undefined;
+  /** With UNAVAILABLE: the kind of process that is not running. */
+  readonly missing?: 'supervisor' | undefined;
+}
+
 /** The wire format of an error: `{"error": {...}}`. */
-export interface ErrorBody {
+export interface ErrorBody extends ErrorDetails {
   readonly code: ErrorCode;
   readonly message: string;
   readonly definite: boolean;
@@ -316,10 +326,14 @@ export interface ErrorBody {
 export class MesozooError extends Error {
   override readonly name = 'MesozooError';
   readonly code: ErrorCode;
+  readonly field: ErrorDetails['field'];
+  readonly missing: ErrorDetails['missing'];
 
-  constructor(code: ErrorCode, message?: string, options?: { cause?: unknown }) {
+  constructor(code: ErrorCode, message?: string, options?: { cause?: unknown } & ErrorDetails) {
     super(message ?? errorCatalogue[code].meaning, options);
     this.code = code;
+    this.field = options?.field?.slice(0, FIELD_CHARACTERS_MAX);
+    this.missing = options?.missing;
   }
 
   get definite(): boolean {
@@ -327,16 +341,21 @@ export class MesozooError extends Error {
   }
 
   toBody(): ErrorBody {
-    return { code: this.code, message: this.message, definite: this.definite };
+    const { code, message, definite, field, missing } = this;
+    return { code, message, definite, ...(field && { field }), ...(missing && { missing }) };
   }
 
   /** The body may come from a later release, or from a peer that is not trusted. */
   static fromBody(body: ErrorBody | null): MesozooError {
-    const { code, message } = body ?? {};
+    const { code, message, field, missing } = body ?? {};
     const isKnown = typeof code === 'string' && Object.hasOwn(errorCatalogue, code);
     return new MesozooError(
       isKnown ? code : 'INTERNAL',
       typeof message === 'string' ? message : undefined,
+      {
+        field: typeof field === 'string' ? field : undefined,
+        missing: missing === 'supervisor' ? missing : undefined,
+      },
     );
   }
 }

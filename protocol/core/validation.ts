@@ -22,7 +22,9 @@ export function toValidationError(error: z.ZodError, input: unknown): MesozooErr
   }
   const issue = error.issues[0]!;
   if (issue.path.length === 0) return new MesozooError('BAD_REQUEST', issue.message);
-  return new MesozooError('BAD_REQUEST', formatIssue(issue, input));
+  return new MesozooError('BAD_REQUEST', formatIssue(issue, input), {
+    field: formatPath(issue.path),
+  });
 }
 
 function formatIssue(issue: z.core.$ZodIssue, input: unknown): string {

@@ -69,7 +69,7 @@ function subjectsPage(): string {
     generated,
     '',
     'The first token is the name of the cluster, `mz` by default. Payloads are JSON or MessagePack, and a reply uses the format of its request.',
-    'An error is `{"error": {"code", "message", "definite"}}`; see [errors](errors.md). See also [limits](limits.md).',
+    'An error is `{"error": {"code", "message", "definite"}}`, and may name the refused `field` of the request; see [errors](errors.md). See also [limits](limits.md).',
     '',
     '| subject | kind | publishers | subscribers | description |',
     '| --- | --- | --- | --- | --- |',

@@ -28,8 +28,8 @@ export function readCrashReason(path: string): string | undefined {
   const line = tail.trimEnd().split('\n').at(-1);
   if (line === undefined || !line.startsWith('{')) return undefined;
   try {
-    const { message, code, reason } = JSON.parse(line) as Record<string, unknown>;
-    return message === 'crashed' ? `${String(code)}: ${String(reason)}` : undefined;
+    const { level, code, reason } = JSON.parse(line) as Record<string, unknown>;
+    return level === 'fatal' ? `${String(code)}: ${String(reason)}` : undefined;
   } catch {
     // The line is truncated.
     return undefined;

@@ -66,5 +66,5 @@ function toError(outcome: Exclude<Outcome, { kind: 'reply' }>): MesozooError {
   if (outcome.kind === 'error') return outcome.error;
   if (outcome.kind === 'timeout')
     return new MesozooError('TIMEOUT', 'no supervisor replied in time');
-  return new MesozooError('UNAVAILABLE', NO_SUPERVISOR);
+  return new MesozooError('UNAVAILABLE', NO_SUPERVISOR, { missing: 'supervisor' });
 }

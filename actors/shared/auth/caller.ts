@@ -55,6 +55,7 @@ export function requirePriority(
   throw new MesozooError(
     'NOT_ALLOWED',
     `priority: ${caller.name} may not use ${priority} in the role "${role}", because only operators and its managers may raise a priority; use ${priorityMax} or less, and lower the priority of the tasks that can wait`,
+    { field: 'priority' },
   );
 }
 

@@ -67,6 +67,8 @@ async function printUser(context: Context): Promise<void> {
 
 function printCredentials(context: Context, url: string): void {
   const { owner, subjects } = context.connection;
+  // There are no credentials to print, but a program still needs the address.
+  if (context.json && context.connection.login === undefined) context.printJson({ url });
   const login = requireLogin(context.connection, url);
   const details = { ...login, url: withLogin(url, login), inboxPrefix: getInboxPrefix(owner) };
   if (context.json) context.printJson({ ...details, submitSubject: subjects.task('submit') });

@@ -1,7 +1,7 @@
 /** `mesozoo rotate`: replaces the secrets and CAs. The cluster does the work; the command watches. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
-import { NO_SUPERVISOR, type RotationView } from '../../../protocol/cluster/host-api.ts';
+import type { RotationView } from '../../../protocol/cluster/host-api.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
@@ -52,7 +52,7 @@ async function runRotation(context: Context, { prepare, wait }: RotateOptions): 
   // Without patience at first, because a cluster with --nats never has a supervisor that replies.
   if (wait)
     await listHosts(context).catch((error: Error) => {
-      if (error.message.includes(NO_SUPERVISOR)) throw error;
+      if (error instanceof MesozooError && error.missing === 'supervisor') throw error;
     });
   else await connection.request(connection.subjects.host('rotate'), request, { idempotent: true });
   const rotation = await waitForRotation(context);

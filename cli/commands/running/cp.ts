@@ -143,7 +143,7 @@ async function copyAll(
           : taskId;
         const { message } = toFileError(error, directory === '' ? word : `${number}:${path}`);
         report(
-          message.endsWith('no such file')
+          error instanceof MesozooError && error.code === 'NO_FILE'
             ? `${message} (mesozoo ls ${number} lists its files)`
             : message,
         );

@@ -81,9 +81,9 @@ async function connectNats() {
   const { stdout, stderr } = await promisify(execFile)('cli/mesozoo', whoami, { cwd: CLONE }).catch(
     (error) => error,
   );
-  const openUrl = /connected to (\S+) without a password/.exec(stderr)?.[1];
-  if (!stdout && !openUrl) throw new FatalError(stderr.trim());
-  const { url = openUrl, user, password: pass, inboxPrefix } = JSON.parse(stdout || '{}');
+  // Without a login, the command fails, but prints the address.
+  if (!stdout) throw new FatalError(stderr.trim());
+  const { url, user, password: pass, inboxPrefix } = JSON.parse(stdout);
   const servers = url.split(',').map((server: string) => server.replace(/^.*@/, ''));
   const tls = url.includes('tls://') ? readCa(process.env.MESOZOO_CA) : undefined;
   const options = { maxReconnectAttempts: -1, pingInterval: 5000 };

@@ -6,11 +6,13 @@ export class ApiError extends Error {
   readonly code: ErrorCode;
   /** True if the request certainly had no effect. */
   readonly definite: boolean;
+  readonly field: string | undefined;
 
-  constructor({ code, message, definite }: ErrorBody) {
+  constructor({ code, message, definite, field }: ErrorBody) {
     super(message);
     this.code = code;
     this.definite = definite;
+    this.field = field;
   }
 
   /** True if the same request may succeed when retried. */

@@ -50,6 +50,7 @@ function authorizePriority(
     throw new MesozooError(
       'NOT_ALLOWED',
       `priority: task ${id} was lowered to ${priorityMax}, and only operators and managers of the role "${request.queue}" may raise it again`,
+      { field: 'priority' },
     );
   if (isMoved || priority > request.priority)
     requirePriority(caller, queue, priority, Math.max(0, priorityMax));

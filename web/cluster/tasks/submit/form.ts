@@ -202,12 +202,14 @@ const pathsByCode: Readonly<Record<string, string>> = {
 export function toFieldError({
   code,
   message,
+  field: named,
 }: {
   code: string;
   message: string;
+  field?: string | undefined;
 }): Texts | undefined {
-  const [, named, detail = message] =
-    /^the (?:field|key) "([^"]+)" is not valid: (.*)$/s.exec(message) ?? [];
+  // The form shows the text beside the field, so it need not name the field again.
+  const detail = message.replace(/^the (field|key) "[^"]+" is not valid: /, '');
   const path = named ?? pathsByCode[code];
   const field = fields.findLast((one) => `${path}.`.startsWith(`${one.path}.`));
   return field && { [field.path]: detail };
