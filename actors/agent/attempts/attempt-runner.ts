@@ -99,7 +99,7 @@ export class AttemptRunner implements AttemptControl {
   }
 
   /** Forwards a user's signal to a running attempt. */
-  forwardSignal(attempt: Attempt, signal: TaskSignal, to?: SignalTarget): void {
+  forwardSignal(attempt: Attempt, signal: TaskSignal, to: SignalTarget = 'all'): void {
     this.getProcessExecutor(attempt).signal(attempt.started!.handle, signal, to);
   }
 
