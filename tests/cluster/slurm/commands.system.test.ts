@@ -101,13 +101,16 @@ END
   it('send SIGTERM once to the task of a cancelled job', async () => {
     const lines = await shell(`cat >count.pl <<'END'
 $SIG{TERM} = sub { $count++ };
+# srun is held back, because two signals that arrive together count as one.
+kill 'STOP', @ARGV;
 open my $ready, '>', 'ready';
 sleep 1 until $count;
-sleep 1;
+kill 'CONT', @ARGV;
+sleep 2;
 open my $result, '>', 'count';
 print $result "$count\\n";
 END
-      id=$(sbatch --parsable --wrap 'srun perl count.pl')
+      id=$(sbatch --parsable --wrap 'exec srun perl count.pl $$')
       await test -e ready
       scancel $id; await test -s count
       cat count`);

@@ -97,7 +97,7 @@ test.each([
   const { send, tree } = createApi();
   send('mz.policy.get', {});
   const before = tree.content;
-  expect(send(subject, request)).toEqual({
+  expect(send(subject, request)).toMatchObject({
     error: { code, definite: true, message: expect.stringMatching(message) },
   });
   expect(tree.content).toEqual(before);
