@@ -65,12 +65,6 @@ test.each([
   // A crash left zeros after a record's marker in the agent's journal, and they were read as an
   // empty record.
   { seed: 6116, profile: 'cluster' },
-  // A standby that was elected during a recount made another one forward the error of its count.
-  { seed: 28, profile: 'publishes' },
-  // Recounts corrected a standby's count in one direction only while the leader lacked copies.
-  { seed: 299, profile: 'publishes' },
-  // A starting standby read a request's receipt from the tree before it heard the request.
-  { seed: 305, profile: 'publishes' },
 ] as const)('regression: seed $seed of $profile has no violation', (options) => {
   expect(run(options).violations).toEqual([]);
 });

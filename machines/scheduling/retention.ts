@@ -1,7 +1,7 @@
 /**
  * How a master keeps track of the task requests that it hears (decision 95). A master that does not
  * lead subtracts the leader's receipts from them. Whenever it may have missed a request or a
- * receipt, it reads the receipts from the tree and finds its place among them with a marker.
+ * receipt, it reads the receipts from the tree.
  */
 import { setup } from 'xstate';
 
@@ -10,8 +10,6 @@ export const retentionMachine = setup({
     events: {} as
       | { type: 'GAP_SUSPECTED' }
       | { type: 'RECEIPTS_READ' }
-      | { type: 'MARKER_HANDLED' }
-      | { type: 'COUNTS_DOUBTED' }
       | { type: 'ELECTED' }
       | { type: 'DEPOSED' }
       | { type: 'RECEIPTS_FOUND' }
@@ -21,7 +19,6 @@ export const retentionMachine = setup({
   actions: {
     stopListening: () => undefined,
     readReceipts: () => undefined,
-    publishMarker: () => undefined,
   },
 }).createMachine({
   id: 'retention',
@@ -34,11 +31,8 @@ export const retentionMachine = setup({
       initial: 'reading',
       on: { GAP_SUSPECTED: '.reading', ELECTED: 'leading', RECEIPTS_MISSING: 'off' },
       states: {
-        reading: { entry: 'readReceipts', on: { RECEIPTS_READ: 'aligning' } },
-        aligning: { entry: 'publishMarker', on: { MARKER_HANDLED: 'following' } },
-        following: { on: { COUNTS_DOUBTED: 'recounting' } },
-        /** A request may have passed the marker, so equal requests are counted at further ones. */
-        recounting: { entry: 'publishMarker', on: { MARKER_HANDLED: 'following' } },
+        reading: { entry: 'readReceipts', on: { RECEIPTS_READ: 'following' } },
+        following: {},
       },
     },
     leading: { on: { DEPOSED: 'standby', RECEIPTS_MISSING: 'off' } },

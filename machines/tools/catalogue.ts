@@ -171,11 +171,8 @@ export const charts: readonly Chart[] = [
     events: {
       RECEIPTS_FOUND: 'the tree shows that leaders write receipts',
       RECEIPTS_MISSING: 'there are no receipts, so a master that does not lead must not listen',
-      GAP_SUSPECTED: 'the connection or the session is new, or a receipt or a marker is missing',
+      GAP_SUSPECTED: 'the connection or the session is new, or a receipt is missing',
       RECEIPTS_READ: 'the receipts in the tree have been applied',
-      MARKER_HANDLED: 'the receipt of a marker that followed the gap has arrived',
-      COUNTS_DOUBTED:
-        'equal requests arrived around the gap, and another marker should check their count',
       ELECTED: 'the master is the leader, and has applied its predecessor’s last receipts',
       DEPOSED: 'the leadership has ended',
       STOPPED: 'the process stops',

@@ -217,8 +217,7 @@ export const subjectTable: readonly SubjectRow[] = [
     publishes: ['master'],
     listens: ['master'],
     kind: 'message',
-    description:
-      'The leader announces which task requests it has handled, and standbys forward those that it has missed.',
+    description: 'The leader announces which task requests it has handled.',
   },
   {
     pattern: 'agent.to.*',

@@ -14,7 +14,7 @@ export type CheckerName =
   | 'one-final-state'
   | 'no-second-live-attempt'
   | 'epoch-fencing'
-  /** While a standby is up, each task request creates a task or gets its error, and its reply. */
+  /** A task request that a master retains, or that is repeated with a key, gets its outcome. */
   | 'publish-not-lost'
   /** No task request has two outcomes. */
   | 'publish-not-repeated'

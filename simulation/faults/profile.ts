@@ -59,8 +59,8 @@ export interface Profile {
   readonly fullQueue?: boolean;
   /** Starts at the cluster version 1.0, and finalizes the upgrade at a random time. */
   readonly upgrade?: boolean;
-  /** Adds masters of its own, and task requests that are sent once. With `exact`, none may be lost. */
-  readonly publishes?: 'exact' | 'atMostOnce';
+  /** Adds masters of its own, and publishes task requests. With `masterFaults`, NATS stays up. */
+  readonly publishes?: 'masterFaults' | 'allFaults';
   /** Runs the workload of workload/services/preemption.ts, which has its own masters and agents. */
   readonly preemption?: boolean;
   /** Adds an external framework. */

@@ -35,6 +35,8 @@ export type SimulatedPublishOptions = PublishOptions & { readonly messageId?: st
 
 export class SimulatedConnection implements Transport {
   readonly inbox: string;
+  /** The time of its creation or latest reconnection. */
+  connectedAtUs: number;
   readonly node: string;
   /** The connection does not receive its own messages. */
   readonly noEcho: boolean;
@@ -86,6 +88,7 @@ export class SimulatedConnection implements Transport {
     this.noEcho = options.noEcho ?? false;
     this.maxPayloadBytes = server.maxPayloadBytes;
     this.random = server.random;
+    this.connectedAtUs = server.scheduler.nowUs;
     server.attach(this);
     if (!server.isUp) {
       this.clientConnected = false;
@@ -223,6 +226,7 @@ export class SimulatedConnection implements Transport {
     this.isBroken = false;
     this.clientConnected = true;
     this.serverConnected = true;
+    this.connectedAtUs = this.server.scheduler.nowUs;
     this.server.trace.record(this.node, 'reconnected');
     for (const subscription of this.subscriptions) this.send({ kind: 'subscribe', subscription });
     const offline = this.offline;

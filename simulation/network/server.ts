@@ -87,7 +87,7 @@ export class SimulatedServer {
 
   /** Hooks for checkers: called when a process sends a message and when one receives it. */
   onSent: ((from: string, message: Message) => void) | undefined;
-  onDelivered: ((to: string, message: Message) => void) | undefined;
+  onDelivered: ((to: string, message: Message, queue?: string) => void) | undefined;
 
   /** Message counters, for statistics. */
   delivered = 0;
@@ -238,7 +238,7 @@ export class SimulatedServer {
           message.payload,
           () => `from ${from.node} ${this.describe(message)}`,
         );
-        this.onDelivered?.(subscription.connection.node, message);
+        this.onDelivered?.(subscription.connection.node, message, subscription.queue);
         subscription.handler({
           subject: message.subject,
           payload: message.payload,

@@ -1,20 +1,27 @@
 /**
- * Workload of task requests that are sent once and never repeated: plain publishes with equal bytes,
- * unique ones, invalid ones and requests with a reply subject. There are no agents, so the tasks stay
- * queued. In the mode `exact` the workload injects the masters' faults itself, and always leaves one
- * master unharmed, so that nothing may be lost.
+ * Workload of published task requests: equal and unique ones, invalid ones, and those with a key or a
+ * reply subject. There are no agents, so the tasks stay queued. In the mode `masterFaults` the
+ * workload injects the faults itself, and always leaves one master unharmed.
  */
 import type { InjectedBugs } from '../../actors/core/injected-bugs.ts';
 import type { MasterActor } from '../../actors/master/master.ts';
 import { decode, encode } from '../../protocol/core/codec.ts';
+import { limits } from '../../protocol/core/limits.ts';
 import { createSubjects } from '../../protocol/nats/subjects.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
-import { checkPublishes, isSettled, type PublishRecord } from '../checkers/publishes.ts';
+import {
+  checkHeard,
+  checkOutcomes,
+  FLOW_PAUSE_MS,
+  type HeardPublishes,
+  type Publish,
+  type PublishRecord,
+} from '../checkers/publishes.ts';
 import { Lifetime } from '../core/lifetime.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { Profile } from '../faults/profile.ts';
 import { SimulatedConnection } from '../network/connection.ts';
-import type { Fate } from '../network/server.ts';
+import type { Fate, Message } from '../network/server.ts';
 import { makeMasterNode } from '../nodes/master.ts';
 import { CLUSTER, type ClusterNode } from '../nodes/node.ts';
 import { appliedOperations } from '../oracles/applied-operations.ts';
@@ -26,14 +33,21 @@ type Master = ClusterNode<MasterActor>;
 
 const PUBLISHERS = 2;
 const POLL_MS = 50;
-/** A standby listens and has checked its counts within this time after it has become a candidate. */
+/** A standby listens within this time after it has become a candidate. */
 const JOIN_MS = 400;
-/** A leader gets the requests that it has missed within this time. */
-const FORWARD_MS = 10_000;
+/** A healthy leader commits a request within this time. */
+const COMMIT_MS = 300;
+/** A broken connection or route works again within this time. */
+const REPAIR_MS = 10_000;
+const REPEAT_MS = 1_000;
+/** The bursts take turns, so each name pauses for longer than `FLOW_PAUSE_MS`. */
+const BURSTS = { names: 8, durationMs: 2_500 };
 /** After the faults, late duplicates have this long to appear. */
 const SETTLE_MS = 12_000;
-/** NATS orders only the messages of one publisher, so a request can pass a master's marker. */
+/** NATS orders only the messages of one publisher, so a receipt can overtake its request. */
 const SKEW = { chance: 0.3, msMax: 10 };
+/** Almost what the contract allows; the network adds its own latency. */
+const LONG_DELAY = { chance: 0.5, msMax: limits.requestDelayMs - 100 };
 const TASK_PATH = new RegExp(`^${treePaths.tasks}/../([^/]+)$`);
 const subjects = createSubjects(CLUSTER);
 
@@ -41,8 +55,11 @@ export class PublishWorkload implements Workload {
   readonly nodes: readonly Master[];
   private readonly world: World;
   private readonly random: SeededRandom;
-  private readonly isExact: boolean;
+  private readonly injectsFaults: boolean;
   private readonly records = new Map<string, PublishRecord>();
+  /** By process: when it heard each publish. */
+  private readonly heardAtMs = new Map<MasterActor, Map<Publish, number>>();
+  private readonly owed: HeardPublishes[] = [];
   private stoppedAtMs: number | undefined;
   /** The route to this master drops requests, or holds them back until `untilMs`. */
   private brokenRoute: { to: string; untilMs: number; drops: boolean } | undefined;
@@ -50,7 +67,7 @@ export class PublishWorkload implements Workload {
   constructor(world: World, logOracle: LogOracle, profile: Profile, injectedBugs: InjectedBugs) {
     this.world = world;
     this.random = world.random.fork('publishes');
-    this.isExact = profile.publishes === 'exact';
+    this.injectsFaults = profile.publishes === 'masterFaults';
     this.nodes = Array.from({ length: this.random.pick([2, profile.masters]) }, (_, index) =>
       makeMasterNode(world, index + 1, injectedBugs),
     );
@@ -60,14 +77,15 @@ export class PublishWorkload implements Workload {
         const taskId = TASK_PATH.exec(operation.path)?.[1];
         if (taskId === undefined) continue;
         const { request } = JSON.parse(Buffer.from(operation.data!).toString());
-        this.records.get(request.name)!.taskIds.add(taskId);
+        this.records.get(request.name)!.outcomes.set(taskId, world.nowMs);
       }
     });
     world.server.intercept = ({ subject, to, payload }) =>
       subject === subjects.task('submit') ? this.route(to, payload) : 'deliver';
+    this.recordDeliveries();
     this.whenHealthy(JOIN_MS, () => {
       for (let number = 1; number <= PUBLISHERS; number++) this.startPublisher(number);
-      if (this.isExact) this.injectFault();
+      if (this.injectsFaults) this.injectFault();
     });
   }
 
@@ -76,7 +94,7 @@ export class PublishWorkload implements Workload {
   }
 
   probe(): void {
-    // Nothing is repeated.
+    // The publishers repeat their own requests.
   }
 
   isDone(): boolean {
@@ -84,12 +102,40 @@ export class PublishWorkload implements Workload {
   }
 
   describeIncomplete(): string {
-    const open = [...this.records].filter(([, record]) => !isSettled(record));
-    return `${open.length} requests are open; masters: ${this.nodes.map(getState).join(', ')}`;
+    return `masters: ${this.nodes.map(getState).join(', ')}`;
   }
 
   check(): void {
-    checkPublishes(this.records, !this.isExact, this.world.violations);
+    const { violations } = this.world;
+    for (const master of this.nodes.filter(isElected)) this.recordOwed(master);
+    for (const record of this.records.values()) checkOutcomes(record, violations);
+    for (const heard of this.owed) checkHeard(heard, !this.injectsFaults, violations);
+  }
+
+  private recordDeliveries(): void {
+    const { world } = this;
+    const publishes = new Map<Message, Publish>();
+    world.server.onSent = (_, message) => {
+      if (message.subject !== subjects.task('submit')) return;
+      const record = this.records.get(decode(message.payload).value.name as string)!;
+      record.publishedAtMs.push(world.nowMs);
+      publishes.set(message, { record, atMs: world.nowMs });
+    };
+    world.server.onDelivered = (to, message, queue) => {
+      const publish = publishes.get(message);
+      // The leader's queue group serves only service discovery.
+      if (publish === undefined || queue !== undefined) return;
+      const actor = this.nodes.find(({ name }) => name === to)!.process.actor!;
+      this.heardAtMs.set(actor, (this.heardAtMs.get(actor) ?? new Map()).set(publish, world.nowMs));
+    };
+  }
+
+  /** Notes that all that this master has heard, also as a standby, must have an outcome. */
+  private recordOwed({ name, process }: Master): void {
+    const publishes = [...(this.heardAtMs.get(process.actor!) ?? [])]
+      .filter(([, atMs]) => this.world.nowMs - atMs >= COMMIT_MS)
+      .map(([publish]) => publish);
+    this.owed.push({ master: name, connectedAtMs: process.connectedAtMs, publishes });
   }
 
   private startPublisher(number: number): void {
@@ -102,7 +148,9 @@ export class PublishWorkload implements Workload {
     });
     connection.subscribe(subjects.taskEvents('*'), ({ payload }) => {
       const { state, name, taskId } = decode(payload).value as Record<string, string>;
-      if (state === 'TASK_ERROR') this.records.get(name!)?.refusedIds.add(taskId!);
+      const outcomes = this.records.get(name!)?.outcomes;
+      if (state === 'TASK_ERROR' && !outcomes?.has(taskId!))
+        outcomes?.set(taskId!, this.world.nowMs);
     });
     connection.subscribe(`${inbox}.*`, ({ subject, payload, status }) => {
       const { taskId, error } = decode(payload).value as {
@@ -112,45 +160,59 @@ export class PublishWorkload implements Workload {
       if (status === undefined && error?.code !== 'CONNECTION_LOST')
         this.records.get(subject.slice(inbox.length + 1))!.answers.add(taskId ?? error!.code);
     });
-    const slowestMs = random.pick([60, 300]);
+    const slowestMs = random.pick([200, 600]);
     const publish = (count: number) => {
-      const kind = random.weighted({ equal: 6, unique: 2, asked: 2, keyed: 1 });
-      const isInvalid = kind !== 'keyed' && random.chance(0.15);
-      const name =
-        kind === 'equal' ? `equal${isInvalid ? 'bad' : ''}` : `${kind}${number}x${count}`;
-      const payload = encode({ name, [isInvalid ? 'comand' : 'command']: 'true' }, 'json');
-      const record = this.getRecord(name, isInvalid, kind === 'asked');
-      const copies = kind === 'equal' || kind === 'keyed' ? random.pick([1, 1, 2, 4]) : 1;
-      record.expected += kind === 'keyed' ? 1 : copies;
-      for (let sent = 0; sent < copies; sent++)
-        connection.publish(subjects.task('submit'), payload, {
-          reply: kind === 'asked' ? `${inbox}.${name}` : undefined,
-          messageId: kind === 'keyed' ? name : undefined,
-        });
+      const form = random.weighted({
+        equal: 2,
+        burst: 4,
+        unique: 2,
+        asked: 2,
+        keyed: 1,
+        repeated: 1,
+      })!;
+      const kind = form === 'equal' || form === 'burst' || form === 'unique' ? 'plain' : form;
+      const isInvalid = (kind === 'plain' || kind === 'asked') && random.chance(0.15);
+      const isSlow = !isInvalid && kind !== 'asked' && random.chance(0.4);
+      let name = `${isSlow ? 'slow' : ''}${isInvalid ? 'bad' : ''}${form}`;
+      if (form === 'burst') name += Math.floor(this.world.nowMs / BURSTS.durationMs) % BURSTS.names;
+      else if (form !== 'equal') name += `${number}x${count}`;
+      const record = this.getRecord(name, kind, isInvalid);
+      const copies = form === 'unique' || form === 'asked' ? 1 : random.pick([1, 1, 2, 4]);
+      for (let sent = 0; sent < copies; sent++) this.send(connection, record);
       this.later(random.between(0, slowestMs), () => publish(count + 1));
     };
     publish(0);
   }
 
-  /**
-   * A broken route spares the equal requests. They never pause, and a standby must see a pause to
-   * tell one that the leader has missed from an error in its own count.
-   */
+  private send(connection: SimulatedConnection, record: PublishRecord): void {
+    const { name, kind, isInvalid, answers } = record;
+    const key = kind === 'repeated' ? { idempotencyKey: name } : {};
+    const payload = encode({ name, [isInvalid ? 'comand' : 'command']: 'true', ...key }, 'json');
+    connection.publish(subjects.task('submit'), payload, {
+      reply: kind === 'asked' || kind === 'repeated' ? `${connection.inbox}.${name}` : undefined,
+      messageId: kind === 'keyed' ? name : undefined,
+    });
+    if (kind !== 'repeated') return;
+    this.world.scheduler.after(REPEAT_MS * 1000, () => {
+      if (answers.size === 0) this.send(connection, record);
+    });
+  }
+
   private route(to: string, payload: Uint8Array): Fate {
     const { brokenRoute, random } = this;
     const leftMs = brokenRoute?.to === to ? brokenRoute.untilMs - this.world.nowMs : 0;
-    if (leftMs > 0 && !Buffer.from(payload).includes('"equal'))
-      return brokenRoute!.drops ? 'lose' : { delayMs: leftMs };
-    return random.chance(SKEW.chance) ? { delayMs: random.between(0, SKEW.msMax) } : 'deliver';
+    if (leftMs > 0) return brokenRoute!.drops ? 'lose' : { delayMs: leftMs };
+    const { chance, msMax } = Buffer.from(payload).includes('"slow') ? LONG_DELAY : SKEW;
+    return random.chance(chance) ? { delayMs: random.between(0, msMax) } : 'deliver';
   }
 
-  private getRecord(name: string, isInvalid: boolean, hasReply: boolean): PublishRecord {
+  private getRecord(name: string, kind: PublishRecord['kind'], isInvalid: boolean): PublishRecord {
     const record = this.records.get(name) ?? {
-      expected: 0,
+      name,
+      kind,
       isInvalid,
-      hasReply,
-      taskIds: new Set(),
-      refusedIds: new Set(),
+      publishedAtMs: [],
+      outcomes: new Map(),
       answers: new Set(),
     };
     this.records.set(name, record);
@@ -162,7 +224,8 @@ export class PublishWorkload implements Workload {
     const { random, nodes } = this;
     const leader = nodes.find(isElected)!;
     const victim = random.chance(0.75) ? leader : random.pick(nodes);
-    const next = () => this.whenHealthy(random.between(JOIN_MS, 1500), () => this.injectFault());
+    const healthyMs = random.chance(0.15) ? FLOW_PAUSE_MS + 3000 : random.between(JOIN_MS, 1500);
+    const next = () => this.whenHealthy(healthyMs, () => this.injectFault());
     const harmSuccessor = () => {
       const successor = nodes.find((node) => node !== victim && isElected(node));
       if (successor === undefined && isElected(victim)) return next();
@@ -171,6 +234,7 @@ export class PublishWorkload implements Workload {
     };
     const how = random.pick(['crash', 'crashInTurn', 'stop', 'pause', 'cut', 'route'] as const);
     const isDouble = nodes.length > 2 && victim === leader && how === 'crash';
+    this.recordOwed(leader);
     this.harm(victim, how, isDouble ? harmSuccessor : next);
   }
 
@@ -188,11 +252,11 @@ export class PublishWorkload implements Workload {
       restart();
     } else if (how === 'cut') {
       process.breakConnections(random.pick(['clean', 'silent'] as const));
-      this.later(FORWARD_MS, then);
+      this.later(REPAIR_MS, then);
     } else if (how === 'route') {
-      const untilMs = this.world.nowMs + random.pick([500, 5000]);
+      const untilMs = this.world.nowMs + random.pick([500, LONG_DELAY.msMax]);
       this.brokenRoute = { to: process.name, untilMs, drops: random.chance(0.5) };
-      this.later(FORWARD_MS, then);
+      this.later(REPAIR_MS, then);
     } else {
       process.pause();
       this.later(random.pick([500, 3000, 8000]), () => {

@@ -80,6 +80,11 @@ export class SimulatedProcess<A extends Actor = Actor> {
     return this.isAlive && !this.isPaused;
   }
 
+  /** The time of its start or latest reconnection to NATS. */
+  get connectedAtMs(): number {
+    return Math.max(...this.connections.map(({ connectedAtUs }) => connectedAtUs)) / 1000;
+  }
+
   start(): void {
     if (this.isAlive) return;
     const { world } = this.options;

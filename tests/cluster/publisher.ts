@@ -37,7 +37,7 @@ export class Publisher {
     }
   }
 
-  private async listTasks(after?: string): Promise<TaskView[]> {
+  async listTasks(after?: string): Promise<TaskView[]> {
     const request = { name: this.name, after, limit: 500 };
     const reply = await requestJson(this.client, 'mz.task.list', request, RETRY_TIMEOUT_MS);
     const tasks = reply.tasks as TaskView[];

@@ -1,10 +1,18 @@
-/** Task requests that are published while the leading master fails all run, each once. */
+/** The contract of task requests that are published while masters fail (decision 95). */
+import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { headers, type NatsConnection } from 'nats';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { longTimeout, pause, requestJson, startCluster, type TestCluster } from './harness.ts';
+import {
+  longTimeout,
+  pause,
+  RETRY_TIMEOUT_MS,
+  requestJson,
+  startCluster,
+  type TestCluster,
+} from './harness.ts';
 import { Publisher } from './publisher.ts';
 
 const WAIT_MS = 60_000;
@@ -12,14 +20,28 @@ let cluster: TestCluster;
 let client: NatsConnection;
 
 beforeAll(async () => {
-  cluster = await startCluster({ coords: 1, agents: 1, relays: 'masters' });
+  cluster = await startCluster({ coords: 1, agents: 1, relays: 'masters', http: true });
   client = await cluster.client();
 }, 120_000);
 afterAll(() => cluster.stop());
 
+async function countCandidates(): Promise<number> {
+  const { children } = await requestJson(client, 'mz.znode.children', { path: '/mesos' });
+  return (children as string[]).length;
+}
+
 async function waitForStandby(): Promise<void> {
-  const list = () => requestJson(client, 'mz.znode.children', { path: '/mesos' });
-  while (((await list()).children as string[]).length < 2) await pause(50);
+  while ((await countCandidates()) < 2) await pause(50);
+  // A candidate listens only after a few reads, which take fewer round trips than a task.
+  const warmUp = new Publisher(client, `warm-up-${randomUUID()}`, 'true');
+  await warmUp.publishWhile(() => warmUp.published < 3);
+  await warmUp.waitForTasks(WAIT_MS);
+}
+
+async function readDropped(master: string): Promise<number> {
+  const port = cluster.httpPorts.masters[Number(master.at(-1)) - 1];
+  const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
+  return Number(/^mesozoo_master_dropped_requests_total\S* (\d+)/m.exec(metrics)![1]);
 }
 
 async function waitUntilDeposed(leader: string): Promise<void> {
@@ -42,11 +64,6 @@ const faults: Record<string, (leader: string) => Promise<void>> = {
     await waitUntilDeposed(leader);
     getRelay(leader).heal();
   },
-  'disconnected for a moment': async (leader) => {
-    getRelay(leader).disconnect();
-    await pause(600);
-    getRelay(leader).heal();
-  },
 };
 
 it.each(Object.keys(faults))(
@@ -67,7 +84,7 @@ it.each(Object.keys(faults))(
       healed,
     ]);
     expect(answer).toMatchObject({ taskId: expect.stringMatching(/^asked-/) });
-    await waitForStandby();
+    while ((await countCandidates()) < 2) await pause(50);
     const tasks = await publisher.waitForTasks(WAIT_MS);
     expect(tasks).toHaveLength(100);
     const runs = readFileSync(file, 'utf8').trim().split('\n');
@@ -75,6 +92,48 @@ it.each(Object.keys(faults))(
   },
   180_000,
 );
+
+it('drops and reports equal publishes whose flow began before the standby, and repeats none', async () => {
+  const leader = await cluster.leadingMaster();
+  const standby = leader === 'master-1' ? 'master-2' : 'master-1';
+  const older = new Publisher(client, 'older', 'true');
+  const newer = new Publisher(client, 'newer', 'true');
+  await cluster.kill(standby);
+  await older.publishWhile(() => older.published < 5);
+  while ((await countCandidates()) > 1) await pause(50);
+  const publishing = older.publishWhile(() => newer.published < 10);
+  cluster.start(standby);
+  await waitForStandby();
+  cluster.signal(leader, 'SIGKILL');
+  await Promise.all([publishing, newer.publishWhile(() => newer.published < 10)]);
+  expect(await newer.waitForTasks(WAIT_MS)).toHaveLength(10);
+  await expect.poll(() => readDropped(standby), { timeout: WAIT_MS }).toBeGreaterThanOrEqual(5);
+  const countOutcomes = async () => (await older.listTasks()).length + (await readDropped(standby));
+  await expect.poll(countOutcomes, { timeout: WAIT_MS }).toBeGreaterThanOrEqual(older.published);
+  expect((await older.listTasks()).length).toBeLessThanOrEqual(older.published);
+}, 180_000);
+
+it('creates one task for each key that is repeated until it is answered, if all masters are killed', async () => {
+  const submit = async (idempotencyKey: string) => {
+    const request = { name: 'repeated', command: 'true', idempotencyKey };
+    for (; ; await pause(100)) {
+      const reply = await requestJson(client, 'mz.task.submit', request, RETRY_TIMEOUT_MS).catch(
+        () => undefined,
+      );
+      if (reply?.taskId !== undefined) return reply.taskId;
+    }
+  };
+  const keys = Array.from({ length: 10 }, (_, at) => `repeated-${at}`);
+  const masters = ['master-1', 'master-2'];
+  await waitForStandby();
+  const first = await submit(keys[0]!);
+  const answers = Promise.all(keys.map(submit));
+  await Promise.all(masters.map((master) => cluster.kill(master)));
+  for (const master of masters) cluster.start(master);
+  expect(await Promise.all(keys.map(submit))).toEqual(await answers);
+  expect(await answers).toContain(first);
+  expect((await requestJson(client, 'mz.task.list', { name: 'repeated' })).tasks).toHaveLength(10);
+}, 180_000);
 
 it('takes Nats-Msg-Id as the idempotency key, and survives headers that are not valid', async () => {
   const body = JSON.stringify({ name: 'keyed', command: 'true' });

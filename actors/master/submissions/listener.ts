@@ -3,8 +3,8 @@
  * each request until a leader has committed a receipt for it (decision 95). A new leader serves
  * what remains. machines/scheduling/retention.ts owns the state.
  *
- * Plain messages have no sequence number, so equal requests are counted. Two masters count from the
- * same point because a marker reaches both in its place among the requests.
+ * Plain messages have no sequence number, so equal requests are counted: each receipt cancels one.
+ * A master that has missed requests thus retains too few equal ones, but never too many.
  */
 import { hash } from 'node:crypto';
 import { retentionMachine } from '../../../machines/scheduling/retention.ts';
@@ -15,15 +15,15 @@ import { createSubjects } from '../../../protocol/nats/subjects.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { CoordClient } from '../../client/contract.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
-import type { Delivery, Ports, Subscription, Timer } from '../../ports/actor.ts';
+import type { Delivery, Ports, Subscription } from '../../ports/actor.ts';
 import { Seal } from '../../shared/auth/seal.ts';
+import { addMessageId, decodeIfValid } from '../api/nats/request-checks.ts';
 import type { MasterOptions } from '../config/options.ts';
-import { ExpectedOriginals, FORWARDED, listForwards } from './forwarding.ts';
 import { type Message, type Messages, readMessage } from './messages.ts';
 import { ReceiptFollower } from './receipt-follower.ts';
 import { readReceipts, type StoredReceipts } from './receipts.ts';
-import { type Answered, type Retained, RetainedRequests, SKEW_MS } from './retained-requests.ts';
-import { Ticker } from './ticker.ts';
+import { type Answered, type Retained, RetainedRequests } from './retained-requests.ts';
+import { TICK_MS, UnmatchedReceipts } from './unmatched-receipts.ts';
 
 /** The leadership that serves the requests. */
 export interface SubmissionSink {
@@ -34,23 +34,17 @@ export interface SubmissionSink {
   takeOver(stored: StoredReceipts | undefined): void;
   add(request: Retained): void;
   answerAgain(requests: readonly Answered[]): void;
-  /** Whether a receipt from the index `position` on may have this digest. */
-  hasHandledSince(digest: string, position: number): boolean;
 }
 
 /** 64 bits: the key is secret, and a digest is compared with those of two minutes. */
 const DIGEST_DIGITS = 16;
-/** The pause between the markers that check the counts after a gap. */
-const RECOUNT_MS = 20;
-/** The pause between the markers that ask whether the leader has missed a request. */
-const PROBE_MS = 2_000;
 const DIGESTS_PER_MESSAGE = 10_000;
 
 export class SubmissionListener {
   readonly requests = new RetainedRequests();
   /** The number of requests that were dropped or truncated, for the metric. */
   droppedCount = 0;
-  /** True until this master has published a marker, leads, or knows that it need not listen. */
+  /** True until this master follows the receipts, leads, or knows that it need not listen. */
   isStarting = true;
   private readonly ports: Ports;
   private readonly options: MasterOptions;
@@ -58,8 +52,7 @@ export class SubmissionListener {
   private readonly digestKey: string;
   private readonly peerSubject: string;
   private readonly follower: ReceiptFollower;
-  private readonly originals: ExpectedOriginals;
-  private readonly ticker: Ticker;
+  private readonly unmatched: UnmatchedReceipts;
   private readonly lifecycle: Lifecycle<typeof retentionMachine>;
   private readonly subscriptions = new Map<string, Subscription>();
   /** By subject: dropped requests that may have no receipt. */
@@ -68,8 +61,7 @@ export class SubmissionListener {
   private sink: SubmissionSink | undefined;
   private reader: { cancel(): void } | undefined;
   private watch: { stop(): void } | undefined;
-  private recountTimer: Timer | undefined;
-  private markedAtMs = 0;
+  private isTickScheduled = false;
 
   constructor(ports: Ports, options: MasterOptions, client: CoordClient) {
     const { clock, transport, inspection } = ports;
@@ -78,21 +70,11 @@ export class SubmissionListener {
     this.client = client;
     this.digestKey = new Seal(options.digest).deriveName('the digests of task requests');
     this.peerSubject = createSubjects(options.cluster).submissions();
-    this.follower = new ReceiptFollower(this.requests, clock, () =>
-      this.lifecycle.trySend({ type: 'MARKER_HANDLED' }),
-    );
-    this.originals = new ExpectedOriginals(clock);
-    this.ticker = new Ticker(clock, {
-      onTick: () => this.tick(),
-      onStalled: () => this.follower.gap.onStalled(),
-    });
+    this.unmatched = new UnmatchedReceipts(clock);
+    this.follower = new ReceiptFollower(this.requests, this.unmatched);
     const actions = {
       stopListening: () => this.stopListening(),
       readReceipts: () => this.read(),
-      publishMarker: () => {
-        if (!options.injectedBugs?.has('standby-not-aligned')) this.follower.beginAlignment();
-        this.publishMarker();
-      },
     };
     const id = `retention.${options.masterId}`;
     this.lifecycle = new Lifecycle(retentionMachine.provide({ actions }), {
@@ -145,10 +127,8 @@ export class SubmissionListener {
     else if (!this.lifecycle.trySend({ type: 'RECEIPTS_MISSING' })) this.stopListening();
   }
 
-  onReceiptsEnabled(): void {
-    this.follower.startAt(0);
-    // No receipt precedes this position, so there is no gap.
-    this.follower.endGap();
+  onReceiptsEnabled(position: number): void {
+    this.follower.startAt(position);
     this.listen();
   }
 
@@ -186,11 +166,7 @@ export class SubmissionListener {
     const { cluster } = this.options;
     const subscribe = (subject: string, handler: (delivery: Delivery) => void) => {
       if (this.subscriptions.has(subject)) return;
-      const subscription = this.ports.transport.subscribe(subject, (delivery) => {
-        this.ticker.detectStall();
-        handler(delivery);
-      });
-      this.subscriptions.set(subject, subscription);
+      this.subscriptions.set(subject, this.ports.transport.subscribe(subject, handler));
     };
     // NATS may still have the permissions of release 1.0 while there are no receipts.
     if (this.hasReceipts) subscribe(this.peerSubject, ({ payload }) => this.receive(payload));
@@ -211,11 +187,17 @@ export class SubmissionListener {
     const body = Buffer.from(payload.buffer, payload.byteOffset, payload.length).toString('latin1');
     // An HMAC takes ten times as long, and a truncated hash cannot be extended either.
     const digest = hash('sha256', this.digestKey + header + body).slice(0, DIGEST_DIGITS);
-    if (this.originals.take(digest) || this.follower.takeEarlyReceipt(digest)) return;
-    this.retain(delivery, digest);
+    if (this.mayBeHandled(delivery, digest)) this.unmatched.take(digest);
+    else this.retain(delivery, digest);
   }
 
-  private retain(delivery: Delivery, digest: string, wasTruncated = false): void {
+  /** A leader serves a request with a key all the same: its sender may be waiting for an answer. */
+  private mayBeHandled(delivery: Delivery, digest: string): boolean {
+    if (this.options.injectedBugs?.has('unmatched-receipts-ignored')) return false;
+    return this.unmatched.has(digest) && (this.sink === undefined || !hasKey(delivery));
+  }
+
+  private retain(delivery: Delivery, digest: string): void {
     const { subject, reply, messageId } = delivery;
     // A serving leader refuses what is too much, and its sender learns of that.
     const overflows = this.sink?.mayServe !== true && this.requests.isFull;
@@ -226,11 +208,18 @@ export class SubmissionListener {
     if (overflows) this.droppedCount += 1;
     // A view would keep the connection's whole read buffer.
     const payload = Buffer.from(overflows ? delivery.payload.subarray(0, 1) : delivery.payload);
-    const isTruncated = overflows || wasTruncated;
-    this.add({ subject, reply, messageId, payload, digest, isMarker: false, isTruncated });
+    this.add({
+      subject,
+      reply,
+      messageId,
+      payload,
+      digest,
+      isMarker: false,
+      isTruncated: overflows,
+    });
   }
 
-  private add(heard: Omit<Retained, 'order' | 'heardAtMs'>): void {
+  private add(heard: Omit<Retained, 'heardAtMs'>): void {
     const request = this.requests.add(heard, this.ports.clock.monotonicMs());
     this.sink?.add(request);
     this.scheduleTick();
@@ -251,12 +240,14 @@ export class SubmissionListener {
       return;
     }
     if (message.type === 'handled') this.onAnnounced(message);
-    else if (message.type === 'missed') this.onForwarded(message);
-    else {
-      const empty = { subject: this.peerSubject, payload: new Uint8Array(), isTruncated: false };
-      const { id: digest, isLeaders, isProbe } = message;
-      this.add({ ...empty, digest, isMarker: true, isLeaders, isProbe });
-    }
+    else if (message.type === 'marker') this.onMarker(message);
+  }
+
+  private onMarker({ id, isProbe }: Messages['marker']): void {
+    // A slow request causes probes, which would make all later requests wait for it.
+    if (this.sink === undefined || (isProbe && this.requests.all.size > 0)) return;
+    const empty = { subject: this.peerSubject, payload: new Uint8Array(), isTruncated: false };
+    this.add({ ...empty, digest: id, isMarker: true });
   }
 
   private onAnnounced({ from, digests }: Messages['handled']): void {
@@ -267,98 +258,71 @@ export class SubmissionListener {
     if (!isApplied && !this.lifecycle.matches('standby.reading')) this.suspectGap();
     if (this.requests.all.size === 0) this.dropped.clear();
     this.scheduleTick();
-    if (this.lifecycle.matches('standby.following'))
-      this.forward(this.follower.leaderGap.takeCounts());
-    if (this.follower.gap.recountsLeft > 0)
-      this.recountTimer ??= this.ports.clock.after(RECOUNT_MS, () => {
-        this.recountTimer = undefined;
-        if (this.follower.gap.recountsLeft > 0) this.lifecycle.trySend({ type: 'COUNTS_DOUBTED' });
-      });
   }
 
-  /** Takes a request that only a standby has heard, unless its count may be out of date. */
-  private onForwarded(missed: Messages['missed']): void {
-    const { digest, position, count, isCertain, isTruncated } = missed;
-    this.follower.leaderGap.onForwarded(digest);
-    if (this.sink?.mayServe !== true || this.requests.has(digest)) return;
-    if (this.sink.hasHandledSince(digest, position)) return;
-    for (
-      let left = Math.min(count, FORWARDED.requests);
-      left > 0 && !this.requests.isFull;
-      left--
-    ) {
-      this.retain(missed, digest, isTruncated);
-      if (!isCertain) this.originals.add(digest);
-    }
-  }
-
-  /** The leader's markers make the standbys forward what it has missed. */
   private onReconnected(): void {
-    const { sink } = this;
-    this.follower.onReconnected();
-    if (this.suspectGap() || sink === undefined || !this.hasReceipts) return;
-    sink.answerAgain(this.follower.unconfirmed);
-    this.publishMarker();
-    this.ports.clock.after(SKEW_MS, () => this.sink === sink && this.publishMarker());
+    if (!this.suspectGap() && this.hasReceipts) this.sink?.answerAgain(this.follower.unconfirmed);
   }
 
   /** Returns false unless this master is a standby that listens. */
   private suspectGap(): boolean {
-    this.follower.beginGap();
     return this.lifecycle.trySend({ type: 'GAP_SUSPECTED' });
   }
 
   private read(): void {
     const { client } = this;
-    if (this.sink && this.options.injectedBugs?.has('last-receipts-not-read'))
-      this.follower.startAt(undefined);
     const from = this.follower.position;
     this.reader?.cancel();
     if (client.state !== 'connected' && client.state !== 'suspended') return;
-    this.reader = readReceipts({ ...this.ports, client }, from, (stored) => {
-      if (stored?.requested !== undefined) this.follower.applyStored(from!, stored.requested);
-      else this.restart(stored?.next);
+    // A master that starts reads all receipts, because it may still hear their requests.
+    this.reader = readReceipts({ ...this.ports, client }, from ?? 0, (stored) => {
+      if (stored === undefined) this.restart(undefined);
+      else this.applyStored(stored, from);
       this.scheduleTick();
       if (this.sink !== undefined) this.takeOver(this.sink, stored);
       else if (stored === undefined) {
         this.lifecycle.send({ type: 'RECEIPTS_MISSING' });
         this.beginSession();
-      } else if (stored.requested === undefined) this.suspectGap();
+      } else if (from === undefined) this.suspectGap();
       else {
-        this.follower.endGap();
+        this.isStarting = false;
         this.lifecycle.send({ type: 'RECEIPTS_READ' });
       }
     });
   }
 
-  /** Follows the receipts from `position` on. Earlier requests may have been handled. */
+  /** `from` was the position when the read began. Announcements may have advanced it since. */
+  private applyStored({ next, latest }: StoredReceipts, from: number | undefined): void {
+    const first = next - latest.length;
+    if (from === undefined || from > next || this.follower.position! < first) {
+      this.restart(first);
+      // These answers may belong to earlier equal requests.
+      this.follower.confirm(next);
+    }
+    if (this.sink && this.options.injectedBugs?.has('last-receipts-not-read'))
+      this.follower.startAt(next);
+    this.follower.applyStored(first, latest);
+  }
+
+  /** Follows the receipts from `position` on. Any retained request may have had an earlier one. */
   private restart(position: number | undefined): void {
     if (this.hasReceipts) {
-      this.ports.log.warn('the receipts of retained task requests are gone; dropping the requests');
-      for (const { subject, isMarker } of this.requests.all)
-        if (!isMarker && this.sink !== undefined) this.countDropped(subject);
-      this.requests.clear();
+      this.ports.log.warn('receipts are gone; dropping the retained task requests without a key');
+      for (const request of this.requests.all) {
+        if (!request.isTruncated && hasKey(request)) continue;
+        this.requests.remove(request);
+        if (!request.isMarker && this.sink !== undefined) this.countDropped(request.subject);
+      }
     }
     this.follower.startAt(position);
     if (position !== undefined) this.listen();
   }
 
   private takeOver(sink: SubmissionSink, stored: StoredReceipts | undefined): void {
-    const wasAligned =
-      this.lifecycle.matches('standby.following') || this.lifecycle.matches('standby.recounting');
-    this.follower.endFollowing();
+    if (this.options.injectedBugs?.has('retained-requests-not-served')) this.requests.clear();
     this.lifecycle.send({ type: 'ELECTED' });
     sink.takeOver(stored);
     sink.answerAgain(this.follower.unconfirmed);
-    // Another standby may have listened for longer.
-    if (this.hasReceipts && !wasAligned) this.publishMarker();
-  }
-
-  private publishMarker({ isProbe } = { isProbe: false }): void {
-    const id = Buffer.from(this.ports.random.bytes(DIGEST_DIGITS / 2)).toString('hex');
-    this.send({ type: 'marker', id, isLeaders: this.lifecycle.matches('leading'), isProbe });
-    this.markedAtMs = this.ports.clock.monotonicMs();
-    this.isStarting = false;
   }
 
   private send(message: Message): void {
@@ -366,7 +330,12 @@ export class SubmissionListener {
   }
 
   private scheduleTick(): void {
-    if (!this.requests.isEmpty || !this.follower.leaderGap.isEmpty) this.ticker.schedule();
+    if (this.isTickScheduled || (this.requests.all.size === 0 && this.unmatched.isEmpty)) return;
+    this.isTickScheduled = true;
+    this.ports.clock.after(TICK_MS, () => {
+      this.isTickScheduled = false;
+      this.tick();
+    });
   }
 
   private tick(): void {
@@ -380,30 +349,28 @@ export class SubmissionListener {
       if (!request.isMarker) this.countDropped(request.subject);
     }
     this.follower.expire(oldestMs);
+    this.unmatched.tick();
     if (this.droppedCount > this.loggedCount)
       log.error('dropped task requests that no leader has confirmed', {
         count: this.droppedCount - this.loggedCount,
       });
+    if (this.lifecycle.matches('leading')) this.reportDoubted();
     this.loggedCount = this.droppedCount;
-    if (this.follower.isMarkerOverdue) this.suspectGap();
-    if (this.lifecycle.matches('standby.following'))
-      this.forward(this.requests.listMissed(clock.monotonicMs() - SKEW_MS));
-    if (this.lifecycle.matches('standby') && this.needsProbe())
-      this.publishMarker({ isProbe: true });
     this.scheduleTick();
   }
 
-  /** A leader that stays connected cannot notice that a route has dropped a request. */
-  private needsProbe(): boolean {
-    const nowMs = this.ports.clock.monotonicMs();
-    const oldest = this.requests.all.values().find(({ isMarker }) => !isMarker);
-    return nowMs - (oldest?.heardAtMs ?? nowMs) >= SKEW_MS && nowMs - this.markedAtMs >= PROBE_MS;
+  /** Only a leader reports them, because a standby's doubt loses no request while the leader lives. */
+  private reportDoubted(): void {
+    const count = this.unmatched.takeDoubtedCount();
+    if (count === 0) return;
+    this.droppedCount += count;
+    this.ports.log.warn(
+      'dropped task requests that an earlier leader may have handled; give equal requests an idempotency key each',
+      { count },
+    );
   }
+}
 
-  private forward(counts: Iterable<[digest: string, count: number]>): void {
-    const { maxPayloadBytes } = this.ports.transport;
-    if (this.options.injectedBugs?.has('missed-requests-not-forwarded')) return;
-    for (const message of listForwards(counts, this.requests, this.follower, maxPayloadBytes))
-      this.send(message);
-  }
+function hasKey(request: Delivery): boolean {
+  return typeof addMessageId(decodeIfValid(request.payload), request).idempotencyKey === 'string';
 }

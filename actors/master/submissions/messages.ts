@@ -1,36 +1,26 @@
 /** What masters tell each other about task requests, on `mz.submissions.all`. */
 import {
   anyText,
-  bytes,
   createMessageReader,
   flag,
   integer,
   list,
   type MessagesOf,
-  optional,
 } from '../../../protocol/core/checks.ts';
 
 const messages = {
-  /** Retained and handled like a request, in its place among the requests. */
-  marker: { id: anyText, isLeaders: flag, isProbe: flag },
   /**
    * The leader has committed these receipts, of which the first has the index `from`, and has sent
    * the answers to them and to all earlier ones.
    */
   handled: { from: integer(), digests: list(anyText) },
-  /** A standby has `count` copies of this request left after the receipts before `position`. */
-  missed: {
-    position: integer(),
-    count: integer(1),
-    /** The leader was not listening, so the originals will not arrive. */
-    isCertain: flag,
-    digest: anyText,
-    subject: anyText,
-    reply: optional(anyText),
-    messageId: optional(anyText),
-    payload: bytes,
-    isTruncated: flag,
-  },
+  /**
+   * Only a standby of release 1.1 sends this. It counts from the marker's receipt, and might repeat
+   * requests if the leader wrote none. It repeats a probe until it has that receipt.
+   */
+  marker: { id: anyText, isProbe: flag },
+  /** Only a standby of release 1.1 sends this. The leader ignores it: its count is an estimate. */
+  missed: {},
 };
 
 export type Messages = MessagesOf<typeof messages>;

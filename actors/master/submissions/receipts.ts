@@ -30,8 +30,8 @@ export interface StoredReceipts {
   readonly lastPage: readonly Receipt[] | undefined;
   /** The index of the next receipt. */
   readonly next: number;
-  /** The receipts from the requested index on. Undefined if some are gone or damaged. */
-  readonly requested: readonly Receipt[] | undefined;
+  /** The receipts that were read and lead up to `next` without a deleted or damaged page. */
+  readonly latest: readonly Receipt[];
 }
 
 /** A page is rewritten until it has this many receipts, so that most commits create no znode. */
@@ -50,12 +50,12 @@ const PAGE_NAME = new RegExp(`^\\d{${INDEX_DIGITS}}$`);
 const storedPage = list(tuple(anyText));
 
 /**
- * Reads the receipts from the index `from` on; without one, only the last page. `done` gets
+ * Reads the pages that have the receipts from the index `from` on. `done` gets
  * undefined if leaders write no receipts. Failed reads are retried until `cancel`.
  */
 export function readReceipts(
   deps: TreeReaderDeps,
-  from: number | undefined,
+  from: number,
   done: (stored: StoredReceipts | undefined) => void,
 ): { cancel(): void } {
   const pages: number[] = [];
@@ -69,14 +69,14 @@ export function readReceipts(
     reader.children(treePaths.receipts, (name) => PAGE_NAME.test(name) && pages.push(Number(name)));
   };
   const readPages = () => {
-    const at = from === undefined ? -1 : pages.findLastIndex((first) => first <= from);
-    for (const first of pages.slice(at))
+    const at = pages.findLastIndex((first) => first <= from);
+    for (const first of pages.slice(Math.max(0, at)))
       reader.get(toPagePath(first), (data) => contents.set(first, decodePage(data)));
   };
   reader.start(treePaths.root, listPages, () => {
     if (!exists) return done(undefined);
     reader = new TreeReader(deps);
-    reader.start(treePaths.root, readPages, () => done(joinPages(pages, contents, from)));
+    reader.start(treePaths.root, readPages, () => done(joinPages(pages, contents)));
   });
   return { cancel: () => reader.cancel() };
 }
@@ -93,16 +93,15 @@ function decodePage(data: Uint8Array | undefined): readonly Receipt[] | undefine
 function joinPages(
   pages: readonly number[],
   contents: ReadonlyMap<number, readonly Receipt[] | undefined>,
-  from: number | undefined,
 ): StoredReceipts {
   const last = pages.at(-1);
   const lastPage = last === undefined ? undefined : contents.get(last);
   const next = last === undefined ? 0 : last + (lastPage?.length ?? DAMAGED_PAGE_RECEIPTS);
-  if (from === undefined) return { pages, lastPage, next, requested: undefined };
-  const found = pages.flatMap(
-    (first) => contents.get(first)?.slice(Math.max(0, from - first)) ?? [],
+  const gapAt = pages.findLastIndex(
+    (first, at) => contents.get(first)?.length !== (pages[at + 1] ?? next) - first,
   );
-  return { pages, lastPage, next, requested: from + found.length === next ? found : undefined };
+  const latest = pages.slice(gapAt + 1).flatMap((first) => contents.get(first)!);
+  return { pages, lastPage, next, latest };
 }
 
 function toPagePath(first: number): string {
@@ -167,9 +166,11 @@ export class ReceiptWriter {
     const nowMs = this.clock.monotonicMs();
     if (nowMs - this.prunedAtMs < PRUNE_INTERVAL_MS) return [];
     this.prunedAtMs = nowMs;
-    const keptAt = this.pages.findIndex(
-      ({ first, atMs }) => nowMs - atMs < limits.retainedMs && this.next - first < RECEIPTS_KEPT,
-    );
+    const keptAt = this.pages.findIndex(({ first, atMs }) => {
+      // A master that starts needs the receipt of each request that may still reach it.
+      const keptMs = this.next - first < RECEIPTS_KEPT ? limits.retainedMs : limits.requestDelayMs;
+      return nowMs - atMs < keptMs;
+    });
     const deleted = this.pages.splice(0, keptAt < 0 ? this.pages.length - 1 : keptAt);
     return deleted.map(({ first }) => [{ op: 'delete', path: toPagePath(first) }]);
   }

@@ -5,6 +5,7 @@
 import { isFeatureEnabled } from '../../../protocol/core/cluster-version.ts';
 import { type ErrorBody, MesozooError } from '../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
 import type { TaskState } from '../../../protocol/tasks/task-states.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
@@ -35,25 +36,20 @@ interface Handled extends UnwrittenReceipt {
 }
 
 const MESSAGE_CHARACTERS_MAX = 400;
-/** Enough for the receipts that a connected standby has not seen yet. */
-const RECENT_RECEIPTS = 10_000;
 
 export class SubmissionServer implements SubmissionSink {
   readonly waiting = new Set<Retained>();
   private readonly deps: SubmissionServerDeps;
   /** Passed to the dispatcher, and not committed yet. */
   private readonly started = new Set<Retained>();
-  /** The started requests without an outcome: they are held, or their handlers wait for an agent. */
-  private readonly undecided = new Set<Retained>();
   private isMarkerStarted = false;
   private handled: Handled[] = [];
   /** Requests that were committed, but whose answers may not have reached NATS. */
   private unanswered: readonly Answered[] | undefined;
   /** Undefined while no receipts are written. */
   private writer: ReceiptWriter | undefined;
-  /** The digests of the latest committed receipts, of which the first has the index `recentFrom`. */
-  private readonly recent: string[] = [];
-  private recentFrom = 0;
+  /** While no receipts are written: those of the requests that NATS may still delay, oldest first. */
+  private readonly unwritten: { readonly receipt: Receipt; readonly atMs: number }[] = [];
   private candidates: { stop(): void } | undefined;
   private hasStandby = false;
   private hasTakenOver = false;
@@ -70,7 +66,6 @@ export class SubmissionServer implements SubmissionSink {
     const { clock, client } = this.deps.kernel;
     this.hasTakenOver = true;
     for (const request of this.deps.listener.requests.all) this.waiting.add(request);
-    this.recentFrom = stored?.next ?? 0;
     if (stored !== undefined) this.writer = new ReceiptWriter(clock, stored);
     else
       this.candidates = client.follow('children', treePaths.masters, (answer) => {
@@ -89,10 +84,6 @@ export class SubmissionServer implements SubmissionSink {
 
   answerAgain(requests: readonly Answered[]): void {
     this.unanswered = [...new Set([...(this.unanswered ?? []), ...requests])];
-  }
-
-  hasHandledSince(digest: string, position: number): boolean {
-    return position < this.recentFrom || this.recent.includes(digest, position - this.recentFrom);
   }
 
   /** Called in every turn. */
@@ -117,7 +108,8 @@ export class SubmissionServer implements SubmissionSink {
     this.handled = [];
     if (writer === undefined) {
       if (handled.length > 0) writes.afterCommit(() => this.release(handled));
-      return concatWriteGroups([changes, this.enableReceipts()]);
+      this.keepUnwritten(handled);
+      return concatWriteGroups([changes, this.enableReceipts(acl)]);
     }
     if (handled.length === 0) return concatWriteGroups([changes, writer.takeDeletions()]);
     const written: Handled[] = [];
@@ -145,24 +137,32 @@ export class SubmissionServer implements SubmissionSink {
     listener.endLeadership();
   }
 
+  /** The first standby may still hear these requests, and then needs their receipts. */
+  private keepUnwritten(handled: readonly Handled[]): void {
+    const { unwritten } = this;
+    const nowMs = this.deps.kernel.clock.monotonicMs();
+    const keptAt = unwritten.findIndex(({ atMs }) => nowMs - atMs < limits.requestDelayMs);
+    unwritten.splice(0, keptAt < 0 ? unwritten.length : keptAt);
+    for (const { request } of handled) unwritten.push({ receipt: [request.digest], atMs: nowMs });
+  }
+
   /** A leader of release 1.0 writes no receipts, so a successor would repeat its requests. */
-  private enableReceipts(): WriteGroup[] {
+  private enableReceipts(acl: AclEntry[]): WriteGroup[] {
     const { clock, clusterVersion, options, writes } = this.deps.kernel;
     if (!this.hasStandby || !isFeatureEnabled('receipts', clusterVersion.current)) return [];
     this.candidates?.stop();
     this.writer = new ReceiptWriter(clock, undefined);
-    writes.afterCommit(() => this.deps.listener.onReceiptsEnabled());
-    return [[{ op: 'create', path: treePaths.receipts, data: '', acl: systemAcl(options.digest) }]];
+    const unwritten = this.unwritten.splice(0);
+    writes.afterCommit(() => this.deps.listener.onReceiptsEnabled(unwritten.length));
+    return [
+      [{ op: 'create', path: treePaths.receipts, data: '', acl: systemAcl(options.digest) }],
+      ...this.writer.addTo([], unwritten, acl, []),
+    ];
   }
 
-  /**
-   * A marker is committed alone, so that it divides the receipts as it divided the requests. But a
-   * probe passes requests whose handlers wait: those cause it, and would delay all later ones by
-   * seconds. The standbys then forward them, which the leader ignores because it has them.
-   */
-  private mustWait({ isMarker, isProbe }: Retained): boolean {
-    const passedCount = isProbe && this.deps.dispatcher.held.isEmpty ? this.undecided.size : 0;
-    return this.isMarkerStarted || (isMarker && this.started.size > passedCount);
+  /** A marker is committed alone, so that it divides the receipts as it divided the requests. */
+  private mustWait({ isMarker }: Retained): boolean {
+    return this.isMarkerStarted || (isMarker && this.started.size > 0);
   }
 
   private start(request: Retained): void {
@@ -171,16 +171,12 @@ export class SubmissionServer implements SubmissionSink {
     if (request.isMarker) this.handled.push({ request, receipt: [request.digest] });
     else if (request.isTruncated)
       this.record(request, { error: describeOverflow('this request was dropped') });
-    else {
-      this.undecided.add(request);
-      this.deps.dispatcher.submit(request, (outcome) => this.record(request, outcome));
-    }
+    else this.deps.dispatcher.submit(request, (outcome) => this.record(request, outcome));
   }
 
   private record(request: Retained, outcome: SubmitOutcome): void {
     const { kernel, dispatcher } = this.deps;
     const { digest } = request;
-    this.undecided.delete(request);
     if ('error' in outcome) {
       const seed = kernel.random.next();
       const receipt: Receipt = this.writer ? [digest, this.seal(outcome.error, seed)] : [digest];
@@ -231,9 +227,6 @@ export class SubmissionServer implements SubmissionSink {
 
   private onCommitted(written: readonly Handled[]): void {
     this.release(written);
-    for (const { request } of written) this.recent.push(request.digest);
-    if (this.recent.length > 2 * RECENT_RECEIPTS)
-      this.recentFrom += this.recent.splice(0, this.recent.length - RECENT_RECEIPTS).length;
     this.deps.listener.announce(written);
   }
 

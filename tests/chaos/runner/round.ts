@@ -180,6 +180,7 @@ async function startLoads({ cluster, name, series }: RoundOptions): Promise<Load
 
 /**
  * Publishes equal task requests without a reply subject, which a master's failure must not lose.
+ * Each round has its own name, so the standby hears the flow from its beginning.
  * Returns the function that stops this and lists the violations.
  */
 async function startPublishing({ cluster, name }: RoundOptions): Promise<() => Promise<string[]>> {

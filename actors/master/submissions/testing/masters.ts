@@ -7,6 +7,10 @@ import { type RunningMaster, SmallCluster } from '../../testing/small-cluster.ts
 export const task = (name: string, more: object = {}) =>
   encode({ name, command: 'true', ...more }, 'json');
 
+export function readDropped({ actor }: RunningMaster): number | undefined {
+  return actor.metricFamilies().find(({ name }) => name.includes('dropped'))?.samples[0]?.value;
+}
+
 export function start(masterCount = 2, clusterVersion?: string) {
   const cluster = new SmallCluster();
   if (clusterVersion) cluster.coord.write('set', { path: treePaths.root, data: clusterVersion });
