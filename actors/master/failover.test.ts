@@ -232,6 +232,8 @@ test('a paused leader takes no requests from its successor, and sends nothing wh
   cluster.expireSessions(first);
   cluster.lead(second);
   for (let index = 0; index < 10; index++) cluster.submit({ name: `n${index}` });
+  // It resumes when its backlog arrives, because no later message can overtake that.
+  cluster.run(20_000);
   cluster.world.intercept = () => 'deliver';
   cluster.run(30_000);
   expect(first.actor.state()).toBe('contending');

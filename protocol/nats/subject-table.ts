@@ -217,7 +217,8 @@ export const subjectTable: readonly SubjectRow[] = [
     publishes: ['master'],
     listens: ['master'],
     kind: 'message',
-    description: 'The leader announces which task requests it has handled.',
+    description:
+      'The leader announces which task requests it has handled, and standbys forward those that it has missed.',
   },
   {
     pattern: 'agent.to.*',

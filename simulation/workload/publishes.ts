@@ -42,8 +42,8 @@ const REPAIR_MS = 10_000;
 const REPEAT_MS = 1_000;
 /** The bursts take turns, so each name pauses for longer than `FLOW_PAUSE_MS`. */
 const BURSTS = { names: 8, durationMs: 2_500 };
-/** After the faults, late duplicates have this long to appear. */
-const SETTLE_MS = 12_000;
+/** After the faults, forwarded requests and late duplicates have this long to appear. */
+const SETTLE_MS = 18_000;
 /** NATS orders only the messages of one publisher, so a receipt can overtake its request. */
 const SKEW = { chance: 0.3, msMax: 10 };
 /** Almost what the contract allows; the network adds its own latency. */
@@ -107,7 +107,7 @@ export class PublishWorkload implements Workload {
 
   check(): void {
     const { violations } = this.world;
-    for (const master of this.nodes.filter(isElected)) this.recordOwed(master);
+    for (const master of this.nodes) this.recordOwed(master);
     for (const record of this.records.values()) checkOutcomes(record, violations);
     for (const heard of this.owed) checkHeard(heard, !this.injectsFaults, violations);
   }

@@ -64,6 +64,11 @@ const faults: Record<string, (leader: string) => Promise<void>> = {
     await waitUntilDeposed(leader);
     getRelay(leader).heal();
   },
+  'disconnected for a moment': async (leader) => {
+    getRelay(leader).disconnect();
+    await pause(600);
+    getRelay(leader).heal();
+  },
 };
 
 it.each(Object.keys(faults))(

@@ -19,6 +19,7 @@ import type { Delivery, Ports, Subscription } from '../../ports/actor.ts';
 import { Seal } from '../../shared/auth/seal.ts';
 import { addMessageId, decodeIfValid } from '../api/nats/request-checks.ts';
 import type { MasterOptions } from '../config/options.ts';
+import { listForwards } from './forwarding.ts';
 import { type Message, type Messages, readMessage } from './messages.ts';
 import { ReceiptFollower } from './receipt-follower.ts';
 import { readReceipts, type StoredReceipts } from './receipts.ts';
@@ -34,6 +35,8 @@ export interface SubmissionSink {
   takeOver(stored: StoredReceipts | undefined): void;
   add(request: Retained): void;
   answerAgain(requests: readonly Answered[]): void;
+  /** Whether a receipt from the index `position` on may have this digest. */
+  hasHandledSince(digest: string, position: number): boolean;
 }
 
 /** 64 bits: the key is secret, and a digest is compared with those of two minutes. */
@@ -197,7 +200,7 @@ export class SubmissionListener {
     return this.unmatched.has(digest) && (this.sink === undefined || !hasKey(delivery));
   }
 
-  private retain(delivery: Delivery, digest: string): void {
+  private retain(delivery: Delivery, digest: string, wasTruncated = false): void {
     const { subject, reply, messageId } = delivery;
     // A serving leader refuses what is too much, and its sender learns of that.
     const overflows = this.sink?.mayServe !== true && this.requests.isFull;
@@ -208,15 +211,8 @@ export class SubmissionListener {
     if (overflows) this.droppedCount += 1;
     // A view would keep the connection's whole read buffer.
     const payload = Buffer.from(overflows ? delivery.payload.subarray(0, 1) : delivery.payload);
-    this.add({
-      subject,
-      reply,
-      messageId,
-      payload,
-      digest,
-      isMarker: false,
-      isTruncated: overflows,
-    });
+    const isTruncated = overflows || wasTruncated;
+    this.add({ subject, reply, messageId, payload, digest, isMarker: false, isTruncated });
   }
 
   private add(heard: Omit<Retained, 'heardAtMs'>): void {
@@ -241,6 +237,18 @@ export class SubmissionListener {
     }
     if (message.type === 'handled') this.onAnnounced(message);
     else if (message.type === 'marker') this.onMarker(message);
+    else if (message.isOverdue) this.onForwarded(message);
+  }
+
+  /** Takes a request that only a standby has heard, unless its count may be out of date. */
+  private onForwarded(missed: Messages['missed']): void {
+    const { digest, position, count, isTruncated } = missed;
+    if (this.sink?.mayServe !== true || this.requests.findOldest(digest) !== undefined) return;
+    // This causes an announcement, from which the standby learns that it lacks receipts.
+    if (this.sink.hasHandledSince(digest, position)) this.sink.answerAgain([]);
+    else
+      for (let left = count; left > 0 && !this.requests.isFull; left--)
+        this.retain(missed, digest, isTruncated);
   }
 
   private onMarker({ id, isProbe }: Messages['marker']): void {
@@ -356,6 +364,9 @@ export class SubmissionListener {
       });
     if (this.lifecycle.matches('leading')) this.reportDoubted();
     this.loggedCount = this.droppedCount;
+    if (this.lifecycle.matches('standby.following'))
+      for (const message of listForwards(this.requests.all, this.follower.position!, this.ports))
+        this.send(message);
     this.scheduleTick();
   }
 

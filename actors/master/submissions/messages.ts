@@ -1,11 +1,13 @@
 /** What masters tell each other about task requests, on `mz.submissions.all`. */
 import {
   anyText,
+  bytes,
   createMessageReader,
   flag,
   integer,
   list,
   type MessagesOf,
+  optional,
 } from '../../../protocol/core/checks.ts';
 
 const messages = {
@@ -19,8 +21,21 @@ const messages = {
    * requests if the leader wrote none. It repeats a probe until it has that receipt.
    */
   marker: { id: anyText, isProbe: flag },
-  /** Only a standby of release 1.1 sends this. The leader ignores it: its count is an estimate. */
-  missed: {},
+  /** A standby has `count` copies of this request left after the receipts before `position`. */
+  missed: {
+    position: integer(),
+    count: integer(1),
+    /** Missing in release 1.1, whose count is an estimate. The leader then ignores the message. */
+    isOverdue: optional(flag),
+    /** Tells a leader of release 1.1 that the originals will not arrive. */
+    isCertain: flag,
+    digest: anyText,
+    subject: anyText,
+    reply: optional(anyText),
+    messageId: optional(anyText),
+    payload: bytes,
+    isTruncated: flag,
+  },
 };
 
 export type Messages = MessagesOf<typeof messages>;

@@ -68,6 +68,6 @@ export class RetainedRequests {
   }
 }
 
-function countBytes({ subject, reply = '', messageId = '', payload }: Delivery): number {
+export function countBytes({ subject, reply = '', messageId = '', payload }: Delivery): number {
   return subject.length + reply.length + messageId.length + payload.length;
 }

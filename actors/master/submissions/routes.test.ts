@@ -110,6 +110,30 @@ describe('a request that arrives after its receipt is not repeated', () => {
   });
 });
 
+test.each([2, 3])('with %i masters, a leader gets what it has missed, once', (masterCount) => {
+  const { cluster, masters, publish, count, replace } = start(masterCount);
+  masters[0].transport.setConnected(false);
+  publish('same', 10, 50);
+  const asked = cluster.send('task.submit', task('asked'));
+  cluster.run(10);
+  masters[0].transport.setConnected(true);
+  publish('same', 20, 50);
+  cluster.run(FLOW_PAUSE_MS);
+  expect([count('same'), asked.answer]).toMatchObject([30, { state: 'TASK_QUEUED' }]);
+  replace(masters[0], masters[1]);
+  expect([count('same'), count('asked')]).toEqual([30, 1]);
+});
+
+test('a successor gets what only the other standby has heard', () => {
+  const { cluster, masters, publish, count, replace, setRoute } = startWithRoutes(3);
+  masters[0].kill();
+  setRoute('m2', 'lose');
+  publish('same', 3, 10);
+  replace(masters[0], masters[1]);
+  cluster.run(FLOW_PAUSE_MS);
+  expect(count('same')).toBe(3);
+});
+
 test('requests that the leader has missed are served once, by its successor', () => {
   const { masters, publish, count, replace, setRoute } = startWithRoutes(3);
   setRoute('m1', 'lose');

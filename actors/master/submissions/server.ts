@@ -36,6 +36,8 @@ interface Handled extends UnwrittenReceipt {
 }
 
 const MESSAGE_CHARACTERS_MAX = 400;
+/** Enough for the receipts that a connected standby has not seen yet. */
+const RECENT_RECEIPTS = 10_000;
 
 export class SubmissionServer implements SubmissionSink {
   readonly waiting = new Set<Retained>();
@@ -50,6 +52,9 @@ export class SubmissionServer implements SubmissionSink {
   private writer: ReceiptWriter | undefined;
   /** While no receipts are written: those of the requests that NATS may still delay, oldest first. */
   private readonly unwritten: { readonly receipt: Receipt; readonly atMs: number }[] = [];
+  /** The digests of the latest committed receipts, of which the first has the index `recentFrom`. */
+  private readonly recent: string[] = [];
+  private recentFrom = 0;
   private candidates: { stop(): void } | undefined;
   private hasStandby = false;
   private hasTakenOver = false;
@@ -66,6 +71,7 @@ export class SubmissionServer implements SubmissionSink {
     const { clock, client } = this.deps.kernel;
     this.hasTakenOver = true;
     for (const request of this.deps.listener.requests.all) this.waiting.add(request);
+    this.recentFrom = stored?.next ?? 0;
     if (stored !== undefined) this.writer = new ReceiptWriter(clock, stored);
     else
       this.candidates = client.follow('children', treePaths.masters, (answer) => {
@@ -84,6 +90,10 @@ export class SubmissionServer implements SubmissionSink {
 
   answerAgain(requests: readonly Answered[]): void {
     this.unanswered = [...new Set([...(this.unanswered ?? []), ...requests])];
+  }
+
+  hasHandledSince(digest: string, position: number): boolean {
+    return position < this.recentFrom || this.recent.includes(digest, position - this.recentFrom);
   }
 
   /** Called in every turn. */
@@ -153,6 +163,7 @@ export class SubmissionServer implements SubmissionSink {
     this.candidates?.stop();
     this.writer = new ReceiptWriter(clock, undefined);
     const unwritten = this.unwritten.splice(0);
+    this.recentFrom = unwritten.length;
     writes.afterCommit(() => this.deps.listener.onReceiptsEnabled(unwritten.length));
     return [
       [{ op: 'create', path: treePaths.receipts, data: '', acl: systemAcl(options.digest) }],
@@ -227,6 +238,9 @@ export class SubmissionServer implements SubmissionSink {
 
   private onCommitted(written: readonly Handled[]): void {
     this.release(written);
+    for (const { request } of written) this.recent.push(request.digest);
+    if (this.recent.length > 2 * RECENT_RECEIPTS)
+      this.recentFrom += this.recent.splice(0, this.recent.length - RECENT_RECEIPTS).length;
     this.deps.listener.announce(written);
   }
 
