@@ -1,5 +1,6 @@
 /** What changes once a cluster has more than a few agents (decision 97). */
 import { describe, expect, test } from 'vitest';
+import { LATEST_CLUSTER_VERSION } from '../../../protocol/core/cluster-version.ts';
 import { decode } from '../../../protocol/core/codec.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import { EndToEndCluster } from '../../testing/end-to-end-cluster.ts';
@@ -68,10 +69,10 @@ describe('pings', () => {
 
 describe('the session of an agent', () => {
   /** Adds fake agents to one real agent. */
-  function startCluster(clusterVersion = '1.1') {
+  function startCluster(clusterVersion = LATEST_CLUSTER_VERSION) {
     const fixture = new EndToEndCluster();
     const { cluster } = fixture;
-    if (clusterVersion !== '1.1') {
+    if (clusterVersion !== LATEST_CLUSTER_VERSION) {
       cluster.coord.write('set', { path: treePaths.root, data: clusterVersion });
       fixture.failOver();
     }
