@@ -197,7 +197,8 @@ export function formatHistory(deployments: readonly DeploymentView[], coloured: 
   );
 }
 
-export function formatPlan({ name, action, changes, instances, capacity }: ServicePlan): string {
+export function formatPlan(plan: ServicePlan): string {
+  const { name, action, changes, instances, capacity, auto = [] } = plan;
   const outcome = { create: 'be created', update: 'be updated', none: 'not change' }[action];
   const steps = Object.entries(instances)
     .filter(([, indexes]) => indexes.length > 0)
@@ -205,7 +206,11 @@ export function formatPlan({ name, action, changes, instances, capacity }: Servi
   return [
     `${name} would ${outcome}\n`,
     ...changes.map((change) => `  ${formatChange(change)}\n`),
-    formatPairs([...steps, ['capacity', formatMessage(capacity)]]),
+    formatPairs([
+      ...steps,
+      ['capacity', formatMessage(capacity)],
+      ...(auto.length > 0 ? [['auto', auto.join(', ')] as const] : []),
+    ]),
   ].join('');
 }
 

@@ -16,7 +16,7 @@ export const formatVersions = {
   /** The znodes and sessions inside a snapshot or a backup. */
   znodeTree: 1,
   /** The masters' records under `/mesozoo`. That znode's data is the cluster version. */
-  systemZnodes: 2,
+  systemZnodes: 3,
   /** The SQLite schema of the task history. */
   history: 1,
   /** An agent's identity file, which also stands for its checkpoint and its wrappers' records. */
@@ -34,7 +34,7 @@ export const formatVersions = {
 export type FormatName = keyof typeof formatVersions;
 
 /**
- * Release 1.0's number for each format that has changed since. This release reads both, and writes
+ * The previous number of each format that has changed since 1.0. This release reads both, and writes
  * the earlier one until the upgrade is finalized (cluster-version.ts).
  */
 export const previousFormatVersions = {
@@ -45,8 +45,11 @@ export const previousFormatVersions = {
   coordProtocol: 1,
   /** An agent registers with this number until it has stored a cluster version of 1.1 or later. */
   agentProtocol: 8,
-  /** Every task has a state znode, and every launch of a task a znode of its own. */
-  systemZnodes: 1,
+  /**
+   * Release 1.1's: a service's version has numbers in place of `auto`. Records of release 1.0 are
+   * still read, but its masters cannot run beside this release.
+   */
+  systemZnodes: 2,
   /** Written until a service has named ports, which the proxy of release 1.0 would ignore. */
   proxyProtocol: 1,
 } as const satisfies Partial<Record<FormatName, number>>;

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { portNumber } from '../tasks/spec/container-info.ts';
 import type { TaskRequest } from '../tasks/task-request.ts';
+import { SERVICE_DOMAIN } from './catalog.ts';
 import {
   type PortSettings,
   portNamePattern,
@@ -112,6 +113,11 @@ export function resolveCheckPort<Check extends Probe | undefined>(
   const kind = check?.http ? 'http' : 'tcp';
   const index = ports.findIndex(({ name }) => name === check?.[kind]?.port);
   return index < 0 ? check : { ...check, [kind]: { ...check![kind], port: `PORT${index}` } };
+}
+
+/** Returns the default of `traefik.rule`. */
+export function getDefaultRule(service: string): string {
+  return `Host(\`${service}.${SERVICE_DOMAIN}\`)`;
 }
 
 /** Applies the default of each port's protocol. */

@@ -2,11 +2,13 @@
  * The fields of a service or task that release 1.0 lacks. After a rollback it would ignore them, and
  * so run a singleton twice or skip a migration. They are refused until the upgrade is finalized.
  */
+
+import { AUTO } from '../core/auto.ts';
 import { isFeatureEnabled, refuseFeature } from '../core/cluster-version.ts';
 import type { TaskChanges, TaskRequest } from '../tasks/task-request.ts';
 import type { ServiceSpec } from './service-spec.ts';
 
-/** A path leads through lists. None of these fields has a default. */
+/** A path leads through lists. None of these fields has a default, other than `auto`. */
 const TASK_FIELDS = [
   'healthCheck.http.headers',
   'killSignal',
@@ -33,7 +35,7 @@ export function requireSupportedFields(spec: ServiceSpec, clusterVersion: string
   if (isFeatureEnabled('serviceFields', clusterVersion)) return;
   // Release 1.0 never starts a second instance beside one with a volume, so it would wait forever.
   const overlap = (['maxSurge', 'canary'] as const).find(
-    (name) => spec.volumes?.length && spec.update[name],
+    (name) => spec.volumes?.length && spec.update[name] !== AUTO && spec.update[name] > 0,
   );
   const field = findField(spec, SERVICE_FIELDS) ?? (overlap && `update.${overlap}`);
   refuseField(field, clusterVersion);
@@ -61,6 +63,6 @@ function findField(request: object, paths: readonly string[]): string | undefine
 }
 
 function isSet(value: unknown, [key, ...rest]: readonly string[]): boolean {
-  if (key === undefined || value === undefined) return value !== undefined;
+  if (key === undefined || value === undefined) return value !== undefined && value !== AUTO;
   return [value].flat().some((one) => isSet((one as Record<string, unknown>)[key], rest));
 }

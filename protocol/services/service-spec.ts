@@ -3,6 +3,7 @@
  * reached and how they are replaced. Unknown fields are rejected.
  */
 import { z } from 'zod';
+import { AUTO, orAuto } from '../core/auto.ts';
 import { limits } from '../core/limits.ts';
 import { resourceRequest } from '../resources/resources.ts';
 import { arePathsDisjoint, volumeName, volumePath } from '../resources/volumes.ts';
@@ -15,8 +16,8 @@ import {
 import { taskSignals } from '../tasks/spec/signals.ts';
 import { NOT_INHERITABLE, variableName } from '../tasks/spec/task-info.ts';
 import { sandboxPath, submitRequest, type TaskRequest } from '../tasks/task-request.ts';
+import { resolveAuto, type WrittenService } from './auto-values.ts';
 import { configKey } from './config-api.ts';
-import { type HealthSettings, listExplicit, STORED_DEFAULTS } from './health-defaults.ts';
 import {
   findPortConflicts,
   findServedPort,
@@ -27,7 +28,7 @@ import {
 } from './network-spec.ts';
 import type { PortSettings } from './ports.ts';
 import { describeInterpolation, findReferenceErrors, type Interpolation } from './references.ts';
-import { markGrace, SERVICE_GRACE_SECONDS } from './stop-policy.ts';
+import { SERVICE_GRACE_SECONDS } from './stop-policy.ts';
 
 /** A DNS label that is short enough to prefix the names of tasks and volumes. */
 export const serviceNamePattern = /^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/;
@@ -47,22 +48,18 @@ export type InstanceCount = z.output<typeof instanceCount>;
 const seconds = z.number().min(0).max(86_400);
 
 const update = z.strictObject({
-  maxSurge: instances
-    .optional()
-    .describe(
-      'How many instances may run beyond `count`; default: 1 and those that are slow to stop, or 0 with volumes or `singleton`',
-    ),
-  maxUnavailable: instances
-    .optional()
-    .describe('How many instances of `count` may be missing; default: 0, or 1 without surge'),
+  maxSurge: orAuto(instances).describe(
+    'How many instances may run beyond `count`; `auto`: 1 and those that are slow to stop, or 0 with volumes or `singleton`',
+  ),
+  maxUnavailable: orAuto(instances).describe(
+    'How many instances of `count` may be missing; `auto`: 0, or 1 without surge or without room for it',
+  ),
   canary: instances
     .default(0)
     .describe('Starts this many additional instances of a new version, and waits for `promote`'),
-  minReadySeconds: seconds
-    .optional()
-    .describe(
-      'How long a new instance must stay ready before it replaces an old one. Default: 10 without a check; otherwise 1, and the last old instance stays until a new one has lasted for 5',
-    ),
+  minReadySeconds: orAuto(seconds).describe(
+    'How long a new instance must stay ready before it replaces an old one; `auto`: 10 without a check; otherwise 1, and the last old instance stays until a new one has lasted for 5',
+  ),
   deadlineSeconds: seconds
     .default(300)
     .describe('A deployment fails when no further instance becomes available for this long'),
@@ -73,11 +70,9 @@ const update = z.strictObject({
 });
 
 const shutdown = z.strictObject({
-  delaySeconds: seconds
-    .optional()
-    .describe(
-      'The least time between leaving discovery and the stop signal, for clients that bypass the proxy; default: 1, or 3 with `traefik`, or 0 without ports',
-    ),
+  delaySeconds: orAuto(seconds).describe(
+    'The least time between leaving discovery and the stop signal, for clients that bypass the proxy; `auto`: 3 with `traefik`; otherwise 1, or 0 without ports or in an outage',
+  ),
   timeoutSeconds: seconds
     .default(30)
     .describe('How long connections through the proxy may postpone SIGTERM'),
@@ -178,9 +173,7 @@ const fields = z.strictObject({
     .describe('The grace period between the stop signal and SIGKILL'),
   healthCheck: serviceHealthRequest
     .optional()
-    .describe(
-      'An instance that fails it too often is restarted. `gracePeriodSeconds` defaults to `update.deadlineSeconds`',
-    ),
+    .describe('An instance that fails it too often is restarted'),
   readinessCheck: serviceReadinessRequest
     .optional()
     .describe(
@@ -230,11 +223,17 @@ export const serviceSpec = fields
   .superRefine((spec, context) => {
     if (context.issues.length > 0) return;
     const { task, settings } = splitSpec(spec);
-    const taskIssues = submitRequest.safeParse({ ...task, volumes: listVolumes(spec, 0) }).error;
-    const conflicts = [...findPortConflicts(spec), ...findConflicts(task, settings)];
+    const service = { request: task, settings };
+    const { healthCheck } = resolveAuto(service);
+    const taskIssues = submitRequest.safeParse({
+      ...task,
+      healthCheck,
+      volumes: listVolumes(spec, 0),
+    }).error;
+    const conflicts = [...findPortConflicts(spec), ...findConflicts(service)];
     const [issue] = [
       ...conflicts,
-      ...findOverlaps(settings, spec.count),
+      ...findOverlaps(service, spec.count),
       ...(taskIssues?.issues ?? []),
       ...findReferenceErrors(spec),
     ];
@@ -242,34 +241,24 @@ export const serviceSpec = fields
   })
   .meta(submitRequest.meta()!);
 
-/** The settings of a service that are not those of a task, with all defaults applied. */
+/** The settings of a service that are not those of a task. `resolveAuto` interprets their `auto`. */
 export interface ServiceSettings
   extends PortSettings,
-    Pick<HealthSettings, 'explicit'>,
     Pick<ServiceSpec, 'name' | 'traefik' | 'config' | 'volumes' | 'dependsOn'> {
   readonly singleton?: true;
   readonly beforeDeploy?: ServiceSpec['beforeDeploy'];
   readonly interpolation?: Interpolation;
-  readonly update: Required<ServiceSpec['update']>;
-  readonly shutdown: Required<ServiceSpec['shutdown']>;
-  /** See `markGrace`. */
-  readonly killGraceSeconds?: number;
+  readonly healthCheck?: ServiceSpec['healthCheck'];
+  readonly update: ServiceSpec['update'];
+  readonly shutdown: ServiceSpec['shutdown'];
 }
 
-/** Splits off the task that each instance runs, and applies the defaults that depend on other fields. */
+/** Splits off the task that each instance runs. The task gets its health check at its launch. */
 export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: ServiceSettings } {
-  const { beforeDeploy, interpolate, files, ...own } = spec;
+  const { beforeDeploy, interpolate, files, healthCheck, ...own } = spec;
   const { listen, protocol, ports, ...rest } = { ...own, ...requestPorts(spec) };
   const { count, traefik, config, volumes, update, shutdown, singleton, ...task } = rest;
   const readinessCheck = resolveCheckPort(spec, spec.readinessCheck ?? buildDefaultReadiness(spec));
-  const {
-    maxSurge = volumes?.length || singleton ? 0 : 1,
-    maxUnavailable = maxSurge === 0 ? 1 : 0,
-  } = update;
-  const { minReadySeconds = STORED_DEFAULTS.minReadySeconds } = update;
-  const { gracePeriodSeconds = STORED_DEFAULTS.gracePeriodSeconds } = spec.healthCheck ?? {};
-  // Traefik applies the changes of a provider at most every two seconds.
-  const { delaySeconds = traefik ? 3 : Math.min(1, countPorts(task)) } = shutdown;
   const interpolation = describeInterpolation(spec);
   // A key that a reference names is pinned and rolled out like one that is mapped.
   const referenced = (interpolation?.configKeys ?? [])
@@ -279,12 +268,8 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
     // The service restarts an instance itself, as a new task.
     task: {
       ...task,
-      healthCheck: resolveCheckPort(
-        spec,
-        spec.healthCheck && { ...spec.healthCheck, gracePeriodSeconds },
-      ),
       files: files?.map(({ template, ...content }) => content),
-      readinessCheck,
+      readinessCheck: readinessCheck && toTaskReadiness(readinessCheck),
       dependsOn: [],
       requeue: false,
       retry: { attempts: 1, delaySeconds: 1 },
@@ -299,10 +284,9 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
       interpolation,
       dependsOn: spec.dependsOn,
       singleton: singleton || undefined,
-      explicit: listExplicit({ ...update, ...spec.healthCheck }),
-      update: { ...update, maxSurge, maxUnavailable, minReadySeconds },
-      shutdown: { ...shutdown, delaySeconds },
-      ...markGrace(task),
+      healthCheck: resolveCheckPort(spec, healthCheck),
+      update,
+      shutdown,
     },
   };
 }
@@ -318,6 +302,13 @@ export function listVolumes(
   }));
 }
 
+function toTaskReadiness({
+  consecutiveFailures,
+  ...check
+}: NonNullable<ServiceSpec['readinessCheck']>) {
+  return consecutiveFailures === AUTO ? check : { ...check, consecutiveFailures };
+}
+
 function buildDefaultReadiness(spec: ServiceSpec): ServiceSpec['readinessCheck'] {
   if (spec.healthCheck !== undefined) {
     const { command, argv, http, tcp, timeoutSeconds } = spec.healthCheck;
@@ -329,15 +320,15 @@ function buildDefaultReadiness(spec: ServiceSpec): ServiceSpec['readinessCheck']
 }
 
 /** Whether an index must never have two instances at once. */
-export function isExclusive({ singleton, volumes = [], update }: ServiceSettings): boolean {
-  return singleton === true || (volumes.length > 0 && update.maxSurge === 0);
+export function isExclusive(service: WrittenService): boolean {
+  const { singleton, volumes = [] } = service.settings;
+  return singleton === true || (volumes.length > 0 && resolveAuto(service).update.maxSurge === 0);
 }
 
 /** Yields the settings that would run two processes where only one may run. */
-export function* findOverlaps(
-  { singleton, volumes, update }: ServiceSettings,
-  count?: InstanceCount,
-) {
+export function* findOverlaps(service: WrittenService, count?: InstanceCount) {
+  const { singleton, volumes } = service.settings;
+  const { update } = resolveAuto(service);
   const hasOwnVolume = volumes?.some(({ sizeMiB }) => sizeMiB !== undefined);
   const rule = singleton
     ? 'a singleton has at most one process'
@@ -349,8 +340,11 @@ export function* findOverlaps(
     yield { path: ['count'], message: `${rule}: use 1` };
 }
 
-function* findConflicts(task: TaskRequest, settings: ServiceSettings) {
-  const { update, config, volumes = [] } = settings;
+function* findConflicts(service: WrittenService) {
+  const { settings } = service;
+  const { update, healthCheck } = resolveAuto(service);
+  const task = { ...service.request, healthCheck };
+  const { config, volumes = [] } = settings;
   const at = (message: string, ...path: (string | number)[]) => ({ path, message });
   for (const field of ['listen', 'traefik'] as const)
     if (settings[field] !== undefined && countPorts(task) === 0)

@@ -4,6 +4,7 @@
  * message of an instance or of its end, and no values of changes.
  */
 import type { VolumeView } from '../cluster/volume-api.ts';
+import type { ResolvedSettings } from './auto-values.ts';
 import type { InstanceCount, ServiceSettings } from './service-spec.ts';
 
 export type ServiceState =
@@ -160,7 +161,7 @@ export interface ServiceSummary
   readonly deploymentEndedAtMs?: number;
 }
 
-export interface ServiceStatus extends ServiceSummary, Pick<ServiceSettings, 'update'> {
+export interface ServiceStatus extends ServiceSummary, Pick<ResolvedSettings, 'update'> {
   readonly deployment: DeploymentView;
   /** What the service waits for before it starts, replaces or stops instances. */
   readonly waitingFor?: string;
@@ -190,6 +191,8 @@ export interface ServicePlan {
   readonly name: string;
   readonly action: 'create' | 'update' | 'none';
   readonly changes: readonly FieldChange[];
+  /** The fields whose value is `auto`, written or by default. A master before 1.2 omits this. */
+  readonly auto?: readonly string[];
   /** Instance indexes, by what would happen to them. */
   readonly instances: Readonly<Record<'start' | 'replace' | 'stop' | 'keep', readonly number[]>>;
   /** Whether the new instances, including surge and canaries, fit into what is free now. */

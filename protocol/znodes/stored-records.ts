@@ -51,7 +51,7 @@ const count = refine(integer(), (value) => value <= 5e10);
 export const storedTaskNumber = count;
 
 const probe = optional(record({ port: check((value) => value !== null) }));
-const taskCheck = optional(record({ tcp: probe, http: probe }));
+export const storedCheck = optional(record({ tcp: probe, http: probe }));
 
 export const storedRequest = record({
   name: anyText,
@@ -67,8 +67,8 @@ export const storedRequest = record({
   lease: optional(anyRecord),
   idempotencyKey: optional(anyText),
   array: optional(anyRecord),
-  healthCheck: taskCheck,
-  readinessCheck: taskCheck,
+  healthCheck: storedCheck,
+  readinessCheck: storedCheck,
 });
 
 export const storedTask = record({

@@ -84,7 +84,9 @@ test('a version that does not fit fails its plan, and its deployment says why', 
   const large = { resources: { cpus: 1000 }, update: { deadlineSeconds: 3 } };
   expect(await run('service plan -', large)).toMatchObject({
     exitCode: 1,
-    stdout: expect.stringMatching(/update.minReadySeconds: 1 → unset.*more than any agent has/s),
+    stdout: expect.stringMatching(
+      /update.minReadySeconds: 1 → "auto".*more than any agent has.*\nauto +update.maxSurge/s,
+    ),
   });
   const first = await run('service apply -', { ...large, name: 'large' });
   expect(first.stderr).toMatch(/^large: warning: the deployment waits.*more than any agent has/);

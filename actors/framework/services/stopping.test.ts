@@ -40,18 +40,6 @@ test.each([
   expect(stopService()).toEqual([graceMs]);
 });
 
-test('a version with the default of 1.0 gets the new one, and its file is unchanged', () => {
-  world.deploy({ count: 1 });
-  replaceStored(
-    `${treePaths.serviceVersions}/web-1`,
-    '"killGraceSeconds":30',
-    '"killGraceSeconds":3',
-  );
-  expect(world.apply({ count: 1 }).changed).toBe(false);
-  expect(stopService()).toEqual([30_000]);
-  expect(world.started).toHaveLength(1);
-});
-
 test('agents that shut down have their instances retired, and dependents first', () => {
   world.apply({ name: 'db', count: 1, command: 'db', listen: 8081 });
   world.deploy({ count: 2, dependsOn: ['db'] });

@@ -4,10 +4,15 @@
  * readiness check is only reported.
  */
 import { z } from 'zod';
+import { orAuto } from '../../core/auto.ts';
 import { text, unlessEmpty } from './process-text.ts';
 
 /** A value of `consecutive_failures` that is never reached. */
 export const NEVER_KILLED = 2 ** 32 - 1;
+
+/** Mesos' defaults. */
+export const CHECK_DELAY_SECONDS = 15;
+export const CHECK_GRACE_SECONDS = 10;
 
 const port = z.int().min(1).max(65_535);
 const path = z
@@ -40,7 +45,7 @@ const common = {
     .object({ port, path: unlessEmpty(path), scheme: scheme.optional(), protocol, headers })
     .optional(),
   tcp: z.object({ port, protocol }).optional(),
-  delay_seconds: seconds.default(15),
+  delay_seconds: seconds.default(CHECK_DELAY_SECONDS),
   /** From the end of one check to the start of the next. */
   interval_seconds: seconds.default(10),
   /** Not in Mesos: replaces the interval until the first success. */
@@ -59,7 +64,7 @@ export const healthCheckInfo = z
     command: command.optional(),
     consecutive_failures: z.int().min(0).max(NEVER_KILLED).default(3),
     /** Failures are ignored for this long after the task starts, or until the first success. */
-    grace_period_seconds: seconds.default(10),
+    grace_period_seconds: seconds.default(CHECK_GRACE_SECONDS),
   })
   .refine(hasItsField, FIELD_MISSING);
 export type HealthCheckInfo = z.output<typeof healthCheckInfo>;
@@ -102,7 +107,7 @@ const checkFields = {
     .refine(([program]) => Boolean(program), 'a program and its arguments')
     .optional(),
   ...createProbeFields(taskPort),
-  delaySeconds: seconds.max(DAY_SECONDS).default(15),
+  delaySeconds: seconds.max(DAY_SECONDS).default(CHECK_DELAY_SECONDS),
   intervalSeconds: interval.default(10),
   /** Replaces the interval until the first success, like Docker's `start_interval`. */
   startIntervalSeconds: interval.optional(),
@@ -133,6 +138,9 @@ export const serviceReadinessRequest = z
     intervalSeconds: interval.default(2),
     startIntervalSeconds: interval.default(0.1),
     timeoutSeconds: checkFields.timeoutSeconds.unwrap().default(5),
+    consecutiveFailures: orAuto(readinessFields.consecutiveFailures.unwrap()).describe(
+      'The failures in a row that make a ready instance unready; `auto`: 1, or 2 for timeouts below 20 s',
+    ),
   })
   .refine(hasOneKind, ONE_KIND);
 const healthFields = {
@@ -141,13 +149,21 @@ const healthFields = {
 };
 const gracePeriod = seconds.max(DAY_SECONDS);
 export const healthRequest = z
-  .strictObject({ ...healthFields, gracePeriodSeconds: gracePeriod.default(10) })
+  .strictObject({ ...healthFields, gracePeriodSeconds: gracePeriod.default(CHECK_GRACE_SECONDS) })
   .refine(hasOneKind, ONE_KIND);
 export const serviceHealthRequest = z
   .strictObject({
     ...healthFields,
     ...createProbeFields(servicePort),
-    gracePeriodSeconds: gracePeriod.optional(),
+    delaySeconds: orAuto(checkFields.delaySeconds.unwrap()).describe(
+      'The time before the first check; `auto`: 0, or 15 if `gracePeriodSeconds` is a number',
+    ),
+    startIntervalSeconds: orAuto(interval).describe(
+      'The first interval, which grows to `intervalSeconds` until the first success; `auto`: 1, or `intervalSeconds` if `gracePeriodSeconds` is a number',
+    ),
+    gracePeriodSeconds: orAuto(gracePeriod).describe(
+      'How long failures before the first success are ignored; `auto`: `update.deadlineSeconds`, and at least 10',
+    ),
   })
   .refine(hasOneKind, ONE_KIND);
 

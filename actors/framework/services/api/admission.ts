@@ -75,8 +75,6 @@ export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
     settings,
     pins: deps.store.config.pin(settings.config),
     restartedBy: current?.restartedBy,
-    mayStopFirst: spec.update.maxUnavailable === undefined,
-    hasDefaultSurge: spec.update.maxSurge === undefined,
   };
   const count = spec.count ?? service?.count ?? 1;
   return { service, owner, task, definition, count };
@@ -162,8 +160,8 @@ export function checkName({ store: { services } }: RolloutDeps, name: string): v
 }
 
 /** Throws BAD_REQUEST if a singleton would have several instances. */
-export function checkCount({ settings }: Definition, count: InstanceCount): void {
-  const [issue] = findOverlaps(settings, count);
+export function checkCount(definition: Definition, count: InstanceCount): void {
+  const [issue] = findOverlaps(definition, count);
   if (issue) throw new MesozooError('BAD_REQUEST', `${issue.path.join('.')}: ${issue.message}`);
 }
 

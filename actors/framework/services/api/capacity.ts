@@ -1,5 +1,6 @@
 /** Finds out before a deployment whether its instances can replace the running ones. */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
+import { resolveAuto } from '../../../../protocol/services/auto-values.ts';
 import { type InstanceCount, PER_AGENT } from '../../../../protocol/services/service-spec.ts';
 import {
   ANY_PLACE_ID,
@@ -14,7 +15,6 @@ import {
   type Deployment,
   getCommandPlaceId,
   getPlaceId,
-  getVersion,
   type Instance,
   isReady,
   isRetired,
@@ -25,6 +25,7 @@ import { listReleasingServices } from '../placement/blockage.ts';
 import { toPlaceDemand } from '../placement/demands.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
 import { assignAgentIndexes } from '../rollout/placement.ts';
+import { listVersionsOfTask } from '../store/versions-v1-1.ts';
 import { listInstanceVolumes } from '../volumes/claims.ts';
 import { explainDrainedVolume } from '../volumes/provisioning.ts';
 
@@ -56,9 +57,9 @@ export function assessReplacements(
   const definition = { ...proposed, taskHash: hashTask(proposed) };
   const agents =
     count === PER_AGENT ? assignAgentIndexes(deps, proposed, service, service.owner) : undefined;
+  const unchanged = listVersionsOfTask(service, proposed);
   const isReplaced = ({ index, version }: Instance) =>
-    (agents?.indexes.includes(index) ?? index < Number(count)) &&
-    getVersion(service, version).taskHash !== definition.taskHash;
+    (agents?.indexes.includes(index) ?? index < Number(count)) && !unchanged.includes(version);
   const replaced = listRunning(service)
     .filter(isReplaced)
     .sort((a, b) => a.index - b.index);
@@ -121,8 +122,9 @@ export function explainShortage(deps: RolloutDeps, proposal: ProposedVersion): s
 
 /** Throws unless the new instances fit that must be available before the first old one may stop. */
 function checkOverlap(deps: RolloutDeps, proposal: ProposedVersion, usesCanaries: boolean): void {
-  const { name, update } = proposal.definition.settings;
-  if (proposal.definition.mayStopFirst && !usesCanaries) return;
+  const { name } = proposal.definition.settings;
+  const { update, mayStopFirst } = resolveAuto(proposal.definition);
+  if (mayStopFirst && !usesCanaries) return;
   const indexes = listIndexes(deps, proposal);
   const ready = listInstances(deps.store.get(name)).filter(isReady);
   const byIndex = new Map(ready.map((one) => [one.index, one]));

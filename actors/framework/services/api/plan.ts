@@ -1,16 +1,12 @@
+import { listAutoFields, resolveAuto } from '../../../../protocol/services/auto-values.ts';
 import type { ServiceSpec } from '../../../../protocol/services/service-spec.ts';
 import type { ServicePlan } from '../../../../protocol/services/service-views.ts';
 import type { Assessment } from '../../../client/system/service-host.ts';
 import type { Caller } from '../../../shared/auth/caller.ts';
-import { hashTask, listChanges } from '../model/definitions.ts';
-import {
-  getTargetVersion,
-  getVersion,
-  type Instance,
-  isRetired,
-  listInstances,
-} from '../model/records.ts';
+import { listChanges } from '../model/definitions.ts';
+import { getTargetVersion, type Instance, isRetired, listInstances } from '../model/records.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
+import { disambiguate, listVersionsOfTask } from '../store/versions-v1-1.ts';
 import { listObstacles, readSpec } from './admission.ts';
 import {
   assessReplacements,
@@ -32,8 +28,8 @@ export function planService(
   const proposal = { definition, owner, count };
   const indexes = listIndexes(deps, proposal);
   const live = (service ? listInstances(service) : []).filter((one) => !isRetired(one));
-  const taskHash = hashTask(definition);
-  const isCurrent = ({ version }: Instance) => getVersion(service!, version).taskHash === taskHash;
+  const unchanged = service ? listVersionsOfTask(service, definition) : [];
+  const isCurrent = ({ version }: Instance) => unchanged.includes(version);
   const byIndex = Map.groupBy(live, ({ index }) => index);
   const {
     start = [],
@@ -44,7 +40,10 @@ export function planService(
     return byIndex.get(index)!.some(isCurrent) ? 'keep' : 'replace';
   });
   const stop = [...byIndex.keys()].filter((index) => !indexes.includes(index));
-  const before = service && { ...getTargetVersion(service), count: service.count };
+  const before = service && {
+    ...disambiguate(getTargetVersion(service), definition),
+    count: service.count,
+  };
   const changes = before ? listChanges(before, { ...definition, count }) : [];
   const isChanged = [changes, start, replace, stop].some(({ length }) => length > 0);
   const action = isChanged ? 'update' : 'none';
@@ -53,6 +52,7 @@ export function planService(
     name: spec.name,
     action: service === undefined ? 'create' : action,
     changes,
+    auto: listAutoFields(definition),
     instances,
     ...checkCapacity(deps, { ...proposal, live }, instances),
     errors: (obstacles ?? listObstacles(deps, definition, owner, count)).map(
@@ -75,7 +75,8 @@ function checkCapacity(
   const waiting = live.filter(({ index, location }) => !location && keep.includes(index));
   const added = start.length + waiting.length;
   if (added + replace.length === 0) return { fits: true, capacity: 'no new instance is needed' };
-  const { maxUnavailable, canary } = definition.settings.update;
+  const { update, mayStopFirst } = resolveAuto(definition);
+  const { maxUnavailable, canary } = update;
   const additional = Math.min(replace.length, Math.max(canary, maxUnavailable === 0 ? 1 : 0));
   const needed = added + replace.length;
   const indexes = [...start, ...replace, ...waiting.map(({ index }) => index)];
@@ -102,7 +103,7 @@ function checkCapacity(
   const beside = additional > 0 && stop.length === 0 ? replacements[0]?.assessBeside() : undefined;
   if (beside?.obstacle === 'batchWork')
     return { fits: false, capacity: describeWait(replacements[0]!.index, beside) };
-  if (beside?.obstacle === 'instances' && definition.mayStopFirst && canary === 0)
+  if (beside?.obstacle === 'instances' && mayStopFirst && canary === 0)
     return {
       fits: true,
       capacity: 'the new instances fit only in place of the old ones, so each old one stops first',

@@ -151,17 +151,14 @@ function deploy(
   if (!deps.injectedBugs.has('volume-not-grown'))
     deps.serviceHost.volumes.grow(listResized(deps, { definition, owner, count }), owner);
   const service = existing ?? deps.store.addService({ name: spec.name, owner, count });
-  if (existing && isApplied(existing, definition)) {
-    deps.store.updateDefaults(getTargetVersion(existing), definition);
-    return scale(deps, existing, count, caller);
-  }
+  deps.store.recordWrittenValues(service, definition);
+  if (existing && isApplied(existing, definition)) return scale(deps, existing, count, caller);
   deps.deployments.start(service, definition, {
     cause: 'apply',
     author: caller.name,
     count,
     after,
   });
-  deps.store.updateDefaults(getTargetVersion(service), definition);
   return toReply(deps, service, true, caller);
 }
 

@@ -2,9 +2,9 @@
 
 import { warnIfFilling } from '../../../../protocol/cluster/volume-usage.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
-import { getMinReadySeconds } from '../../../../protocol/services/health-defaults.ts';
+import { resolveAuto } from '../../../../protocol/services/auto-values.ts';
 import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
-import { PER_AGENT, type ServiceSettings } from '../../../../protocol/services/service-spec.ts';
+import { PER_AGENT } from '../../../../protocol/services/service-spec.ts';
 import type {
   DeploymentView,
   InstanceView,
@@ -26,6 +26,7 @@ import {
   isReady,
   listInstances,
   type Service,
+  type Version,
 } from '../model/records.ts';
 import { listSingletonWarnings } from '../placement/singleton.ts';
 import { explainInstance } from '../rollout/deployments.ts';
@@ -106,7 +107,7 @@ export function toStatus(
   ];
   return {
     ...toSummary(service),
-    update: { ...target.settings.update, minReadySeconds: getMinReadySeconds(target) },
+    update: resolveAuto(target).update,
     deployment: toDeploymentView(service, deployment, caller),
     waitingFor: isInspected ? explainServiceWait(deps, service) : undefined,
     instances: instances.map((one) => ({
@@ -175,19 +176,17 @@ function* listWarnings({ serviceHost, registry, store }: RolloutDeps, service: S
   for (const { index, location, chart } of listInstances(service)) {
     const state = location && serviceHost.getAgent(location.agentId)?.state;
     if (!chart.isActive || (state !== 'draining' && state !== 'pastDrainDeadline')) continue;
-    const condition = explainDrainDelay(settings, state === 'draining');
+    const condition = explainDrainDelay(getTargetVersion(service), state === 'draining');
     yield `instance ${index} delays the drain of ${location!.agentId}: ${condition}`;
   }
 }
 
-function explainDrainDelay(
-  { singleton, update, volumes = [] }: ServiceSettings,
-  isBeforeDeadline: boolean,
-): string {
+function explainDrainDelay(version: Version, isBeforeDeadline: boolean): string {
+  const { singleton, volumes = [] } = version.settings;
   if (isBeforeDeadline && volumes.length > 0)
     return 'it cannot leave its volume, and stops only if the drain has a deadline';
   const room = 'another agent has room for it';
   if (singleton) return `it stops once ${room}`;
-  const needsRoom = isBeforeDeadline && update.maxSurge === 0;
+  const needsRoom = isBeforeDeadline && resolveAuto(version).update.maxSurge === 0;
   return `it stops once enough other instances are available${needsRoom ? `, and ${room}` : ''}`;
 }

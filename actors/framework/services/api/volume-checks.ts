@@ -16,8 +16,10 @@ import {
   isReady,
   listInstances,
   listLiveVersions,
+  type Version,
 } from '../model/records.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
+import { disambiguate } from '../store/versions-v1-1.ts';
 import { findVolumeAgent, listInstanceVolumes } from '../volumes/claims.ts';
 import { listIndexes } from './capacity.ts';
 
@@ -81,14 +83,14 @@ export function checkVolumesKept(deps: RolloutDeps, proposal: Proposal): void {
 }
 
 /** A program that is started as before would look for its data at the old path, and find none. */
-function checkPathsKept(current: Definition, next: Definition): void {
+function checkPathsKept(current: Version, next: Definition): void {
   const { volumes = [] } = current.settings;
   const unmoved = {
     ...next,
     restartedBy: current.restartedBy,
     settings: { ...next.settings, volumes },
   };
-  if (hashTask(unmoved) !== hashTask(current)) return;
+  if (hashTask(unmoved) !== disambiguate(current, unmoved).taskHash) return;
   for (const { name, path = name } of volumes) {
     const paths = (next.settings.volumes ?? []).flatMap((one) =>
       one.name === name ? (one.path ?? name) : [],

@@ -172,7 +172,7 @@ function buildCommandRequest(
   purpose: Purpose,
   { command, argv, resources, timeoutSeconds }: Command,
 ) {
-  const { healthCheck, readinessCheck, timeoutWarning, ...base } = version.request;
+  const { readinessCheck, timeoutWarning, ...base } = version.request;
   const shared = version.settings.volumes?.filter(({ sizeMiB }) => sizeMiB === undefined) ?? [];
   return {
     ...base,

@@ -1,5 +1,6 @@
 /** Decides what discovery and the proxies know about a service. */
 import { CRASH_LOOP_THRESHOLD } from '../../../../machines/services/instance.ts';
+import { resolveAuto } from '../../../../protocol/services/auto-values.ts';
 import type {
   CatalogEntry,
   Endpoint,
@@ -8,7 +9,6 @@ import type {
   UnlistedEndpoint,
 } from '../../../../protocol/services/catalog.ts';
 import { findSamePort, listProxiedPorts } from '../../../../protocol/services/ports.ts';
-import { getGraceSeconds } from '../../../../protocol/services/stop-policy.ts';
 import { listBridgedLinks } from '../application/links.ts';
 import {
   getTargetVersion,
@@ -117,8 +117,8 @@ function buildListeners(service: Service, versions: readonly Version[]): Listene
 
 function toStopSettings(service: Service): StopSettings {
   const version = getTargetVersion(service);
-  const { dependsOn = [], shutdown } = version.settings;
-  const { delaySeconds, timeoutSeconds } = shutdown;
-  const graceSeconds = getGraceSeconds(version);
+  const { dependsOn = [] } = version.settings;
+  const { delaySeconds, timeoutSeconds } = resolveAuto(version).shutdown;
+  const graceSeconds = version.request.killGraceSeconds;
   return { owner: service.owner, dependsOn, delaySeconds, timeoutSeconds, graceSeconds };
 }

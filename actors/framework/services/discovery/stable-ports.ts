@@ -47,7 +47,7 @@ export function* listPortWarnings(service: Service): Generator<string> {
 
 function listStableLocations(host: ServiceHost, service: Service): StableLocation[] {
   const versions = listLiveVersions(service).filter(
-    ({ settings }) => settings.volumes?.length && isExclusive(settings),
+    (version) => version.settings.volumes?.length && isExclusive(version),
   );
   if (versions.length === 0) return [];
   const byIndex = new Map(service.stableLocations?.map((one) => [one.index, one]));

@@ -3,12 +3,9 @@
  * then walks the tree one znode at a time. If a znode disappears during the walk, it drops every
  * route. So a server's slot is never deleted while its service exists: it gets weight 0, and is reused.
  */
-import {
-  type CatalogEntry,
-  formatHostPort,
-  SERVICE_DOMAIN,
-} from '../../../../protocol/services/catalog.ts';
+import { type CatalogEntry, formatHostPort } from '../../../../protocol/services/catalog.ts';
 import type { TraefikRouter } from '../../../../protocol/services/network-spec.ts';
+import { getDefaultRule } from '../../../../protocol/services/network-spec.ts';
 import { findSamePort, getTraefikPort } from '../../../../protocol/services/ports.ts';
 import { listLiveVersions, listPlacedVersions, type Service } from '../model/records.ts';
 import type { TreeLayout, Znodes } from './tree-diff.ts';
@@ -79,7 +76,7 @@ export function renderTraefik(entry: CatalogEntry, router: TraefikRoute, tree: K
     znodes.set(`${servers}/${slot}/url`, urls.get(id) ?? freeUrl);
     znodes.set(`${servers}/${slot}/weight`, id === undefined ? '0' : '1');
   }
-  const { rule = `Host(\`${name}.${SERVICE_DOMAIN}\`)`, entryPoints, middlewares } = router;
+  const { rule = getDefaultRule(name), entryPoints, middlewares } = router;
   const { priority, tls, sticky, serversTransport } = router;
   const settings = { rule, service: name, entryPoints, middlewares, priority, tls };
   addSettings(znodes, `${ROUTERS}/${name}`, settings);

@@ -1,12 +1,12 @@
 /** Builds and compares the definitions of a service's versions. */
 import { createHash } from 'node:crypto';
-import { omitHealthDefaults } from '../../../../protocol/services/health-defaults.ts';
+import { toWrittenReadiness } from '../../../../protocol/services/auto-values.ts';
 import type { InstanceCount } from '../../../../protocol/services/service-spec.ts';
 import type { FieldChange } from '../../../../protocol/services/service-views.ts';
-import { getGraceSeconds, withOldDefaultGrace } from '../../../../protocol/services/stop-policy.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
 import type { Seal } from '../../../shared/auth/seal.ts';
 import { toCanonicalJson } from '../../../shared/canonical-json.ts';
+import { toComparableRequest, toComparableSettings } from './comparable.ts';
 import type { Definition } from './records.ts';
 
 /** These bound the size of a service's record, which contains the changes of each deployment. */
@@ -29,35 +29,41 @@ export function digestPrivateFields(
 }
 
 /** Hashes the parts of a definition that a running instance cannot adopt. */
-export function hashTask({ request, digests, pins, restartedBy, settings }: Definition): string {
-  const values = pins.map(({ digest }) => digest);
-  const { config } = settings;
-  // A volume grows while it is used, so only whether it has a size matters.
-  const volumes = settings.volumes?.map((one) => ({ ...one, sizeMiB: one.sizeMiB && 1 }));
-  const task = withOldDefaultGrace(request);
-  const parts: unknown[] = [task, digests, values, restartedBy, config, volumes];
-  // Optional parts come last, so that a definition without them has the hash that 1.0 stored.
-  if (settings.ports) parts.push(settings.ports.map(({ name }) => name));
-  if (settings.interpolation) parts.push({ interpolation: settings.interpolation });
+export function hashTask(definition: Definition): string {
+  const { request, digests, pins, restartedBy } = definition;
+  const { healthCheck, config, volumes, ports, interpolation } = toComparableSettings(definition);
+  const parts = {
+    request: toComparableRequest(request),
+    healthCheck,
+    digests,
+    restartedBy,
+    config,
+    values: pins.map(({ digest }) => digest),
+    // A volume grows while it is used, so only whether it has a size matters.
+    volumes: volumes.map((one) => ({ ...one, sizeMiB: one.sizeMiB && 1 })),
+    portNames: ports?.map(({ name }) => name),
+    interpolation,
+  };
   return hashText(toCanonicalJson(parts));
 }
 
 export function isSameDefinition(a: Definition, b: Definition): boolean {
-  return hashTask(a) === hashTask(b) && toCanonicalJson(a.settings) === toCanonicalJson(b.settings);
+  const [first, second] = [a, b].map(toComparableSettings).map(toCanonicalJson);
+  return first === second && hashTask(a) === hashTask(b);
 }
 
 type Counted = Definition & { readonly count: InstanceCount };
 
 /** Lists the fields that differ. Encrypted fields are listed without values. */
 export function listChanges(from: Counted, to: Counted): FieldChange[] {
+  if (isSameDefinition(from, to)) return [...compareFields(from.count, to.count, ['count'])];
   const select = ({ count, request, settings }: Counted) => ({
     count,
     ...request,
     ...settings,
     // The task has a field of this name too, which would show where a stored version omits it.
     dependsOn: settings.dependsOn,
-    killGraceSeconds: getGraceSeconds({ request, settings }),
-    ...omitHealthDefaults({ request, settings }),
+    readinessCheck: toWrittenReadiness(request),
     interpolation: undefined,
     interpolate: settings.interpolation && true,
     templates: settings.interpolation?.templates.join() || undefined,

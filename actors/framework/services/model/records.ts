@@ -3,6 +3,7 @@
  * which a new leader starts afresh. Times there are monotonic; all others are wall times.
  */
 import { CRASH_LOOP_THRESHOLD } from '../../../../machines/services/instance.ts';
+import type { OrAuto } from '../../../../protocol/core/auto.ts';
 import type { InstanceCount, ServiceSettings } from '../../../../protocol/services/service-spec.ts';
 import type {
   DeploymentState,
@@ -24,10 +25,19 @@ export interface Definition extends TaskTemplate {
   readonly pins: readonly ConfigPin[];
   /** The number of the last `restart` deployment, which replaces instances that are otherwise equal. */
   readonly restartedBy?: number;
-  /** The file leaves `update.maxUnavailable` to its default, which then yields to necessity. */
-  mayStopFirst?: boolean;
-  /** The file leaves `update.maxSurge` to its default, which lets drains overlap. */
-  hasDefaultSurge?: boolean;
+  /** The other value that the file may have, where a record of release 1.0 or 1.1 does not tell. */
+  readonly alternatives?: Partial<ConvertedValues>;
+}
+
+/** The values that releases 1.0 and 1.1 stored differently (store/versions-v1-1.ts). */
+export interface ConvertedValues {
+  readonly maxSurge: OrAuto;
+  readonly maxUnavailable: OrAuto;
+  readonly minReadySeconds: OrAuto;
+  readonly shutdownDelaySeconds: OrAuto;
+  readonly killGraceSeconds: number;
+  readonly healthDelaySeconds: OrAuto;
+  readonly gracePeriodSeconds: OrAuto;
 }
 
 export interface ConfigPin {
@@ -38,7 +48,7 @@ export interface ConfigPin {
   readonly digest: string;
 }
 
-/** Immutable, except for `mayStopFirst` and `hasDefaultSurge`, by which versions are not compared. */
+/** Immutable, except through `ServiceStore.recordWrittenValues`. */
 export interface Version extends Definition {
   readonly number: number;
   /** Versions with equal hashes run the same task, so an instance passes between them unrestarted. */

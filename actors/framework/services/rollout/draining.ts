@@ -1,4 +1,6 @@
 /** What a retired instance waits for before its signal. The proxies decide which work counts. */
+
+import { resolveAuto } from '../../../../protocol/services/auto-values.ts';
 import {
   describeOutdatedProxy,
   formatConnectionWait,
@@ -18,19 +20,15 @@ import {
 } from '../model/records.ts';
 import type { ServiceTimers } from './timers.ts';
 
-const DEFAULT_DELAY_SECONDS = 1;
 /** An instance that no client holds up has ended this long after its delay. */
 const LINGERING_AFTER_MS = 1000;
 const HOSTS_SHOWN_MAX = 3;
 
-/**
- * The default delay lets clients that bypass the proxy turn to another instance. Where there is
- * none, it would only prolong the outage. A longer delay was chosen deliberately, and is kept.
- */
+/** The delay lets clients that bypass the proxy turn to another instance. */
 export function getShutdownDelayMs(service: Service, instance: Instance): number {
-  const { delaySeconds } = getVersion(service, instance.version).settings.shutdown;
+  const { shutdown, outageDelaySeconds } = resolveAuto(getVersion(service, instance.version));
   const isOutage = service.volatile.indexes.length > 0 && !listInstances(service).some(isReady);
-  return isOutage && delaySeconds <= DEFAULT_DELAY_SECONDS ? 0 : delaySeconds * 1000;
+  return (isOutage ? outageDelaySeconds : shutdown.delaySeconds) * 1000;
 }
 
 /**
@@ -46,9 +44,9 @@ export function isLingering(
 ): boolean {
   const { volatile, location, version } = instance;
   if (!isRetired(instance) || !location?.ports.length) return false;
-  if (!next.hasDefaultSurge || next.settings.update.maxSurge === 0) return false;
+  if (!resolveAuto(next).mayOverlapDrains) return false;
   volatile.retiredAtMs ??= ports.clock.monotonicMs();
-  const { delaySeconds } = getVersion(service, version).settings.shutdown;
+  const { delaySeconds } = resolveAuto(getVersion(service, version)).shutdown;
   return timers.isDue(service, volatile.retiredAtMs + delaySeconds * 1000 + LINGERING_AFTER_MS);
 }
 

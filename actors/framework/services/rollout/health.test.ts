@@ -1,8 +1,6 @@
 /** Health with default settings, on a real master: programs that start slowly, die late or are busy. */
 import { beforeEach, expect, test } from 'vitest';
-import { serviceSpec, splitSpec } from '../../../../protocol/services/service-spec.ts';
 import { HEALTH_REASON } from '../../../../protocol/tasks/check-results.ts';
-import { healthRequest } from '../../../../protocol/tasks/spec/health.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 
 const checked = { update: { minReadySeconds: undefined } };
@@ -131,14 +129,6 @@ test.each([
   const http = { headers: { Host: 'shop.example' } };
   world.deploy({ count: 1, readinessCheck: { http, ...fields } });
   expect(world.running[0]!.launch.info.check).toMatchObject({ http, thresholds });
-});
-
-test('a file with the default settings is the same version as under 1.0', () => {
-  const spec = { name: 'web', command: 'v1', healthCheck: { command: 'true' } };
-  const { task, settings } = splitSpec(serviceSpec.parse(spec));
-  expect(task.healthCheck).toEqual(healthRequest.parse(spec.healthCheck));
-  expect(JSON.stringify(task.readinessCheck)).not.toContain('consecutiveFailures');
-  expect([settings.update.minReadySeconds, settings.explicit]).toEqual([1, undefined]);
 });
 
 test('instances that merely time out stay in discovery while no other is ready', () => {

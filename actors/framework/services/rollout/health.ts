@@ -1,9 +1,6 @@
 /** Decides from checks, time and crashes whether an instance and its version are good (decision 92). */
 import { CRASH_LOOP_THRESHOLD } from '../../../../machines/services/instance.ts';
-import {
-  getMinReadySeconds,
-  getTrialSeconds,
-} from '../../../../protocol/services/health-defaults.ts';
+import { resolveAuto } from '../../../../protocol/services/auto-values.ts';
 import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
 import type { HealthView } from '../../../../protocol/tasks/check-results.ts';
 import type { InstanceTask } from '../model/contract.ts';
@@ -56,7 +53,8 @@ export function isBusy({ state, attempt }: InstanceTask): boolean {
  */
 export function getMinReadyMs(service: Service, { chart, volatile }: Instance): number {
   const target = getTargetVersion(service);
-  const minReadyMs = getMinReadySeconds(target) * 1000;
+  const { update, trialSeconds } = resolveAuto(target);
+  const minReadyMs = update.minReadySeconds * 1000;
   if (chart.context.crashes > 0) return Math.max(minReadyMs, MIN_READY_AFTER_CRASH_MS);
   if (!isNewVersion(service) || countUpdated(service) + 1 < service.volatile.indexes.length)
     return minReadyMs;
@@ -64,7 +62,7 @@ export function getMinReadyMs(service: Service, { chart, volatile }: Instance): 
     .filter((one) => one.version === target.number && one.chart.value === 'available')
     .map((one) => one.volatile.enteredAtMs - minReadyMs);
   const leadMs = volatile.enteredAtMs - Math.min(volatile.enteredAtMs, ...readySinceMs);
-  return Math.max(minReadyMs, getTrialSeconds(target) * 1000 - leadMs);
+  return Math.max(minReadyMs, trialSeconds * 1000 - leadMs);
 }
 
 /** Whether the deployment in progress brings a task that differs from that of the last good version. */

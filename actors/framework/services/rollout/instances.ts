@@ -2,8 +2,8 @@
 
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { AttemptId } from '../../../../protocol/core/ids.ts';
+import { resolveAuto } from '../../../../protocol/services/auto-values.ts';
 import { SERVICE_PORTS_MAX } from '../../../../protocol/services/ports.ts';
-import { getGraceSeconds } from '../../../../protocol/services/stop-policy.ts';
 import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
 import { type InstanceEvent, instanceChart } from '../model/charts.ts';
@@ -62,7 +62,10 @@ export class InstanceController {
       const task = tasks.get(instance.taskId!);
       if (task === undefined || isFinal(task.state)) this.onTaskEnded(service, instance, task);
       else if (instance.chart.value === 'stopping')
-        tasks.kill(instance.taskId!, getGraceSeconds(getVersion(service, instance.version)));
+        tasks.kill(
+          instance.taskId!,
+          getVersion(service, instance.version).request.killGraceSeconds,
+        );
       else if (instance.chart.isActive) this.observeLiveTask(service, instance, task);
     }
     const { event, afterMs } = getTimeout(service, instance) ?? {};
@@ -96,8 +99,8 @@ export class InstanceController {
   awaitDrain(service: Service, instance: Instance, revision: number): void {
     const { registry, timers, serviceHost, store, ports } = this.deps;
     const { volatile, taskId } = instance;
-    const { delaySeconds, timeoutSeconds } = getVersion(service, instance.version).settings
-      .shutdown;
+    const version = getVersion(service, instance.version);
+    const { delaySeconds, timeoutSeconds } = resolveAuto(version).shutdown;
     if (!registry.isListed(service.name, taskId!))
       volatile.withdrawn ??= { atMs: ports.clock.monotonicMs(), revision };
     const isUnused =

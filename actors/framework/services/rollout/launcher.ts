@@ -1,8 +1,7 @@
 /** Submits the task of an instance, with its index, volumes and configuration. */
 
-import { getHealthCheck } from '../../../../protocol/services/health-defaults.ts';
+import { resolveAuto } from '../../../../protocol/services/auto-values.ts';
 import { listVolumes } from '../../../../protocol/services/service-spec.ts';
-import { getGraceSeconds } from '../../../../protocol/services/stop-policy.ts';
 import type { ApplicationDeps } from '../application/dependencies.ts';
 import { listLinkConstraints, resolveLinks } from '../application/links.ts';
 import { buildPayload } from '../application/payload.ts';
@@ -31,10 +30,9 @@ export function submitInstanceTask(
   const because = 'this instance belongs to another agent';
   const request = {
     ...base,
-    killGraceSeconds: getGraceSeconds(version),
     env: { ...base.env, MESOZOO_SERVICE: name, MESOZOO_INSTANCE: String(index) },
     labels: { ...base.labels, service: name, instance: String(index) },
-    healthCheck: getHealthCheck(version),
+    healthCheck: resolveAuto(version).healthCheck,
     volumes: listVolumes(settings, index),
     constraints: base.constraints.concat(
       listLinkConstraints(version),

@@ -3,6 +3,7 @@
  * its successor only when the successor has room (decision 90).
  */
 
+import { resolveAuto } from '../../../../protocol/services/auto-values.ts';
 import { collectDependencies } from '../../../../protocol/services/dependency-order.ts';
 import { listVolumes, PER_AGENT } from '../../../../protocol/services/service-spec.ts';
 import type { Obstacle, PlaceDemand } from '../../../client/system/service-host.ts';
@@ -108,7 +109,7 @@ export class PlacePlan {
     warning: string,
   ) {
     const { volatile } = this.service;
-    const { mayStopFirst } = getTargetVersion(this.service);
+    const { mayStopFirst } = resolveAuto(getTargetVersion(this.service));
     // An index that has no instance yet is no reason to keep the old ones, whose room it needs.
     const served = new Set(
       planned.filter(({ instance }) => instance.location).map(({ index }) => index),
@@ -126,14 +127,15 @@ export class PlacePlan {
   }
 
   /** Tasks may run for hours, and an update that waits for them would only reach its deadline. */
-  private hasWaitedForBatchWork({ settings, mayStopFirst }: Version): boolean {
+  private hasWaitedForBatchWork(version: Version): boolean {
+    const { update, mayStopFirst } = resolveAuto(version);
     const { volatile } = this.service;
     const { value } = getDeployment(this.service).chart;
     if (!mayStopFirst || (value !== 'rolling' && value !== 'rollingBack')) return false;
     if (volatile.roomWarning === STOPS_FIRST_FOR_BATCH) return true;
     const nowMs = this.deps.ports.clock.monotonicMs();
     const waitedMs = nowMs - (volatile.progress?.atMs ?? nowMs);
-    return waitedMs >= (settings.update.deadlineSeconds * 1000) / 2;
+    return waitedMs >= (update.deadlineSeconds * 1000) / 2;
   }
 
   /** Gives a pending instance's place room, if there is any. Returns whether to submit its task now. */
@@ -364,7 +366,7 @@ export class PlacePlan {
       deployment.chart.isActive &&
       deployment.version === version &&
       chart.value !== 'available' &&
-      getVersion(this.service, version).settings.update.maxSurge === 0
+      resolveAuto(getVersion(this.service, version)).update.maxSurge === 0
     );
   }
 

@@ -2,6 +2,8 @@
  * The control loop of a service: compares its instances with what its deployment wants, and takes the
  * next step. It acts only on stored state, so a new leader continues wherever the old one stopped.
  */
+
+import { resolveAuto } from '../../../../protocol/services/auto-values.ts';
 import { isExclusive, PER_AGENT } from '../../../../protocol/services/service-spec.ts';
 import {
   awaitsDeployment,
@@ -165,10 +167,10 @@ export class Reconciler {
     usedSurge = 0,
   ): boolean {
     const { store } = this.deps;
-    const { settings } = version;
+    const { update } = resolveAuto(version);
     for (const instance of instances) this.adopt(service, instance, version);
     const { start, retire, isComplete } = this.places.planStep(
-      { ...settings.update, indexes, usedSurge, isExclusive: isExclusive(settings) },
+      { ...update, indexes, usedSurge, isExclusive: isExclusive(version) },
       version,
       instances.map((instance) => ({ instance, ...this.assess(service, instance, version) })),
     );
@@ -200,8 +202,8 @@ export class Reconciler {
     if (injectedBugs.has('retired-instance-not-counted') && isRetired(instance))
       health = 'unreachable';
 
-    const { volumes, singleton, update } = version.settings;
-    const stopsFirst = update.maxSurge === 0;
+    const { volumes, singleton } = version.settings;
+    const stopsFirst = resolveAuto(version).update.maxSurge === 0;
     const isMovable = service.count !== PER_AGENT && !volumes?.length;
     const isOutdated =
       (instance.version !== version.number && !mayStayOutdated(service, instance)) ||
@@ -246,7 +248,7 @@ function mayLackPeer(service: Service, { chart, sinceMs }: Instance, next: Versi
   const deployment = getDeployment(service);
   return (
     chart.value === 'unready' &&
-    next.settings.update.maxSurge === 0 &&
+    resolveAuto(next).update.maxSurge === 0 &&
     deployment.chart.value === 'rolling' &&
     sinceMs > deployment.sinceMs
   );

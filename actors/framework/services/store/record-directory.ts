@@ -12,14 +12,20 @@ export class RecordDirectory<Value> {
   readonly skipped = new Set<string>();
   private readonly path: string;
   private readonly toStored: (value: Value) => unknown;
+  private readonly fromStored: (stored: never) => Value;
   /** The names whose znodes are written or being written. */
   private readonly written = new Set<string>();
   private readonly puts = new Map<string, Value>();
   private readonly deletes = new Set<string>();
 
-  constructor(path: string, toStored: (value: Value) => unknown = (value) => value) {
+  constructor(
+    path: string,
+    toStored: (value: Value) => unknown = (value) => value,
+    fromStored: (stored: never) => Value = (stored) => stored,
+  ) {
     this.path = path;
     this.toStored = toStored;
+    this.fromStored = fromStored;
   }
 
   /** Queues the reads of all records. The returned list is complete when the reader is done. */
@@ -32,8 +38,9 @@ export class RecordDirectory<Value> {
         reader.get(`${this.path}/${name}`, (data) => {
           this.written.add(name);
           try {
-            const value = JSON.parse(new TextDecoder().decode(data));
-            schema.parse(value);
+            const stored: unknown = JSON.parse(new TextDecoder().decode(data));
+            schema.parse(stored);
+            const value = this.fromStored(stored as never);
             assert(getName(value) === name, `it is the record of ${getName(value)}`);
             values.push(value);
           } catch (error) {

@@ -2,7 +2,11 @@
 import { z } from 'zod';
 import { instanceCount } from '../../../../protocol/services/service-spec.ts';
 import { portNumber } from '../../../../protocol/tasks/spec/container-info.ts';
-import { storedKept, storedRequest } from '../../../../protocol/znodes/stored-records.ts';
+import {
+  storedCheck,
+  storedKept,
+  storedRequest,
+} from '../../../../protocol/znodes/stored-records.ts';
 import { deploymentChart, instanceChart, serviceChart } from '../model/charts.ts';
 
 const anyObject = z.looseObject({});
@@ -35,6 +39,7 @@ export const versionRecord = z
       config: objects,
       update: z.object({ deadlineSeconds: z.number() }),
       shutdown: anyObject,
+      healthCheck: z.custom(storedCheck).optional(),
     }),
     digests: anyObject,
     pins: objects,

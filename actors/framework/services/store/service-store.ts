@@ -4,12 +4,15 @@
  * The writes of a turn may be split into several multis. A record is therefore created after the
  * records that it refers to, and deleted before them, so that every prefix of the writes is valid.
  */
+
+import { isFeatureEnabled } from '../../../../protocol/core/cluster-version.ts';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../../client/system/bundled-framework.ts';
 import { TreeReader } from '../../../client/tree-reader.ts';
 import type { PersistedChart } from '../../../core/shared-chart.ts';
+import { toCanonicalJson } from '../../../shared/canonical-json.ts';
 import {
   type DeploymentEvent,
   deploymentChart,
@@ -19,7 +22,7 @@ import {
   serviceChart,
 } from '../model/charts.ts';
 import type { ServiceDeps } from '../model/contract.ts';
-import { hashTask } from '../model/definitions.ts';
+import { hashTask, isSameDefinition } from '../model/definitions.ts';
 import {
   countEvent,
   type Definition,
@@ -36,6 +39,10 @@ import { EndStore } from './end-store.ts';
 import { inspectServices } from './inspection.ts';
 import { RecordDirectory } from './record-directory.ts';
 import { configRecord, instanceRecord, serviceRecord, versionRecord } from './record-schemas.ts';
+import { disambiguate, fromOldVersion, type OldVersion, toOldVersion } from './versions-v1-1.ts';
+
+/** The records of versions from releases 1.0 and 1.1 have no `format`. */
+const VERSION_FORMAT = 2;
 
 export class ServiceStore {
   readonly config = new ConfigStore();
@@ -47,7 +54,11 @@ export class ServiceStore {
   private readonly deps: ServiceDeps;
   private readonly reader: TreeReader;
   private readonly instances = new Map<string, Instance>();
-  private readonly versionRecords = new RecordDirectory<Version>(treePaths.serviceVersions);
+  private readonly versionRecords = new RecordDirectory<Version>(
+    treePaths.serviceVersions,
+    (version) => toStoredVersion(version, this.deps.serviceHost.clusterVersion()),
+    fromStoredVersion,
+  );
   private readonly serviceRecords = new RecordDirectory<Service>(treePaths.services, (service) => ({
     ...toStored(service),
     deployments: service.deployments.map(toStored),
@@ -161,12 +172,16 @@ export class ServiceStore {
     return version;
   }
 
-  /** Call when a file is applied again: it may differ from the version only in what it leaves out. */
-  updateDefaults(version: Version, { mayStopFirst, hasDefaultSurge }: Definition): void {
-    if (version.mayStopFirst === mayStopFirst && version.hasDefaultSurge === hasDefaultSurge)
-      return;
-    Object.assign(version, { mayStopFirst, hasDefaultSurge });
-    this.versionRecords.put(getRecordName(version), version);
+  /** Call before a file is deployed. A version that behaves like the file takes over its values. */
+  recordWrittenValues(service: Service, file: Definition): void {
+    const { request, settings } = file;
+    for (const version of service.volatile.versions.values()) {
+      const known = disambiguate(version, file);
+      const next = isSameDefinition(known, file) ? { ...known, request, settings } : known;
+      if (next === version || toCanonicalJson(next) === toCanonicalJson(version)) continue;
+      Object.assign(version, next);
+      this.versionRecords.put(getRecordName(version), version);
+    }
   }
 
   /** Also drops the oldest deployment, and the versions to which nothing refers any more. */
@@ -289,9 +304,7 @@ export class ServiceStore {
         this.versionRecords.skipped.add(getRecordName(version));
       else if (service === undefined || version.number > service.lastVersion)
         this.versionRecords.delete(getRecordName(version));
-      // Release 1.0 hashed volume sizes, and a grace period of 30 s differently (`withOldDefaultGrace`).
-      else
-        service.volatile.versions.set(version.number, { ...version, taskHash: hashTask(version) });
+      else service.volatile.versions.set(version.number, version);
     }
     const getNumber = ({ id, service }: Instance) => Number(id.slice(service.length + 1));
     for (const stored of instances.sort((a, b) => getNumber(a) - getNumber(b))) {
@@ -341,6 +354,18 @@ export class ServiceStore {
 
 function getRecordName({ settings, number }: Version): string {
   return `${settings.name}-${number}`;
+}
+
+function toStoredVersion(version: Version, clusterVersion: string): object {
+  return isFeatureEnabled('autoValues', clusterVersion)
+    ? { ...version, format: VERSION_FORMAT }
+    : toOldVersion(version);
+}
+
+function fromStoredVersion({ format, ...stored }: OldVersion & { format?: number }): Version {
+  const version = format === VERSION_FORMAT ? stored : fromOldVersion(stored);
+  // Each release hashes in its own way.
+  return { ...version, taskHash: hashTask(version) };
 }
 
 function toStored(record: { readonly chart: PersistedChart<string, unknown> }): object {

@@ -1,0 +1,59 @@
+/** Gives definitions that behave alike one form, so that writing a default changes nothing. */
+import { resolveAuto, type WrittenService } from '../../../../protocol/services/auto-values.ts';
+import { getDefaultRule } from '../../../../protocol/services/network-spec.ts';
+import { getNetwork } from '../../../../protocol/tasks/spec/container-request.ts';
+import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
+
+export function toComparableRequest(request: TaskRequest) {
+  const { container, image, readinessCheck } = request;
+  return {
+    exclusive: false,
+    failsOnOom: false,
+    keepsReport: false,
+    sandbox: false,
+    terminatesCommandOnly: false,
+    // An image may have a stop signal of its own.
+    killSignal: image === undefined ? 'SIGTERM' : undefined,
+    labels: {},
+    uris: [],
+    ...request,
+    readinessCheck: readinessCheck && toComparableCheck(readinessCheck),
+    container: {
+      parameters: [],
+      privileged: false,
+      pull: 'missing',
+      ...container,
+      network: getNetwork(request),
+      mounts: (container?.mounts ?? []).map((mount) => ({ readOnly: false, ...mount })),
+      publish: (container?.publish ?? []).map((port) => ({ protocol: 'tcp', ...port })),
+    },
+  };
+}
+
+export function toComparableSettings(service: WrittenService) {
+  const { settings } = service;
+  const { name, config, traefik, dependsOn = [], volumes = [] } = settings;
+  const resolved = resolveAuto(service);
+  return {
+    ...settings,
+    ...resolved,
+    healthCheck: resolved.healthCheck && {
+      ...toComparableCheck(resolved.healthCheck),
+      // `auto` follows `update.deadlineSeconds`, a change of which must restart nothing.
+      gracePeriodSeconds: settings.healthCheck?.gracePeriodSeconds,
+    },
+    config: config.map((mapping) => ({ signal: 'SIGHUP', ...mapping })),
+    dependsOn,
+    traefik: traefik && { rule: getDefaultRule(name), scheme: 'http', ...traefik },
+    volumes: volumes.map((volume) => ({ path: volume.name, ...volume })),
+  };
+}
+
+function toComparableCheck(check: NonNullable<TaskRequest['readinessCheck']>) {
+  const { http, intervalSeconds, startIntervalSeconds = intervalSeconds } = check;
+  return {
+    ...check,
+    startIntervalSeconds,
+    http: http && { path: '/', scheme: 'http', headers: {}, ...http },
+  };
+}

@@ -1,0 +1,129 @@
+/** A value in a service file means what it says, and writing a default changes nothing. */
+import { beforeEach, expect, test } from 'vitest';
+import type { ServiceInput } from '../../../protocol/services/service-spec.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { ServiceCluster, web } from './testing/service-cluster.ts';
+
+const RECORD = `${treePaths.serviceVersions}/web-1`;
+const omitting = {
+  ...web,
+  count: 1,
+  update: { minReadySeconds: undefined },
+  healthCheck: { http: {} },
+};
+/** Writes the numbers that release 1.0 stored for `omitting`. */
+const writing = {
+  ...omitting,
+  update: { maxSurge: 1, maxUnavailable: 0, minReadySeconds: 1 },
+  shutdown: { delaySeconds: 1 },
+  healthCheck: { http: {}, delaySeconds: 15, gracePeriodSeconds: 10 },
+  killGraceSeconds: 3,
+};
+const delayed = { ...omitting, healthCheck: { http: {}, delaySeconds: 15 } };
+
+let world: ServiceCluster;
+beforeEach(() => {
+  world = new ServiceCluster([{}]);
+});
+
+const readRecord = () =>
+  JSON.parse(new TextDecoder().decode(world.cluster.coord.nodes.get(RECORD)!.data));
+const getLaunchedCheck = () => world.running[0]!.launch.info.health_check!;
+
+/** Changes a znode, and has a new leader read it. */
+function overwrite(path: string, data: string): void {
+  world.cluster.coord.write('set', { path, data });
+  world.failOver();
+  world.run(4_000);
+}
+
+function expectUnchanged(file: ServiceInput): void {
+  expect(world.call('service.plan', file)).toMatchObject({ action: 'none', changes: [] });
+  expect(world.apply(file).changed).toBe(false);
+  world.run(500);
+  expect([world.status.version, world.started.length]).toEqual([1, 1]);
+}
+
+test('writing the defaults makes no version, and restarts nothing', () => {
+  world.call('config.set', { key: 'k', value: 'a' });
+  const mapping = { key: 'k', file: 'k', onChange: 'signal' } as const;
+  const volume = { name: 'data', sizeMiB: 1 };
+  const file = { ...omitting, config: [mapping], volumes: [volume], traefik: {} };
+  world.deploy(file);
+  const defaults: Partial<ServiceInput>[] = [
+    { update: { maxSurge: 'auto', maxUnavailable: 'auto', minReadySeconds: 'auto' } },
+    { update: { ...file.update, maxSurge: 0 }, shutdown: { delaySeconds: 3 } },
+    { shutdown: { delaySeconds: 'auto' }, killGraceSeconds: 30, killSignal: 'SIGTERM' },
+    { healthCheck: { http: {}, delaySeconds: 'auto', gracePeriodSeconds: 'auto' } },
+    { healthCheck: { http: { path: '/' }, delaySeconds: 0, startIntervalSeconds: 1 } },
+    { readinessCheck: { http: {}, timeoutSeconds: 20, consecutiveFailures: 'auto' } },
+    { config: [{ ...mapping, signal: 'SIGHUP' }], volumes: [{ ...volume, path: 'data' }] },
+    { traefik: { scheme: 'http' }, dependsOn: [], labels: {}, sandbox: false, singleton: false },
+  ];
+  for (const fields of defaults) expectUnchanged({ ...file, ...fields });
+});
+
+test('a plan tells a number from auto', () => {
+  world.deploy(omitting);
+  expect(world.call('service.plan', { ...omitting, update: { maxSurge: 1 } })).toMatchObject({
+    changes: [{ field: 'update.maxSurge', from: '"auto"', to: '1' }],
+    auto: expect.arrayContaining(['update.maxUnavailable', 'healthCheck.delaySeconds']),
+    instances: { keep: [0] },
+  });
+  expect(world.call('service.plan', delayed).instances.replace).toEqual([0]);
+  expect(world.status.update).toMatchObject({ maxSurge: 1, maxUnavailable: 0, minReadySeconds: 1 });
+});
+
+test.each([
+  ['auto', 1],
+  [1, 0],
+] as const)(
+  'in an outage, shutdown.delaySeconds %s stops %i instances at once',
+  (delaySeconds, count) => {
+    world.deploy({ count: 1, singleton: true, shutdown: { delaySeconds } });
+    world.call('service.restart');
+    world.run(600);
+    expect(world.agents[0]!.killed).toHaveLength(count);
+  },
+);
+
+test('a written delay survives a failover before the upgrade is finalized', () => {
+  overwrite(treePaths.root, '1.1');
+  world.deploy(delayed);
+  expect(JSON.stringify(readRecord())).not.toContain('"auto"');
+  overwrite(treePaths.root, '1.2');
+  world.call('service.restart');
+  world.finish();
+  expect(getLaunchedCheck()).toMatchObject({ delay_seconds: 15, grace_period_seconds: 300 });
+});
+
+const files = [
+  { kind: 'omits values', file: omitting, expected: [0, 300, 30_000] },
+  { kind: 'writes the old defaults', file: writing, expected: [15, 10, 3_000] },
+  { kind: 'writes only the delay', file: delayed, expected: [15, 300, 30_000] },
+];
+
+test.each(['1.0', '1.1'].flatMap((release) => files.map((one) => ({ release, ...one }))))(
+  'a file that $kind is unchanged since release $release, and its values hold',
+  ({ release, file, expected }) => {
+    overwrite(treePaths.root, release);
+    world.deploy(file);
+    const { writtenDelays, ...record } = readRecord();
+    if (release === '1.0') {
+      Object.assign(record, { mayStopFirst: undefined, hasDefaultSurge: undefined });
+      Object.assign(record.settings, { explicit: undefined, killGraceSeconds: undefined });
+      record.request.killGraceSeconds = 3;
+    }
+    world.cluster.coord.write('set', { path: treePaths.root, data: '1.2' });
+    overwrite(RECORD, JSON.stringify(record));
+    const hurried = { ...file, update: { ...file.update, deadlineSeconds: 60 } };
+    expect(world.call('service.plan', hurried).instances.keep).toEqual([0]);
+    expectUnchanged(file);
+    expect(readRecord()).not.toHaveProperty('alternatives');
+
+    world.call('service.restart');
+    world.finish();
+    const { delay_seconds, grace_period_seconds } = getLaunchedCheck();
+    expect([delay_seconds, grace_period_seconds, ...world.agents[0]!.graces]).toEqual(expected);
+  },
+);

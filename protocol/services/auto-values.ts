@@ -1,0 +1,110 @@
+/**
+ * What `auto` means in a service's settings (decision 92). A version stores what its file says, and
+ * only `resolveAuto` turns that into behaviour.
+ */
+import { AUTO, type OrAuto } from '../core/auto.ts';
+import { countPorts } from '../tasks/spec/container-request.ts';
+import { CHECK_DELAY_SECONDS, CHECK_GRACE_SECONDS } from '../tasks/spec/health.ts';
+import type { TaskRequest } from '../tasks/task-request.ts';
+import type { ServiceSettings } from './service-spec.ts';
+
+const MIN_READY_SECONDS = 1;
+/** Nothing but its survival shows that a program without a check has started. */
+const UNCHECKED_MIN_READY_SECONDS = 10;
+/** Shorter than an update of three instances takes anyway. */
+const CHECKED_TRIAL_SECONDS = 5;
+const START_INTERVAL_SECONDS = 1;
+const SHUTDOWN_DELAY_SECONDS = 1;
+/** Traefik applies the changes of a provider at most every two seconds. */
+const TRAEFIK_DELAY_SECONDS = 3;
+
+export interface WrittenService {
+  readonly request: TaskRequest;
+  readonly settings: ServiceSettings;
+}
+
+type Resolved<Fields> = { readonly [Name in keyof Fields]: Exclude<Fields[Name], typeof AUTO> };
+
+export interface ResolvedSettings {
+  readonly update: Resolved<ServiceSettings['update']>;
+  readonly shutdown: Resolved<ServiceSettings['shutdown']>;
+  readonly healthCheck: TaskRequest['healthCheck'];
+  /** How long one instance of a new version must stay ready before its deployment can succeed. */
+  readonly trialSeconds: number;
+  /** Old instances that are slow to stop do not count toward `maxSurge`. */
+  readonly mayOverlapDrains: boolean;
+  /** An old instance may stop beyond `maxUnavailable` if its successor has no other room. */
+  readonly mayStopFirst: boolean;
+  /** Replaces `shutdown.delaySeconds` while clients have no other instance to turn to. */
+  readonly outageDelaySeconds: number;
+}
+
+export function resolveAuto({ request, settings }: WrittenService): ResolvedSettings {
+  const { update, shutdown, healthCheck, volumes, singleton, traefik } = settings;
+  const maxSurge = resolve(update.maxSurge, volumes?.length || singleton ? 0 : 1);
+  const isChecked = request.readinessCheck !== undefined;
+  const fullTrialSeconds = isChecked ? CHECKED_TRIAL_SECONDS : UNCHECKED_MIN_READY_SECONDS;
+  // Half of a short deadline is left for the start.
+  const trialSeconds = resolve(
+    update.minReadySeconds,
+    Math.max(MIN_READY_SECONDS, Math.min(fullTrialSeconds, update.deadlineSeconds / 2)),
+  );
+  const routerDelaySeconds = traefik ? TRAEFIK_DELAY_SECONDS : 0;
+  const clientDelaySeconds = countPorts(request) > 0 ? SHUTDOWN_DELAY_SECONDS : 0;
+  // An `auto` grace period is long, so checks begin at once and repeat often, to end it early.
+  const checksEarly = healthCheck?.gracePeriodSeconds === AUTO;
+  return {
+    update: {
+      ...update,
+      maxSurge,
+      maxUnavailable: resolve(update.maxUnavailable, maxSurge === 0 ? 1 : 0),
+      minReadySeconds: resolve(
+        update.minReadySeconds,
+        isChecked ? MIN_READY_SECONDS : trialSeconds,
+      ),
+    },
+    shutdown: {
+      ...shutdown,
+      delaySeconds: resolve(
+        shutdown.delaySeconds,
+        Math.max(routerDelaySeconds, clientDelaySeconds),
+      ),
+    },
+    healthCheck: healthCheck && {
+      ...healthCheck,
+      gracePeriodSeconds: resolve(
+        healthCheck.gracePeriodSeconds,
+        Math.max(CHECK_GRACE_SECONDS, update.deadlineSeconds),
+      ),
+      delaySeconds: resolve(healthCheck.delaySeconds, checksEarly ? 0 : CHECK_DELAY_SECONDS),
+      startIntervalSeconds: resolve(
+        healthCheck.startIntervalSeconds,
+        checksEarly ? START_INTERVAL_SECONDS : undefined,
+      ),
+    },
+    trialSeconds,
+    mayOverlapDrains: update.maxSurge === AUTO && maxSurge > 0,
+    mayStopFirst: update.maxUnavailable === AUTO,
+    outageDelaySeconds: resolve(shutdown.delaySeconds, routerDelaySeconds),
+  };
+}
+
+/** Returns the readiness check as a service file has it. A task's request omits what is `auto`. */
+export function toWrittenReadiness({ readinessCheck: check }: TaskRequest) {
+  return check && { ...check, consecutiveFailures: check.consecutiveFailures ?? AUTO };
+}
+
+/** Returns the paths of the fields that are `auto`, such as `update.maxSurge`. */
+export function listAutoFields({ request, settings }: WrittenService): string[] {
+  const { update, shutdown, healthCheck } = settings;
+  const sections = { update, shutdown, healthCheck, readinessCheck: toWrittenReadiness(request) };
+  return Object.entries(sections).flatMap(([section, fields = {}]) =>
+    Object.entries(fields)
+      .filter(([name, value]) => value === AUTO && name !== 'command')
+      .map(([name]) => `${section}.${name}`),
+  );
+}
+
+function resolve<Value>(written: OrAuto, automatic: Value): number | Value {
+  return written === AUTO ? automatic : written;
+}
