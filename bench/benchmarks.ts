@@ -51,17 +51,17 @@ export const benchmarks: readonly Benchmark[] = [
   {
     name: 'failover',
     file: 'scale/failover.ts',
-    measures: 'a leading master that is killed, frozen or cut off, beside release 1.0.0',
+    measures: 'a leading master that is killed, frozen or cut off, beside the previous release',
   },
   {
     name: 'agents',
     file: 'scale/agents.ts',
-    measures: '200 real agents: idle cost, an array and a failover, beside release 1.0.0',
+    measures: '200 real agents: idle cost, an array and a failover, beside the previous release',
   },
   {
     name: 'queue',
     file: 'scale/queue.ts',
-    measures: '200,000 queued tasks: memory, ps and a failover, beside release 1.0.0',
+    measures: '200,000 queued tasks: memory, ps and a failover, beside the previous release',
   },
   {
     name: 'policies',
@@ -76,7 +76,8 @@ export const benchmarks: readonly Benchmark[] = [
   {
     name: 'requests',
     file: 'tasks/requests/main.ts',
-    measures: 'the cpu time of a task under three loads, beside HyperQueue and release 1.0.0',
+    measures:
+      'the cpu time of a task under three loads, beside HyperQueue and the previous release',
   },
   {
     name: 'agent',

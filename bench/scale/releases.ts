@@ -1,12 +1,12 @@
-/** Runs a benchmark on this checkout and on release 1.0.0, and prints the figures side by side. */
+/** Runs a benchmark on this checkout and the previous release, and prints the figures side by side. */
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
-import { buildFirstRelease } from '../../tests/operations/releases/build.ts';
+import { buildEarlierRelease, PREVIOUS_RELEASE } from '../../tests/operations/releases/build.ts';
 import { type Figure, printFigures } from '../report.ts';
 import { MeasuredCluster } from './measured-cluster.ts';
 
 export const releaseOptions = {
-  /** `this`, or `1.0.0`, measures only one release. */
+  /** `this`, or the number of the previous release, measures only one release. */
   release: { type: 'string', default: 'both' },
   /** Keeps the logs of all processes in this directory. */
   logs: { type: 'string' },
@@ -18,15 +18,17 @@ export async function compareReleases(
   options: { release: string; logs?: string | undefined; json: boolean },
   measure: (cluster: MeasuredCluster) => Promise<Figure[]>,
 ): Promise<void> {
-  if (!['both', 'this', '1.0.0'].includes(options.release))
-    throw new Error(`--release: expected both, this or 1.0.0 (given: ${options.release})`);
+  if (!['both', 'this', PREVIOUS_RELEASE].includes(options.release))
+    throw new Error(
+      `--release: expected both, this or ${PREVIOUS_RELEASE} (given: ${options.release})`,
+    );
   const results: Figure[][] = [];
-  for (const name of options.release === 'both' ? ['this', '1.0.0'] : [options.release]) {
+  for (const name of options.release === 'both' ? ['this', PREVIOUS_RELEASE] : [options.release]) {
     console.error(`measuring ${name === 'this' ? 'this checkout' : name}`);
     const cluster = await MeasuredCluster.start(
       name === 'this'
         ? join(import.meta.dirname, '../..')
-        : (await buildFirstRelease()).installation,
+        : (await buildEarlierRelease(PREVIOUS_RELEASE)).installation,
     );
     try {
       results.push(await measure(cluster));
@@ -40,7 +42,7 @@ export async function compareReleases(
   printFigures(
     ours.map((figure, row) => ({
       ...figure,
-      ...(theirs && { peers: { '1.0.0': theirs[row]!.values } }),
+      ...(theirs && { peers: { [PREVIOUS_RELEASE]: theirs[row]!.values } }),
     })),
     options.json,
   );

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { registerInterruptCleanup } from '../../tests/cluster/interrupt-cleanup.ts';
-import { buildFirstRelease } from '../../tests/operations/releases/build.ts';
+import { buildEarlierRelease } from '../../tests/operations/releases/build.ts';
 import { requirePrerequisites } from '../../tests/prerequisites/install.ts';
 import { median } from '../load/histogram.ts';
 import { readOptions } from '../options.ts';
@@ -88,7 +88,9 @@ async function runRound(round: number, system: System): Promise<void> {
 async function runBesideRelease(system: System): Promise<void> {
   const isCheckout = system === 'mesozoo';
   const cluster = await startRelease(
-    isCheckout ? join(import.meta.dirname, '../..') : (await buildFirstRelease()).installation,
+    isCheckout
+      ? join(import.meta.dirname, '../..')
+      : (await buildEarlierRelease('1.0.0')).installation,
   );
   try {
     for (const run of besideRelease) record(system, await run(cluster, isCheckout));

@@ -1,8 +1,8 @@
-/** Upgrades the real release 1.0.0 while it runs in the unit that it has written. */
+/** Upgrades the real release 1.1.0 while it runs in the unit that it has written. */
 import { expect, onTestFailed, test } from 'vitest';
 import type { TaskView } from '../../protocol/tasks/task-views.ts';
 import { releaseVersion } from '../../runtime/process/version.ts';
-import { buildFirstRelease } from '../operations/releases/build.ts';
+import { buildEarlierRelease, PREVIOUS_RELEASE } from '../operations/releases/build.ts';
 import { packCheckout } from '../operations/upgrade/release.ts';
 import { useGuest } from './harness/guest.ts';
 
@@ -14,8 +14,8 @@ const SERVER = `perl -MIO::Socket::INET -e '
   $server = IO::Socket::INET->new(LocalPort => $ENV{PORT0}, Listen => 9, ReuseAddr => 1);
   while ($client = $server->accept) { 1 while <$client> =~ /\\S/; print $client "HTTP/1.0 200 OK\\r\\n\\r\\n$$"; close $client }'`;
 
-/** As for a user, the command stays that of 1.0.0. */
-const run = (script: string) => guest.run('root', `PATH=/opt/first/cli:$PATH; ${script}`);
+/** As for a user, the command stays that of 1.1.0. */
+const run = (script: string) => guest.run('root', `PATH=/opt/previous/cli:$PATH; ${script}`);
 
 /** Returns the releases of all servers, the pid of the service, and the task's starts and limit. */
 async function observe() {
@@ -27,24 +27,28 @@ async function observe() {
   return { releases, service: Number(service), starts: Number(starts), limit: Number(limit) };
 }
 
-test('1.0.0 is upgraded, rolled back and finalized in its unit, and the new release boots', async () => {
+test('1.1.0 is upgraded, rolled back and finalized in its unit, and the new release boots', async () => {
   onTestFailed(async () =>
     console.log(await run('journalctl -u mesozoo -n 60; tail -n 10 .mesozoo/logs/*')),
   );
-  await guest.copy('root', (await buildFirstRelease()).packageFile, '/opt/first.tgz');
+  await guest.copy(
+    'root',
+    (await buildEarlierRelease(PREVIOUS_RELEASE)).packageFile,
+    '/opt/previous.tgz',
+  );
   await guest.copy('root', await packCheckout(), '/opt/next.tgz');
   const resources = { cpus: 0.1, mem: 32, ports: 1 };
   const service = { name: 'web', command: SERVER, resources, listen: 8000 };
   await guest.run('root', 'cat > web.json', JSON.stringify(service));
-  await run(`mkdir /opt/first; tar -xzf /opt/first.tgz -C /opt/first --strip-components=1
-    cd /opt/mesozoo; cp -r --parents .mesozoo/bin node_modules/{koffi,@koromix} /opt/first; cd
+  await run(`mkdir /opt/previous; tar -xzf /opt/previous.tgz -C /opt/previous --strip-components=1
+    cd /opt/mesozoo; cp -r --parents .mesozoo/bin node_modules/{koffi,@koromix} /opt/previous; cd
     ${AT_BOOT}`);
-  await guest.waitUntil('root', `/opt/first/cli/mesozoo agent ls | grep active`);
+  await guest.waitUntil('root', `/opt/previous/cli/mesozoo agent ls | grep active`);
   await run(`mesozoo service apply web.json
     mesozoo submit -d --cpus 0.1 --mem 32 --name long -- 'echo $$ >> starts; exec sleep 10000'`);
   await guest.waitUntil('root', 'test -s starts && curl -sf localhost:8000');
   const before = await observe();
-  expect(before).toMatchObject({ releases: ['1.0.0'], starts: 1, limit: 32 * 2 ** 20 });
+  expect(before).toMatchObject({ releases: [PREVIOUS_RELEASE], starts: 1, limit: 32 * 2 ** 20 });
   const upgraded = { ...before, releases: [releaseVersion] };
 
   await run('mesozoo upgrade /opt/next.tgz --timeout 10m');
@@ -54,7 +58,6 @@ test('1.0.0 is upgraded, rolled back and finalized in its unit, and the new rele
   );
   await guest.waitUntil('root', 'mesozoo ps later | grep running');
 
-  // The tasks of both releases are in different cgroups.
   await run('mesozoo upgrade rollback --timeout 10m');
   expect(await observe()).toEqual(before);
   await run('touch gate; mesozoo wait later; mesozoo submit --cpus 0.1 --mem 32 -- true');
@@ -70,8 +73,7 @@ test('1.0.0 is upgraded, rolled back and finalized in its unit, and the new rele
   const booted = await observe();
   expect(booted).toEqual({ ...upgraded, starts: 2, service: booted.service });
 
-  // The upgrade leaves the unit as it is, so that a rollback finds its own.
-  expect(await run('mesozoo doctor || true')).toContain('repeat "mesozoo up --at-boot"');
+  // The upgrade leaves the unit as it is, so that a rollback finds its own. This rewrites it.
   await run(AT_BOOT);
   await guest.waitUntil('root', 'mesozoo agent ls | grep active');
   expect(await run('systemctl show --property=Slice --value mesozoo')).toBe('mesozoo.slice');

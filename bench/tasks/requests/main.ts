@@ -1,4 +1,4 @@
-/** `npm run bench -- requests`: the cost of a task beside HyperQueue and release 1.0.0. */
+/** `npm run bench -- requests`: the cost of a task beside HyperQueue and the previous release. */
 import { readOptions } from '../../options.ts';
 import { printFigures } from '../../report.ts';
 import { loads } from './loads.ts';

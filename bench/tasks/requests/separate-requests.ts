@@ -15,7 +15,7 @@ import { createInterface } from 'node:readline';
 import type { Login } from '../../../protocol/auth/logins.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import { registerInterruptCleanup } from '../../../tests/cluster/interrupt-cleanup.ts';
-import { buildFirstRelease } from '../../../tests/operations/releases/build.ts';
+import { buildEarlierRelease, PREVIOUS_RELEASE } from '../../../tests/operations/releases/build.ts';
 import { reservePortOffset } from '../../../tests/support/nats-server.ts';
 import { readProcessName, readUsage } from '../../idle/process-usage.ts';
 import type { Figure } from '../../report.ts';
@@ -61,8 +61,8 @@ export const systems: Readonly<Record<string, (directory: string) => Promise<Sys
     return (run) =>
       runClient(['python3', '-B', script, String(run.requests)], run, { PYTHONPATH: directory });
   },
-  async '1.0.0'() {
-    const { installation } = await buildFirstRelease();
+  async [PREVIOUS_RELEASE]() {
+    const { installation } = await buildEarlierRelease(PREVIOUS_RELEASE);
     return (run) => runMesozoo(installation, run);
   },
 };

@@ -1,4 +1,4 @@
-/** Builds the real release 1.0.0 from Git's history, once for each clone. */
+/** Builds a real earlier release from Git's history, once for each clone. */
 import { execFile } from 'node:child_process';
 import {
   cpSync,
@@ -6,6 +6,7 @@ import {
   mkdirSync,
   mkdtempSync,
   readdirSync,
+  realpathSync,
   renameSync,
   rmSync,
   symlinkSync,
@@ -16,7 +17,14 @@ import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { findAddonDirectories, packInstallation } from '../../../supervisor/install/archives.ts';
 
-const COMMIT = 'f6744b8a7908c18c8222beb7bc757e9e0b561d20';
+const COMMITS = {
+  '1.0.0': 'f6744b8a7908c18c8222beb7bc757e9e0b561d20',
+  '1.1.0': '7dc58e4b279f2efba8d500109f4aa4a2d3a99830',
+};
+type EarlierRelease = keyof typeof COMMITS;
+/** The release from which this checkout can be upgraded without a stop. */
+export const PREVIOUS_RELEASE = '1.1.0';
+
 const root = resolve(import.meta.dirname, '../../..');
 const run = promisify(execFile);
 
@@ -28,14 +36,14 @@ export interface BuiltRelease {
 }
 
 /** Rejects with the command that fetches the commit, if the clone lacks it. */
-export async function buildFirstRelease(): Promise<BuiltRelease> {
+export async function buildEarlierRelease(release: EarlierRelease): Promise<BuiltRelease> {
   const parent = join(root, 'node_modules/.cache/mesozoo-releases');
-  const cached = join(parent, COMMIT);
+  const cached = join(parent, COMMITS[release]);
   if (!existsSync(cached)) {
     mkdirSync(parent, { recursive: true });
     const partial = mkdtempSync(`${cached}.partial-`);
     try {
-      renameSync(await pack(partial), join(partial, 'package.tgz'));
+      renameSync(await pack(release, partial), join(partial, 'package.tgz'));
       await install(partial);
       // Another test may have built it meanwhile.
       if (!existsSync(cached)) renameSync(partial, cached);
@@ -43,23 +51,28 @@ export async function buildFirstRelease(): Promise<BuiltRelease> {
       rmSync(partial, { recursive: true, force: true });
     }
   }
-  return { packageFile: join(cached, 'package.tgz'), installation: join(cached, 'package') };
+  // The launcher recognizes its programs by their real paths.
+  const installation = realpathSync(join(cached, 'package'));
+  return { packageFile: join(cached, 'package.tgz'), installation };
 }
 
-async function pack(destination: string): Promise<string> {
+async function pack(release: EarlierRelease, destination: string): Promise<string> {
+  const commit = COMMITS[release];
   // CI may run as another account than the one that made the clone.
   const git = (...args: string[]) => run('git', ['-c', 'safe.directory=*', ...args], { cwd: root });
-  await git('cat-file', '-e', `${COMMIT}^{commit}`).catch((cause: unknown) => {
-    const remedy = `git fetch --depth=1 origin ${COMMIT}`;
-    throw new Error(`this clone lacks the commit of release 1.0.0: run "${remedy}"`, { cause });
+  await git('cat-file', '-e', `${commit}^{commit}`).catch((cause: unknown) => {
+    const remedy = `git fetch --depth=1 origin ${commit}`;
+    throw new Error(`this clone lacks the commit of release ${release}: run "${remedy}"`, {
+      cause,
+    });
   });
   // Not in the cache, because Node strips no types inside node_modules.
-  const clone = mkdtempSync(join(tmpdir(), 'mesozoo-1.0.0-'));
+  const clone = mkdtempSync(join(tmpdir(), `mesozoo-${release}-`));
   try {
-    await git('archive', '--output', join(clone, 'source.tar'), COMMIT);
+    await git('archive', '--output', join(clone, 'source.tar'), commit);
     await run('tar', ['-xf', 'source.tar'], { cwd: clone });
     mkdirSync(join(clone, '.git'));
-    writeFileSync(join(clone, '.git/HEAD'), COMMIT);
+    writeFileSync(join(clone, '.git/HEAD'), commit);
     await copyModules(join(clone, 'node_modules'));
     return await packInstallation(destination, clone);
   } finally {
@@ -92,4 +105,4 @@ async function install(directory: string): Promise<void> {
   await run('chmod', ['-R', 'a+rX', directory]);
 }
 
-if (import.meta.main) console.log((await buildFirstRelease()).installation);
+if (import.meta.main) console.log((await buildEarlierRelease(PREVIOUS_RELEASE)).installation);

@@ -3,7 +3,7 @@
 #
 # Writes VERSION-killed.tgz beside this script: the data directory of a busy cluster after kill -9
 # of all its processes, and `tasks.json` with the tasks at that moment. INSTALLATION is the directory
-# of an installed package; the default is release 1.0.0, which build.ts builds from Git's history.
+# of an installed package; the default is the previous release, which build.ts builds from Git.
 set -euo pipefail
 
 # Namespaces keep this host's name, paths and boot id out of the recording.

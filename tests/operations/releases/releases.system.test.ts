@@ -41,6 +41,8 @@ test.each(fixtures)(
     await expect
       .poll(() => run('mesozoo service ls'), { timeout: 120_000, interval: 1000 })
       .toMatch(/idle.* 1\/1/);
+    const file = '{name: idle, command: sleep 1000, resources: {cpus: 0.1}}';
+    expect(await run(`echo '${file}' | mesozoo service plan -`)).toContain('would not change');
   },
   300_000,
 );

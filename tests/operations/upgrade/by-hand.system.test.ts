@@ -1,8 +1,9 @@
-/** Upgrades from the real release 1.0.0 by a restart, where no supervisor takes orders. */
+/** Upgrades from the real release 1.1.0 by a restart, where no supervisor takes orders. */
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { LATEST_CLUSTER_VERSION } from '../../../protocol/core/cluster-version.ts';
 import { startNatsServer, testSecrets } from '../../support/nats-server.ts';
-import { buildFirstRelease } from '../releases/build.ts';
+import { buildEarlierRelease, PREVIOUS_RELEASE } from '../releases/build.ts';
 import { openShell } from '../shell.ts';
 
 const PATIENT = { timeout: 120_000, interval: 500 };
@@ -12,9 +13,9 @@ test.each([
   // Compose's `maintenance` service has only the variables and the volumes.
   ['Docker Compose', 'export MESOZOO_COMPOSE_VOLUMES=$PWD/volumes;'],
 ])(
-  'a cluster with %s is finalized once release 1.0.0 has gone, which then refuses its data',
+  'a cluster with %s is finalized once release 1.1.0 has gone, which then refuses its data',
   async (_, maintenance) => {
-    const { installation } = await buildFirstRelease();
+    const { installation } = await buildEarlierRelease(PREVIOUS_RELEASE);
     const nats = await startNatsServer();
     onTestFinished(() => nats.stop());
     const { run, fail, env } = await openShell();
@@ -26,31 +27,27 @@ test.each([
     const finalize = `${maintenance} mesozoo upgrade finalize`;
 
     await run(`mkdir -p volumes/coord-1; ${old} ${up}`);
-    expect(await fail(finalize)).toContain('coord 1 runs 1.0.0');
+    expect(await fail(finalize)).toContain('coord 1 runs 1.1.0');
     await run(`mesozoo down && ${up}`);
     expect(await run('mesozoo status')).toContain('the upgrade is not finalized');
-    expect(await run(`${maintenance} mesozoo upgrade status`)).toContain('version is 1.0.0');
+    expect(await run(`${maintenance} mesozoo upgrade status`)).toContain('version is 1.1.0');
     expect(await fail(`${maintenance} mesozoo upgrade rollback`)).toContain('by hand');
     await run(finalize);
     await expect.poll(() => run('mesozoo status'), PATIENT).not.toContain('not finalized');
     await expect
-      .poll(() => run('grep -c "cluster version" .mesozoo/logs/agent-1.log'), PATIENT)
-      .toBe('1\n');
+      .poll(() => run('grep "cluster version" .mesozoo/logs/agent-1.log'), PATIENT)
+      .toContain(`"${LATEST_CLUSTER_VERSION}"`);
     await run('mesozoo down');
 
     if (maintenance === '') {
       expect(await fail(`${old} ${up}`)).toContain('has the cluster version');
       await run('echo only for this test > passphrase');
       await run('mesozoo backup save backup --stale --passphrase-file passphrase');
-      // The restored files are those of 1.0.0, so only the tree can stop its master.
-      await run(
-        `${old} mesozoo backup restore backup --passphrase-file passphrase --coords 1 --data restored`,
-      );
-      await run(`${old} ${up} --data restored || true`);
-      // `up` may see the master elected before it exits.
-      await expect
-        .poll(() => run('cat restored/logs/master-1.log'), PATIENT)
-        .toContain('has format 1.1');
+      expect(
+        await fail(
+          `${old} mesozoo backup restore backup --passphrase-file passphrase --coords 1 --data restored`,
+        ),
+      ).toContain('has the cluster version');
       return;
     }
     // A container runs its server without a supervisor.
@@ -63,7 +60,9 @@ test.each([
         await run(
           `${launcher} ${installation}/actors/${kind}/main.ts ${options} --data .mesozoo/${kind}-1 || echo status $?`,
         ),
-      ).toMatch(new RegExp(`the ${kind}'s data directory has format .*status 65`, 's'));
+      ).toMatch(
+        new RegExp(`the ${kind}'s data directory has the cluster version .*status 65`, 's'),
+      );
   },
   600_000,
 );

@@ -1,4 +1,4 @@
-/** Upgrades the real release 1.0.0 to this checkout under load, with the guide's commands. */
+/** Upgrades the real release 1.1.0 to this checkout under load, with the guide's commands. */
 
 import { copyFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,18 +8,17 @@ import { DataDirectory } from '../../../supervisor/config/data-directory.ts';
 import { findLocalCluster } from '../../../supervisor/coords/local.ts';
 import { ZooKeeperClient } from '../../cluster/zookeeper-client.ts';
 import { create } from '../../zookeeper/wire/requests.ts';
-import { buildFirstRelease } from '../releases/build.ts';
+import { buildEarlierRelease, PREVIOUS_RELEASE } from '../releases/build.ts';
 import { openShell } from '../shell.ts';
 import { type Shell, startLoad } from './load.ts';
 import { packCheckout } from './release.ts';
 import { startSeries } from './series.ts';
-import { StatefulService, writeApplication } from './services.ts';
+import { StatefulService, UnchangedServices, writeApplication } from './services.ts';
 
 const GUIDE = 'upgrading.md';
 const PATIENT = { timeout: 120_000, interval: 500 };
 /** The command of this checkout. */
 const NEXT = 'INSTALLATION= mesozoo';
-const BAD_ARGUMENTS = -8;
 /** Use the feature `lending`. */
 const LENDING_COMMANDS = [
   `${NEXT} submit --revocable --cpus 0.01 --mem 32 -- true`,
@@ -68,11 +67,14 @@ async function submitBlockingTasks({ run, directory }: Shell, batch: string) {
   };
 }
 
-test('release 1.0.0 is upgraded, rolled back, upgraded and finalized, and loses nothing', async () => {
-  const [{ installation }, next] = await Promise.all([buildFirstRelease(), packCheckout()]);
+test('release 1.1.0 is upgraded, rolled back, upgraded and finalized, and loses nothing', async () => {
+  const [{ installation }, next] = await Promise.all([
+    buildEarlierRelease(PREVIOUS_RELEASE),
+    packCheckout(),
+  ]);
   const shell = await openShell();
   const { run, fail, runGuide, directory, env } = shell;
-  // As for a user, the command on the PATH stays that of 1.0.0. Its login must work throughout.
+  // As for a user, the command on the PATH stays that of 1.1.0. Its login must work throughout.
   env.INSTALLATION = installation;
   env.MESOZOO_ANONYMOUS = 'off';
   copyFileSync(next, join(directory, 'mesozoo-next.tgz'));
@@ -92,55 +94,61 @@ test('release 1.0.0 is upgraded, rolled back, upgraded and finalized, and loses 
   const finishEarlierTasks = await submitBlockingTasks(shell, 'before');
   const db = new StatefulService(shell);
   await db.deploy('before', 8);
-  expect(await listReleases()).toEqual(['1.0.0']);
+  const unchanged = new UnchangedServices(shell);
+  await unchanged.deploy('before', 'mesozoo');
+  expect(await listReleases()).toEqual([PREVIOUS_RELEASE]);
 
   const finishEarlierSeries = await startSeries(shell, 'before');
   await runGuide(GUIDE, 'Upgrade');
   await finishEarlierSeries();
   expect(await listReleases()).toEqual([releaseVersion]);
-  expect(await readClusterVersion()).toBe('1.0');
-  expect(await createLargeZnode(clientPorts[0]!)).toBe(BAD_ARGUMENTS);
+  expect(await readClusterVersion()).toBe('1.1');
+  expect(await createLargeZnode(clientPorts[0]!)).toBe(0);
   for (const command of ['mesozoo', NEXT])
     for (const name of ['web', 'db'])
       expect(await run(`${command} service plan ${name}.json --json`)).toMatch(/"action": ?"none"/);
   await db.check(8);
   writeApplication(shell);
-  expect(await fail(`${NEXT} service apply app.json`)).toContain('mesozoo upgrade finalize');
-  for (const command of LENDING_COMMANDS)
-    expect(await fail(command)).toContain('mesozoo upgrade finalize');
-  // Release 1.0.0 must take over what the new one has written and started.
+  await run(`${NEXT} service apply app.json`);
+  for (const command of LENDING_COMMANDS) await run(command);
+  await unchanged.check(NEXT);
+  // Release 1.1.0 must take over what the new one has written and started.
   await db.deploy('during', 16, NEXT);
+  await unchanged.deploy('during', NEXT);
   const finishLaterTasks = await submitBlockingTasks(shell, 'during');
 
   const finishLaterSeries = await startSeries(shell, 'during');
   await runGuide(GUIDE, 'Roll back');
   await finishLaterSeries();
-  expect(await listReleases()).toEqual(['1.0.0']);
+  expect(await listReleases()).toEqual([PREVIOUS_RELEASE]);
   await finishLaterTasks();
   await db.check(16);
   await db.deploy('rolled-back', 16);
+  await unchanged.check('mesozoo');
+  // The new release first sees these files after finalizing.
+  await unchanged.deploy('later', 'mesozoo');
 
   await run('mesozoo upgrade mesozoo-next.tgz');
   await run('mkdir .mesozoo/releases/$(pwd | sha256sum | cut -c-64)');
   await runGuide(GUIDE, 'Finalize');
   await expect.poll(readClusterVersion, PATIENT).toBe(releaseVersion.split('.', 2).join('.'));
-  await expect.poll(() => createLargeZnode(clientPorts[0]!), PATIENT).toBe(0);
+  await unchanged.check(NEXT);
   expect(await run('ls .mesozoo/releases | grep -vc current')).toBe('1\n');
   expect(await fail('mesozoo upgrade rollback')).toContain('no upgrade is in progress');
   await finishEarlierTasks();
   await checkLoad();
   await db.check(16);
 
-  for (const command of LENDING_COMMANDS) await run(command);
   await run(`${NEXT} service apply app.json`);
   expect(await run('cat migrated')).toMatch(/^\d+\n$/);
+  await unchanged.check('mesozoo');
   const getWebStatus = () => run('mesozoo service status web');
-  const [, remedy] = /proxy on .* release 1\.0.* run "(.*)"/.exec(await getWebStatus())!;
+  const [, remedy] = /proxy on .* release 1\.1.* run "(.*)"/.exec(await getWebStatus())!;
   await run(`cd .mesozoo && ${remedy}`);
   await expect.poll(getWebStatus, PATIENT).not.toContain('warning');
 
   await run('mesozoo down && rm .mesozoo/releases/current');
   expect(await run('mesozoo up --detach || echo status $?')).toMatch(
-    /has the cluster version .* but this is mesozoo 1\.0\.0.*status 65/s,
+    /has the cluster version .* but this is mesozoo 1\.1\.0.*status 65/s,
   );
 }, 1_200_000);

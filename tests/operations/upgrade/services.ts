@@ -2,13 +2,14 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import type { ServiceStatus } from '../../../protocol/services/service-views.ts';
+import type { ServiceInput } from '../../../protocol/services/service-spec.ts';
+import type { ServiceStatus, ServiceSummary } from '../../../protocol/services/service-views.ts';
 import type { Shell } from './load.ts';
 
-/** Reaches the program as it is, although a file of release 1.1 could mean a reference by it. */
+/** Reaches the program as it is, because the file does not set `interpolate`. */
 const LITERAL = '${{ index }} $${{ ${x}';
 
-/** A service with a volume, in a file that release 1.0.0 accepts. */
+/** A service with a volume. */
 export class StatefulService {
   private readonly shell: Shell;
   private readonly tags: string[] = [];
@@ -49,7 +50,61 @@ export class StatefulService {
   }
 }
 
-/** Writes `app.json`, which needs the cluster version 1.1. Its migration writes `migrated`. */
+const CHECK = { command: 'true' };
+/** Release 1.1.0 stores the same numbers for all of these, except for `killGraceSeconds`. */
+const VALUES: Record<string, Partial<ServiceInput>> = {
+  omitted: { healthCheck: CHECK },
+  delays: {
+    healthCheck: { ...CHECK, delaySeconds: 15 },
+    shutdown: { delaySeconds: 1 },
+    killGraceSeconds: 30,
+  },
+  written: {
+    healthCheck: { ...CHECK, delaySeconds: 15, gracePeriodSeconds: 10 },
+    update: { maxSurge: 1, maxUnavailable: 0, minReadySeconds: 1 },
+    killGraceSeconds: 3,
+  },
+};
+
+/** Services whose files omit or write defaults, and never change. */
+export class UnchangedServices {
+  private readonly shell: Shell;
+  private readonly services: Record<string, Partial<ServiceInput>> = {};
+
+  constructor(shell: Shell) {
+    this.shell = shell;
+  }
+
+  /** Adds a service for each set of values. */
+  async deploy(tag: string, mesozoo: string): Promise<void> {
+    const { services, shell } = this;
+    for (const [kind, values] of Object.entries(VALUES))
+      services[`${kind}-${tag}`] = {
+        command: `echo $MESOZOO_SERVICE >> '${shell.directory}/unchanged.starts'; exec sleep 3600`,
+        resources: { cpus: 0.01, mem: 32, ports: 1 },
+        ...values,
+      };
+    writeFileSync(join(shell.directory, 'unchanged.json'), JSON.stringify({ services }));
+    await shell.run(`${mesozoo} service apply unchanged.json`);
+  }
+
+  /** Applies the files again. Expects that each service has had one version and one start. */
+  async check(mesozoo: string): Promise<void> {
+    const { directory, run } = this.shell;
+    const names = Object.keys(this.services).sort();
+    const plan = await run(`${mesozoo} service plan unchanged.json`);
+    for (const name of names) expect(plan).toContain(`${name} would not change`);
+    await run(`${mesozoo} service apply unchanged.json`);
+    const all: ServiceSummary[] = JSON.parse(await run(`${mesozoo} service ls --json 2>/dev/null`));
+    expect(all.filter(({ name }) => names.includes(name))).toMatchObject(
+      names.map((name) => ({ name, version: 1 })),
+    );
+    const starts = readFileSync(join(directory, 'unchanged.starts'), 'utf8');
+    expect(starts.trim().split('\n').sort()).toEqual(names);
+  }
+}
+
+/** Writes `app.json`. Its migration writes `migrated`. */
 export function writeApplication({ directory }: Shell): void {
   const worker = {
     command: 'exec sleep 3600',
