@@ -8,7 +8,7 @@ const exited = (exitCode: number) => ({ kind: 'exited', exitCode }) as const;
 describe('a shutdown that ends the tasks', () => {
   const ending = { tasksAtStop: () => 'end' as const };
 
-  it('kills the tasks, reports their statuses, announces that it is leaving, and closes its session', () => {
+  it('kills the tasks, reports their statuses, and announces that it is leaving', () => {
     const world = AgentWorld.registered(ending);
     world.launch('a.1');
     const stopped = world.stop();
@@ -16,7 +16,6 @@ describe('a shutdown that ends the tasks', () => {
     expect(stopped.done).toBe(true);
     expect(world.states('a.1')).toEqual(['TASK_RUNNING', 'TASK_KILLING', 'TASK_KILLED']);
     expect(world.sent.at(-1)?.message).toMatchObject({ type: 'leaving', epoch: 10 });
-    expect([...world.tree.nodes.keys()]).toEqual(['/mesozoo', '/mesozoo/agents']);
     world.restart();
     expect(world.messages('register').at(-1)?.attempts).toEqual([]);
   });

@@ -35,9 +35,7 @@ import { noopExecutor } from './executors/noop.ts';
 import { processExecutor } from './executors/process.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { withAccount } from './launch/account.ts';
-import type { AgentPresence, PresenceDeps } from './master/presence/contract.ts';
-import { type OpenCoordClient, SessionPresence } from './master/presence/session-presence.ts';
-import { SessionlessPresence } from './master/presence/sessionless-presence.ts';
+import { AgentPresence } from './master/presence.ts';
 import { Registration } from './master/registration.ts';
 import { Shutdown, type ShutdownReport } from './master/shutdown.ts';
 import { MessageDispatcher } from './message-dispatcher.ts';
@@ -69,16 +67,14 @@ export class AgentActor implements Actor {
   private readonly devices: DeviceAllocator;
   private readonly catalog: CatalogReplica;
   private readonly dispatcher: MessageDispatcher;
-  private readonly presenceDeps: PresenceDeps;
-  private presence: AgentPresence;
+  private readonly presence: AgentPresence;
   private readonly identity: AgentIdentity;
   /** Undefined for a new agent. */
   private readonly replayed: Replayed | undefined;
-  private masterHostname: string | undefined;
   private httpServer: { close(): void } | undefined;
   private shutdown: Shutdown | undefined;
 
-  constructor(ports: AgentPorts, options: AgentOptions, openClient?: OpenCoordClient) {
+  constructor(ports: AgentPorts, options: AgentOptions) {
     const { clock, random, storage, processes } = ports;
     this.ports = ports;
     this.options = options;
@@ -187,7 +183,6 @@ export class AgentActor implements Actor {
         this.attempts.resume();
         this.updates.restartRetries(!complete);
       },
-      closeSession: () => this.closeSession(),
       stateChanged: () => this.presence.changed(),
       onVersionStored: () => this.chooseSandboxLayout(),
       settleAttempts: () => this.shutdown?.begin(),
@@ -219,7 +214,6 @@ export class AgentActor implements Actor {
       sandboxes: this.sandboxes,
       uptimeRecord: options.uptimeRecord,
       intervalMs: this.timing.usageIntervalMs,
-      hasSession: () => this.presence instanceof SessionPresence,
     });
     this.catalog = new CatalogReplica(registration, ports.proxy);
     this.dispatcher = new MessageDispatcher({
@@ -235,11 +229,14 @@ export class AgentActor implements Actor {
       processes,
       send: (to, message) => this.send(to, message),
     });
-    this.presenceDeps = { ...ports, log, options, registration, attempts, timing: this.timing };
-    this.presence =
-      options.joinedHost === undefined
-        ? new SessionPresence(this.presenceDeps, openClient)
-        : new SessionlessPresence(this.presenceDeps);
+    this.presence = new AgentPresence({
+      ...ports,
+      log,
+      options,
+      registration,
+      attempts,
+      timing: this.timing,
+    });
   }
 
   // ── Lifecycle ──────────────────────────────────────────────────────────────────────────────────────────────────
@@ -255,7 +252,7 @@ export class AgentActor implements Actor {
     transport.subscribe(this.subjects.toAgent(this.registration.agentId), (delivery) =>
       this.dispatcher.receive(delivery),
     );
-    this.startPresence();
+    this.presence.start();
     this.startHttpServer();
     this.housekeeping.start();
     this.journal.compact(this.attempts.records());
@@ -354,23 +351,6 @@ export class AgentActor implements Actor {
     };
   }
 
-  private startPresence(): void {
-    this.presence.start((master) => {
-      this.masterHostname = master?.hostname;
-      this.registration.onLeaderDetected(master);
-    });
-  }
-
-  /** The agent stays without a session until its process ends, under any later leader too. */
-  private closeSession(): void {
-    if (this.presence instanceof SessionlessPresence || this.shutdown !== undefined) return;
-    this.presence.close(() => this.log.info('session closed: the cluster has many agents'));
-    this.presence = new SessionlessPresence(this.presenceDeps);
-    this.startPresence();
-    this.presence.changed();
-    this.options.onManyAgents?.();
-  }
-
   private startHttpServer(): void {
     const { ports, options, registration, attempts, updates, sandboxes, access } = this;
     const context = {
@@ -381,14 +361,12 @@ export class AgentActor implements Actor {
       updates,
       sandboxes,
       ...access,
-      masterHostname: () => this.masterHostname,
+      masterHostname: () => this.presence.masterHostname,
       getLendableCpus: () => this.lender.estimate.lendableCpus ?? 0,
     };
     this.httpServer = startHttpServer(context, () => this.metricFamilies(), {
-      findOutage: () => {
-        if (this.presence.hasQuorum?.() === false) return 'NO_QUORUM';
-        return registration.isAdmitted && ports.transport.isConnected() ? undefined : 'NO_MASTER';
-      },
+      findOutage: () =>
+        registration.isAdmitted && ports.transport.isConnected() ? undefined : 'NO_MASTER',
     });
   }
 

@@ -93,7 +93,8 @@ test.each([
   world.acknowledges = false;
   const ids = Array.from({ length: 40 }, (_, index) => `a.${index}` as AttemptId);
   const types: string[] = [];
-  world.onPublished = (payload) => types.push(/status(es)?/.exec(String(Buffer.from(payload)))![0]);
+  world.onPublished = (payload) =>
+    types.push(/status(es)?/.exec(String(Buffer.from(payload)))?.[0] ?? 'other');
   send(
     world,
     ids.map((id) => ({ ...launch(id), executor: 'noop' })),

@@ -3,7 +3,7 @@
  * the master.
  */
 
-import { AGENT_WORK_OFFSET_MS, msUntilAlignedTick } from '../core/timer-coalescing.ts';
+import { msUntilAlignedTick } from '../core/timer-coalescing.ts';
 import type { Clock, Logger, Timer } from '../ports/actor.ts';
 import type { Processes } from '../ports/processes.ts';
 import type { TaskFiles } from '../ports/task-files.ts';
@@ -30,8 +30,6 @@ export interface HousekeepingDeps {
   readonly registration: Registration;
   readonly uptimeRecord?: UptimeRecord | undefined;
   readonly intervalMs: number;
-  /** With a session, the work shares the wakeup of its pings. */
-  readonly hasSession: () => boolean;
 }
 
 /** After this many ticks without attempts, only every n-th tick does any work. */
@@ -63,8 +61,7 @@ export class Housekeeping {
 
   start(): void {
     const { clock, intervalMs } = this.deps;
-    const offsetMs = this.deps.hasSession() ? 0 : AGENT_WORK_OFFSET_MS;
-    this.timer = clock.after(msUntilAlignedTick(clock, intervalMs, offsetMs), () => {
+    this.timer = clock.after(msUntilAlignedTick(clock, intervalMs), () => {
       this.start();
       this.idleTicks = this.deps.attempts.size > 0 || this.hadUsage ? 0 : this.idleTicks + 1;
       if (this.idleTicks > IDLE_EVERY && this.idleTicks % IDLE_EVERY > 0) return;

@@ -29,7 +29,6 @@ import { buildAgentUrl, LocalTaskFiles } from '../../runtime/agent/task-files/ta
 import { getCurrentAccount } from '../../runtime/auth/current-account.ts';
 import { followKeyring, loadLocalSecret } from '../../runtime/auth/secrets-file.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
-import { yieldToServers } from '../../runtime/basics/cpu-priority.ts';
 import { systemRandom } from '../../runtime/basics/random.ts';
 import { AnonymousProbe } from '../../runtime/nats/anonymous-probe.ts';
 import { openHttp } from '../../runtime/net/http/http.ts';
@@ -51,7 +50,7 @@ import { makeTraversable } from '../../runtime/storage/traversable.ts';
 import { Seal } from '../shared/auth/seal.ts';
 import { isLoopback } from '../shared/http/server.ts';
 import { AgentActor } from './agent.ts';
-import { relayThroughLeader } from './master/presence/sessionless-presence.ts';
+import { relayThroughLeader } from './master/presence.ts';
 import {
   formatCapabilities,
   formatMissingLending,
@@ -199,7 +198,6 @@ void runProcess({
           uptimeRecord: openUptimeRecord(config.data),
           tasksAtStop: () => stop.chooseTasks(),
           hostShutdown,
-          onManyAgents: yieldToServers,
           onlyCleansUp: stop.onlyCleansUp,
           series: () =>
             collectProcessMetrics('agent', config.data, {

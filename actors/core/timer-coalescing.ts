@@ -10,21 +10,13 @@ export const COALESCING_PERIOD_MS = 500;
 /** For work that tolerates more delay. If every client uses it, the quorum wakes half as often. */
 export const SLOW_COALESCING_PERIOD_MS = 2 * COALESCING_PERIOD_MS;
 
-/**
- * In a large cluster, the periodic work for agents runs this long after the aligned tick. Many agents
- * on one host would otherwise delay the quorum's round, which ends its quiescence (decision 97).
- */
-export const AGENT_WORK_OFFSET_MS = 250;
-
 /** A timer may fire slightly before its tick. That tick then counts as passed. */
 const EARLY_MS = 10;
 
 /**
  * Returns the delay until the next aligned tick: above 0, and at most 10 ms more than the period.
  */
-export function msUntilAlignedTick(clock: Clock, periodMs: number, offsetMs = 0): number {
+export function msUntilAlignedTick(clock: Clock, periodMs: number): number {
   const earlyMs = Math.min(EARLY_MS, periodMs / 4);
-  return (
-    periodMs + earlyMs - ((clock.wallMs() + earlyMs + periodMs - (offsetMs % periodMs)) % periodMs)
-  );
+  return periodMs + earlyMs - ((clock.wallMs() + earlyMs) % periodMs);
 }

@@ -9,7 +9,7 @@ import { limits } from '../../protocol/core/limits.ts';
 import { EXECUTOR_PATH } from '../../protocol/frameworks/executor-api.ts';
 import { hostInboxPrefix, inboxPrefixes } from '../../protocol/nats/subjects.ts';
 import { AgentActor } from '../agent/agent.ts';
-import { relayThroughLeader } from '../agent/master/presence/sessionless-presence.ts';
+import { relayThroughLeader } from '../agent/master/presence.ts';
 import type { AgentOptions } from '../agent/model/options.ts';
 import type { AgentPorts } from '../agent/model/ports.ts';
 import { FakeProcesses } from '../agent/testing/fake-processes.ts';

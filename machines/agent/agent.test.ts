@@ -6,7 +6,6 @@ import { type AgentEvent, agentMachine } from './agent.ts';
 const events = [
   'RECOVERED',
   'LEADER_DETECTED',
-  'LEADER_LOST',
   'REGISTERED',
   'PINGS_MISSED',
   'REREGISTRATION_REQUESTED',
@@ -21,17 +20,14 @@ const table: Record<string, Partial<Record<(typeof events)[number], string>>> = 
   registering: {
     REGISTERED: 'registered',
     LEADER_DETECTED: 'registering',
-    LEADER_LOST: 'disconnected',
     STOP_REQUESTED: 'leaving',
   },
   registered: {
     LEADER_DETECTED: 'registering',
-    LEADER_LOST: 'disconnected',
     PINGS_MISSED: 'registering',
     REREGISTRATION_REQUESTED: 'registering',
     STOP_REQUESTED: 'leaving',
   },
-  disconnected: { LEADER_DETECTED: 'registering', STOP_REQUESTED: 'leaving' },
   leaving: { DRAINED: 'stopped' },
   stopped: {},
 };
@@ -69,8 +65,6 @@ describe('the agent', () => {
     actor.send({ type: 'LEADER_DETECTED' });
     pass(clock, 350);
     actor.send({ type: 'REGISTERED' });
-    pass(clock, 1000);
-    actor.send({ type: 'LEADER_LOST' });
     pass(clock, 1000);
     actor.send({ type: 'STOP_REQUESTED' });
     actor.send({ type: 'DRAINED' });

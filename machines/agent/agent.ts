@@ -10,7 +10,6 @@ export type AgentEvent =
   | { readonly type: 'RECOVERED' }
   /** The agent has detected a leader that it is not registered with. */
   | { readonly type: 'LEADER_DETECTED' }
-  | { readonly type: 'LEADER_LOST' }
   | { readonly type: 'REGISTERED' }
   /** No message has arrived from the leader within the ping timeout. */
   | { readonly type: 'PINGS_MISSED' }
@@ -46,7 +45,6 @@ export const agentMachine = setup({
     detecting: {
       on: {
         LEADER_DETECTED: { target: 'registering', actions: 'resetBackoff' },
-        LEADER_LOST: {},
         STOP_REQUESTED: 'leaving',
       },
     },
@@ -57,7 +55,6 @@ export const agentMachine = setup({
       on: {
         REGISTERED: 'registered',
         LEADER_DETECTED: { target: 'registering', reenter: true, actions: 'resetBackoff' },
-        LEADER_LOST: 'disconnected',
         REREGISTRATION_REQUESTED: {},
         STOP_REQUESTED: 'leaving',
       },
@@ -67,17 +64,9 @@ export const agentMachine = setup({
       exit: 'ignorePings',
       on: {
         LEADER_DETECTED: { target: 'registering', actions: 'resetBackoff' },
-        LEADER_LOST: 'disconnected',
         PINGS_MISSED: { target: 'registering', actions: 'resetBackoff' },
         REREGISTRATION_REQUESTED: { target: 'registering', actions: 'resetBackoff' },
         REGISTERED: {},
-        STOP_REQUESTED: 'leaving',
-      },
-    },
-    disconnected: {
-      on: {
-        LEADER_DETECTED: { target: 'registering', actions: 'resetBackoff' },
-        LEADER_LOST: {},
         STOP_REQUESTED: 'leaving',
       },
     },
@@ -85,7 +74,6 @@ export const agentMachine = setup({
       entry: ['announceDraining', 'settleAttempts'],
       on: {
         DRAINED: 'stopped',
-        LEADER_LOST: {},
         LEADER_DETECTED: {},
         STOP_REQUESTED: {},
       },

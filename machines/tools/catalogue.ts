@@ -153,7 +153,6 @@ export const charts: readonly Chart[] = [
     events: {
       RECOVERED: 'the journal has been read and all its attempts have been recovered',
       LEADER_DETECTED: 'the agent is not registered with the current leader',
-      LEADER_LOST: 'no master leads',
       REGISTERED: 'the leader has registered the agent, and its epoch is on disk',
       PINGS_MISSED: 'no ping from the leader has arrived within the announced timeout',
       REREGISTRATION_REQUESTED: 'the leader does not know this agent',

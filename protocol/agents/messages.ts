@@ -178,7 +178,7 @@ const masterMessages = {
     confirmEnded: optional(list(attemptId)),
     /** The next ping may take this long, because the agent is idle (decision 97). */
     nextInMs: optional(numberIn(1, 86_400_000)),
-    /** The agent is to send `presence` from now on, instead of keeping a session with the quorum. */
+    /** Tells an agent of release 1.1, which starts with a quorum session, to send `presence` instead. */
     closeSession: optional(flag),
   },
   /** The reply to `draining`: the master drains and kills these of its `instances`. */
@@ -473,7 +473,7 @@ const agentMessages = {
   },
   /** A request that the agent's HTTP API refused. `user` is empty unless it was authenticated. */
   auditRefusal: { user: text(256), address: text(128), route: text(128), status: number },
-  /** From an agent without a session: the state that the leader writes to the agent's znode. */
+  /** The state that the leader writes to the agent's znode. */
   presence: { state: text(32), available: resources },
   /** With `restarts` the agent's attempts keep running, and the master should expect it back. */
   leaving: { epoch, restarts: optional(flag) },

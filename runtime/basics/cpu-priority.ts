@@ -44,26 +44,8 @@ export function raisePriority(pid = process.pid): void {
   if (setNice(pid, nice) && isSessionLeader(pid)) setAutogroupNice(pid, nice);
 }
 
-/** The agent's nice value before `yieldToServers`, from which that of its tasks is derived. */
-let niceBeforeYield: number | undefined;
-
-/**
- * Moves a raised agent halfway down to its tasks. As equals of the servers, hundreds of agents on
- * one host would leave each server a hundredth of a cpu (decision 97).
- */
-export function yieldToServers(): void {
-  niceBeforeYield ??= getPriority();
-  if (niceBeforeYield >= 0) return;
-  const nice = Math.min(0, niceBeforeYield + Math.floor(readPriorityLevels() / 2));
-  if (setNice(process.pid, nice) && isSessionLeader(process.pid))
-    setAutogroupNice(process.pid, nice);
-}
-
 /** Returns the nice value of tasks, and of the other processes that this agent starts. */
-export function computeTaskNice(
-  ownNice = niceBeforeYield ?? getPriority(),
-  levels = readPriorityLevels(),
-): number {
+export function computeTaskNice(ownNice = getPriority(), levels = readPriorityLevels()): number {
   return Math.min(NICE_MAX, Math.max(0, ownNice + levels));
 }
 

@@ -2,7 +2,7 @@
 
 import type { InjectedBugs } from '../../actors/core/injected-bugs.ts';
 import { bundledTasks } from '../../actors/framework/tasks/tasks-framework.ts';
-import type { MasterOptions, MasterTiming } from '../../actors/master/config/options.ts';
+import type { MasterTiming } from '../../actors/master/config/options.ts';
 import { MasterActor } from '../../actors/master/master.ts';
 import { policyNames } from '../../protocol/cluster/role-api.ts';
 import type { MasterId } from '../../protocol/core/ids.ts';
@@ -16,7 +16,6 @@ export function makeMasterNode(
   number: number,
   injectedBugs: InjectedBugs,
   timing?: Partial<MasterTiming>,
-  options?: Pick<MasterOptions, 'smallClusterAgentsMax'>,
 ): ClusterNode<MasterActor> {
   const name = `master${number}`;
   return {
@@ -44,7 +43,6 @@ export function makeMasterNode(
           // Short enough for the warm standby to scan during a run of a few seconds.
           timing: { standbyScanMs: 2_500, ...timing },
           injectedBugs,
-          ...options,
         }),
     }),
   };

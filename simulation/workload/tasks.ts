@@ -92,7 +92,7 @@ export class TaskWorkload implements Workload {
       cluster: CLUSTER,
       getRun: (agent) => {
         const process = this.agents.find(({ name }) => name === agent)?.process;
-        // A stopped agent is only closing its session, and neither executes nor rejects messages.
+        // A stopped agent is about to exit, and neither executes nor rejects messages.
         return process?.isRunning && process.actor?.state() !== 'stopped'
           ? process.runs
           : undefined;
@@ -102,10 +102,10 @@ export class TaskWorkload implements Workload {
     world.server.onSent = (from, { subject, payload }) => epochs.sent(from, subject, payload);
     world.server.onDelivered = (to, { subject, payload }) => epochs.delivered(to, subject, payload);
     const numbers = (count: number) => Array.from({ length: count }, (_, index) => index + 1);
-    // A third of the runs treat their few agents like those of a large cluster (decision 97).
-    const size = world.random.fork('cluster size').pick([{}, {}, { smallClusterAgentsMax: 0 }]);
+    // A third of the runs ping their few agents like those of a large cluster (decision 97).
+    const pings = world.random.fork('cluster size').pick([{}, {}, { idlePingsPerSecond: 1 }]);
     const masters = numbers(profile.masters).map((number) =>
-      makeMasterNode(world, number, injectedBugs, profile.masterTiming, size),
+      makeMasterNode(world, number, injectedBugs, { ...pings, ...profile.masterTiming }),
     );
     this.shutdown = new SimulatedShutdown(profile.agents);
     const agents = numbers(profile.agents).map(

@@ -47,18 +47,6 @@ test('every thread of every server and of the proxy is raised if possible, and a
   await expect.poll(() => read(file)).toBe(`${Math.min(19, serverNice + 10)}\n`);
 });
 
-test('many agents move halfway down, and their tasks stay where they were', async () => {
-  const cluster = await startCluster({ coords: 1, masters: 1, agents: 9 });
-  onTestFinished(() => cluster.stop());
-  await expect
-    .poll(() => getPriority(cluster.pidOf('agent-1')), { timeout: 30_000 })
-    .toBe(mayRaise ? -5 : ownNice);
-  const file = join(cluster.directory, 'nice');
-  const request = { name: 'nice', command: `nice > ${file}` };
-  await requestJson(await cluster.client(), 'mz.task.submit', request);
-  await expect.poll(() => read(file)).toBe(`${mayRaise ? 0 : Math.min(19, ownNice + 10)}\n`);
-});
-
 test("an agent that is not raised lowers its tasks' autogroups", async () => {
   const tasks = [1, 2].map(() => spawn('sleep', ['60'], { detached: true, stdio: 'ignore' }));
   onTestFinished(() => {

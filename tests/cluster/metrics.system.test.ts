@@ -171,9 +171,10 @@ test('one silent coord degrades the cluster, and two make it unavailable', async
     .toBeGreaterThan(0);
 
   cluster.signal(second, 'SIGSTOP');
-  await expectProbes('/health', /^503 .*unavailable.*NO_QUORUM/, withAgent);
+  await expectProbes('/health', /^503 .*unavailable.*NO_QUORUM/);
   await expectStatus(1, /1 of 3 votes.*mesozoo recover/);
   await expectProbes('/ready', /^503/, withAgent);
+  await expectProbes('/health', /^503 .*unavailable.*NO_MASTER/, [...cluster.httpPorts.agents]);
 
   cluster.signal(second, 'SIGCONT');
   cluster.start(leader);

@@ -89,7 +89,7 @@ export function* traffic(cluster: FakeCluster, agents: number): Generator<void> 
     for (let index = 1; index <= agents; index += 1) {
       cluster.send(
         `agent.agent-${index}`,
-        ['LEADER_DETECTED', 'REGISTERED', 'PINGS_MISSED', 'REGISTERED', 'LEADER_LOST'][round % 5]!,
+        ['LEADER_DETECTED', 'REGISTERED', 'PINGS_MISSED', 'REGISTERED'][round % 4]!,
         'master.master-1',
       );
       yield;

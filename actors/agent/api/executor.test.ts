@@ -44,7 +44,7 @@ function started(lock: Partial<HttpSettings> = {}, type: MediaType = JSON_TYPE) 
   const isPeerOf = vi.fn((_: unknown, connection: TcpEnds) => connection === own);
   Object.assign(world.processes, { isPeerOf });
   world.morePorts = { http: { listen } };
-  world.tree.lead('m1', 10);
+  world.lead('m1', 10);
   world.restart();
   const executor_info = executorInfo.parse({ ...ids, command: { value: './executor' } });
   const framework_info = { user: '', name: 'fw', failover_timeout: 0 };

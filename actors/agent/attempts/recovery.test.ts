@@ -59,11 +59,11 @@ describe('agent recovery after kill -9', () => {
     world.storage.crashAt = world.storage.done + 1;
     world.launch('a.1');
     expect(world.processes.launches).toEqual([]);
-    world.tree.clearLeader();
+    world.leader = undefined;
     world.restart();
     world.run(60_000);
     expect(world.processes.launches).toEqual([]);
-    world.tree.lead('m2', 20);
+    world.lead('m2', 20);
     world.run(1000);
     expect(world.processes.launches).toHaveLength(1);
     expect(world.states('a.1')).toEqual(['TASK_RUNNING']);
@@ -153,7 +153,7 @@ const finals = (world: AgentWorld, attemptId: string) =>
 
 describe('a crash after any write', () => {
   const whole = new AgentWorld();
-  whole.tree.lead('m1', 10);
+  whole.lead('m1', 10);
   whole.start();
   live(whole);
   const writes = whole.storage.done;
@@ -168,7 +168,7 @@ describe('a crash after any write', () => {
       `number ${crashAt} (%s) loses nothing and runs nothing twice`,
       (how) => {
         const world = new AgentWorld();
-        world.tree.lead('m1', 10);
+        world.lead('m1', 10);
         world.storage.crashAt = crashAt;
         world.start();
         live(world);

@@ -6,16 +6,11 @@ import { silentLog } from '../../testing/silent-log.ts';
 import { readIdentity } from '../checkpoint/identity.ts';
 import { AgentWorld, launchMessage, master, total } from '../testing/world.ts';
 
-const getState = (world: AgentWorld) => {
-  const node = world.tree.nodes.get(`/mesozoo/agents/${world.agent.agentId}`);
-  return node && JSON.parse(node.data);
-};
-
 describe('registration', () => {
   it('goes to the leading master and is retried with backoff until it is answered', () => {
     const world = new AgentWorld();
     world.answers = false;
-    world.tree.lead('m1', 10);
+    world.lead('m1', 10);
     world.start();
     world.run(30_000);
     const tries = world.messages('register').length;
@@ -41,7 +36,7 @@ describe('registration', () => {
     };
     expect(ping('1.0')).toMatchObject({ format: 1 });
     expect(ping('1.1')).toMatchObject({ format: 2, clusterVersion: '1.1', epoch: 10 });
-    world.tree.lead('m2', 11);
+    world.lead('m2', 11);
     world.restart();
     expect(ping('1.0')).toMatchObject({ format: 2, clusterVersion: '1.1', epoch: 11 });
     expect(() => ping('1.99')).toThrow('has the cluster version "1.99"');
@@ -50,7 +45,7 @@ describe('registration', () => {
   it('resets its backoff when a recovering leader announces that it is ready', () => {
     const world = new AgentWorld();
     world.answers = false;
-    world.tree.lead('m1', 10);
+    world.lead('m1', 10);
     world.start();
     world.run(30_000);
     const before = world.messages('register').length;
@@ -67,7 +62,7 @@ describe('registration', () => {
     const world = AgentWorld.registered();
     const before = world.messages('register').length;
     world.answers = false;
-    world.tree.lead('m2', 20);
+    world.lead('m2', 20);
     const leading = { type: 'leading', masterId: 'm2', epoch: 20, hostname: 'h', spreadMs: 0 };
     world.deliver('mz.agent.all', pack(leading));
     world.run(3);
@@ -80,7 +75,7 @@ describe('registration', () => {
 
   it('sends epochAccepted only after the epoch is checkpointed', () => {
     const world = new AgentWorld();
-    world.tree.lead('m1', 10);
+    world.lead('m1', 10);
     world.start();
     let storedFirst: boolean | undefined;
     let writes = 0;
@@ -106,7 +101,7 @@ describe('registration', () => {
 
   it('is repeated with the next leader, and the previous one is fenced from then on', () => {
     const world = AgentWorld.registered();
-    world.tree.lead('m2', 20);
+    world.lead('m2', 20);
     world.run(1000);
     expect(world.messages('epochAccepted').map(({ epoch }) => epoch)).toEqual([10, 20]);
     world.sendFromMaster({ type: 'ping' }, { masterId: 'm1', epoch: 10 });
@@ -119,10 +114,10 @@ describe('registration', () => {
 
   it('still fences the old epoch after a restart', () => {
     const world = AgentWorld.registered();
-    world.tree.lead('m2', 20);
+    world.lead('m2', 20);
     world.run(1000);
     world.crash();
-    world.tree.lead('m1', 10);
+    world.lead('m1', 10);
     world.start();
     world.run(1000);
     world.sendFromMaster({ type: 'ping' }, { masterId: 'm1', epoch: 10 });
@@ -131,7 +126,7 @@ describe('registration', () => {
     expect(world.messages('epochAccepted').map(({ epoch }) => epoch)).toEqual([10, 20]);
   });
 
-  it('follows a message with a newer epoch to a leader that the election watch has not shown yet', () => {
+  it('follows a message with a newer epoch to a leader whose announcement has not arrived', () => {
     const world = AgentWorld.registered();
     world.sendFromMaster({ type: 'ping' }, { masterId: 'm2', epoch: 30 });
     world.run(1000);
@@ -243,33 +238,11 @@ describe('registration', () => {
   });
 });
 
-describe('the znode', () => {
-  it('shows total and available resources, and is written at most once a second', () => {
-    const world = AgentWorld.registered();
-    world.run(2000);
-    expect(getState(world)).toEqual({
-      hostname: 'host-1',
-      state: 'registered',
-      attributes: { rack: 'a' },
-      total,
-      available: total,
-    });
-    world.launch('a.1');
-    world.run(2000);
-    expect(getState(world)).toMatchObject({ available: { cpus: 3, mem: 960 } });
-  });
-
-  it('belongs to the new session after a restart and after an expiry', () => {
-    const world = AgentWorld.registered();
-    const owner = () => world.tree.nodes.get(`/mesozoo/agents/${world.agent.agentId}`)?.owner;
-    world.run(2000);
-    world.restart();
-    world.run(2000);
-    expect(owner()).toBe(world.client?.session);
-    world.client?.expire();
-    expect(owner()).toBeUndefined();
-    world.client?.reconnect();
-    world.run(2000);
-    expect(owner()).toBe(world.client?.session);
-  });
+it('reports its state and its available resources for its znode', () => {
+  const world = AgentWorld.registered();
+  world.run(2000);
+  expect(world.messages('presence')).toMatchObject([{ state: 'registered', available: total }]);
+  world.launch('a.1');
+  world.run(2000);
+  expect(world.messages('presence').slice(1)).toMatchObject([{ available: { cpus: 3, mem: 960 } }]);
 });

@@ -66,8 +66,6 @@ export interface RegistrationDeps {
     abandon: readonly AttemptReport['attemptId'][],
     complete: boolean,
   ) => void;
-  /** The leader has asked the agent to do without a session. */
-  readonly closeSession: () => void;
   readonly stateChanged: () => void;
   readonly onVersionStored: () => void;
   readonly settleAttempts: () => void;
@@ -165,15 +163,8 @@ export class Registration {
 
   // ── Leader detection ─────────────────────────────────────────────────────────────────────────────────────────────
 
-  onLeaderDetected(leader: LeadingMaster | undefined): void {
-    if (leader === undefined) {
-      if (this.leader !== undefined) this.deps.log.info('no leading master');
-      this.leader = undefined;
-      this.lifecycle.trySend({ type: 'LEADER_LOST' });
-      this.deps.stateChanged();
-      return;
-    }
-    // The election watch may lag behind an epoch that a master's message has already shown.
+  onLeaderDetected(leader: LeadingMaster): void {
+    // An announcement may lag behind an epoch that a master's message has already shown.
     const known = Math.max(this.highestEpoch, this.leader?.epoch ?? 0);
     if (leader.epoch < known) return;
     const isKnown = this.leader?.epoch === leader.epoch;
@@ -219,7 +210,12 @@ export class Registration {
     if (message.epoch > (this.leader?.epoch ?? this.highestEpoch))
       this.onLeaderDetected({ masterId: message.masterId, epoch: message.epoch });
     const isFromLeader = message.epoch === this.leader?.epoch;
-    if (isFromLeader && this.hasMissedPings()) this.pingsMissed();
+    if (isFromLeader && this.hasMissedPings()) {
+      // The leader has regained its quorum or its connection, so the backoff starts again.
+      if (message.type === 'ping' && this.lifecycle.matches('registering'))
+        this.lifecycle.send({ type: 'LEADER_DETECTED' });
+      else this.pingsMissed();
+    }
     if (isFromLeader) this.lastMessageAtMs = this.deps.clock.monotonicMs();
     if (message.type === 'launch' && !this.mayLaunch()) return false;
     if (message.type === 'registered' || message.type === 'registerAgain') return isFromLeader;
@@ -273,7 +269,6 @@ export class Registration {
       ...answers,
     });
     this.announcedPingIntervalMs = message.nextInMs;
-    if (message.closeSession) this.deps.closeSession();
     if (this.lifecycle.matches('leaving')) this.announceDraining();
   }
 

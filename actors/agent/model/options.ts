@@ -39,14 +39,11 @@ export interface AgentOptions {
   readonly lendableCpus?: number | undefined;
   readonly attributes: Readonly<Record<string, string>>;
   readonly version: string;
-  /**
-   * The name of the agent's joined host. If set, the agent acts only for that host and has no
-   * session.
-   */
+  /** The name of the agent's joined host. If set, the agent acts only for that host. */
   readonly joinedHost?: string;
   /**
-   * The system's `user:password` for the digest scheme, which protects the agent's znode and
-   * unseals payloads. With `joinedHost` it is that host's secret.
+   * The system's `user:password`, which unseals payloads. With `joinedHost` it is that host's
+   * secret.
    */
   readonly digest: SecretSource;
   /** The key of executors' tokens, which must outlast a rotation. Defaults to `digest`. */
@@ -68,13 +65,10 @@ export interface AgentOptions {
   readonly hostShutdown?: HostShutdown;
   /** The agent was started only to kill the tasks of a previous run, and launches nothing. */
   readonly onlyCleansUp?: boolean;
-  /** Called once if the leader reports many agents on the servers' hosts (decision 97). */
-  readonly onManyAgents?: () => void;
   readonly injectedBugs?: InjectedBugs;
 }
 
 export interface AgentTiming {
-  readonly sessionTimeoutMs: number;
   /** The range of the exponential backoff between registration attempts, before jitter. */
   readonly registrationBackoffMinMs: number;
   readonly registrationBackoffMaxMs: number;
@@ -82,7 +76,7 @@ export interface AgentTiming {
   readonly updateLingerMs: number;
   readonly updateRetryMinMs: number;
   readonly updateRetryMaxMs: number;
-  /** The agent's znode is rewritten at most once in this time. */
+  /** The state for the agent's znode is reported at most once in this time. */
   readonly znodeIntervalMs: number;
   readonly usageIntervalMs: number;
   /** A revocable attempt is ended if it is runnable for this long, and gets almost no cpu time. */
@@ -104,7 +98,6 @@ export interface AgentTiming {
 }
 
 export const defaultAgentTiming: AgentTiming = {
-  sessionTimeoutMs: 6_000,
   registrationBackoffMinMs: 100,
   registrationBackoffMaxMs: 5_000,
   updateLingerMs: 20,

@@ -73,7 +73,7 @@ it('a new leader learns the externally used resources without a ping', () => {
   const { world } = started();
   world.listening.add(31001);
   world.launch('a.1', { resources: { ...NOTHING, ports: [[31001, 31001]] } });
-  world.tree.lead('m2', 11);
+  world.lead('m2', 11);
   world.run(1000);
   expect(world.messages('pong').at(-1)).toMatchObject({
     epoch: 11,

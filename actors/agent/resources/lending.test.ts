@@ -34,7 +34,7 @@ class LendingWorld extends AgentWorld {
       setOomRank: (sandbox, { isProtected }) => void this.oomProtected.set(sandbox, isProtected),
       ...port,
     };
-    this.tree.lead('m1', 10);
+    this.lead('m1', 10);
     this.start();
     this.run(1000);
   }

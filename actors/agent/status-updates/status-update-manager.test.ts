@@ -76,23 +76,22 @@ describe('an update', () => {
     expect(world.messages('register').at(-1)?.attempts).toEqual([]);
   });
 
-  it('waits while there is no leader, and is sent to the next one', () => {
+  it('is kept while there is no leader, and is sent to the next one', () => {
     const world = AgentWorld.registered();
     world.launch('a.1');
-    const before = world.updates('a.1').length;
-    world.tree.clearLeader();
+    world.leader = undefined;
     world.run(100);
     world.processes.end('a.1', exited(0));
     world.run(60_000);
-    expect(world.updates('a.1')).toHaveLength(before);
     world.acknowledges = false;
-    world.tree.lead('m2', 20);
+    world.lead('m2', 20);
     world.run(500);
     expect(world.messages('register').at(-1)?.attempts).toMatchObject([
       { attemptId: 'a.1', unacknowledged: [{ state: 'TASK_FINISHED' }] },
     ]);
     world.run(2000);
-    expect(world.sent.at(-1)).toMatchObject({ to: 'm2', message: { type: 'status', epoch: 20 } });
+    const last = world.sent.findLast(({ message }) => message.type === 'status');
+    expect(last).toMatchObject({ to: 'm2', message: { epoch: 20 } });
   });
 
   it('is forgotten when sent where that bug is injected', () => {

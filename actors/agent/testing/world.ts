@@ -19,7 +19,6 @@ import { type VirtualTransport, VirtualWorld } from '../../testing/virtual-world
 import { AgentActor } from '../agent.ts';
 import type { AgentOptions } from '../model/options.ts';
 import type { AgentPorts } from '../model/ports.ts';
-import { FakeCoordClient, FakeTree } from './fake-coord-client.ts';
 import { FakeProcesses } from './fake-processes.ts';
 
 export const total: Resources = { cpus: 4, mem: 1024, disk: 0, gpus: 0, ports: [[31000, 31009]] };
@@ -46,7 +45,7 @@ export class AgentWorld {
   transport!: VirtualTransport;
   /** Called for each message of the agent, before the master handles it. */
   onPublished: (payload: Uint8Array) => void = () => undefined;
-  readonly tree = new FakeTree();
+  leader: ReturnType<typeof master> | undefined;
   /** The messages that the agent sent to masters, oldest first. */
   readonly sent: { readonly to: string; readonly message: AgentMessage }[] = [];
   /** The messages that the agent published to clients. */
@@ -63,14 +62,16 @@ export class AgentWorld {
   /** The ports and GPUs in use on the host. */
   readonly listening = new Set<number>();
   readonly busyGpus = new Map<string, number>();
-  client: FakeCoordClient | undefined;
   private readonly options: Partial<AgentOptions>;
   private host: Host<AgentPorts> | undefined;
   private current: AgentActor | undefined;
 
   constructor(options: Partial<AgentOptions> = {}) {
     this.options = options;
-    this.peer.subscribe('>', ({ subject, payload }) => this.receive(subject, payload));
+    this.peer.subscribe('>', ({ subject, payload, reply }) => {
+      if (subject === 'mz.agent.request.leader') this.announceLeader(reply!);
+      else this.receive(subject, payload);
+    });
     this.storage.crashed = () => this.crash();
   }
 
@@ -81,10 +82,15 @@ export class AgentWorld {
   /** Returns an agent that is registered with master `m1` at epoch 10. */
   static registered(options: Partial<AgentOptions> = {}): AgentWorld {
     const world = new AgentWorld(options);
-    world.tree.lead('m1', 10);
+    world.lead('m1', 10);
     world.start();
     world.run(1000);
     return world;
+  }
+
+  lead(masterId: string, epoch: number): void {
+    this.leader = master(masterId, epoch);
+    this.announceLeader('mz.agent.all');
   }
 
   start(): void {
@@ -107,23 +113,16 @@ export class AgentWorld {
     });
     this.host = host;
     host.start((hosted) => {
-      this.current = new AgentActor(
-        hosted,
-        {
-          cluster: 'mz',
-          hostname: 'host-1',
-          total,
-          attributes: { rack: 'a' },
-          version: '0.1.0',
-          digest: 'system:secret',
-          ...this.options,
-          timing: { updateLingerMs: 0, ...this.options.timing },
-        },
-        () => {
-          this.client = new FakeCoordClient(this.tree, this.clock);
-          return this.client;
-        },
-      );
+      this.current = new AgentActor(hosted, {
+        cluster: 'mz',
+        hostname: 'host-1',
+        total,
+        attributes: { rack: 'a' },
+        version: '0.1.0',
+        digest: 'system:secret',
+        ...this.options,
+        timing: { updateLingerMs: 0, ...this.options.timing },
+      });
       return this.current;
     });
   }
@@ -135,7 +134,6 @@ export class AgentWorld {
     this.transport.setConnected(false);
     this.clock.clear();
     this.storage.crashAfter(0);
-    this.tree.clients.clear();
     this.processes.agentCrashed();
     this.storage.crashAt = Number.POSITIVE_INFINITY;
   }
@@ -174,8 +172,8 @@ export class AgentWorld {
     from: { masterId?: string; epoch?: number } = {},
   ): void {
     const whole = {
-      masterId: from.masterId ?? this.tree.leader?.masterId,
-      epoch: from.epoch ?? this.tree.leader?.epoch,
+      masterId: from.masterId ?? this.leader?.masterId,
+      epoch: from.epoch ?? this.leader?.epoch,
       ...sendFromMaster,
     };
     this.deliver(`mz.agent.to.${this.agent.agentId}`, pack(whole));
@@ -217,6 +215,11 @@ export class AgentWorld {
     return [...byNumber].sort(([a], [b]) => a - b).map(([, update]) => update.state);
   }
 
+  private announceLeader(subject: string): void {
+    if (this.leader !== undefined)
+      this.deliver(subject, pack({ type: 'leading', ...this.leader, hostname: 'master-host' }));
+  }
+
   private receive(subject: string, payload: Uint8Array): void {
     this.onPublished(payload);
     if (!subject.startsWith('mz.master.to.')) {
@@ -229,7 +232,7 @@ export class AgentWorld {
 
   private receiveAsMaster(to: string, message: AgentMessage): void {
     this.sent.push({ to, message });
-    const { leader } = this.tree;
+    const { leader } = this;
     if (leader === undefined || to !== leader.masterId) return;
     const answer = (sendFromMaster: MasterMessageBody) =>
       this.deliver(`mz.agent.to.${message.agentId}`, pack({ ...leader, ...sendFromMaster }));

@@ -18,7 +18,7 @@ function started(failure?: string) {
       remove: (one, done) => done(void bytes.delete(one)),
     },
   };
-  world.tree.lead('m1', 10);
+  world.lead('m1', 10);
   world.restart();
   const runWithVolume = (attemptId: string, mustExist = false) => {
     world.sendFromMaster({

@@ -20,11 +20,6 @@ export interface PresenceHandlers {
 export interface PresenceOptions extends PresenceHandlers {
   /** Defaults to the open ACL. */
   readonly acl?: readonly AclEntry[];
-  /**
-   * Deletes another session's znode instead of waiting for it to go. Use it when only an earlier
-   * run of the same program can own the path.
-   */
-  readonly takesOver?: boolean;
 }
 
 const RETRY_MS = 500;
@@ -92,7 +87,7 @@ export class Presence {
     if (this.stopped || this.isCreating || this.isPresent) return;
     const { data } = this;
     this.isCreating = true;
-    const { acl, takesOver } = this.options;
+    const { acl } = this.options;
     const node = { path: this.path, data, ...(acl !== undefined && { acl: [...acl] }) };
     createEphemeral(this.deps, node, (result) => {
       this.isCreating = false;
@@ -107,8 +102,6 @@ export class Presence {
         if (data !== this.data) this.set(this.data);
         this.follow();
         this.options.present?.();
-      } else if (result.error.code === 'NODE_EXISTS' && takesOver === true) {
-        deleteNode(this.deps, this.path, () => this.create());
       } else {
         this.options.absent?.(result.error);
         this.retry();

@@ -24,6 +24,7 @@ import type { AgentRelay } from '../relay/relay.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 import type { EventBus } from '../state/event-bus.ts';
+import type { LeaderStatus } from '../state/leader-status.ts';
 import type { MaintenanceStore } from '../state/maintenance.ts';
 import type { MaintenanceSchedule } from '../state/maintenance-schedule.ts';
 import type { VolumeManager } from '../volumes/volume-manager.ts';
@@ -35,6 +36,7 @@ import { validateJoinedAgentMessage } from './validation.ts';
 export interface AgentInboxDeps {
   readonly log: Logger;
   readonly epoch: Epoch;
+  readonly leader: LeaderStatus;
   readonly agents: AgentRegistry;
   readonly maintenance: MaintenanceStore;
   readonly messenger: AgentMessenger;
@@ -106,6 +108,9 @@ export class AgentInbox {
   }
 
   private register({ agentId, epoch, info, attempts }: AgentMessages['register']): void {
+    // A leader without a quorum sends no pings, so its agents register again. A reply would make
+    // them report that they are ready.
+    if (!this.deps.leader.isReachable() && this.deps.agents.isActive(agentId)) return;
     // A registration for another epoch is ignored; the agent retries.
     if (epoch === this.deps.epoch) this.deps.registration.register(agentId, info, attempts);
   }

@@ -4,7 +4,6 @@
  * retransmission of unanswered launch and kill messages.
  */
 
-import { parseJoinedHost } from '../../../protocol/agents/agent-ids.ts';
 import type { AgentMessages } from '../../../protocol/agents/messages.ts';
 import { isFeatureEnabled } from '../../../protocol/core/cluster-version.ts';
 import type { AgentId } from '../../../protocol/core/ids.ts';
@@ -14,12 +13,7 @@ import type { CommitSlicer, WeightedSteps } from '../../core/commit-slicer.ts';
 import { LocalHealth } from '../../core/local-health.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { UserStore } from '../auth/user-store.ts';
-import {
-  IDLE_TICKS,
-  type MasterOptions,
-  type MasterTiming,
-  SMALL_CLUSTER_AGENTS_MAX,
-} from '../config/options.ts';
+import { IDLE_TICKS, type MasterTiming } from '../config/options.ts';
 import type { LaunchDispatcher } from '../launches/dispatcher.ts';
 import type { LaunchLifecycle } from '../launches/lifecycle.ts';
 import type { Agent } from '../model/agent.ts';
@@ -36,11 +30,10 @@ import type { LeaderStatus } from '../state/leader-status.ts';
 import type { MaintenanceStore } from '../state/maintenance.ts';
 import { RemovalLimiter } from './removal.ts';
 
-/** An idle agent of a large cluster still gets this many pings within the timeout. */
+/** An idle agent gets at least this many pings within the timeout. */
 const IDLE_PINGS_PER_TIMEOUT = 3;
 
 export interface LivenessMonitorDeps {
-  readonly options: Pick<MasterOptions, 'smallClusterAgentsMax'>;
   readonly slicer: CommitSlicer;
   readonly clock: Clock;
   readonly log: Logger;
@@ -63,15 +56,11 @@ export class LivenessMonitor {
   private readonly deps: LivenessMonitorDeps;
   private readonly removal: RemovalLimiter;
   private readonly health: LocalHealth;
-  private readonly smallClusterAgentsMax: number;
-  /** The agents that start with a session, as of the last tick: all but those of joined hosts. */
-  private serverHostAgentCount = 0;
   private tickedAtMs: number;
   private resentAtMs: number;
 
   constructor(deps: LivenessMonitorDeps) {
     this.deps = deps;
-    this.smallClusterAgentsMax = deps.options.smallClusterAgentsMax ?? SMALL_CLUSTER_AGENTS_MAX;
     this.removal = new RemovalLimiter(deps);
     this.health = new LocalHealth({ factor: 10, allowanceMaxMs: deps.timing.pingTimeoutMs });
     this.tickedAtMs = deps.clock.monotonicMs();
@@ -91,10 +80,6 @@ export class LivenessMonitor {
     }
   }
 
-  get isLargeCluster(): boolean {
-    return this.deps.agents.size > this.smallClusterAgentsMax;
-  }
-
   markAlive(agent: Agent): void {
     agent.lastSeenAtMs = this.deps.clock.monotonicMs();
   }
@@ -111,9 +96,7 @@ export class LivenessMonitor {
     // Agents may share a host that pauses the master.
     this.health.record(latenessMs, nowMs);
     const timeoutMs = timing.pingTimeoutMs + this.health.getAllowanceMs(nowMs);
-    const all = [...agents.all()];
-    this.serverHostAgentCount = all.filter(({ id }) => parseJoinedHost(id) === undefined).length;
-    for (const agent of all) {
+    for (const agent of [...agents.all()]) {
       agent.lastSeenAtMs += pausedMs;
       agent.removeAtMs += pausedMs;
       if (!isCutOff) this.checkAgent(agent, nowMs, timeoutMs);
@@ -211,13 +194,18 @@ export class LivenessMonitor {
 
   private ping(agent: Agent, nowMs: number): void {
     const { pingIntervalMs, tickMs } = this.deps.timing;
-    const nextInMs = this.getIdlePingIntervalMs(agent);
+    const ownIntervalMs = this.getPingIntervalMs(agent);
     // An unanswered ping is repeated at the usual rate, so that a few lost messages do no harm.
-    const isAnswered = agent.lastSeenAtMs >= agent.pingedAtMs;
-    const intervalMs = isAnswered ? (nextInMs ?? pingIntervalMs) : pingIntervalMs;
+    const isExtended = ownIntervalMs > pingIntervalMs && agent.lastSeenAtMs >= agent.pingedAtMs;
+    const intervalMs = isExtended ? ownIntervalMs - agent.pingLatenessMs : pingIntervalMs;
+    const latenessMs = nowMs - agent.pingedAtMs - intervalMs;
     // Pings at the tick that is closest to the due time.
-    if (nowMs - agent.pingedAtMs < intervalMs - tickMs / 2) return;
+    if (latenessMs < -tickMs / 2) return;
     agent.pingedAtMs = nowMs;
+    agent.pingLatenessMs = isExtended ? Math.min(latenessMs, pingIntervalMs) : 0;
+    // The next ping may have to wait for an idle tick.
+    const nextInMs = Math.ceil(ownIntervalMs / pingIntervalMs) * pingIntervalMs;
+    const clusterVersion = this.deps.clusterVersion.current;
     const volumes = this.deps.ledger.reservations.volumesOn(agent.id);
     const sizes = volumes.map(({ id, sizeMiB }) => [id, sizeMiB]);
     const awaited = [...(agent.awaitedEnds ?? [])].flatMap(([id, hasEnded]) =>
@@ -226,33 +214,25 @@ export class LivenessMonitor {
     this.deps.messenger.send(agent.id, {
       type: 'ping',
       hasUsers: !this.deps.users.isEmpty,
-      clusterVersion: this.deps.clusterVersion.current,
+      clusterVersion,
       ...(sizes.length > 0 && { volumeSizesMiB: Object.fromEntries(sizes) }),
       ...(awaited.length > 0 && { confirmEnded: awaited }),
-      ...(nextInMs !== undefined && { nextInMs }),
-      ...(this.hasTooManySessions() && { closeSession: true }),
+      ...(nextInMs > pingIntervalMs && { nextInMs }),
+      ...(isFeatureEnabled('sessionlessAgents', clusterVersion) && { closeSession: true }),
     });
   }
 
   /**
-   * Returns undefined unless the cluster is large and nothing depends on the agent. The timeout
-   * counts from the agent's last message, so fewer pings never delay the detection of a loss.
+   * Grows with the number of agents, unless something depends on this one. The timeout counts from
+   * the agent's last message, so fewer pings never delay the detection of a loss.
    */
-  private getIdlePingIntervalMs({ chart, attempts, awaitedEnds }: Agent): number | undefined {
-    const { pingIntervalMs, pingTimeoutMs } = this.deps.timing;
-    if (!this.isLargeCluster) return undefined;
-    if (chart.state !== 'active' || chart.context.isStopping) return undefined;
-    if (attempts.size > 0 || awaitedEnds?.size) return undefined;
-    const intervals = Math.floor(pingTimeoutMs / IDLE_PINGS_PER_TIMEOUT / pingIntervalMs);
-    return Math.max(1, intervals) * pingIntervalMs;
-  }
-
-  /** A leader of release 1.0 would neither tell an agent without a session of itself, nor keep its znode. */
-  private hasTooManySessions(): boolean {
-    return (
-      this.serverHostAgentCount > this.smallClusterAgentsMax &&
-      isFeatureEnabled('sessionlessAgents', this.deps.clusterVersion.current)
-    );
+  private getPingIntervalMs({ chart, attempts, awaitedEnds }: Agent): number {
+    const { pingIntervalMs, pingTimeoutMs, idlePingsPerSecond } = this.deps.timing;
+    if (chart.state !== 'active' || chart.context.isStopping) return pingIntervalMs;
+    if (attempts.size > 0 || awaitedEnds?.size) return pingIntervalMs;
+    const scaledMs = (1000 * this.deps.agents.size) / idlePingsPerSecond;
+    const intervalsMax = Math.floor(pingTimeoutMs / IDLE_PINGS_PER_TIMEOUT / pingIntervalMs);
+    return Math.max(pingIntervalMs, Math.min(scaledMs, intervalsMax * pingIntervalMs));
   }
 
   private loseContact(agent: Agent, reason: TaskReason, explanation: string): void {

@@ -42,8 +42,6 @@ export interface MasterOptions {
   readonly electionDelayMs?: number;
   /** Called with each new session, before the master joins the election in it. */
   readonly onSessionOpened?: (session: SessionCredentials) => void;
-  /** Overrides SMALL_CLUSTER_AGENTS_MAX. */
-  readonly smallClusterAgentsMax?: number;
   readonly timing?: Partial<MasterTiming>;
   /** Settings of the HTTP server on `port`. Without them the master serves no HTTP. */
   readonly http?: Omit<HttpSettings, 'port'> | undefined;
@@ -99,6 +97,11 @@ export interface MasterTiming {
   /** Interval of all periodic work: pings, deadlines, retries and retransmissions. */
   readonly tickMs: number;
   readonly pingIntervalMs: number;
+  /**
+   * The ping interval of idle agents grows with the number of agents to keep this rate, as with
+   * Nomad's `max_heartbeats_per_second`, but only up to a third of the timeout.
+   */
+  readonly idlePingsPerSecond: number;
   /** An agent that sends nothing for this long becomes unreachable. */
   readonly pingTimeoutMs: number;
   /** An agent that stays unreachable for this long is removed, and its attempts are lost. */
@@ -121,12 +124,6 @@ export interface MasterTiming {
   readonly standbyScanMs: number;
 }
 
-/**
- * With more agents than this, idle ones are pinged less often. With more that have a session, they
- * close it (decision 97).
- */
-export const SMALL_CLUSTER_AGENTS_MAX = 8;
-
 /** An idle leader runs only every n-th tick. */
 export const IDLE_TICKS = 4;
 
@@ -134,6 +131,7 @@ export const defaultTiming: MasterTiming = {
   sessionTimeoutMs: 2_400,
   tickMs: 250,
   pingIntervalMs: 1_000,
+  idlePingsPerSecond: 50,
   pingTimeoutMs: 10_000,
   agentRemoveTimeoutMs: 30_000,
   agentRestartTimeoutMs: 600_000,

@@ -18,7 +18,7 @@ import { systemAcl } from '../../client/system-acl.ts';
 import type { SkipRecord, TreeCache } from '../../client/tree-reader.ts';
 import { NO_INJECTED_BUGS } from '../../core/injected-bugs.ts';
 import { forEachInSteps } from '../../core/time-slicer.ts';
-import { AGENT_WORK_OFFSET_MS, msUntilAlignedTick } from '../../core/timer-coalescing.ts';
+import { msUntilAlignedTick } from '../../core/timer-coalescing.ts';
 import type { Subscription, Timer } from '../../ports/actor.ts';
 import { NatsDispatcher } from '../api/nats/dispatcher.ts';
 import { createHandlers } from '../api/nats/handlers.ts';
@@ -368,8 +368,7 @@ export class Leadership implements ServingLeadership {
     const { kernel } = this;
     const periodMs = (isIdle ? IDLE_TICKS : 1) * kernel.timing.tickMs;
     this.idleTick?.cancel();
-    const offsetMs = kernel.liveness.isLargeCluster ? AGENT_WORK_OFFSET_MS : 0;
-    const tick = kernel.clock.after(msUntilAlignedTick(kernel.clock, periodMs, offsetMs), () => {
+    const tick = kernel.clock.after(msUntilAlignedTick(kernel.clock, periodMs), () => {
       if (kernel.leader.ended) return;
       tickKernel(kernel);
       this.areOffersDue = true;

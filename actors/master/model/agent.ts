@@ -53,6 +53,8 @@ export interface Agent {
   /** Monotonic time of its last message. */
   lastSeenAtMs: number;
   pingedAtMs: number;
+  /** How long the last ping waited for a tick. The next interval is that much shorter. */
+  pingLatenessMs: number;
   /** Monotonic time at which a disconnected agent is removed. */
   removeAtMs: number;
   /** Monotonic time at which it announced its shutdown. Valid while the chart's `isStopping` is set. */

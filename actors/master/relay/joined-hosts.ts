@@ -1,8 +1,7 @@
 /**
  * Acts on behalf of the agents of joined hosts, which are trusted only with their own tasks
  * (decision 50): announces the leader to them, maintains their znodes, and republishes the output
- * that was requested from them. It does the first two for any other agent without a session too
- * (decision 97).
+ * that was requested from them. It does the first two for all other agents too (decision 97).
  */
 import { parseJoinedHost } from '../../../protocol/agents/agent-ids.ts';
 import type { AgentMessages } from '../../../protocol/agents/messages.ts';
@@ -15,12 +14,12 @@ import {
   type Subjects,
 } from '../../../protocol/nats/subjects.ts';
 import type { RecipeDeps } from '../../client/recipes/common.ts';
-import { AgentZnode } from '../../client/system/agent-znode.ts';
 import type { Delivery, Subscription, Transport } from '../../ports/actor.ts';
 import type { MasterOptions } from '../config/options.ts';
 import type { Agent } from '../model/agent.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 import type { LaunchStore } from '../state/launch-store.ts';
+import { AgentZnode } from './agent-znode.ts';
 
 export interface JoinedHostProxyDeps extends RecipeDeps {
   readonly transport: Transport;
@@ -49,7 +48,7 @@ export class JoinedHostProxy {
   private subscriptions: readonly Subscription[] = [];
   private readonly znodes = new Map<
     Agent,
-    { znode: AgentZnode; presence: AgentMessages['presence']; registrationCount: number }
+    { znode: AgentZnode; presence: AgentMessages['presence'] }
   >();
   /** Monotonic lease expiry, by the subject on which the host sends the output. */
   private readonly outputs = new Map<string, number>();
@@ -101,7 +100,6 @@ export class JoinedHostProxy {
     const existing = this.znodes.get(agent);
     if (existing !== undefined) {
       existing.presence = presence;
-      existing.registrationCount = agent.registrationCount;
       existing.znode.changed();
       return;
     }
@@ -109,24 +107,20 @@ export class JoinedHostProxy {
       agentId: agent.id,
       digest: this.deps.options.digest,
       intervalMs: ZNODE_INTERVAL_MS,
-      takesOver: !mayHaveSession(agent),
       describe: () => {
         const { hostname, attributes, total } = agent.info!;
         const { state, available } = this.znodes.get(agent)!.presence;
         return { hostname, state, attributes, total, available };
       },
     });
-    this.znodes.set(agent, { znode, presence, registrationCount: agent.registrationCount });
+    this.znodes.set(agent, { znode, presence });
     znode.start();
   }
 
   tick(): void {
     const { agents, clock } = this.deps;
-    for (const [agent, { znode, registrationCount }] of this.znodes) {
-      const isPresent = agents.get(agent.id) === agent && agent.chart.state !== 'unreachable';
-      // A restarted agent keeps its znode itself, until it sends its presence again.
-      const mayHaveRestarted = mayHaveSession(agent) && agent.registrationCount > registrationCount;
-      if (isPresent && !mayHaveRestarted) continue;
+    for (const [agent, { znode }] of this.znodes) {
+      if (agents.get(agent.id) === agent && agent.chart.state !== 'unreachable') continue;
       znode.stop();
       this.znodes.delete(agent);
     }
@@ -161,8 +155,4 @@ export class JoinedHostProxy {
     const isElsewhere = agentId !== undefined && parseJoinedHost(agentId) !== host;
     return ['attempt', 'health', 'executor', 'delivery'].includes(kind) && !isElsewhere;
   }
-}
-
-function mayHaveSession({ id }: Agent): boolean {
-  return parseJoinedHost(id) === undefined;
 }

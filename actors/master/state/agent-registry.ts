@@ -80,6 +80,7 @@ export class AgentRegistry {
         reportRequestedAtMs: 0,
         lastSeenAtMs: 0,
         pingedAtMs: 0,
+        pingLatenessMs: 0,
         removeAtMs: Number.POSITIVE_INFINITY,
         stopAnnouncedAtMs: 0,
         used: { cpus: 0, mem: 0 },

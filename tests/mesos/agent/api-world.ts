@@ -42,7 +42,7 @@ export class AgentApiWorld extends AgentWorld {
       return { close: () => undefined };
     };
     this.morePorts = { http: { listen } };
-    this.tree.lead('m1', 10);
+    this.lead('m1', 10);
     this.restart();
     const environment = { variables: [{ name: 'TOKEN', value: 'top-secret' }] };
     const command = { value: 'run secret', user: 'anna', environment };

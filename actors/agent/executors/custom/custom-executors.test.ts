@@ -40,7 +40,7 @@ function started(hasHttp = true) {
   };
   const inspection = { active: false, register } as Partial<Inspection> as Inspection;
   world.morePorts = { http: { listen }, inspection };
-  world.tree.lead('m1', 10);
+  world.lead('m1', 10);
   world.restart();
   const events: ExecutorEvent[] = [];
   const launch = (id: string, group?: string[]) => {

@@ -1,25 +1,23 @@
 /**
  * Maintains an agent's ephemeral znode, for clients that watch the agents. Tasks do not depend on
- * it, so the quorum may be unavailable for any time. The leading master maintains the znode of an
- * agent that has no session.
+ * it, so the quorum may be unavailable for any time. The leading master owns the znode. It waits
+ * while another session has it, such as that of an agent of release 1.1.
  */
 
 import type { SecretSource } from '../../../protocol/auth/keyring.ts';
 import type { AgentId } from '../../../protocol/core/ids.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { RecipeDeps } from '../../client/recipes/common.ts';
+import { Presence } from '../../client/recipes/presence.ts';
+import { systemAcl } from '../../client/system-acl.ts';
 import { msUntilAlignedTick } from '../../core/timer-coalescing.ts';
 import type { Timer } from '../../ports/actor.ts';
-import type { RecipeDeps } from '../recipes/common.ts';
-import { Presence } from '../recipes/presence.ts';
-import { systemAcl } from '../system-acl.ts';
 
 export interface AgentZnodeOptions {
   readonly agentId: AgentId;
   /** `user:password` */
   readonly digest: SecretSource;
   readonly intervalMs: number;
-  /** Whether to replace a znode of another session, such as that of the agent's previous process. */
-  readonly takesOver: boolean;
   /** Returns the current content of the znode. */
   readonly describe: () => Readonly<Record<string, unknown>>;
 }
@@ -37,11 +35,10 @@ export class AgentZnode {
   }
 
   start(): void {
-    const { agentId, digest, takesOver } = this.options;
+    const { agentId, digest } = this.options;
     this.lastWritten = this.text();
     this.presence = new Presence(this.deps, treePaths.agent(agentId), this.lastWritten, {
       acl: systemAcl(digest),
-      takesOver,
     });
   }
 

@@ -1,16 +1,28 @@
 /**
- * The presence of an agent without a session: on a joined host, or in a large cluster (decision
+ * How an agent detects the leading master and reports its state, without a quorum session (decision
  * 97). A new leader announces itself, and an unregistered agent polls for it. The leader maintains
  * the agent's znode, and relays the permitted events of a joined host (actors/master/relay/).
  */
-import { createSubjects, isInbox } from '../../../../protocol/nats/subjects.ts';
-import type { Subscription, Timer, Transport } from '../../../ports/actor.ts';
-import { subscribeToLeaderAnnouncements } from './announcements.ts';
-import type { AgentPresence, DetectedMaster, PresenceDeps } from './contract.ts';
+import { readLeaderAnnouncement } from '../../../protocol/agents/messages.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { createSubjects, isInbox } from '../../../protocol/nats/subjects.ts';
+import type { Delivery, Ports, Subscription, Timer, Transport } from '../../ports/actor.ts';
+import type { AttemptManager } from '../attempts/attempt-manager.ts';
+import type { AgentOptions, AgentTiming } from '../model/options.ts';
+import type { Registration } from './registration.ts';
+
+export interface PresenceDeps extends Ports {
+  readonly options: AgentOptions;
+  readonly timing: AgentTiming;
+  readonly registration: Registration;
+  readonly attempts: Pick<AttemptManager, 'available'>;
+}
 
 const SEEK_MS = 1_000;
 
-export class SessionlessPresence implements AgentPresence {
+export class AgentPresence {
+  /** That of the master that has last announced itself. */
+  masterHostname: string | undefined;
   private readonly deps: PresenceDeps;
   private readonly inbox: string;
   /** Empty before `start` and after `close`. */
@@ -23,10 +35,10 @@ export class SessionlessPresence implements AgentPresence {
     this.inbox = `${deps.transport.inbox}.leader`;
   }
 
-  start(onLeaderDetected: (master: DetectedMaster) => void): void {
+  start(): void {
     const { transport, options } = this.deps;
     this.subscriptions = [createSubjects(options.cluster).leaderAnnouncement(), this.inbox].map(
-      (subject) => subscribeToLeaderAnnouncements(this.deps, subject, onLeaderDetected),
+      (subject) => transport.subscribe(subject, (delivery) => this.onAnnouncement(delivery)),
     );
     // An announcement or the last report may have been lost while disconnected.
     transport.onConnection((connected) => {
@@ -37,6 +49,7 @@ export class SessionlessPresence implements AgentPresence {
     this.seek();
   }
 
+  /** The agent's state or its available resources may have changed. */
   changed(): void {
     const { clock, timing, registration, attempts } = this.deps;
     if (this.subscriptions.length === 0) return;
@@ -54,6 +67,18 @@ export class SessionlessPresence implements AgentPresence {
     this.seeking?.cancel();
     this.reportTimer?.cancel();
     this.deps.clock.after(0, done);
+  }
+
+  private onAnnouncement({ payload, status }: Delivery): void {
+    if (status !== undefined) return;
+    try {
+      const { masterId, epoch, hostname, spreadMs } = readLeaderAnnouncement(payload);
+      this.masterHostname = hostname;
+      this.deps.registration.onLeaderDetected({ masterId, epoch, spreadMs });
+    } catch (error) {
+      if (!(error instanceof MesozooError) || error.code !== 'BAD_REQUEST') throw error;
+      this.deps.log.warn('ignoring invalid leader announcement', { reason: error.message });
+    }
   }
 
   private seek(): void {

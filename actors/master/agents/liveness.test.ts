@@ -1,10 +1,9 @@
-/** What changes once a cluster has more than a few agents (decision 97). */
+/** The pings and znodes of any number of agents (decision 97). */
 import { describe, expect, test } from 'vitest';
 import { LATEST_CLUSTER_VERSION } from '../../../protocol/core/cluster-version.ts';
 import { decode } from '../../../protocol/core/codec.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import { EndToEndCluster } from '../../testing/end-to-end-cluster.ts';
-import { SMALL_CLUSTER_AGENTS_MAX } from '../config/options.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
 function getState(cluster: SmallCluster, agentId: string) {
@@ -13,7 +12,7 @@ function getState(cluster: SmallCluster, agentId: string) {
 }
 
 describe('pings', () => {
-  function startCluster(count = SMALL_CLUSTER_AGENTS_MAX + 1) {
+  function startCluster(count = 150) {
     const cluster = new SmallCluster();
     const master = cluster.master('m1');
     cluster.lead(master);
@@ -34,9 +33,16 @@ describe('pings', () => {
     return { cluster, agent: agent!, pings, countPings };
   }
 
-  test('an idle agent gets a third of them, but only in a large cluster', () => {
-    expect(startCluster().countPings(30_000)).toBe(10);
-    expect(startCluster(SMALL_CLUSTER_AGENTS_MAX).countPings(30_000)).toBe(30);
+  test.each([
+    [8, 30],
+    [9, 30],
+    [50, 30],
+    [60, 25],
+    [75, 20],
+    [125, 12],
+    [200, 10],
+  ])('each of %i idle agents gets %i in 30 s', (count, expected) => {
+    expect(startCluster(count).countPings(30_000)).toBe(expected);
   });
 
   test('an agent with a task gets all of them', () => {
@@ -67,8 +73,7 @@ describe('pings', () => {
   });
 });
 
-describe('the session of an agent', () => {
-  /** Adds fake agents to one real agent. */
+describe('an agent', () => {
   function startCluster(clusterVersion = LATEST_CLUSTER_VERSION) {
     const fixture = new EndToEndCluster();
     const { cluster } = fixture;
@@ -76,20 +81,17 @@ describe('the session of an agent', () => {
       cluster.coord.write('set', { path: treePaths.root, data: clusterVersion });
       fixture.failOver();
     }
-    const others = Array.from({ length: SMALL_CLUSTER_AGENTS_MAX }, (_, index) =>
-      cluster.agent(`a${index}`, fixture.master),
-    );
-    fixture.run(8000);
+    fixture.run(2000);
     /** Who owns the agent's znode: the name of an agent's or a master's connection. */
     const getZnodeOwner = () => {
       const owner = cluster.coord.nodes.get(treePaths.agent(fixture.agent.agentId))?.stat
         .ephemeralOwner;
       return /agent\d|m1x*/.exec(cluster.coord.sessions.get(owner ?? '')?.eventsTo ?? '')?.[0];
     };
-    return { fixture, cluster, others, getZnodeOwner };
+    return { fixture, cluster, getZnodeOwner };
   }
 
-  test('is closed, and each leader keeps the znode instead', () => {
+  test('has no session, and each leader keeps its znode', () => {
     const { fixture, cluster, getZnodeOwner } = startCluster();
     expect(cluster.coord.sessions.size).toBe(1);
     expect(getZnodeOwner()).toBe('m1');
@@ -100,7 +102,7 @@ describe('the session of an agent', () => {
     expect(getZnodeOwner()).toBe('m1x');
   });
 
-  test('is not needed to find a leader whose announcement was lost', () => {
+  test('finds a leader whose announcement was lost', () => {
     const { fixture, cluster } = startCluster();
     cluster.world.intercept = ({ subject }) => (subject === 'mz.agent.all' ? 'lose' : 'deliver');
     fixture.failOver();
@@ -109,7 +111,7 @@ describe('the session of an agent', () => {
     expect(getState(cluster, fixture.agent.agentId)).toBe('active');
   });
 
-  test('is not needed for the znode, even if a broken connection has lost a report', () => {
+  test('gets its znode, even if a broken connection has lost a report', () => {
     const { fixture, cluster, getZnodeOwner } = startCluster();
     cluster.world.intercept = ({ subject, payload }) =>
       subject.startsWith('mz.master.to.') && decode(payload).value.type === 'presence'
@@ -124,23 +126,32 @@ describe('the session of an agent', () => {
     expect(getZnodeOwner()).toBe('m1x');
   });
 
-  test('stays open after a restart in a cluster that has shrunk, and the leader yields the znode', () => {
-    const { fixture, cluster, others, getZnodeOwner } = startCluster();
-    for (const other of others) other.send({ type: 'leaving', epoch: other.epoch });
-    for (const other of others) other.silent = true;
-    fixture.restartAgent();
-    fixture.run(5000);
-    expect(getZnodeOwner()).toBe('agent2');
-    let creates = 0;
-    cluster.world.intercept = ({ subject }) => {
-      if (subject.endsWith('.create')) creates += 1;
-      return 'deliver';
-    };
-    fixture.run(5000);
-    expect(creates).toBe(0);
+  test('stays unregistered while its leader has no quorum, and returns with the first ping', () => {
+    const { fixture, cluster } = startCluster();
+    cluster.world.intercept = ({ subject }) =>
+      subject.startsWith('mz.session.') ? 'lose' : 'deliver';
+    fixture.run(14_000);
+    for (let second = 0; second < 20; second++) {
+      expect(fixture.agent.state()).toBe('registering');
+      fixture.run(1000);
+    }
+    cluster.world.intercept = () => 'deliver';
+    fixture.run(3000);
+    expect(fixture.agent.state()).toBe('registered');
   });
 
-  test('stays open until the upgrade from release 1.0 is finalized', () => {
-    expect(startCluster('1.0').getZnodeOwner()).toBe('agent1');
+  test('keeps its znode through a restart', () => {
+    const { fixture, getZnodeOwner } = startCluster();
+    fixture.restartAgent();
+    for (let step = 0; step < 30; step++) {
+      fixture.run(100);
+      expect(getZnodeOwner()).toBe('m1');
+    }
+  });
+
+  test('has no session at the cluster version 1.0 either', () => {
+    const { cluster, getZnodeOwner } = startCluster('1.0');
+    expect(cluster.coord.sessions.size).toBe(1);
+    expect(getZnodeOwner()).toBe('m1x');
   });
 });
