@@ -18,8 +18,8 @@ const nativeImports = { viteModuleRunner: false };
 export default defineConfig({
   test: {
     // Commands print local times, so tests fix the time zone. Test clients connect without
-    // credentials, whatever accounts the host has. Many clusters run side by side, and with a raised
-    // priority they would starve the tests.
+    // credentials, except in the tests of guides and logins. Many clusters run side by side, and with
+    // a raised priority they would starve the tests.
     env: { TZ: 'UTC', MESOZOO_ANONYMOUS: 'on', MESOZOO_CPU_PRIORITY: '0' },
     setupFiles: ['tests/support/property-seed.ts'],
     // These timeouts catch hangs. They are generous, so that a slow host does not fail a test.

@@ -18,20 +18,18 @@ import { followNatsAnonymousAccess } from '../runtime/net/http/settings.ts';
 import { Cluster } from '../supervisor/cluster/cluster.ts';
 import { DataDirectory } from '../supervisor/config/data-directory.ts';
 import { LoginManager } from '../supervisor/logins/login-manager.ts';
-import { createHostFiles, passwdLine } from '../supervisor/logins/testing/host-files.ts';
 import { ensureNatsServer } from '../supervisor/nats/nats-server.ts';
 import type { TreeSession } from '../supervisor/nats/tree-session.ts';
 import { isListening, reservePort } from './support/nats-server.ts';
 
 let data: DataDirectory;
-let hostFiles: ReturnType<typeof createHostFiles>;
 let tree: ReturnType<typeof followedUsers>;
 let cluster: Cluster;
 let logins: LoginManager;
 let reports: string[];
 
 /** Starts a cluster that consists only of nats-server. */
-async function start(natsPort: number): Promise<void> {
+async function start(natsPort: number, anonymous: 'auto' | 'on' = 'auto'): Promise<void> {
   const secrets = data.loadSecrets();
   cluster = new Cluster(
     {
@@ -48,14 +46,13 @@ async function start(natsPort: number): Promise<void> {
     { onExit: ({ status }) => reports.push(status), onChange: () => undefined },
   );
   const report = (...texts: (string | undefined)[]) => void reports.push(texts.join(' '));
-  const reporter = { error: report, success: report };
+  const reporter = { error: report };
   logins = new LoginManager({
     data,
     cluster,
     secrets,
     reporter,
-    anonymous: 'auto',
-    ...hostFiles,
+    anonymous,
   });
   await logins.open();
   cluster.start();
@@ -70,7 +67,6 @@ async function stop(): Promise<void> {
 
 beforeEach(async () => {
   data = new DataDirectory(mkdtempSync(join(tmpdir(), 'mesozoo-users-')));
-  hostFiles = createHostFiles({ 'etc/passwd': passwdLine('root', 0) });
   reports = [];
   await start(await reservePort());
 });
@@ -198,33 +194,28 @@ test('users log in after a restart before the tree has been read', async () => {
   expect(await canConnect(getLogin('ada'))).toBe(true);
 });
 
-test('NATS and HTTP require credentials while a second account can log in', async () => {
+test('NATS and HTTP follow the option of each start, whatever the previous one has stored', async () => {
   const http = await followNatsAnonymousAccess(
     { host: '127.0.0.1', port: 1 },
     new AnonymousProbe(cluster.natsUrl, silentLog),
   );
-  const anonymous = await connectAs();
-  expect(http!.getAnonymous!()).toBe('loopback');
-  hostFiles.write('etc/passwd', passwdLine('ada', 54_321));
-  await anonymous.closed();
+  expect(http!.getAnonymous!()).toBe('none');
+
+  await stop();
+  await start(cluster.natsPort, 'on');
+  tree.set({ ada: { account: 'nobody' } });
+  await connectEventually(getLogin('ada'));
+  expect(await canConnect()).toBe(true);
+  await expect.poll(http!.getAnonymous!).toBe('loopback');
+
+  await stop();
+  await start(cluster.natsPort, 'auto');
   expect(await canConnect()).toBe(false);
   await expect.poll(http!.getAnonymous!).toBe('none');
-  await expect.poll(() => reports.join()).toMatch('because ada can log in to this host');
   const starter = await connectCluster({ url: cluster.natsUrl, cluster: 'mz' });
   expect(starter.login?.user).toBe('local');
   await starter.close();
-
-  hostFiles.write('etc/passwd', passwdLine('root', 0));
-  await expect.poll(() => canConnect()).toBe(true);
-  await expect.poll(http!.getAnonymous!).toBe('loopback');
 }, 120_000);
-
-test('an account that changes no file in /etc ends anonymous access too', async () => {
-  const anonymous = await connectAs();
-  hostFiles.write('homed', passwdLine('ada', 60_100));
-  await anonymous.closed();
-  expect(await canConnect()).toBe(false);
-}, 60_000);
 
 test('a command gets an error when NATS denies a request or revokes its login', async () => {
   tree.set({ ada: {} });

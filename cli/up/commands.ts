@@ -50,7 +50,7 @@ export function addUp(program: Command): void {
     .addOption(
       new Option(
         '--anonymous <mode>',
-        'allow clients without credentials: on, off, or auto to allow them only if this host has no other ordinary account with a shell, and not in a system service (default: auto)',
+        'on gives clients without credentials, and so every account of this host, full access; auto means off (default: off)',
       ).env('MESOZOO_ANONYMOUS'),
     )
     .option(

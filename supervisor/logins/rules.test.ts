@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { createUser } from '../../actors/client/testing/followed-users.ts';
-import { describeOtherTaskAccounts, resolveOwner } from './rules.ts';
+import { resolveOwner } from './rules.ts';
 
 const users = new Map([
   ['ada', createUser('ada')],
@@ -50,10 +50,3 @@ test.each<[string, string | undefined, boolean, string | RegExp]>([
     expect(outcome(name, requestedOwner, isOn)).toMatch(expected);
   },
 );
-
-test('a user whose tasks would run under another local account disables anonymous access', () => {
-  expect(describeOtherTaskAccounts(users, [createAccount('other')], 1000)).toBeUndefined();
-  expect(describeOtherTaskAccounts(users, [createAccount('builder', 1000)], 1000)).toBeUndefined();
-  expect(describeOtherTaskAccounts(users, [createAccount('builder')], 1000)).toMatch('the user ci');
-  expect(describeOtherTaskAccounts(users, [createAccount('gone')], 1000)).toMatch('the user gone');
-});

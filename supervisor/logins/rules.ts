@@ -1,4 +1,4 @@
-/** The rules that map a Unix account to a user, and that disable anonymous access. */
+/** The rules that map a Unix account to a user. */
 import type { Users } from '../../actors/client/watches/known-users.ts';
 import { LOCAL_USER, USER_NAME } from '../../protocol/auth/owners.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
@@ -28,7 +28,7 @@ export function resolveOwner(
   if (record === undefined) {
     if (isStarter || name !== account.name)
       refuse(`MESOZOO_OWNER is ${JSON.stringify(name.slice(0, 80))}, which is not a user`);
-    // A service account, or a task of the host's only user, does not count as a second person.
+    // With `--anonymous on`, a service account or a task of `local` needs no user of its own.
     if (isAnonymousOn && (requestedOwner === LOCAL_USER || !account.isHuman)) return undefined;
     if (name === LOCAL_USER || !USER_NAME.test(name))
       refuse(`the account name ${name} is not a valid user name: ask an operator for a login`);
@@ -48,23 +48,6 @@ export function resolveOwner(
       `several users share the account ${account.name}, so it identifies none of them: log in with a password`,
     );
   return name;
-}
-
-/**
- * Describes a user whose tasks run on this host under another account. With anonymous access, such
- * a task could connect as `local`.
- */
-export function describeOtherTaskAccounts(
-  users: Users,
-  accounts: readonly HostAccount[],
-  ownUid: number,
-): string | undefined {
-  const others = new Set(
-    accounts.filter(({ uid }) => uid !== ownUid).flatMap(({ name, uid }) => [name, String(uid)]),
-  );
-  // Removed users count too, so that they cannot regain access as `local`.
-  const [name] = [...users].find(([, { account }]) => others.has(account)) ?? [];
-  return name && `the user ${name} has an account on this host`;
 }
 
 function refuse(message: string): never {

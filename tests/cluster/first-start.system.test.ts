@@ -18,12 +18,10 @@ import { readCommands } from '../support/readme.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 
-/** Its `getent` fails, so that `auto` turns anonymous access off whatever accounts this host has. */
 async function createHost() {
   const directory = mkdtempSync(join(tmpdir(), 'mesozoo first start-'));
   const offset = await reservePortOffset(1, [4222, 5050, 5051]);
   const programs = {
-    getent: 'exit 1',
     mesozoo: `exec '${process.execPath}' '${root}/cli/launcher/mesozoo.mjs' "$@"`,
     npx: 'exec "$@"',
     nats: `exec '${process.execPath}' '${root}/tests/support/nats-command.mjs' "$@"`,
@@ -32,7 +30,12 @@ async function createHost() {
   symlinkSync(join(root, 'examples'), join(directory, 'examples'));
   for (const [name, script] of Object.entries(programs))
     writeFileSync(join(directory, 'bin', name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
-  const env = { ...process.env, PATH: `${directory}/bin:${process.env.PATH}`, CI: '1' };
+  const env = {
+    ...process.env,
+    PATH: `${directory}/bin:${process.env.PATH}`,
+    CI: '1',
+    MESOZOO_ANONYMOUS: undefined,
+  };
   const run = async (script: string) =>
     (await promisify(execFile)('sh', ['-ec', script], { cwd: directory, env })).stdout;
   onTestFinished(async () => {
@@ -62,7 +65,7 @@ until grep TASK_FINISHED events; do sleep 0.1; done`);
 
 test("the README's commands work as written", async () => {
   const { run, up, offset } = await createHost();
-  await run(`${up} --no-example --anonymous off`);
+  await run(`${up} --no-example`);
   const outputs: string[] = [];
   // An invitation builds the package and listens beyond loopback; join-leave.system.test.ts has one.
   const commands = readCommands('npx mesozoo submit').filter(

@@ -27,8 +27,9 @@ let cluster: TestCluster;
 let directory: string;
 
 beforeAll(async () => {
-  cluster = await startCluster({ masters: 1, agents: 1 });
+  cluster = await startCluster({ masters: 1, agents: 1, http: true, auth: 'required' });
   directory = mkdtempSync(join(tmpdir(), 'mesozoo-guides-'));
+  symlinkSync(cluster.directory, join(directory, '.mesozoo'));
   mkdirSync(join(directory, 'node_modules'));
   symlinkSync(root, join(directory, 'node_modules', 'mesozoo'));
   // The packages as the tests see them, because `npm run test:newest` replaces one.
@@ -52,6 +53,10 @@ function readGuide(name: string): string {
 function extractCodeBlocks(text: string, language: string): string[] {
   const found = [...text.matchAll(/^```(\w*)\n(.*?)^```$/gms)];
   return found.filter(([, each]) => each === language).map(([, , code]) => code!);
+}
+
+function extractLoginLine(text: string): string {
+  return /^export NATS_USER=.*\n/m.exec(text)![0];
 }
 
 interface RunResult {
@@ -136,7 +141,10 @@ kill() {
   command kill "$1"
 }
 `;
-    writeFileSync(script, prelude + extractCodeBlocks(text, 'sh').join('\n'));
+    writeFileSync(
+      script,
+      prelude + extractLoginLine(text) + extractCodeBlocks(text, 'sh').join('\n'),
+    );
     const result = await run('bash', ['-eu', script], programs);
     expectGuideOutput(result, text);
     const followed = readFileSync(join(directory, 'followed.txt'), 'utf8').trim().split('\n');
@@ -147,7 +155,8 @@ kill() {
   it('from JavaScript', async () => {
     const text = readGuide('publish-tasks-javascript.md');
     writeFileSync(join(directory, 'tasks.mjs'), extractCodeBlocks(text, 'js').join('\n'));
-    expectGuideOutput(await run(process.execPath, ['tasks.mjs']), text);
+    const script = `${extractLoginLine(text)}exec '${process.execPath}' tasks.mjs`;
+    expectGuideOutput(await run('sh', ['-c', script]), text);
   }, 180_000);
 
   it('the Python example compiles', () => {
@@ -163,6 +172,13 @@ kill() {
     expect(isPythonMissing ? 0 : compiled.status, compiled.stderr).toBe(0);
     expect(code).toMatch(/^asyncio\.run\(main\(\)\)$/m);
   });
+});
+
+it("the first commands of the guide to Mesos' API work as written", async () => {
+  const [commands] = extractCodeBlocks(readGuide('mesos-api.md'), '');
+  const script = commands!.replaceAll(':5050', `:${cluster.httpPorts.masters[0]}`);
+  const { lines } = await run('sh', ['-c', script]);
+  expect(lines.join()).toMatch(/"slaves":.*"get_agents":/);
 });
 
 describe.each(['publish-tasks.md', 'publish-tasks-python.md', 'publish-tasks-go.md'])(

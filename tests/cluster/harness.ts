@@ -21,6 +21,7 @@ import { DataDirectory } from '../../supervisor/config/data-directory.ts';
 import { listHttpPorts } from '../../supervisor/config/http-ports.ts';
 import { firstPorts, type MemberPorts } from '../../supervisor/config/member-ports.ts';
 import { readZooCfgFile } from '../../supervisor/config/zoo-cfg-file.ts';
+import { readLocalLogin } from '../../supervisor/logins/login-files.ts';
 import { LoginManager } from '../../supervisor/logins/login-manager.ts';
 import { closeSession } from '../../supervisor/nats/close-session.ts';
 import { ensureNatsServer } from '../../supervisor/nats/nats-server.ts';
@@ -107,8 +108,11 @@ export async function startCluster(
     taskPorts?: string | readonly string[];
     /** The host name that each agent reports. By default, all report this host's. */
     hostnames?: readonly string[];
-    /** Enables NATS logins for users and local authentication, as `npm start` does. */
-    auth?: boolean;
+    /**
+     * Enables NATS logins for users and local authentication. `required` also refuses clients
+     * without credentials, as `npm start` does.
+     */
+    auth?: boolean | 'required';
     /**
      * Closes the session of a master that has exited, as `npm start` does. Otherwise a killed
      * leader is replaced after its timeout, as under Compose, so a test can observe the gap.
@@ -181,7 +185,7 @@ export async function startCluster(
         data,
         cluster,
         secrets,
-        anonymous: 'on',
+        anonymous: options.auth === 'required' ? 'off' : 'on',
         reporter: createTerminal((text) => process.stderr.write(text), false),
       })
     : undefined;
@@ -271,6 +275,7 @@ export async function startCluster(
     async client() {
       const client = await connect({
         servers: cluster.natsUrl,
+        ...(options.auth === 'required' && { user: 'client', pass: secrets.client }),
         maxReconnectAttempts: -1,
         reconnectTimeWait: 50,
         timeout: 2000,
@@ -304,6 +309,12 @@ export async function startCluster(
       await stopProcesses();
     },
   };
+}
+
+/** Returns the variables of the login line that `npm start` prints. Requires the option `auth`. */
+export function readLoginEnv({ directory }: TestCluster) {
+  const { user, password } = readLocalLogin(new DataDirectory(directory))!;
+  return { NATS_USER: user, NATS_PASSWORD: password };
 }
 
 function writeZooCfg(directory: string, text: string) {

@@ -1,5 +1,5 @@
 /**
- * Authentication after `npm start` on a host with several accounts: the command line, NATS clients,
+ * Authentication after `npm start` with default settings: the command line, NATS clients,
  * HTTP, Python and frameworks.
  */
 import { execFile, spawn } from 'node:child_process';
@@ -24,7 +24,7 @@ let upOutput: string;
 let python: string;
 
 function run(args: readonly string[], extraEnv: Readonly<Record<string, string>> = {}) {
-  const env = { ...process.env, MESOZOO_NATS: natsUrl, ...extraEnv };
+  const env = { ...process.env, MESOZOO_NATS: natsUrl, MESOZOO_ANONYMOUS: undefined, ...extraEnv };
   return new Promise<{ code: unknown; stdout: string; stderr: string }>((done) =>
     execFile(args[0]!, args.slice(1), { env, cwd: directory }, (error, stdout, stderr) =>
       done({ code: error?.code ?? 0, stdout: stdout.trim(), stderr }),
@@ -34,15 +34,16 @@ function run(args: readonly string[], extraEnv: Readonly<Record<string, string>>
 const mesozoo = (...args: string[]) => run([process.execPath, entry, ...args]);
 
 /**
- * Runs the command as `nobody`. The clone may be inaccessible to that account, so it is
+ * Runs a program of the clone as `nobody`. The clone may be inaccessible to that account, so it is
  * bind-mounted elsewhere.
  */
-function asNobody(...args: string[]) {
+function runAsNobody(program: string, ...args: string[]) {
   const clone = join(directory, 'clone');
   const switchUser = 'setpriv --reuid nobody --regid "$(id -g nobody)" --clear-groups';
-  const script = `mount --rbind "$0" ${clone} && exec ${switchUser} ${clone}/cli/mesozoo "$@"`;
+  const script = `mount --rbind "$0" ${clone} && exec ${switchUser} ${clone}/${program} "$@"`;
   return run(['unshare', '--mount', 'sh', '-c', script, root, ...args], { HOME: '/nonexistent' });
 }
+const asNobody = (...args: string[]) => runAsNobody('cli/mesozoo', ...args);
 
 async function httpGet(port: number, path: string, login?: { user: string; password: string }) {
   const authorization = `Basic ${btoa(`${login?.user}:${login?.password}`)}`;
@@ -59,10 +60,14 @@ beforeAll(async () => {
   mkdirSync(join(directory, 'clone'));
   offset = await reservePortOffset(1, [4222, 5050, 5051, 5150, 5151, 5251]);
   natsUrl = `nats://127.0.0.1:${4222 + offset}`;
-  const up = await mesozoo(
-    ...['up', '--detach', '--no-example', '--coords', '1', '--anonymous', 'off'],
+  // Root hides this host's personal accounts, which a rented server often lacks.
+  const hideAccounts = `awk -F: '$3 < 1000 || $1 == "nobody"' /etc/passwd > passwd &&
+mount --bind passwd /etc/passwd && exec "$@"`;
+  const up = await run([
+    ...(process.getuid?.() === 0 ? ['unshare', '--mount', 'sh', '-c', hideAccounts, 'sh'] : []),
+    ...[process.execPath, entry, 'up', '--detach', '--no-example', '--coords', '1'],
     ...['--data', 'data', '--port-offset', String(offset)],
-  );
+  ]);
   upOutput = up.stdout + up.stderr;
 }, 300_000);
 afterAll(async () => {
@@ -71,7 +76,7 @@ afterAll(async () => {
 });
 
 it('every port requires credentials, and the account that started the cluster is logged in as local', async () => {
-  expect(upOutput).toMatch('credentials are required, because the cluster was started with');
+  expect(upOutput).toMatch('credentials are required, because the cluster was started without');
   expect(upOutput).not.toMatch('#login=');
   await expect(connect({ servers: natsUrl })).rejects.toThrow('Authorization');
   for (const port of [5050, 5150, 5051])
@@ -85,6 +90,28 @@ it('every port requires credentials, and the account that started the cluster is
   const login = JSON.parse((await mesozoo('whoami', '--credentials', '--json')).stdout);
   await expect.poll(() => httpGet(5150, '/whoami', login)).toBe('200 {"owner":"local"}');
 });
+
+it.runIf(process.getuid?.() === 0)(
+  'a system account without credentials is refused at every port',
+  async () => {
+    const script = join(directory, 'clone/tests/cluster/anonymous-client.ts');
+    const { stdout, stderr } = await runAsNobody(
+      'node_modules/node/bin/node',
+      script,
+      String(offset),
+    );
+    expect(stdout.split('\n'), stderr).toEqual([
+      'NATS: AUTHORIZATION_VIOLATION',
+      'NATS as anonymous: AUTHORIZATION_VIOLATION',
+      'scheduler API: 401',
+      'operator API: 401',
+      'agent API: 401',
+      'ZooKeeper read: -102',
+      'ZooKeeper reconfig: -102',
+    ]);
+    expect(JSON.parse((await mesozoo('ps', '--all', '--json')).stdout)).toEqual([]);
+  },
+);
 
 it("a user's tasks, frameworks, and Python and Node programs act as that user", async () => {
   await mesozoo('user', 'add', 'c.i', '--account', String(process.getuid!()));

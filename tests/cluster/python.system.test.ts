@@ -17,7 +17,7 @@ let bin: string;
 
 beforeAll(async () => {
   bin = await ensurePythonModule();
-  cluster = await startCluster({ coords: 1, masters: 1, agents: 1 });
+  cluster = await startCluster({ coords: 1, masters: 1, agents: 1, auth: 'required' });
 }, 300_000);
 afterAll(() => cluster.stop());
 

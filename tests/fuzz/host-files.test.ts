@@ -13,13 +13,13 @@ import { readMembers } from '../../runtime/agent/containers/docker/members.ts';
 import { readShutdownReport } from '../../runtime/agent/host/shutdown-report.ts';
 import { ArtifactStore } from '../../runtime/agent/task-files/artifact-store.ts';
 import { DEFAULT_DATA_DIRECTORY } from '../../supervisor/core/paths.ts';
-import { Accounts } from '../../supervisor/logins/accounts.ts';
+import { listAccounts } from '../../supervisor/logins/accounts.ts';
 import { createScratchDirectory, fuzz } from './fuzzer.ts';
 
 const { directory, write } = createScratchDirectory();
 const checkpoint = new ContainerCheckpoint(directory);
 const artifacts = new ArtifactStore(join(directory, 'artifacts'));
-const readAccounts = () => new Accounts(directory).list();
+const readAccounts = () => listAccounts(join(directory, 'etc'));
 
 function readCgroup(): void {
   for (const parents of [{ cgroup: directory }, { cpuacct: directory }]) {
@@ -83,10 +83,6 @@ const files: Record<string, [sample: object | string, read: (path: string) => un
   ],
   'etc/passwd': ['ada:x:1000:1000:Ada:/home/ada:/bin/sh\n', readAccounts],
   'etc/login.defs': ['UID_MIN 1000\nUID_MAX 60000\n', readAccounts],
-  'etc/nsswitch.conf': [
-    'passwd: files sss # a\n',
-    () => new Accounts(directory, 'false').describeOtherPeople(0),
-  ],
 };
 
 for (const [name, [sample, read]] of Object.entries(files))

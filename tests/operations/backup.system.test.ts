@@ -2,7 +2,8 @@ import { expect, test } from 'vitest';
 import { openShell } from './shell.ts';
 
 test('the backup guide runs as written, and the recovered cluster runs tasks', async () => {
-  const { run, fail, runGuide } = await openShell();
+  const { env, run, fail, runGuide } = await openShell();
+  delete env.MESOZOO_ANONYMOUS;
   await runGuide('backup.md');
   expect(await run('mesozoo submit --cpus 0.1 -- echo works')).toContain('works');
   expect(await fail('mesozoo recover --yes')).toContain('already running');

@@ -4,7 +4,8 @@ import { DataDirectory } from '../../supervisor/config/data-directory.ts';
 import { openShell } from './shell.ts';
 
 test('the troubleshooting guide runs as written, and no bundle has a secret', async () => {
-  const { directory, portOffset, run, fail, runGuide } = await openShell();
+  const { directory, portOffset, env, run, fail, runGuide } = await openShell();
+  delete env.MESOZOO_ANONYMOUS;
   await runGuide('troubleshooting.md');
   await run('mesozoo log-level debug');
   const { password } = JSON.parse(await run('mesozoo user add ada --json'));

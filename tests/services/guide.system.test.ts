@@ -7,7 +7,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { createCommandRunners } from '../cluster/command-runner.ts';
-import { startCluster, type TestCluster } from '../cluster/harness.ts';
+import { readLoginEnv, startCluster, type TestCluster } from '../cluster/harness.ts';
 import { listGuideSteps } from '../guide-steps.ts';
 import { reservePort, reservePortRange } from '../support/nats-server.ts';
 
@@ -22,7 +22,7 @@ const replacePorts = (text: string) => text.replace(/\b870([01])\b/g, (_, at) =>
 
 beforeAll(async () => {
   const taskPorts = await reservePortRange(8);
-  cluster = await startCluster({ coords: 1, masters: 1, agents: 1, taskPorts });
+  cluster = await startCluster({ coords: 1, masters: 1, agents: 1, taskPorts, auth: 'required' });
   directory = join(cluster.directory, 'example');
   mkdirSync(directory);
   for (const name of readdirSync(join(root, 'examples/services')))
@@ -38,7 +38,13 @@ command -v curl > /dev/null ||
   curl() { "${process.execPath}" -e "fetch('$2').then((reply) => reply.text()).then(console.log)"; }
 ${command}`;
   const { natsUrl } = cluster;
-  const env = { ...process.env, MESOZOO_NATS: natsUrl, NATS_URL: natsUrl, no_proxy: '*' };
+  const env = {
+    ...process.env,
+    ...readLoginEnv(cluster),
+    MESOZOO_NATS: natsUrl,
+    NATS_URL: natsUrl,
+    no_proxy: '*',
+  };
   return new Promise((done) =>
     execFile('sh', ['-c', script], { cwd: directory, env, timeout: 120_000 }, (error, output) =>
       // A busy host causes notices about slow replies.

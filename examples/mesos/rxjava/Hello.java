@@ -4,6 +4,7 @@ import com.mesosphere.mesos.rx.java.protobuf.ProtobufMesosClientBuilder;
 import com.mesosphere.mesos.rx.java.protobuf.SchedulerCalls;
 import com.mesosphere.mesos.rx.java.util.UserAgentEntries;
 import java.net.URI;
+import java.net.URISyntaxException;
 import java.util.Optional;
 import java.util.UUID;
 import org.apache.mesos.v1.Protos.*;
@@ -17,13 +18,20 @@ public class Hello {
 
   public static void main(String[] arguments) throws Throwable {
     ProtobufMesosClientBuilder.schedulerUsingProtos()
-        .mesosUri(URI.create(arguments[0]))
+        .mesosUri(addLogin(URI.create(arguments[0])))
         .applicationUserAgentEntry(UserAgentEntries.literal("hello", "0"))
         .subscribe(SchedulerCalls.subscribe(ID, System.getProperty("user.name"), "hello", 0))
         .processStream(events -> events.map(Hello::answer))
         .build()
         .openStream()
         .await();
+  }
+
+  /** The login that `npm start` prints is valid for HTTP too. */
+  static URI addLogin(URI master) throws URISyntaxException {
+    if (System.getenv("NATS_USER") == null) return master;
+    String login = System.getenv("NATS_USER") + ":" + System.getenv("NATS_PASSWORD");
+    return new URI(master.getScheme(), login, master.getHost(), master.getPort(), master.getPath(), null, null);
   }
 
   static Optional<SinkOperation<Call>> answer(Event event) {

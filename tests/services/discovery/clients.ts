@@ -39,6 +39,7 @@ export async function startPrometheus(cluster: TestCluster) {
     ':5050/': `:${first}/`,
     ':5150/': `:${second}/`,
     '5s': '1s',
+    '.mesozoo/': '',
   });
   const storage = `--storage.tsdb.path=${join(cluster.directory, 'prometheus')}`;
   start(

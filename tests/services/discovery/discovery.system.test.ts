@@ -10,6 +10,7 @@ import type { ServiceStatus } from '../../../protocol/services/service-views.ts'
 import {
   longMasterSessionEnv,
   pause,
+  readLoginEnv,
   requestJson,
   startCluster,
   type TestCluster,
@@ -109,6 +110,7 @@ describe('Curator, Prometheus and Traefik', { timeout: 180_000 }, () => {
       coords: 1,
       agents: 1,
       http: true,
+      auth: 'required',
       env: longMasterSessionEnv,
       taskPorts: `${taskPorts[0]! + offset}-${taskPorts.at(-1)! + offset}`,
     });
@@ -164,9 +166,12 @@ describe('Curator, Prometheus and Traefik', { timeout: 180_000 }, () => {
     const leader = await cluster.leadingMaster();
     const standbyPort = cluster.httpPorts.masters[leader === 'master-1' ? 1 : 0];
     const url = `http://127.0.0.1:${standbyPort}/services/prometheus`;
-    expect((await fetch(url, { redirect: 'manual' })).status).toBe(307);
+    const headers = {
+      authorization: `Basic ${btoa(`local:${readLoginEnv(cluster).NATS_PASSWORD}`)}`,
+    };
+    expect((await fetch(url, { headers, redirect: 'manual' })).status).toBe(307);
     const probe = async () => {
-      const response = await fetch(url, { redirect: 'manual' });
+      const response = await fetch(url, { headers, redirect: 'manual' });
       if (response.ok) expect(await response.json()).toHaveLength(2);
       expect(await askTraefik()).toBeGreaterThan(600);
       return (await askCurator()).query;

@@ -11,11 +11,12 @@ import { launcher, quickJavaEnv } from './driver.ts';
 const root = resolve(import.meta.dirname, '../../..');
 const guide = readFileSync(join(root, 'docs/guides/spark.md'), 'utf8');
 const steps = [...guide.matchAll(/^\$ (.*)\n(.*)$/gm)].map(([, ...step]) => step);
+const login = /^eval .*/m.exec(guide)!;
 let cluster: TestCluster;
 
 beforeAll(async () => {
   const env = { MESOZOO_CPUS: '2', MESOZOO_MEM: '4096' };
-  cluster = await startCluster({ coords: 1, masters: 1, agents: 1, env });
+  cluster = await startCluster({ coords: 1, masters: 1, agents: 1, env, auth: 'required' });
 });
 afterAll(() => cluster.stop());
 
@@ -33,6 +34,7 @@ test.each(steps)('%s', async (command, output) => {
   };
   const script = `mesozoo() { "${process.execPath}" "${launcher}" "$@"; }
 python3() { "$PYSPARK_PYTHON" "$@"; }
+${guide.indexOf(`$ ${command}`) > login.index ? login[0] : ''}
 ${command.replace('4222', new URL(cluster.natsUrl).port)}`;
   const cwd = join(root, 'examples/spark');
   const { stdout } = await promisify(execFile)('sh', ['-c', script], { cwd, env });
